@@ -76,6 +76,17 @@ impl Otp {
         }
     }
 
+    /// Returns the OTP for a test that runs on one release: that of the Debian suite in `TEST_OTP`, or else this host's own.
+    ///
+    /// # Errors
+    /// Fails if it is not installed.
+    pub fn chosen() -> Result<Otp, Missing> {
+        match std::env::var("TEST_OTP") {
+            Ok(suite) if suite != "host" => Otp::of(&suite),
+            _ => Otp::host(),
+        }
+    }
+
     /// Returns all installed ones.
     pub fn all() -> Vec<Otp> {
         let others = ["trixie", "sid"].map(Otp::of);
@@ -102,7 +113,7 @@ impl Otp {
     }
 
     /// A command of this OTP, on the host `namespace` if there is one.
-    pub(crate) fn command(&self, namespace: Option<&Namespace>, program: &str) -> Command {
+    pub fn command(&self, namespace: Option<&Namespace>, program: &str) -> Command {
         let Some(root) = &self.root else {
             return within(namespace, program);
         };

@@ -118,13 +118,16 @@ fn faulty(otp: &Otp) -> Result<(), Missing> {
     let shown = |finding: &Finding| format!("{} {}", finding.code, finding.subject);
     let found: Vec<String> = report.findings.iter().map(shown).collect();
     let all = "app@localhost, late@localhost, web@localhost";
-    let expected = [
+    let mut expected = vec![
         "plain-only plain@localhost".to_owned(),
         "certificate-expired late@localhost".to_owned(),
         "certificate-usage web@localhost".to_owned(),
         format!("tls-options-differ {all}"),
-        format!("old-tls-version {all}"),
     ];
+    // OTP 29 allows TLS 1.3 by default.
+    if otp.version().as_str() < "29" {
+        expected.push(format!("old-tls-version {all}"));
+    }
     assert_eq!(found, expected);
     // We refuse these two as well, so `app` has asked them.
     for (finding, file) in report.findings[1..3].iter().zip(["late.pem", "web.pem"]) {
@@ -141,7 +144,7 @@ fn faulty(otp: &Otp) -> Result<(), Missing> {
 #[test]
 fn a_cluster_with_tls_is_examined_as_any_other() {
     let name = "a_cluster_with_tls_is_examined_as_any_other";
-    if let Err(missing) = Otp::host().and_then(|otp| sound(&otp)) {
+    if let Err(missing) = Otp::chosen().and_then(|otp| sound(&otp)) {
         interop::skip(name, &missing);
     }
 }
@@ -149,7 +152,7 @@ fn a_cluster_with_tls_is_examined_as_any_other() {
 #[test]
 fn each_fault_names_the_node_and_the_file() {
     let name = "each_fault_names_the_node_and_the_file";
-    if let Err(missing) = Otp::host().and_then(|otp| faulty(&otp)) {
+    if let Err(missing) = Otp::chosen().and_then(|otp| faulty(&otp)) {
         interop::skip(name, &missing);
     }
 }

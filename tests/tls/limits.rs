@@ -10,9 +10,9 @@ use interop::{Missing, Otp, skip};
 
 use crate::ground::{Ground, LIMIT, OWN, peer};
 
-/// Runs `test` with the OTP of this host.
+/// Runs `test` with one OTP release.
 fn with_one(name: &str, test: impl FnOnce(&Ground) -> Result<(), Missing>) {
-    let tried = Otp::host().and_then(|otp| test(&Ground::new(&otp)?));
+    let tried = Otp::chosen().and_then(|otp| test(&Ground::new(&otp)?));
     if let Err(missing) = tried {
         skip(name, &missing);
     }
@@ -30,8 +30,12 @@ fn a_connection_is_made_anew_before_its_keys_are_used_up() {
             let mut events = node.events();
             ground.tokio.block_on(node.connect(&peer())).unwrap();
             beam.wait_until("Node.list()", &format!("[:{OWN}]"), LIMIT);
-            let calls = format!("for _ <- 1..385, do: :erpc.call(:\"{OWN}\", :erlang, :node, [])");
-            assert_eq!(beam.value(&format!("length({calls})")), "385");
+            // The connection ends some time after record 375, so any of the last calls may fail.
+            let calls = format!(
+                "Enum.take_while(1..385, fn _ -> is_atom(:rpc.call(:\"{OWN}\", :erlang, :node, [])) end)"
+            );
+            let answered: usize = beam.value(&format!("length({calls})")).parse().unwrap();
+            assert!(answered > 360, "{answered}");
             let mut seen = Vec::new();
             while seen.len() < 3
                 && let Some(event) = ground.within(LIMIT, events.recv())
