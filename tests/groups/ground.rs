@@ -21,12 +21,8 @@ pub(crate) struct Ground {
 
 impl Ground {
     fn new() -> Result<Ground, Missing> {
-        let otp = match std::env::var("TEST_OTP") {
-            Ok(suite) => Otp::of(&suite)?,
-            Err(_) => Otp::host()?,
-        };
         Ok(Ground {
-            otp,
+            otp: Otp::chosen()?,
             epmd: Epmd::start(interop::tcp(), None)?,
             tokio: tokio::runtime::Runtime::new().unwrap(),
         })

@@ -3,6 +3,7 @@
 //! `TEST_OTP=trixie` or `sid` takes another OTP release than that of this host. With `PHOENIX_PUBSUB_PATH`, a folder with the sources of
 //! phoenix_pubsub, the BEAMs run the real PubSub. Otherwise they run `Fixture.PubSub`, which sends the same messages.
 
+mod churn;
 mod ground;
 mod pg;
 mod pubsub;

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use crate::ground::{Ground, LIMIT, OWN, kill_scope, on_ground, start_pubsub};
 
 /// Starts BEAMs with pools of these sizes, which listen to the topic `t`.
-fn beams<const N: usize>(ground: &Ground, pools: [(&str, usize); N]) -> [BeamNode; N] {
+pub(crate) fn beams<const N: usize>(ground: &Ground, pools: [(&str, usize); N]) -> [BeamNode; N] {
     let beams = ground.beams(&pools.map(|(name, _)| name));
     let mut beams: [BeamNode; N] = beams.try_into().unwrap();
     for (beam, (_, pool)) in beams.iter_mut().zip(pools) {
@@ -23,7 +23,7 @@ fn beams<const N: usize>(ground: &Ground, pools: [(&str, usize); N]) -> [BeamNod
 
 /// Waits until a BEAM has `node` in all groups that it knows, or in none.
 #[track_caller]
-fn knows(beam: &mut BeamNode, node: &Node, expected: bool) {
+pub(crate) fn knows(beam: &mut BeamNode, node: &Node, expected: bool) {
     let name = node.name().as_str();
     let quantifier = if expected { "all?" } else { "any?" };
     let known = format!(
@@ -42,12 +42,12 @@ fn has_heard(beam: &mut BeamNode, messages: &str) {
 }
 
 #[track_caller]
-fn next<T: DeserializeOwned>(ground: &Ground, topic: &mut Subscription<T>) -> T {
+pub(crate) fn next<T: DeserializeOwned>(ground: &Ground, topic: &mut Subscription<T>) -> T {
     ground.run(topic.recv()).unwrap().unwrap()
 }
 
 #[track_caller]
-fn has_same_scope(beam: &mut BeamNode) {
+pub(crate) fn has_same_scope(beam: &mut BeamNode) {
     let same = "Process.whereis(Phoenix.PubSub) == :persistent_term.get(:scope)";
     assert_eq!(beam.value(same), "true", "{}", beam.name());
     assert_eq!(beam.log(), "[]", "{}", beam.name());
