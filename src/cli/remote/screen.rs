@@ -1,6 +1,6 @@
 //! I/O: where lines come from and output goes: a terminal with its line editor, or pipes.
 
-use std::io::{self, BufRead, IsTerminal};
+use std::io::{self, BufRead, IsTerminal, Read};
 use std::sync::mpsc::{self, Sender};
 use std::thread;
 
@@ -13,6 +13,7 @@ use super::leader::{Ask, Input, Job, Size};
 use super::text;
 use crate::cli::console;
 use crate::cli::terminal::is_in_colour;
+use crate::encoding::in_utf8;
 
 /// How the shells begin their first line, which a pipe does not get.
 const BANNERS: [&str; 2] = ["Interactive Elixir (", "Eshell V"];
@@ -154,23 +155,35 @@ fn terminal(events: &Events) -> Option<Terminal> {
 fn reader(events: Events) -> Sender<()> {
     let (ask, asked) = mpsc::channel();
     thread::spawn(move || {
+        let mut lines = None;
         for () in asked {
-            let mut line = Vec::new();
             // A line that cannot be read is the last one.
-            let _ = io::stdin().lock().read_until(b'\n', &mut line);
-            let mut line = String::from_utf8_lossy(&line).into_owned();
-            let input = if line.is_empty() {
-                Input::End
-            } else {
-                if !line.ends_with('\n') {
-                    line.push('\n');
+            let input = match lines.get_or_insert_with(|| stdin().split(b'\n')).next() {
+                Some(Ok(line)) => {
+                    let line = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(&line));
+                    Input::Lines(format!("{line}\n"))
                 }
-                Input::Lines(line)
+                _ => Input::End,
             };
             let _ = events.send(Event::Typed(input));
         }
     });
     ask
+}
+
+/// Returns stdin as UTF-8 without a byte-order mark. Input in UTF-16 is read to its end first.
+fn stdin() -> Box<dyn BufRead> {
+    let mut stdin = io::stdin().lock();
+    match stdin.fill_buf() {
+        Ok([0xef, 0xbb, 0xbf, ..]) => stdin.consume(3),
+        Ok([0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..]) => {
+            let mut bytes = Vec::new();
+            let _ = stdin.read_to_end(&mut bytes);
+            return Box::new(io::Cursor::new(in_utf8(bytes.into())));
+        }
+        _ => {}
+    }
+    Box::new(stdin)
 }
 
 /// Starts a thread that writes to stdout. The process that prints waits for it, and the connection does not.

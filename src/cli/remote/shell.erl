@@ -12,11 +12,12 @@ Before = {erlang, node, []},
     {true, false} -> {elixir, 'Elixir.IEx':start(Options, Before)};
     {false, _} -> {erlang, shell:start()}
   end,
-% IEx does not end its evaluator while that is busy.
+% IEx does not end an evaluator that is busy, and Erlang's shell does not end one that traps exits.
 IsEvaluator = fun(Process) ->
   erlang:process_info(Process, group_leader) =:= {group_leader, Leader} andalso
-    case erlang:process_info(Process, dictionary) of
-      {dictionary, Dictionary} ->
+    case erlang:process_info(Process, [parent, dictionary]) of
+      [{parent, Shell}, _] when Language =:= erlang -> true;
+      [_, {dictionary, Dictionary}] ->
         case lists:keyfind('$initial_call', 1, Dictionary) of
           {_, {'Elixir.IEx.Evaluator', _, _}} -> true;
           _ -> false
