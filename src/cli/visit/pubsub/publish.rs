@@ -160,6 +160,7 @@ impl Command for PublishArgs {
         };
         let limit = settings.timeout.unwrap_or(AT_ONCE);
         check_name(visitor, name, limit).await?;
+        check_adapter(visitor, name, limit).await?;
         let mut nodes = vec![Term::Atom(visitor.peer().atom().clone())];
         if !self.direct {
             let others = call(visitor, ("erlang", "nodes"), Vec::new(), limit).await?;
@@ -190,6 +191,22 @@ impl Command for PublishArgs {
             visitor.peer()
         )))
     }
+}
+
+/// Refuses a PubSub with another adapter than the default one, such as Redis. Its workers do not know our message.
+async fn check_adapter(visitor: &Visitor, name: &Atom, limit: Duration) -> Result<(), Failure> {
+    let arguments = vec![Term::Atom(name.clone()), Term::atom("pubsub")];
+    let meta = call(visitor, ("Elixir.Registry", "meta"), arguments, limit).await?;
+    if let Some([_ok, meta]) = meta.as_tuple()
+        && let Some([adapter, ..]) = meta.as_tuple()
+        && adapter.as_atom() != Some("Elixir.Phoenix.PubSub.PG2")
+    {
+        return Err(Failure::remote(format!(
+            "not sent, because this PubSub has the adapter {}: call Phoenix.PubSub.broadcast/3 with `beamlink rpc`",
+            adapter.to_elixir()
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the nodes that answer, and whether each has Phoenix.
