@@ -8,17 +8,20 @@ mod exit;
 mod explain;
 mod export;
 mod files;
+mod follow;
 mod foreign;
 mod gossip;
 mod health;
 mod http_get;
 mod join;
 mod log;
+mod logs;
 mod names;
 mod output;
 mod pages;
 mod reload;
 mod remote;
+mod script;
 mod service;
 mod settings;
 mod signals;
@@ -40,6 +43,7 @@ use exit::Exit;
 use explain::ExplainArgs;
 use gossip::GossipArgs;
 use health::HealthArgs;
+use logs::LogsArgs;
 use names::NamesArgs;
 use pages::{CompletionsArgs, ManArgs};
 use remote::RemoteArgs;
@@ -74,6 +78,7 @@ enum Command {
     Rpc(RpcArgs),
     Apply(ApplyArgs),
     Remote(RemoteArgs),
+    Logs(LogsArgs),
     Call(CallArgs),
     Cast(CastArgs),
     Send(SendArgs),
@@ -126,6 +131,7 @@ pub(crate) fn run() -> ExitCode {
         Command::Rpc(args) => visit::run(args),
         Command::Apply(args) => visit::run(args),
         Command::Remote(args) => visit::run(args),
+        Command::Logs(args) => visit::run(args),
         Command::Call(args) => visit::run(args),
         Command::Cast(args) => visit::run(args),
         Command::Send(args) => visit::run(args),
@@ -137,7 +143,7 @@ pub(crate) fn run() -> ExitCode {
         Command::Gossip(args) => gossip::run(&args),
         Command::Config(args) => config::run(&args),
         Command::Health(args) => health::run(&args),
-        Command::Top(args) => top::run(&args),
+        Command::Top(args) => top::run(args),
         Command::Epmd(args) => epmd::run(&args),
         Command::Validate(args) => validate::run(&args),
         Command::Term(args) => term::run(&args),

@@ -45,6 +45,18 @@ pub enum Level {
 }
 
 impl Level {
+    /// All levels, the least severe first.
+    pub const ALL: [Level; 8] = [
+        Level::Debug,
+        Level::Info,
+        Level::Notice,
+        Level::Warning,
+        Level::Error,
+        Level::Critical,
+        Level::Alert,
+        Level::Emergency,
+    ];
+
     /// The name of the level in Erlang and Elixir.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -59,18 +71,16 @@ impl Level {
         }
     }
 
-    fn of(name: &str) -> Option<Level> {
-        let all = [
-            Level::Debug,
-            Level::Info,
-            Level::Notice,
-            Level::Warning,
-            Level::Error,
-            Level::Critical,
-            Level::Alert,
-            Level::Emergency,
-        ];
-        all.into_iter().find(|level| level.as_str() == name)
+    /// Returns the level that has this name in Erlang and Elixir.
+    ///
+    /// ```
+    /// use beamlink::otp::logger::Level;
+    ///
+    /// assert_eq!(Level::from_name("notice"), Some(Level::Notice));
+    /// assert_eq!(Level::from_name("all"), None);
+    /// ```
+    pub fn from_name(name: &str) -> Option<Level> {
+        Level::ALL.into_iter().find(|level| level.as_str() == name)
     }
 }
 
@@ -133,7 +143,7 @@ fn parts(message: &Term) -> Option<(Level, &[Term], &Map)> {
         return None;
     };
     let is_event = head.as_atom() == Some("log") && matches!(said.len(), 1 | 2);
-    Some((Level::of(level.as_atom()?)?, said, meta)).filter(|_| is_event)
+    Some((Level::from_name(level.as_atom()?)?, said, meta)).filter(|_| is_event)
 }
 
 /// The log event in `message`, if it is one that is to be shown. Its own node formats it.

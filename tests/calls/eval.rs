@@ -96,10 +96,6 @@ fn a_beam_evaluates_what_we_send_it() {
                 include_str!("../../src/doctor/survey/tls/options.erl"),
                 include_bytes!("../../src/doctor/survey/tls/options.etf").as_slice(),
             ),
-            (
-                include_str!("../../src/cli/visit/pubsub/relay.erl"),
-                include_bytes!("../../src/cli/visit/pubsub/relay.etf").as_slice(),
-            ),
         ] {
             let parsed = format!(
                 "{{ok, Tokens, _}} = erl_scan:string({}), {{ok, Forms}} = erl_parse:parse_exprs(Tokens),

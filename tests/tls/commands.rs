@@ -29,7 +29,7 @@ fn told(output: &Output) -> (Option<i32>, String) {
 
 #[test]
 fn a_command_uses_tls_as_the_node_beside_it() {
-    let tried = Otp::host().and_then(|otp| {
+    let tried = Otp::chosen().and_then(|otp| {
         let ground = Ground::new(&otp)?;
         let (own, verify) = (
             ground.certificates.host("localhost")?,
@@ -42,7 +42,7 @@ fn a_command_uses_tls_as_the_node_beside_it() {
         );
         // The nodes of other tests on this host have other names.
         let beam = BeamOptions::new(&otp, "own@localhost", COOKIE, ground.epmd.port());
-        let _beam = BeamNode::start(beam.erl(&flags))?;
+        let mut beam = BeamNode::start(beam.erl(&flags))?;
         let rpc = &["rpc", "own@localhost", "1 + 1"];
         assert_eq!(
             told(&beamlink(&ground, rpc, &flags)),
@@ -50,6 +50,18 @@ fn a_command_uses_tls_as_the_node_beside_it() {
         );
         // The flags of the node itself are found by its name.
         assert_eq!(told(&beamlink(&ground, rpc, "")), (Some(0), "2\n".into()));
+        // `top` finds the socket of a connection whose controller is a process.
+        let node = ground.node(ground.options().load().unwrap());
+        beam.wait_until(&format!("Node.connect(:{})", node.name()), "true", LIMIT);
+        let (_, load) = told(&beamlink(
+            &ground,
+            &["top", "own@localhost", "--json", "-d", "0"],
+            "",
+        ));
+        let load: serde_json::Value = serde_json::from_str(&load).unwrap();
+        let peer = &load["value"]["peers"][0];
+        assert!(peer["sent_bytes_per_second"].is_u64(), "{peer}");
+        ground.tokio.block_on(node.stop());
         let elsewhere = &["ping", "own@127.0.0.1"];
         let (status, error) = told(&beamlink(&ground, elsewhere, ""));
         assert_eq!(status, Some(13), "{error}");

@@ -2,15 +2,19 @@
 
 use std::io::Write;
 use std::process::{Child, Command, Output, Stdio};
+use std::time::Duration;
 
 use interop::{BeamNode, BeamOptions, Epmd, Missing, Otp};
 
 pub(crate) const COOKIE: &str = "visit";
 pub(crate) const PEER: &str = "app@localhost";
+/// Ten times and more what a step of a test takes.
+pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Ground {
     pub(crate) beam: BeamNode,
     pub(crate) epmd: Epmd,
+    pub(crate) otp: Otp,
 }
 
 impl Ground {
@@ -22,15 +26,30 @@ impl Ground {
         let epmd = Epmd::start(interop::tcp(), None)?;
         let options = BeamOptions::new(otp, name, COOKIE, epmd.port());
         let beam = BeamNode::start(options.net_ticktime(seconds))?;
-        Ok(Ground { beam, epmd })
+        let otp = otp.clone();
+        Ok(Ground { beam, epmd, otp })
     }
 
     /// Runs `test` with a node that gives up peers which do not tick for four seconds.
     pub(crate) fn ticking(name: &str, test: impl FnOnce(&mut Ground)) {
-        match Otp::host().and_then(|otp| Ground::with_ticktime(&otp, PEER, 4)) {
+        match Otp::chosen().and_then(|otp| Ground::with_ticktime(&otp, PEER, 4)) {
             Ok(mut ground) => test(&mut ground),
             Err(missing) => interop::skip(name, &missing),
         }
+    }
+
+    /// Runs `test`. Afterwards the node must have no process that it did not have before, and no visitor.
+    pub(crate) fn leaving_no_process(&mut self, test: impl FnOnce(&mut Ground)) {
+        // A node starts these at their first use. It needs the resolver if a shell writes to a visitor that is gone.
+        self.beam
+            .value("Application.ensure_all_started(:iex); :inet.gethostbyname(:localhost)");
+        self.beam
+            .value(":persistent_term.put(:before, Process.list())");
+        test(self);
+        let new = "for pid <- Process.list() -- [self() | :persistent_term.get(:before)], \
+            do: Process.info(pid, [:registered_name, :current_stacktrace])";
+        self.beam.wait_until(new, "[]", LIMIT);
+        self.beam.wait_until("Node.list(:hidden)", "[]", LIMIT);
     }
 
     /// [`command_at`] the EPMD of this ground.
@@ -70,7 +89,7 @@ impl Ground {
 }
 
 /// `beamlink` with these words, as a user of this host with the cookie starts it.
-fn beamlink(epmd: u16, words: &[&str]) -> Command {
+pub(crate) fn beamlink(epmd: u16, words: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_beamlink"));
     command
         .args(words)
@@ -118,4 +137,20 @@ pub(crate) fn with_each(name: &str, mut test: impl FnMut(&mut Ground)) {
             Err(missing) => interop::skip(name, &missing),
         }
     }
+}
+
+/// Runs `test` with one OTP release, or says loudly that it is missing.
+pub(crate) fn with_one(name: &str, test: impl FnOnce(&mut Ground)) {
+    match Otp::chosen().and_then(|otp| Ground::of(&otp, PEER)) {
+        Ok(mut ground) => test(&mut ground),
+        Err(missing) => interop::skip(name, &missing),
+    }
+}
+
+/// Sends the signal of this name to a process.
+pub(crate) fn signal(pid: u32, name: &str) {
+    let sent = Command::new("kill")
+        .args(["-s", name, &pid.to_string()])
+        .status();
+    assert!(sent.unwrap().success());
 }

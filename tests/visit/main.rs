@@ -3,9 +3,15 @@
 mod commands;
 mod foreign;
 mod ground;
+mod listening;
+mod logs;
 mod names;
 mod pager;
 mod pubsub;
 mod remote;
+mod remsh;
 mod shell;
+mod shell_endings;
+mod tmux;
+mod top;
 mod traces;

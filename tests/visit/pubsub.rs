@@ -1,79 +1,29 @@
 //! `pubsub`, `publish` and `groups`. The application must never wait for a command that prints its broadcasts.
 
-use std::io::{BufRead, BufReader, Read};
-use std::process::{Child, ChildStdout, Command};
 use std::time::{Duration, Instant};
 
-use interop::{BeamNode, BeamOptions, Otp};
+use interop::{BeamNode, BeamOptions};
 use serde_json::{Value, json};
 
-use crate::ground::{COOKIE, Ground, PEER, with_each};
+use crate::ground::{COOKIE, Ground, LIMIT, PEER, with_each, with_one};
+use crate::listening::Listening;
 
-const LIMIT: Duration = Duration::from_secs(30);
 const LISTEN: &[&str] = &["pubsub", PEER, "MyApp.PubSub", "t"];
 const SUBSCRIBERS: &str = "length(Registry.lookup(MyApp.PubSub, \"t\"))";
 
 fn on_ground(name: &str, test: impl FnOnce(&mut Ground)) {
-    match Otp::host().and_then(|otp| Ground::of(&otp, PEER)) {
-        Ok(mut ground) => {
-            start_pubsub(&mut ground.beam);
-            test(&mut ground);
-        }
-        Err(missing) => interop::skip(name, &missing),
-    }
+    with_one(name, |ground| {
+        start_pubsub(&mut ground.beam);
+        test(ground);
+    });
 }
 
 fn start_pubsub(beam: &mut BeamNode) {
     assert_eq!(beam.value("Fixture.PubSub.start(MyApp.PubSub, 2)"), ":ok");
 }
 
-/// A command that listens.
-struct Listening {
-    child: Child,
-    stdout: BufReader<ChildStdout>,
-}
-
-impl Listening {
-    fn start(ground: &mut Ground, options: &[&str]) -> Listening {
-        let mut child = ground.start(&[LISTEN, options].concat());
-        let stdout = BufReader::new(child.stdout.take().unwrap());
-        ground.beam.wait_until(SUBSCRIBERS, "1", LIMIT);
-        Listening { child, stdout }
-    }
-
-    fn signal(&self, name: &str) {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("kill").args(["-s", name, &pid]).status();
-        assert!(sent.unwrap().success());
-    }
-
-    /// Waits until the process is stopped.
-    fn wait_stopped(&self) {
-        let path = format!("/proc/{}/status", self.child.id());
-        let begin = Instant::now();
-        while !std::fs::read_to_string(&path)
-            .unwrap()
-            .contains("State:\tT")
-        {
-            assert!(begin.elapsed() < LIMIT, "it still runs");
-            std::thread::sleep(Duration::from_millis(5));
-        }
-    }
-
-    fn line(&mut self) -> String {
-        let mut line = String::new();
-        self.stdout.read_line(&mut line).unwrap();
-        line
-    }
-
-    /// Waits for its end, and returns its status, and what it wrote that was not read yet.
-    fn end(mut self) -> (Option<i32>, String, String) {
-        let mut rest = String::new();
-        self.stdout.read_to_string(&mut rest).unwrap();
-        let output = self.child.wait_with_output().unwrap();
-        let stderr = String::from_utf8(output.stderr).unwrap();
-        (output.status.code(), rest, stderr)
-    }
+fn listen(ground: &mut Ground, options: &[&str]) -> Listening {
+    Listening::start(ground, &[LISTEN, options].concat(), SUBSCRIBERS)
 }
 
 fn broadcast(beam: &mut BeamNode, message: &str) {
@@ -92,7 +42,7 @@ fn has_no_trace(beam: &mut BeamNode) {
 fn messages_are_shown_as_they_come() {
     on_ground("messages_are_shown_as_they_come", |ground| {
         let event = "%{__struct__: Phoenix.Socket.Broadcast, topic: \"t\", event: \"new\", payload: %{\"n\" => 1}}";
-        let mut text = Listening::start(ground, &["--count", "2"]);
+        let mut text = listen(ground, &["--count", "2"]);
         broadcast(&mut ground.beam, "{:price, 42}");
         assert_eq!(text.line(), "{:price, 42}\n");
         broadcast(&mut ground.beam, event);
@@ -101,7 +51,7 @@ fn messages_are_shown_as_they_come() {
         assert_eq!(text.end(), (Some(0), shown.to_owned(), String::new()));
         has_no_trace(&mut ground.beam);
 
-        let mut objects = Listening::start(ground, &["--json"]);
+        let mut objects = listen(ground, &["--json"]);
         broadcast(&mut ground.beam, event);
         let object: Value = serde_json::from_str(&objects.line()).unwrap();
         assert_eq!(
@@ -112,10 +62,10 @@ fn messages_are_shown_as_they_come() {
         assert_eq!(objects.end(), (Some(0), String::new(), String::new()));
         has_no_trace(&mut ground.beam);
 
-        let timed = [LISTEN, &["--timeout", "300ms"]].concat();
+        let timed = [LISTEN, &["--timeout", "2s"]].concat();
         ground.expect(&timed, "");
         let counted = [&timed[..], &["--count", "1"]].concat();
-        ground.expect_failure(&counted, 16, &["not done within 300ms"]);
+        ground.expect_failure(&counted, 16, &["not done within 2s"]);
         let unknown = ["pubsub", PEER, "Other.PubSub", "t"];
         ground.expect_failure(
             &unknown,
@@ -135,7 +85,7 @@ const FLOOD: &str = "text = String.duplicate(\"x\", 20_000); \
 fn broadcasts_do_not_wait_for_a_command_that_does_not_read() {
     let name = "broadcasts_do_not_wait_for_a_command_that_does_not_read";
     on_ground(name, |ground| {
-        let listening = Listening::start(ground, &[]);
+        let listening = listen(ground, &[]);
         listening.signal("STOP");
         listening.wait_stopped();
         let begin = Instant::now();
@@ -156,7 +106,7 @@ fn broadcasts_do_not_wait_for_a_command_that_does_not_read() {
 #[test]
 fn dropped_messages_are_counted() {
     on_ground("dropped_messages_are_counted", |ground| {
-        let mut listening = Listening::start(ground, &["--json"]);
+        let mut listening = listen(ground, &["--json"]);
         assert_eq!(ground.beam.value(FLOOD), ":ok");
         let (mut shown, mut missed) = (0, 0);
         while shown + missed < 2000 {
@@ -179,7 +129,7 @@ fn dropped_messages_are_counted() {
 #[test]
 fn a_suspended_command_disconnects() {
     on_ground("a_suspended_command_disconnects", |ground| {
-        let mut listening = Listening::start(ground, &[]);
+        let mut listening = listen(ground, &[]);
         listening.signal("TSTP");
         listening.wait_stopped();
         has_no_trace(&mut ground.beam);
@@ -196,12 +146,7 @@ fn a_suspended_command_disconnects() {
 #[test]
 fn publish_reaches_all_nodes_or_one() {
     on_ground("publish_reaches_all_nodes_or_one", |ground| {
-        let options = BeamOptions::new(
-            &Otp::host().unwrap(),
-            "b@localhost",
-            COOKIE,
-            ground.epmd.port(),
-        );
+        let options = BeamOptions::new(&ground.otp, "b@localhost", COOKIE, ground.epmd.port());
         let mut other = BeamNode::start(options).unwrap();
         start_pubsub(&mut other);
         assert_eq!(ground.beam.value("Node.connect(:b@localhost)"), "true");
@@ -255,6 +200,18 @@ fn publish_reaches_all_nodes_or_one() {
         );
         assert_eq!(ground.beam.log(), "[]");
         assert_eq!(other.log(), "[]");
+    });
+}
+
+#[test]
+fn publish_refuses_other_adapters() {
+    on_ground("publish_refuses_other_adapters", |ground| {
+        let publish = ["publish", PEER, "MyApp.PubSub", "t", "1"];
+        let adapter = |name| format!("Registry.put_meta(MyApp.PubSub, :pubsub, {{{name}, :name}})");
+        ground.beam.value(&adapter("Phoenix.PubSub.PG2"));
+        ground.expect(&publish, "");
+        ground.beam.value(&adapter("Phoenix.PubSub.Redis"));
+        ground.expect_failure(&publish, 17, &["the adapter Phoenix.PubSub.Redis"]);
     });
 }
 

@@ -1,6 +1,5 @@
 //! Code that `rpc` and `apply` run on a node: how often, for how long, at what cost, and what it reads and logs.
 
-use std::process::Command;
 use std::time::Duration;
 
 use crate::ground::{Ground, PEER, with_each};
@@ -42,7 +41,6 @@ fn code_runs_once_whatever_it_raises() {
     });
 }
 
-/// Also code that ignores exit signals. What it has started on purpose lives on, and logs on its own node.
 fn ignores_interrupts() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -50,6 +48,7 @@ fn ignores_interrupts() -> bool {
     ignored & (1 << (2 - 1)) != 0
 }
 
+/// Also code that ignores exit signals. What it has started on purpose lives on, and logs on its own node.
 #[test]
 fn code_ends_with_its_command() {
     let code = "Process.flag(:trap_exit, true); Process.register(self(), :code);
@@ -64,9 +63,7 @@ fn code_ends_with_its_command() {
             }
             let mut child = ground.start(&["rpc", PEER, code]);
             ground.beam.wait_until(is_there, "true", LIMIT);
-            let pid = child.id().to_string();
-            let sent = Command::new("kill").args(["-s", signal, &pid]).status();
-            assert!(sent.unwrap().success());
+            crate::ground::signal(child.id(), signal);
             child.wait().unwrap();
             ground
                 .beam

@@ -8,8 +8,7 @@ use beamlink::otp::erpc::{self, Request, RpcError};
 use beamlink::runtime::Runtime;
 use beamlink::term::{Atom, Pid, Term};
 
-/// Erlang, so that each release of OTP and Elixir can run it.
-const START: &str = include_str!("shell.erl");
+use crate::cli::script::Script;
 
 /// The longest that a node may take to start a shell or to complete a word. Elixir may have to load modules first.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -41,16 +40,8 @@ pub(super) async fn start(
     leader: &Pid,
     elixir: bool,
 ) -> Result<Option<Shell>, RpcError> {
-    let call = async |module, function, arguments| {
-        let called = (&Atom::from_static(module), &Atom::from_static(function));
-        call(runtime, peer, leader, called, arguments).await
-    };
-    // {ok, Tokens, Line}, {ok, Expressions} and {value, Value, Bindings}.
-    let tokens = call("erl_scan", "string", vec![Term::charlist(START)]).await?;
-    let expressions = call("erl_parse", "parse_exprs", vec![second(tokens)]).await?;
-    let elixir = Term::tuple([Term::atom("Elixir"), Term::from(elixir)]);
-    let arguments = vec![second(expressions), Term::list([elixir])];
-    let started = second(call("erl_eval", "exprs", arguments).await?);
+    let script = Script::new(include_str!("shell.erl")).bind("Elixir", elixir);
+    let started = script.run(runtime, peer, Some(leader), PATIENCE).await?;
     Ok(match started.as_tuple() {
         Some([language, Term::Pid(pid)]) => Some(Shell {
             pid: pid.clone(),
@@ -58,11 +49,6 @@ pub(super) async fn start(
         }),
         _ => None,
     })
-}
-
-fn second(term: Term) -> Term {
-    let second = term.as_tuple().and_then(|parts| parts.get(1));
-    second.cloned().unwrap_or_else(Term::nil)
 }
 
 /// How a word can go on.

@@ -1,51 +1,63 @@
-//! `beamlink top`: shows the cluster in a terminal. It asks the HTTP server of a node for `/api/cluster`.
+//! `beamlink top`: shows one node in a terminal, or the cluster as the HTTP server of a beamlink node reports it.
 
 mod draw;
 mod ending;
 mod hour;
 mod model;
+mod node;
+mod screen;
 mod style;
 mod table;
 
-use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use ratatui::DefaultTerminal;
-use ratatui::crossterm::event::{self, Event};
-use rustix::io::Errno;
+use ratatui::Frame;
+use ratatui::crossterm::event::KeyEvent;
 
-use super::console;
 use super::exit::Exit;
 use super::health::own;
-use super::http_get;
+use super::settings::VisitFlags;
 use super::time::time;
+use super::visit::{self, Target};
+use super::{console, http_get};
 use crate::http::ClusterView;
 use model::{Step, Top};
+use node::TopNode;
+use screen::Screen;
 
 /// The time limit for an answer.
 const LIMIT: Duration = Duration::from_secs(5);
 const SHORTEST_DELAY: Duration = Duration::from_millis(200);
 const LONGEST_DELAY: Duration = Duration::from_secs(3600);
-/// How long we wait for a key, and then for an answer, before we look at the other.
-const SOON: Duration = Duration::from_millis(50);
 
-/// Watch the cluster in the terminal, as a node with --http sees it; the keys are htop's
+/// Watch a node or a cluster in the terminal; the keys are htop's
+///
+/// With NODE: the processes, schedulers, memory and connections of any Erlang or Elixir node. With --json, or if the output is
+/// no terminal, it prints them once. With URL: the cluster as `beamlink join --http` sees it; only --delay applies then.
 #[derive(clap::Args)]
 pub(crate) struct TopArgs {
-    /// The node's server [default: the address of BEAMLINK_HTTP, else http://127.0.0.1:4000]
-    url: Option<String>,
+    /// A node, or the server of `join --http` [default: the address of BEAMLINK_HTTP, else http://127.0.0.1:4000]
+    #[arg(value_name = "NODE|URL")]
+    watched: Option<String>,
     /// Time between two looks
     #[arg(long, short, value_name = "TIME", default_value = "2", value_parser = time)]
     delay: Duration,
+    #[command(flatten)]
+    flags: VisitFlags,
 }
 
 /// The cluster, or why the node did not return it.
 type Answer = Result<ClusterView, String>;
 
-pub(crate) fn run(args: &TopArgs) -> Exit {
-    let url = match &args.url {
+pub(crate) fn run(args: TopArgs) -> Exit {
+    let delay = args.delay.clamp(SHORTEST_DELAY, LONGEST_DELAY);
+    let url = match args.watched {
+        Some(node) if is_node(&node) => {
+            let flags = args.flags;
+            let target = Target { node, flags };
+            return visit::run(TopNode { target, delay });
+        }
         Some(url) => format!("{}/api/cluster", url.trim_end_matches('/')),
         None => own("/api/cluster"),
     };
@@ -56,24 +68,15 @@ pub(crate) fn run(args: &TopArgs) -> Exit {
             return Exit::NotStarted;
         }
     };
-    let delay = args.delay.clamp(SHORTEST_DELAY, LONGEST_DELAY);
-    let mut top = Top::new(first);
-    let answers = watch(url, delay);
-    let stop = ending::watch();
-    let shown = ratatui::try_init().and_then(|mut terminal| {
-        let shown = show(&mut terminal, &mut top, &answers, &stop);
-        ratatui::restore();
-        shown
-    });
-    match shown {
+    match screen::show(Top::new(first), &watch(url, delay), &ending::watch()) {
         Ok(()) => Exit::Done,
-        // The terminal is gone.
-        Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => Exit::Done,
-        Err(error) => {
-            console::error(format_args!("no terminal to draw on: {error}"));
-            Exit::NotStarted
-        }
+        Err(failure) => visit::tell(Err(failure), false),
     }
+}
+
+/// Returns whether `text` is meant as a node. `localhost:4000` is not: its error should name the missing `http://`.
+fn is_node(text: &str) -> bool {
+    !text.contains("://") && (text.contains(['@', '=']) || !text.contains(':'))
 }
 
 fn ask(url: &str) -> Answer {
@@ -103,32 +106,18 @@ fn watch(url: String, delay: Duration) -> Receiver<Answer> {
     answers
 }
 
-/// Draws each answer, and obeys the keys, until `stop` or a key ends it.
-fn show(
-    terminal: &mut DefaultTerminal,
-    top: &mut Top,
-    answers: &Receiver<Answer>,
-    stop: &AtomicBool,
-) -> io::Result<()> {
-    terminal.draw(|frame| draw::draw(frame, top))?;
-    while !stop.load(Ordering::Relaxed) {
-        let mut changed = false;
-        while !stop.load(Ordering::Relaxed) && event::poll(SOON)? {
-            match event::read()? {
-                Event::Key(key) if top.key(key) == Step::Quit => return Ok(()),
-                _ => changed = true,
-            }
-        }
-        match answers.recv_timeout(SOON) {
-            Ok(answer) => {
-                top.take(answer);
-                changed = true;
-            }
-            Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {}
-        }
-        if changed {
-            terminal.draw(|frame| draw::draw(frame, top))?;
-        }
+impl Screen for Top {
+    type Answer = Answer;
+
+    fn take(&mut self, answer: Answer) {
+        Top::take(self, answer);
     }
-    Ok(())
+
+    fn key(&mut self, key: KeyEvent) -> Step {
+        Top::key(self, key)
+    }
+
+    fn draw(&self, frame: &mut Frame<'_>) {
+        draw::draw(frame, self);
+    }
 }

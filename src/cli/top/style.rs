@@ -1,6 +1,7 @@
 //! Colours, times and amounts, as all parts of the screen show them.
 
 use ratatui::style::{Color, Modifier, Style};
+use ratatui::text::{Line, Span};
 
 pub(super) const HEAD: Style = Style::new().fg(Color::Black).bg(Color::Green);
 pub(super) const BAD: Style = Style::new().fg(Color::Red).add_modifier(Modifier::BOLD);
@@ -34,4 +35,13 @@ pub(super) fn cut(text: String, width: u16) -> String {
     }
     let rest = text.chars().take(width.saturating_sub(1));
     rest.chain(['…']).collect()
+}
+
+/// Returns the last line of the screen: keys, and what each does.
+pub(super) fn key_bar(keys: &[(&'static str, &'static str)]) -> Line<'static> {
+    let style = Style::new().bg(Color::Cyan).fg(Color::Black);
+    let spans = keys
+        .iter()
+        .flat_map(|&(key, name)| [Span::from(key), Span::styled(name, style)]);
+    spans.collect()
 }

@@ -44,19 +44,19 @@ use super::settings::{Surroundings, Visit, VisitFlags};
 const SETUP_TIME: Duration = Duration::from_secs(7);
 
 /// How long an answer may take that should come at once, unless `--timeout` says otherwise.
-const AT_ONCE: Duration = Duration::from_secs(5);
+pub(crate) const AT_ONCE: Duration = Duration::from_secs(5);
 
 /// For code that may run for as long as it needs: a year.
-const AS_LONG_AS_IT_TAKES: Duration = Duration::from_secs(31_536_000);
+pub(crate) const AS_LONG_AS_IT_TAKES: Duration = Duration::from_secs(31_536_000);
 
 /// Which node, and how to reach it.
 #[derive(clap::Args)]
 pub(crate) struct Target {
     /// name@host, name@host=port or name@host=address:port (without EPMD), or the name of a node on this host
     #[arg(value_name = "NODE")]
-    node: String,
+    pub(crate) node: String,
     #[command(flatten)]
-    flags: VisitFlags,
+    pub(crate) flags: VisitFlags,
 }
 
 /// What a command does once it is there.
@@ -125,7 +125,7 @@ async fn visit(command: &impl Command, settings: &Visit) -> Result<Answer, Failu
 }
 
 /// Connects to the node of `settings`.
-async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
+pub(crate) async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
     let peer = &settings.peer;
     let address = match peer.port {
         Some(port) => PeerAddress::Port(port),

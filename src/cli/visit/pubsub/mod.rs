@@ -1,7 +1,6 @@
 //! `beamlink pubsub` and `beamlink publish`: the topics of `Phoenix.PubSub`.
 
 mod listen;
-mod printer;
 mod publish;
 
 use std::collections::BTreeSet;

@@ -1,29 +1,30 @@
-//! The messages of a topic on stdout. A thread of its own writes them, so that the connection goes on while nobody reads.
+//! The messages of a relay on stdout. A thread of its own writes them, so that the connection goes on while nobody reads.
 
 use std::fmt::Write as _;
 use std::io;
 
 use beamlink::term::Term;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::task::{JoinHandle, spawn_blocking};
 
-use super::BROADCAST;
-use crate::cli::visit::answer::Format;
-use crate::cli::visit::json;
-use crate::cli::{console, foreign};
+use crate::cli::console;
 
-pub(super) struct Printer {
-    topic: String,
+pub(super) struct Printer<'a> {
+    show: &'a dyn Fn(&Term) -> String,
     as_json: bool,
     /// How many more messages are wanted. `None` for all.
     left: Option<u64>,
     writing: Option<JoinHandle<io::Result<()>>>,
 }
 
-impl Printer {
-    pub(super) fn new(topic: &str, as_json: bool, count: Option<u64>) -> Printer {
+impl Printer<'_> {
+    pub(super) fn new(
+        show: &dyn Fn(&Term) -> String,
+        as_json: bool,
+        count: Option<u64>,
+    ) -> Printer<'_> {
         Printer {
-            topic: topic.to_owned(),
+            show,
             as_json,
             left: count,
             writing: None,
@@ -43,15 +44,9 @@ impl Printer {
                     "at least {missed} messages were missed, because they came faster than they could be printed"
                 ));
             }
-            console::try_print(&text)
+            console::try_print_bytes(text.as_bytes())
         }));
         self.is_written().await && self.left != Some(0)
-    }
-
-    /// Reports that the node could not keep up, and has dropped at least `missed` messages.
-    pub(super) async fn overrun(&mut self, missed: i64) {
-        let batch = Term::list([Term::from(missed)]);
-        self.print(&batch).await;
     }
 
     /// Waits until the last batch is written. Returns false if stdout takes no more.
@@ -82,28 +77,12 @@ impl Printer {
                         continue;
                     };
                     self.left = self.left.map(|left| left - 1);
-                    if self.as_json {
-                        foreign::safe_json(&self.object(message).to_string())
-                    } else {
-                        Format::Elixir.write(message)
-                    }
+                    (self.show)(message)
                 }
             };
             let _ = writeln!(text, "{line}");
         }
         (text, missed)
-    }
-
-    /// A message as JSON: that of an endpoint with its event and payload.
-    fn object(&self, message: &Term) -> Value {
-        if let Term::Map(map) = message
-            && map.get_atom("__struct__").and_then(Term::as_atom) == Some(BROADCAST)
-            && let (Some(event), Some(payload)) = (map.get_atom("event"), map.get_atom("payload"))
-        {
-            let (event, payload) = (json::json(event), json::json(payload));
-            return json!({ "topic": self.topic, "event": event, "payload": payload });
-        }
-        json!({ "topic": self.topic, "message": json::json(message) })
     }
 }
 
@@ -113,19 +92,10 @@ mod tests {
 
     #[test]
     fn messages_are_lines_and_missed_ones_are_counted() {
-        let batch = "[[{:price, 42}], 3, [%{__struct__: Phoenix.Socket.Broadcast, topic: \"t\", event: \"new\", \
-             payload: %{\"n\" => 1}}], [\"not wanted\"]]";
-        let batch = Term::parse_elixir(batch).unwrap();
-        let written = Printer::new("t", false, Some(2)).lines(&batch);
-        let broadcast =
-            "%Phoenix.Socket.Broadcast{event: \"new\", payload: %{\"n\" => 1}, topic: \"t\"}";
-        assert_eq!(written, (format!("{{:price, 42}}\n{broadcast}\n"), 3));
-        let written = Printer::new("t", true, Some(2)).lines(&batch);
-        let expected = [
-            r#"{"message":["price",42],"topic":"t"}"#,
-            r#"{"missed":3}"#,
-            r#"{"event":"new","payload":{"n":1},"topic":"t"}"#,
-        ];
-        assert_eq!(written, (expected.join("\n") + "\n", 0));
+        let batch = Term::parse_erlang("[[one], 3, [two], [not_wanted]]").unwrap();
+        let show = |message: &Term| message.to_erlang().to_string();
+        let lines = |as_json| Printer::new(&show, as_json, Some(2)).lines(&batch);
+        assert_eq!(lines(false), ("one\ntwo\n".to_owned(), 3));
+        assert_eq!(lines(true), ("one\n{\"missed\":3}\ntwo\n".to_owned(), 0));
     }
 }

@@ -1,0 +1,102 @@
+//! Prints what a [`Relay`] sends until the user ends the command: the common part of `pubsub` and `logs`.
+
+mod printer;
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use beamlink::node::Visitor;
+use beamlink::otp::erpc::RpcError;
+use beamlink::term::Term;
+use rustix::process::{Signal, getpid, kill_process};
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::exit::Exit;
+use super::script::{Relay, Relayed, Script};
+use super::settings::Visit;
+use super::signals::Signals;
+use super::visit::{Answer, Failure, connect};
+use printer::Printer;
+
+/// The time in which the connection is closed before the process stops.
+const CLOSING: Duration = Duration::from_millis(20);
+
+/// The flags of a command that follows a relay.
+#[derive(clap::Args)]
+pub(super) struct Follow {
+    /// End after so many messages
+    #[arg(short, long, value_parser = clap::value_parser!(u64).range(1..))]
+    count: Option<u64>,
+    #[arg(skip)]
+    is_following: Cell<bool>,
+}
+
+impl Follow {
+    /// Returns the result of a command whose time is over. Without `--count`, the time limit is the end that the user wants.
+    pub(super) fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
+        match self.count {
+            None if self.is_following.get() => Ok(Answer::printed()),
+            _ => Err(Failure::timeout(limit)),
+        }
+    }
+
+    /// Runs `script`, and prints `show` of each message. `show` must escape what a terminal would act on.
+    ///
+    /// A batch is a list of `[Message]`, and of numbers of dropped messages. A script that cannot keep up returns `[Dropped]` or
+    /// is killed by its `max_heap_size`, and is started again.
+    pub(super) async fn run(
+        &self,
+        visitor: &Visitor,
+        settings: &Visit,
+        script: &Script,
+        show: &dyn Fn(&Term) -> String,
+    ) -> Result<Answer, Failure> {
+        let not_started = |error| Failure::new(Exit::NotStarted, error);
+        let mut signals = Signals::new().map_err(not_started)?;
+        let suspend = SignalKind::from_raw(Signal::TSTP.as_raw());
+        let mut suspend = signal(suspend).map_err(not_started)?;
+        let mut printer = Printer::new(show, settings.json, self.count);
+        self.is_following.set(true);
+        let mut later = None;
+        loop {
+            let visitor = later.as_ref().unwrap_or(visitor);
+            tokio::select! {
+                printed = print(visitor, script, &mut printer) => break printed?,
+                _ = signals.next() => break,
+                _ = suspend.recv() => {
+                    // The node would wait for our ticks, and log that they do not come.
+                    visitor.runtime().stop();
+                    tokio::time::sleep(CLOSING).await;
+                    let _ = kill_process(getpid(), Signal::STOP);
+                }
+            }
+            later = Some(connect(settings).await?);
+        }
+        Ok(Answer::printed())
+    }
+}
+
+/// Prints batches until all wanted messages are printed, or nobody reads them.
+async fn print(
+    visitor: &Visitor,
+    script: &Script,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
+    let mut relay = Relay::new(visitor, script.clone());
+    loop {
+        let (batch, has_ended) = match relay.next().await {
+            Ok(Relayed::Batch(batch)) => (batch, false),
+            Ok(Relayed::Ended(dropped)) => (dropped, true),
+            Err(RpcError::Signal(reason)) if reason.as_atom() == Some("killed") => {
+                (Term::list([Term::from(1)]), true)
+            }
+            Err(error) => return Err(error.into()),
+        };
+        if !printer.print(&batch).await {
+            return Ok(());
+        }
+        if has_ended {
+            relay = Relay::new(visitor, script.clone());
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! `beamlink logs`: the log events of a node, as they happen.
+//!
+//! The handler is a filter that `relay.erl` evaluates. `logger_std_h` could write to a process of ours, but the node logs an
+//! error if that process is gone before the handler.
+
+mod entry;
+
+use std::io;
+use std::time::Duration;
+
+use beamlink::node::Visitor;
+use beamlink::otp::logger::Level;
+use beamlink::term::{Atom, Term};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use jiff::tz::TimeZone;
+
+use super::console;
+use super::follow::Follow;
+use super::script::Script;
+use super::settings::Visit;
+use super::terminal::is_in_colour;
+use super::visit::{AT_ONCE, Answer, Command, Failure, Target};
+use entry::Entry;
+
+/// Show the log events of a node as they happen
+///
+/// The application never waits for this command: events that the output does not take in time are counted and dropped. The
+/// node's own level and handlers stay as they are. Ctrl+C ends it.
+#[derive(clap::Args)]
+pub(crate) struct LogsArgs {
+    #[command(flatten)]
+    target: Target,
+    /// Show only events of this level or a more severe one [default: all that the node logs]
+    #[arg(short, long, ignore_case = true, value_parser = levels())]
+    level: Option<Level>,
+    #[command(flatten)]
+    follow: Follow,
+}
+
+/// Reads the names of the levels, and `warn`, which is Elixir's older name for `warning`.
+fn levels() -> impl TypedValueParser<Value = Level> {
+    let names = Level::ALL.map(|level| {
+        PossibleValue::new(level.as_str()).aliases((level == Level::Warning).then_some("warn"))
+    });
+    PossibleValuesParser::new(names)
+        .map(|name| Level::from_name(&name.to_lowercase()).unwrap_or(Level::Warning))
+}
+
+impl Command for LogsArgs {
+    fn target(&self) -> &Target {
+        &self.target
+    }
+
+    fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
+        self.follow.timed_out(limit)
+    }
+
+    async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
+        if let Some(wanted) = self.level {
+            check_level(visitor, wanted, settings.timeout.unwrap_or(AT_ONCE)).await?;
+        }
+        let level = Term::atom(self.level.map_or("all", Level::as_str));
+        let script = Script::new(include_str!("relay.erl")).bind("Level", level);
+        let (zone, in_colour) = (TimeZone::system(), is_in_colour(&io::stdout()));
+        let show = |entry: &Term| {
+            let entry = Entry::read(entry);
+            if settings.json {
+                entry.json(visitor.peer())
+            } else {
+                entry.text(&zone, in_colour)
+            }
+        };
+        self.follow.run(visitor, settings, &script, &show).await
+    }
+}
+
+/// Tells the user if the node discards events of the `wanted` level before any handler sees them.
+async fn check_level(visitor: &Visitor, wanted: Level, limit: Duration) -> Result<(), Failure> {
+    let [module, function] = ["logger", "get_primary_config"].map(Atom::from_static);
+    let config = visitor.rpc(&module, &function, Vec::new()).timeout(limit);
+    if let Term::Map(config) = config.await?
+        && let Some(primary) = config.get_atom("level").and_then(Term::as_atom)
+        && (primary == "none" || Level::from_name(primary) > Some(wanted))
+    {
+        let peer = visitor.peer();
+        console::note(format_args!(
+            "the log level of {peer} is {primary}, so it discards {wanted} events; \
+             Logger.put_module_level/2 or logger:set_module_level/2 changes that for one module"
+        ));
+    }
+    Ok(())
+}

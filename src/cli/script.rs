@@ -1,0 +1,126 @@
+//! Erlang expressions that a node evaluates for a command. Every release of OTP can run them, and they load no module of ours.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use beamlink::NodeName;
+use beamlink::node::Visitor;
+use beamlink::otp::erpc::{self, Request, RpcError};
+use beamlink::runtime::{Process, Received, Runtime, SpawnOptions};
+use beamlink::term::{Atom, Pid, Term};
+use tokio::sync::{mpsc, oneshot};
+
+use super::visit::AS_LONG_AS_IT_TAKES;
+
+/// How long a node may take to parse a script.
+const PARSE_LIMIT: Duration = Duration::from_secs(30);
+
+/// The source of a script, and the values of its free variables.
+#[derive(Debug, Clone)]
+pub(super) struct Script {
+    source: &'static str,
+    variables: Vec<(&'static str, Term)>,
+}
+
+impl Script {
+    pub(super) fn new(source: &'static str) -> Script {
+        let variables = Vec::new();
+        Script { source, variables }
+    }
+
+    /// Binds a variable. The value travels as a term, so it is never parsed as code.
+    pub(super) fn bind(mut self, name: &'static str, value: impl Into<Term>) -> Script {
+        self.variables.push((name, value.into()));
+        self
+    }
+
+    /// Lets `peer` evaluate the script within `limit`, and returns the value of its last expression.
+    pub(super) async fn run(
+        mut self,
+        runtime: &Runtime,
+        peer: &NodeName,
+        group_leader: Option<&Pid>,
+        limit: Duration,
+    ) -> Result<Term, RpcError> {
+        // The answers are `{ok, Tokens, Line}`, `{ok, Expressions}` and `{value, Value, Bindings}`.
+        let call = async |module, function, arguments, limit| {
+            let (module, function) = (Atom::from_static(module), Atom::from_static(function));
+            let mut request = Request::new(peer, &module, &function, arguments).timeout(limit);
+            if let Some(leader) = group_leader {
+                request = request.group_leader(leader);
+            }
+            let answer = erpc::call(runtime, request).await?;
+            let second = answer.as_tuple().and_then(|parts| parts.get(1));
+            Ok(second.cloned().unwrap_or_else(Term::nil))
+        };
+        let source = Term::charlist(self.source);
+        let tokens = call("erl_scan", "string", vec![source], PARSE_LIMIT).await?;
+        let expressions = call("erl_parse", "parse_exprs", vec![tokens], PARSE_LIMIT).await?;
+        // `erl_eval` takes the bindings as an `orddict`.
+        self.variables.sort_by_key(|(name, _)| *name);
+        let binding = |(name, value)| Term::tuple([Term::atom(name), value]);
+        let bindings = Term::list(self.variables.into_iter().map(binding));
+        call("erl_eval", "exprs", vec![expressions, bindings], limit).await
+    }
+}
+
+/// A script that keeps running, and sends a batch only when the command asks for one. The node therefore never waits for a
+/// command that is stopped, or whose output nobody reads.
+///
+/// The script gets the variable `Reader`, and ends when that process ends. It sends `{self(), Batch}` to `Reader`, and waits for
+/// the message `Reader` before each further batch.
+pub(super) struct Relay<'a> {
+    asks: mpsc::Sender<oneshot::Sender<Term>>,
+    running: Pin<Box<dyn Future<Output = Result<Term, RpcError>> + 'a>>,
+}
+
+/// What a [`Relay`] has done next.
+pub(super) enum Relayed {
+    Batch(Term),
+    /// The script has returned this value.
+    Ended(Term),
+}
+
+impl Relay<'_> {
+    /// Prepares the script. The first call of [`Relay::next`] starts it.
+    pub(super) fn new(visitor: &Visitor, script: Script) -> Relay<'_> {
+        let runtime = visitor.runtime();
+        let (asks, asked) = mpsc::channel(1);
+        let reader = runtime.spawn(SpawnOptions::default(), async move |process| {
+            read(process, asked).await;
+        });
+        let script = script.bind("Reader", Term::Pid(reader));
+        let running = Box::pin(script.run(runtime, visitor.peer(), None, AS_LONG_AS_IT_TAKES));
+        Relay { asks, running }
+    }
+
+    /// Asks for a batch and waits for it. It must not be called again once it has returned anything else.
+    pub(super) async fn next(&mut self) -> Result<Relayed, RpcError> {
+        let (answer, answered) = oneshot::channel();
+        // If the reader has ended, the script ends too.
+        let _ = self.asks.send(answer).await;
+        tokio::select! {
+            biased;
+            Ok(batch) = answered => Ok(Relayed::Batch(batch)),
+            ended = &mut self.running => ended.map(Relayed::Ended),
+        }
+    }
+}
+
+/// Runs the process `Reader` until the command asks no more.
+async fn read(
+    mut process: Process,
+    mut asked: mpsc::Receiver<oneshot::Sender<Term>>,
+) -> Option<()> {
+    let own = Term::Pid(process.pid().clone());
+    let mut answer = asked.recv().await?;
+    while let Received::Message(body) = process.receive().await {
+        let term = body.term().ok()?;
+        if let Some([Term::Pid(relay), batch]) = term.as_tuple() {
+            answer.send(batch.clone()).ok()?;
+            answer = asked.recv().await?;
+            process.send(relay.clone(), own.clone()).await.ok()?;
+        }
+    }
+    None
+}

@@ -1,0 +1,71 @@
+//! What `sampler.erl` sends: the counters of a node at one moment.
+
+use beamlink::term::{Atom, Pid, Term};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Sample {
+    /// In microseconds.
+    pub(super) uptime: u64,
+    pub(super) otp: String,
+    /// The number and the limit of processes, ports and atoms.
+    pub(super) counts: [(u64, u64); 3],
+    /// `None` if the node runs without its own allocators.
+    pub(super) memory: Option<Memory>,
+    /// The number, the active time and the total time of each scheduler that is online.
+    pub(super) schedulers: Option<Vec<(u64, u64, u64)>>,
+    /// The length of each scheduler's queue, then those of the queues for dirty CPU and dirty I/O jobs.
+    pub(super) run_queues: Vec<u64>,
+    /// Whether the sampler is the system monitor of the node.
+    pub(super) has_monitor: bool,
+    /// The processes that lead by memory, reductions or messages, and the suspended ones.
+    pub(super) processes: Vec<Process>,
+    pub(super) peers: Vec<Peer>,
+}
+
+/// Bytes, as `erlang:memory/1` returns them.
+#[derive(Debug, Clone, Copy, Deserialize, Serialize)]
+pub(super) struct Memory {
+    pub(super) total: u64,
+    pub(super) processes: u64,
+    pub(super) binary: u64,
+    pub(super) ets: u64,
+    pub(super) code: u64,
+    pub(super) atom: u64,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Process {
+    pub(super) pid: Pid,
+    /// The registered name, `[Label]`, or the initial call.
+    pub(super) name: Term,
+    pub(super) current_function: Term,
+    pub(super) status: Atom,
+    pub(super) memory: u64,
+    /// Since the previous sample.
+    pub(super) reductions: i64,
+    pub(super) message_queue_len: u64,
+    /// The controller of the connection that has suspended the process since the previous sample.
+    pub(super) waited_for: Term,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Peer {
+    pub(super) node: Atom,
+    /// The port or process that writes to the peer. A new connection has a new one.
+    pub(super) controller: Term,
+    /// `None` if the connection uses neither TCP nor TLS.
+    pub(super) socket: Option<Socket>,
+    /// The bytes in the distribution buffer, which `+zdbbl` limits.
+    pub(super) buffered: Option<u64>,
+    /// How often the connection has suspended a process since the previous sample.
+    pub(super) suspensions: u64,
+}
+
+/// Bytes, as `inet:getstat/2` returns them.
+#[derive(Debug, Clone, Copy, Deserialize)]
+pub(super) struct Socket {
+    pub(super) recv_oct: u64,
+    pub(super) send_oct: u64,
+    pub(super) send_pend: u64,
+}

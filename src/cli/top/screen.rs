@@ -1,0 +1,74 @@
+//! I/O: takes over the terminal, draws each answer and passes on the keys.
+
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
+
+use ratatui::crossterm::event::{self, Event, KeyEvent};
+use ratatui::{DefaultTerminal, Frame};
+use rustix::io::Errno;
+
+use super::model::Step;
+use crate::cli::exit::Exit;
+use crate::cli::visit::Failure;
+
+/// How long we wait for a key before we look for an answer.
+const SOON: Duration = Duration::from_millis(50);
+
+/// The state of a screen, which answers and keys change.
+pub(super) trait Screen {
+    type Answer;
+
+    fn take(&mut self, answer: Self::Answer);
+    fn key(&mut self, key: KeyEvent) -> Step;
+    fn draw(&self, frame: &mut Frame<'_>);
+}
+
+/// Shows `screen` until `stop` or a key ends it, and restores the terminal.
+pub(super) fn show<S: Screen>(
+    screen: S,
+    answers: &Receiver<S::Answer>,
+    stop: &AtomicBool,
+) -> Result<(), Failure> {
+    let shown = ratatui::try_init().and_then(|mut terminal| {
+        let shown = run(&mut terminal, screen, answers, stop);
+        ratatui::restore();
+        shown
+    });
+    match shown {
+        Ok(()) => Ok(()),
+        // The terminal is gone.
+        Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => Ok(()),
+        Err(error) => {
+            let message = format!("no terminal to draw on: {error}");
+            Err(Failure::new(Exit::NotStarted, message))
+        }
+    }
+}
+
+fn run<S: Screen>(
+    terminal: &mut DefaultTerminal,
+    mut screen: S,
+    answers: &Receiver<S::Answer>,
+    stop: &AtomicBool,
+) -> io::Result<()> {
+    let mut has_changed = true;
+    while !stop.load(Ordering::Relaxed) {
+        if has_changed {
+            terminal.draw(|frame| screen.draw(frame))?;
+        }
+        has_changed = event::poll(SOON)?;
+        if has_changed
+            && let Event::Key(key) = event::read()?
+            && screen.key(key) == Step::Quit
+        {
+            break;
+        }
+        for answer in answers.try_iter() {
+            screen.take(answer);
+            has_changed = true;
+        }
+    }
+    Ok(())
+}
