@@ -10,6 +10,7 @@ mod memory;
 mod messages;
 mod pubsub;
 mod served;
+mod shell;
 mod start;
 mod terms;
 mod tls;
@@ -113,6 +114,11 @@ pub(crate) const GROUPS: &[Group] = &[
         name: "commands",
         title: "Commands, as processes",
         measure: commands::measure,
+    },
+    Group {
+        name: "shell",
+        title: "A remote shell",
+        measure: shell::measure,
     },
     Group {
         name: "memory",

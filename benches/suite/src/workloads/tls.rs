@@ -41,6 +41,13 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
         ours.ask(&format!("connect {}", beams.server.name()))?;
         rows.extend(beside(&mut ours, &mut beams, plan)?);
     }
+    // OTP 25 reads 1,460 bytes at a time unless it has a larger buffer.
+    let flags = format!("{flags} -kernel inet_dist_listen_options [{{buffer,65536}}]");
+    let mut beams = Beams::start(&Otp::host()?, epmd, "tls_buffer_", &flags)?;
+    ours.ask(&format!("connect {}", beams.server.name()))?;
+    let [_, mut bulk] = beside(&mut ours, &mut beams, plan)?;
+    bulk.workload.push_str(" with a buffer of 64 KiB");
+    rows.push(bulk);
     Ok(rows.into())
 }
 
