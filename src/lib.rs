@@ -55,6 +55,8 @@ pub mod doctor;
 #[cfg(feature = "tls")]
 mod encoding;
 pub mod epmd;
+#[cfg(feature = "eventstore")]
+pub mod eventstore;
 pub mod gossip;
 mod lock;
 mod name;
@@ -78,4 +80,5 @@ pub use secret::{Cookie, GossipSecret};
 #[doc = include_str!("../docs/LIBRARY.md")]
 #[cfg_attr(feature = "dns", doc = include_str!("../docs/DISCOVERY.md"))]
 #[cfg_attr(feature = "tls", doc = include_str!("../docs/TLS.md"))]
+#[cfg_attr(feature = "eventstore", doc = include_str!("../docs/EVENTSTORE.md"))]
 struct Examples;

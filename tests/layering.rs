@@ -15,7 +15,7 @@ const FLOORS: &[(u8, &[&str])] = &[
     (2, &["gossip", "epmd", "dist", "tls"]),
     (3, &["runtime", "discovery"]),
     (4, &["otp"]),
-    (5, &["node", "cluster", "doctor"]),
+    (5, &["node", "cluster", "doctor", "eventstore"]),
     (6, &["cli", "http", "memory", "otel", "main"]),
 ];
 

@@ -1,0 +1,141 @@
+//! The errors of the client.
+
+use std::time::Duration;
+
+use super::plan::Expected;
+use crate::NodeName;
+use crate::term::{DeserializeError, SerializeError};
+
+/// Why a store did not serve a request.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum StoreError {
+    /// This node is connected to no other node.
+    #[error("no node is connected: connect to a member of the store or to its gateway")]
+    NotConnected,
+    /// No connected node knows the store.
+    #[error("there is no store {store:?}: the connected nodes know {known:?}")]
+    NoStore {
+        /// The name that was asked for.
+        store: String,
+        /// The stores that exist.
+        known: Vec<String>,
+    },
+    /// Half of the members or more do not run the store, or do not answer.
+    #[error("no quorum: {running} of {members} members run the store and answer; start the others")]
+    NoQuorum {
+        /// The number of members that run the store.
+        running: usize,
+        /// The number of all members.
+        members: usize,
+    },
+    /// Enough members run, but no majority of them follows one leader.
+    #[error("the members do not agree on a leader; run `beamlink doctor` if this lasts")]
+    NoLeader,
+    /// This node of the store has no gateway worker.
+    #[error("{0} has no gateway worker; run `beamlink doctor` if this lasts")]
+    NoWorker(NodeName),
+    /// This node may still be writing an earlier append to the stream. That append could overwrite a new one.
+    #[error("{0} has not finished an append to this stream; try again later")]
+    Unfinished(NodeName),
+    /// The time limit of [`Store::with_timeout`](super::Store::with_timeout) has passed.
+    #[error("timeout: the store did not answer within {0:?}")]
+    Timeout(Duration),
+    /// A node failed to answer, or gave an answer that ExESDB 0.11 does not give.
+    #[error("{node} failed: {reason}")]
+    Failed {
+        /// The node that was asked.
+        node: NodeName,
+        /// What happened, for people.
+        reason: String,
+    },
+    /// A name is empty, or so long that the gateway worker would crash. Nothing was sent.
+    #[error("the name has {length} characters: this store takes 1 to {most}")]
+    Name {
+        /// Its length in characters.
+        length: usize,
+        /// The greatest length that works.
+        most: usize,
+    },
+    /// A stream has fewer events than a subscription has seen.
+    #[error(
+        "the stream {stream:?} has {length} events, but the position is {position}: the store was reset, or the position belongs to another store"
+    )]
+    Shrunk {
+        /// The stream.
+        stream: String,
+        /// The number of its events.
+        length: u64,
+        /// The version that the subscription expects next.
+        position: u64,
+    },
+}
+
+impl StoreError {
+    pub(super) fn failed(node: &NodeName, reason: impl ToString) -> StoreError {
+        // The exit reason of a worker can contain all events of a request.
+        let reason = reason.to_string().chars().take(300).collect();
+        let node = node.clone();
+        StoreError::Failed { node, reason }
+    }
+}
+
+/// Why an append was not acknowledged. [`AppendError::may_be_stored`] says whether events may be in the stream nevertheless.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum AppendError {
+    /// The stream is not at the expected version. Nothing was stored.
+    #[error("not stored: wrong version: expected {expected}, found {}; read the stream and decide again", Expected::from(*.current))]
+    WrongVersion {
+        /// What the caller expected.
+        expected: Expected,
+        /// The version of the stream; `None` if it has no events.
+        current: Option<u64>,
+    },
+    /// The store did not take the request, for example for lack of a quorum or a worker. Nothing was stored.
+    #[error("not stored: {0}")]
+    NotStored(StoreError),
+    /// The number of events is not between 1 and 1,000. Nothing was stored.
+    #[error("not stored: an append takes 1 to 1000 events, not {0}")]
+    Count(usize),
+    /// The request was sent and not answered. All events, the first ones, or none may be stored, now or later.
+    #[error(
+        "outcome unknown, the events may be stored now or later ({cause}); append them again with the same ids, and expect {retry}"
+    )]
+    Unknown {
+        /// The exact version with which the same events can be appended again. None of them is then stored twice.
+        retry: Expected,
+        /// What kept the client from finding out.
+        cause: StoreError,
+    },
+    /// The store was interrupted after the first events, and another client has appended behind them. The rest was not stored.
+    #[error(
+        "only the first {stored} events are stored, and other events follow them; read the stream and decide again"
+    )]
+    Partial {
+        /// The number of events that are stored.
+        stored: usize,
+    },
+}
+
+impl AppendError {
+    /// Returns `false` if it is certain that this call has stored nothing, and that it will store nothing later.
+    pub fn may_be_stored(&self) -> bool {
+        matches!(self, Self::Unknown { .. } | Self::Partial { .. })
+    }
+}
+
+/// Why a Rust value was not converted to or from a [`Payload`](super::Payload).
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum PayloadError {
+    /// The value cannot be expressed as a term.
+    #[error("the value cannot be stored as a term: {0}")]
+    Serialize(#[from] SerializeError),
+    /// The term has another type than the wanted one.
+    #[error("the stored term does not fit the type: {0}")]
+    Deserialize(#[from] DeserializeError),
+    /// The value cannot be expressed as JSON, or the JSON text has another type than the wanted one.
+    #[error("the value cannot be converted to or from JSON: {0}")]
+    Json(#[from] serde_json::Error),
+}

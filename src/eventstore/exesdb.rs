@@ -1,0 +1,535 @@
+//! The requests and records of ExESDB 0.11, and of khepri and ra, in which it keeps its data.
+//!
+//! Reads do not use the gateway worker. It reports a failed read as an empty stream, drops events that it cannot fetch, and leaves
+//! a process with a global name behind for each stream that was read.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::{Duration, UNIX_EPOCH};
+
+use super::error::StoreError;
+use super::event::{Event, NewEvent, Payload};
+use super::health::View;
+use super::link::{Function, Link, millis, tagged};
+use crate::NodeName;
+use crate::otp::erpc::RpcError;
+use crate::term::{Atom, Export, Map, Pid, Term};
+
+/// The time limit for an answer that a healthy node gives at once.
+pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
+
+/// `[{S, P} || {{gateway_worker, S, _, _}, P} <- 'Elixir.Swarm':registered()]`, as Erlang's parser returns it. The node filters the
+/// registry, because it has entries for each stream.
+const WORKERS: &str = "[{lc,1,{tuple,1,[{var,1,'S'},{var,1,'P'}]},[{generate,1,\
+    {tuple,1,[{tuple,1,[{atom,1,gateway_worker},{var,1,'S'},{var,1,'_'},{var,1,'_'}]},{var,1,'P'}]},\
+    {call,1,{remote,1,{atom,1,'Elixir.Swarm'},{atom,1,registered}},[]}}]}]";
+
+/// `'Elixir.Registry':register(ex_esdb_events, S, nil), receive _ -> ok after T -> ok end`. The process ends at the first push, so
+/// no message waits for us on the node.
+const PUSH: &str = "[{call,1,{remote,1,{atom,1,'Elixir.Registry'},{atom,1,register}},\
+    [{atom,1,ex_esdb_events},{var,1,'S'},{atom,1,nil}]},\
+    {'receive',1,[{clause,1,[{var,1,'_'}],[],[{atom,1,ok}]}],{var,1,'T'},[{atom,1,ok}]}]";
+
+const EVALUATE: Function = ("erl_eval", "exprs");
+const STORE_IDS: Function = ("khepri_cluster", "get_store_ids");
+
+/// The answer of a worker to an append.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Reply {
+    /// The events are stored.
+    Stored,
+    /// Nothing is stored, because the stream has another version.
+    WrongVersion,
+    /// Nothing is stored, because the worker had ended.
+    NoWorker,
+}
+
+/// Returns the stores that `peer` knows, each with the nodes that seem to run it. The request contains no name of a store, because
+/// the node would keep the atom of a misspelt one forever.
+pub(super) async fn stores(
+    link: &Link,
+    peer: &NodeName,
+) -> Result<Vec<(Atom, NodeName)>, StoreError> {
+    let ask =
+        async |function, arguments| match link.direct(peer, function, arguments, AT_ONCE).await {
+            Ok(answer) => Ok(answer),
+            // A gateway has no khepri, and other nodes have no Swarm either.
+            Err(RpcError::Undefined { .. } | RpcError::Error { .. }) => Ok(Term::nil()),
+            Err(error) => Err(StoreError::failed(peer, error)),
+        };
+    let (own, workers) =
+        tokio::try_join!(ask(STORE_IDS, vec![]), ask(EVALUATE, program(WORKERS, [])))?;
+    let own = own.as_list().unwrap_or_default().iter();
+    let own = own.filter_map(|id| Some((Atom::new(id.as_atom()?).ok()?, peer.clone())));
+    let others = workers_in(&workers)
+        .filter_map(|(id, pid)| Some((id.clone(), pid.node.as_str().parse().ok()?)));
+    Ok(own.chain(others).collect())
+}
+
+/// Checks the name of a stream. The worker makes an atom of it, and crashes if that is too long.
+pub(super) fn check_stream(store: &Atom, stream: &str) -> Result<(), StoreError> {
+    check_name(
+        &format!("streams_writer_worker_{}_", store.as_str()),
+        stream,
+    )
+}
+
+/// Checks the names of a snapshot, which become one atom.
+pub(super) fn check_snapshot(store: &Atom, [source, stream]: [&str; 2]) -> Result<(), StoreError> {
+    let prefix = format!("snapshots_writer_{}__", store.as_str());
+    check_name(&prefix, source)?;
+    check_name(&(prefix + source), stream)
+}
+
+fn check_name(prefix: &str, name: &str) -> Result<(), StoreError> {
+    let most = 255_usize.saturating_sub(prefix.chars().count());
+    match name.chars().count() {
+        length if (1..=most).contains(&length) => Ok(()),
+        length => Err(StoreError::Name { length, most }),
+    }
+}
+
+/// A store on one of its nodes.
+#[derive(Debug, Clone)]
+pub(super) struct Replica {
+    pub(super) link: Link,
+    pub(super) store: Atom,
+    pub(super) node: NodeName,
+    /// The time limit for a read or a write.
+    pub(super) limit: Duration,
+}
+
+impl Replica {
+    fn id(&self) -> Term {
+        Term::Atom(self.store.clone())
+    }
+
+    fn unexpected(&self, answer: &Term) -> StoreError {
+        StoreError::failed(
+            &self.node,
+            format_args!("it answered {}", answer.to_elixir()),
+        )
+    }
+
+    async fn ask(&self, function: Function, arguments: Vec<Term>) -> Result<Term, StoreError> {
+        self.link
+            .rpc(&self.node, function, arguments, AT_ONCE)
+            .await
+    }
+
+    /// Returns what the node says about the store; `None` if it does not run it.
+    pub(super) async fn view(&self) -> Result<Option<View>, StoreError> {
+        let ids = self.ask(STORE_IDS, vec![]).await?;
+        if !ids.as_list().unwrap_or_default().contains(&self.id()) {
+            return Ok(None);
+        }
+        let (leader, members, worker) = tokio::join!(
+            self.ask(("ra_leaderboard", "lookup_leader"), vec![self.id()]),
+            self.ask(("ra_leaderboard", "lookup_members"), vec![self.id()]),
+            self.worker(),
+        );
+        Ok(Some(View {
+            leader: node_of(&leader?),
+            members: members?
+                .as_list()
+                .unwrap_or_default()
+                .iter()
+                .filter_map(node_of)
+                .collect(),
+            has_worker: worker.is_ok(),
+        }))
+    }
+
+    /// Returns the gateway worker of this node. All clients choose the same one if there are several.
+    pub(super) async fn worker(&self) -> Result<Pid, StoreError> {
+        let answer = self.ask(EVALUATE, program(WORKERS, [])).await?;
+        let own = workers_in(&answer)
+            .filter(|(id, pid)| **id == self.store && pid.node == *self.node.atom());
+        let worker = own.map(|(_, pid)| pid).max().cloned();
+        worker.ok_or_else(|| StoreError::NoWorker(self.node.clone()))
+    }
+
+    /// Checks that a majority follows this node now, and that the node has applied all acknowledged writes. A new leader that has
+    /// not would give a version to a second event.
+    pub(super) async fn confirm_leader(&self) -> Result<(), StoreError> {
+        let server = Term::tuple([self.id(), Term::Atom(self.node.atom().clone())]);
+        let arguments = vec![
+            server.clone(),
+            export(("erlang", "is_tuple"), 1),
+            millis(AT_ONCE),
+        ];
+        let answer = self.ask(("ra", "consistent_query"), arguments).await?;
+        match tagged(&answer, "ok") {
+            Some([_, leader]) if *leader == server => Ok(()),
+            _ => Err(StoreError::NoLeader),
+        }
+    }
+
+    /// Returns a property of each entry that matches `path`, by the last part of its path.
+    async fn entries(
+        &self,
+        path: Term,
+        property: &'static str,
+    ) -> Result<Vec<(String, Term)>, StoreError> {
+        let options = map([
+            ("props_to_return", Term::list([Term::atom(property)])),
+            ("timeout", millis(self.limit)),
+        ]);
+        let arguments = vec![self.id(), path, options];
+        let answer = self
+            .link
+            .rpc(
+                &self.node,
+                ("khepri_adv", "get_many"),
+                arguments,
+                self.limit,
+            )
+            .await?;
+        let Some([Term::Map(entries)]) = tagged(&answer, "ok") else {
+            return Err(self.unexpected(&answer));
+        };
+        let key = if property == "payload" {
+            "data"
+        } else {
+            property
+        };
+        let entries = entries.iter().filter_map(|(path, properties)| {
+            let name = utf8(path.as_list()?.last()?)?;
+            Some((name.to_owned(), as_map(properties)?.get_atom(key)?.clone()))
+        });
+        Ok(entries.collect())
+    }
+
+    /// Returns the number of events in one stream, or in each stream.
+    pub(super) async fn lengths(
+        &self,
+        stream: Option<&str>,
+    ) -> Result<BTreeMap<String, u64>, StoreError> {
+        let path = Term::list([
+            Term::atom("streams"),
+            stream.map_or_else(wildcard, Term::from),
+        ]);
+        let entries = self.entries(path, "child_list_length").await?.into_iter();
+        let lengths =
+            entries.filter_map(|(name, length)| Some((name, length.as_int()?.try_into().ok()?)));
+        Ok(lengths.collect())
+    }
+
+    /// Returns the number of events in `stream`.
+    pub(super) async fn length(&self, stream: &str) -> Result<u64, StoreError> {
+        Ok(self
+            .lengths(Some(stream))
+            .await?
+            .remove(stream)
+            .unwrap_or(0))
+    }
+
+    /// Returns the events of these versions, and fails if one is missing.
+    pub(super) async fn events(
+        &self,
+        stream: &str,
+        versions: Range<u64>,
+    ) -> Result<Vec<Event>, StoreError> {
+        if versions.is_empty() {
+            return Ok(Vec::new());
+        }
+        let repeated = |term: Term| Term::list(versions.clone().map(|_| term.clone()));
+        let path = |version| {
+            Term::list([
+                Term::atom("streams"),
+                stream.into(),
+                format!("{version:06}").into(),
+            ])
+        };
+        // One query for each event lets the writes of others pass between them.
+        let arguments = vec![
+            export(("khepri", "get"), 3),
+            repeated(self.id()),
+            Term::list(versions.clone().map(path)),
+            repeated(map([("timeout", millis(self.limit))])),
+        ];
+        let answer = self
+            .link
+            .rpc(&self.node, ("lists", "zipwith3"), arguments, self.limit)
+            .await?;
+        let mut records = answer.as_list().unwrap_or_default().iter();
+        let events = versions.map(|version| {
+            let record = records.next().unwrap_or(&answer);
+            event(stream, version, record).ok_or_else(|| self.unexpected(record))
+        });
+        events.collect()
+    }
+
+    /// Appends events if the stream has exactly `length` events. After an error they may be stored.
+    pub(super) async fn append(
+        &self,
+        worker: &Pid,
+        stream: &str,
+        length: u64,
+        events: &[NewEvent],
+    ) -> Result<Reply, StoreError> {
+        let version = Term::integer((i128::from(length) - 1).into());
+        let events = Term::list(events.iter().map(new_event));
+        let request = [
+            Term::atom("append_events"),
+            self.id(),
+            stream.into(),
+            version,
+            events,
+        ];
+        self.write(worker, Term::tuple(request)).await
+    }
+
+    /// Waits until this node has finished all earlier appends to `stream`. An append of no events queues behind them, both at the
+    /// worker and at the writer of the stream, which goes on if the worker is killed.
+    pub(super) async fn drain(&self, stream: &str) -> Result<(), StoreError> {
+        let request = [
+            Term::atom("append_events"),
+            self.id(),
+            stream.into(),
+            Term::nil(),
+        ];
+        match self
+            .write(&self.worker().await?, Term::tuple(request))
+            .await?
+        {
+            Reply::Stored | Reply::WrongVersion => Ok(()),
+            Reply::NoWorker => Err(StoreError::NoWorker(self.node.clone())),
+        }
+    }
+
+    async fn write(&self, worker: &Pid, request: Term) -> Result<Reply, StoreError> {
+        match self
+            .link
+            .call(&self.node, worker, request, self.limit)
+            .await?
+        {
+            Some(answer) => reply(&answer).ok_or_else(|| self.unexpected(&answer)),
+            None => Ok(Reply::NoWorker),
+        }
+    }
+
+    /// Waits until the store pushes any event, but no longer than `time`.
+    pub(super) async fn wait_for_push(&self, time: Duration) -> Result<(), StoreError> {
+        let topic = format!("{}:$all", self.store.as_str());
+        let arguments = program(PUSH, [("S", topic.into()), ("T", millis(time))]);
+        self.link
+            .rpc(&self.node, EVALUATE, arguments, time + AT_ONCE)
+            .await
+            .map(drop)
+    }
+
+    /// Returns the versions for which snapshots exist.
+    pub(super) async fn snapshot_versions(
+        &self,
+        key: [&str; 2],
+    ) -> Result<BTreeSet<u64>, StoreError> {
+        let entries = self
+            .entries(snapshot_path(key, wildcard()), "child_list_length")
+            .await?;
+        Ok(entries
+            .iter()
+            .filter_map(|(name, _)| name.parse().ok())
+            .collect())
+    }
+
+    pub(super) async fn snapshot(
+        &self,
+        key: [&str; 2],
+        version: u64,
+    ) -> Result<Option<Term>, StoreError> {
+        let path = snapshot_path(key, format!("{version:010}").into());
+        Ok(self
+            .entries(path, "payload")
+            .await?
+            .pop()
+            .map(|(_, record)| record))
+    }
+
+    /// Asks the worker to store a snapshot, or to delete it if there is no `record`. The worker does not answer.
+    pub(super) async fn set_snapshot(
+        &self,
+        [source, stream]: [&str; 2],
+        version: u64,
+        record: Option<&Term>,
+    ) -> Result<(), StoreError> {
+        let tag = record.map_or("delete_snapshot", |_| "record_snapshot");
+        let request = [
+            Term::atom(tag),
+            self.id(),
+            source.into(),
+            stream.into(),
+            Term::integer(version.into()),
+        ];
+        let request = Term::tuple(request.into_iter().chain(record.cloned()));
+        let arguments = vec![Term::Pid(self.worker().await?), request];
+        self.link
+            .rpc(&self.node, ("gen_server", "cast"), arguments, self.limit)
+            .await
+            .map(drop)
+    }
+}
+
+fn snapshot_path([source, stream]: [&str; 2], version: Term) -> Term {
+    Term::list([
+        Term::atom("snapshots"),
+        source.into(),
+        stream.into(),
+        version,
+    ])
+}
+
+/// Wraps the state in a map. khepri would interpret some other terms, such as funs.
+pub(super) fn snapshot_record(state: &Payload) -> Term {
+    map([
+        ("data", state.term.clone()),
+        ("data_content_type", Term::Int(state.content_type)),
+    ])
+}
+
+/// Returns the state in a record of [`snapshot_record`], and the whole of any other record.
+pub(super) fn snapshot_state(record: Term) -> Payload {
+    let state = as_map(&record).and_then(|map| payload(map, "data", "data_content_type"));
+    state
+        .filter(|state| snapshot_record(state) == record)
+        .unwrap_or_else(|| record.into())
+}
+
+fn reply(answer: &Term) -> Option<Reply> {
+    const WRONG: &str = "wrong_expected_version";
+    if let Some([Term::Int(_)]) = tagged(answer, "ok") {
+        return Some(Reply::Stored);
+    }
+    // The worker adds the current version. The writer, which checks again, does not.
+    let reason = tagged(answer, "error")?.first()?;
+    (reason.as_atom() == Some(WRONG) || tagged(reason, WRONG).is_some())
+        .then_some(Reply::WrongVersion)
+}
+
+fn new_event(event: &NewEvent) -> Term {
+    map([
+        ("__struct__", Term::atom("Elixir.ExESDB.Schema.NewEvent")),
+        ("event_id", event.id.as_str().into()),
+        ("event_type", event.event_type.as_str().into()),
+        ("data", event.data.term.clone()),
+        ("data_content_type", Term::Int(event.data.content_type)),
+        ("metadata", event.metadata.term.clone()),
+        (
+            "metadata_content_type",
+            Term::Int(event.metadata.content_type),
+        ),
+    ])
+}
+
+/// Reads `{ok, EventRecord}`. The store does not check the fields, so each may be any term.
+fn event(stream: &str, version: u64, answer: &Term) -> Option<Event> {
+    let record = as_map(tagged(answer, "ok")?.first()?)?;
+    let text = |key| {
+        let term = record.get_atom(key)?;
+        Some(utf8(term).map_or_else(|| term.to_elixir().to_string(), str::to_owned))
+    };
+    let micros = record.get_atom("created_epoch")?.as_int()?;
+    Some(Event {
+        stream: stream.to_owned(),
+        version,
+        id: text("event_id")?,
+        event_type: text("event_type")?,
+        data: payload(record, "data", "data_content_type")?,
+        metadata: payload(record, "metadata", "metadata_content_type")?,
+        created: UNIX_EPOCH.checked_add(Duration::from_micros(micros.try_into().unwrap_or(0)))?,
+    })
+}
+
+fn payload(record: &Map, key: &str, type_key: &str) -> Option<Payload> {
+    let content_type = record.get_atom(type_key).and_then(Term::as_int);
+    Some(Payload {
+        term: record.get_atom(key)?.clone(),
+        content_type: content_type.unwrap_or(Payload::TERM),
+    })
+}
+
+/// Reads the result of [`WORKERS`]: `{value, [{Store, Pid}], Bindings}`.
+fn workers_in(answer: &Term) -> impl Iterator<Item = (&Atom, &Pid)> {
+    let list = tagged(answer, "value").and_then(|rest| rest.first()?.as_list());
+    list.into_iter()
+        .flatten()
+        .filter_map(|pair| match pair.as_tuple()? {
+            [Term::Atom(store), Term::Pid(pid)] => Some((store, pid)),
+            _ => None,
+        })
+}
+
+/// Returns the arguments of `erl_eval:exprs/2`. The variables must be sorted by name.
+fn program<const N: usize>(forms: &str, variables: [(&'static str, Term); N]) -> Vec<Term> {
+    let variables = variables.map(|(name, value)| Term::tuple([Term::atom(name), value]));
+    // A test checks that each program parses.
+    let forms = Term::parse_erlang(forms).unwrap_or_else(|_| Term::nil());
+    vec![forms, Term::list(variables)]
+}
+
+/// Returns the node of a server of ra, `{Name, Node}`.
+fn node_of(server: &Term) -> Option<NodeName> {
+    server.as_tuple()?.get(1)?.as_atom()?.parse().ok()
+}
+
+/// Returns khepri's `*`.
+fn wildcard() -> Term {
+    Term::tuple(["if_name_matches", "any", "undefined"].map(Term::atom))
+}
+
+fn export((module, function): Function, arity: u8) -> Term {
+    let (module, function) = (Atom::from_static(module), Atom::from_static(function));
+    Term::Export(Box::new(Export {
+        module,
+        function,
+        arity,
+    }))
+}
+
+fn map<const N: usize>(fields: [(&'static str, Term); N]) -> Term {
+    Term::Map(
+        fields
+            .into_iter()
+            .map(|(key, value)| (Term::atom(key), value))
+            .collect(),
+    )
+}
+
+fn as_map(term: &Term) -> Option<&Map> {
+    match term {
+        Term::Map(map) => Some(map),
+        _ => None,
+    }
+}
+
+fn utf8(term: &Term) -> Option<&str> {
+    std::str::from_utf8(term.as_binary()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_programs_parse() {
+        for forms in [WORKERS, PUSH] {
+            assert_ne!(program(forms, [])[0], Term::nil());
+        }
+    }
+
+    #[test]
+    fn only_a_wrong_version_proves_that_nothing_is_stored() {
+        for (answer, expected) in [
+            ("{ok, 3}", Some(Reply::Stored)),
+            ("{error, wrong_expected_version}", Some(Reply::WrongVersion)),
+            (
+                "{error, {wrong_expected_version, 3}}",
+                Some(Reply::WrongVersion),
+            ),
+            ("{error, timeout}", None),
+            ("ok", None),
+        ] {
+            assert_eq!(reply(&Term::parse_erlang(answer).unwrap()), expected);
+        }
+    }
+}

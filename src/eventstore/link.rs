@@ -1,0 +1,175 @@
+//! Reaches any node of the cluster: directly if it is connected, and otherwise through a node that is.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use super::error::StoreError;
+use crate::NodeName;
+use crate::dist::Flags;
+use crate::lock::Lock;
+use crate::otp::erpc::{self, Request, RpcError};
+use crate::otp::gen_server::{self, CallError};
+use crate::runtime::Runtime;
+use crate::term::{Atom, Pid, Term};
+
+/// A module and one of its functions.
+pub(super) type Function = (&'static str, &'static str);
+
+#[derive(Debug, Clone)]
+pub(super) struct Link {
+    runtime: Runtime,
+    /// The peers that know the store, and so can pass requests on to its members.
+    relays: Arc<Mutex<Vec<NodeName>>>,
+}
+
+impl Link {
+    pub(super) fn new(runtime: &Runtime) -> Link {
+        Link {
+            runtime: runtime.clone(),
+            relays: Arc::default(),
+        }
+    }
+
+    /// Returns the connected nodes that may run ExESDB.
+    pub(super) fn peers(&self) -> Vec<NodeName> {
+        let peers = self.runtime.peers().into_iter();
+        let beams =
+            peers.filter(|peer| peer.flags.contains(Flags::SPAWN) && !peer.name.is_visitor());
+        beams.map(|peer| peer.name).collect()
+    }
+
+    /// Returns whether this node will get no more connections.
+    pub(super) fn is_final(&self) -> bool {
+        self.runtime.is_stopped() || self.runtime.name().is_visitor()
+    }
+
+    pub(super) fn set_relays(&self, relays: Vec<NodeName>) {
+        *self.relays.lock().unpoisoned() = relays;
+    }
+
+    /// Begins to connect to `node`, within the limits that protect the cluster. A visitor does nothing.
+    pub(super) fn seek(&self, node: &NodeName) {
+        let (runtime, node) = (self.runtime.clone(), node.clone());
+        tokio::spawn(async move { runtime.seek(&node).await });
+    }
+
+    /// Returns the peer through which `node` is reached, if it is not connected itself.
+    fn relay(&self, node: &NodeName) -> Option<NodeName> {
+        let is_connected = |node: &NodeName| self.runtime.line_to(node.atom()).is_some();
+        if is_connected(node) {
+            return None;
+        }
+        let relays = self.relays.lock().unpoisoned();
+        relays.iter().find(|relay| is_connected(relay)).cloned()
+    }
+
+    /// Calls a function on a connected node.
+    pub(super) async fn direct(
+        &self,
+        node: &NodeName,
+        (module, function): Function,
+        arguments: Vec<Term>,
+        limit: Duration,
+    ) -> Result<Term, RpcError> {
+        let (module, function) = (Atom::from_static(module), Atom::from_static(function));
+        let request = Request::new(node, &module, &function, arguments);
+        erpc::call(&self.runtime, request.timeout(limit)).await
+    }
+
+    /// Returns whether `node` is `other`, or is connected to it.
+    pub(super) async fn lists(
+        &self,
+        node: &NodeName,
+        other: &NodeName,
+        limit: Duration,
+    ) -> Result<bool, StoreError> {
+        let nodes = self.rpc(node, ("erlang", "nodes"), vec![], limit).await?;
+        Ok(node == other || NodeName::all_in(&nodes).contains(other))
+    }
+
+    /// Calls `server`, a process on `node`, from `relay`.
+    async fn relayed(
+        &self,
+        relay: &NodeName,
+        node: &NodeName,
+        server: Term,
+        request: Term,
+        limit: Duration,
+    ) -> Result<Term, RpcError> {
+        // The call must not make the relay dial a node.
+        let nodes = self.direct(relay, ("erlang", "nodes"), vec![], limit);
+        if !NodeName::all_in(&nodes.await?).contains(node) {
+            return Err(RpcError::NoConnection(node.clone()));
+        }
+        let arguments = vec![server, request, millis(limit)];
+        self.direct(relay, ("gen_server", "call"), arguments, limit)
+            .await
+    }
+
+    /// Calls a function on any node.
+    pub(super) async fn rpc(
+        &self,
+        node: &NodeName,
+        function: Function,
+        arguments: Vec<Term>,
+        limit: Duration,
+    ) -> Result<Term, StoreError> {
+        let failed = |error| StoreError::failed(node, error);
+        let Some(relay) = self.relay(node) else {
+            return self
+                .direct(node, function, arguments, limit)
+                .await
+                .map_err(failed);
+        };
+        // Unlike `erpc`, `rex` lets the caller name the group leader. With ours, the node would dial us when the function logs.
+        let [rex, call, module, function, user] =
+            ["rex", "call", function.0, function.1, "user"].map(Term::atom);
+        let rex = Term::tuple([rex, Term::Atom(node.atom().clone())]);
+        let request = Term::tuple([call, module, function, Term::list(arguments), user]);
+        let answer = self
+            .relayed(&relay, node, rex, request, limit)
+            .await
+            .map_err(failed)?;
+        match tagged(&answer, "badrpc") {
+            Some(_) => Err(StoreError::failed(node, answer.to_elixir())),
+            None => Ok(answer),
+        }
+    }
+
+    /// Calls a GenServer on any node. Returns `None` if it had ended before, and so did not get the request.
+    pub(super) async fn call(
+        &self,
+        node: &NodeName,
+        server: &Pid,
+        request: Term,
+        limit: Duration,
+    ) -> Result<Option<Term>, StoreError> {
+        let Some(relay) = self.relay(node) else {
+            return match gen_server::call(&self.runtime, server.into(), &request, limit).await {
+                Ok(answer) => answer
+                    .term()
+                    .map(Some)
+                    .map_err(|error| StoreError::failed(node, error)),
+                Err(CallError::NoProcess(_)) => Ok(None),
+                Err(error) => Err(StoreError::failed(node, error)),
+            };
+        };
+        let server = Term::Pid(server.clone());
+        match self.relayed(&relay, node, server, request, limit).await {
+            Ok(answer) => Ok(Some(answer)),
+            Err(RpcError::Exit(reason)) if tagged(&reason, "noproc").is_some() => Ok(None),
+            Err(error) => Err(StoreError::failed(node, error)),
+        }
+    }
+}
+
+/// Returns the other elements of a tuple that begins with the atom `tag`.
+pub(super) fn tagged<'a>(term: &'a Term, tag: &str) -> Option<&'a [Term]> {
+    let (first, rest) = term.as_tuple()?.split_first()?;
+    (first.as_atom() == Some(tag)).then_some(rest)
+}
+
+/// Converts a time to a timeout of Erlang.
+pub(super) fn millis(time: Duration) -> Term {
+    Term::Int(u32::try_from(time.as_millis()).unwrap_or(u32::MAX).into())
+}

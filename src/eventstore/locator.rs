@@ -1,0 +1,177 @@
+//! Finds the members of a store, its leader and the leader's worker, and remembers them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::Instant;
+
+use super::error::StoreError;
+use super::exesdb::{self, AT_ONCE, Replica};
+use super::health::{Health, View};
+use super::link::Link;
+use crate::NodeName;
+use crate::lock::Lock;
+use crate::term::{Atom, Pid};
+
+/// The pause before a failed request is repeated, and the shortest time between two searches for the leader.
+pub(super) const PAUSE: Duration = Duration::from_millis(200);
+
+/// Where a store was seen.
+#[derive(Debug, Default)]
+pub(super) struct Sighting {
+    /// The peers that know the store.
+    peers: BTreeSet<NodeName>,
+    /// The nodes that seem to run it.
+    nodes: BTreeSet<NodeName>,
+}
+
+/// Asks all peers for their stores. Fails if it finds none while a peer does not answer.
+pub(super) async fn discover(link: &Link) -> Result<BTreeMap<Atom, Sighting>, StoreError> {
+    let peers = link.peers();
+    let mut failure = peers.is_empty().then_some(StoreError::NotConnected);
+    let answers = join_all(peers.iter().map(|peer| exesdb::stores(link, peer))).await;
+    let mut stores = BTreeMap::<Atom, Sighting>::new();
+    for (peer, answer) in peers.iter().zip(answers) {
+        failure = failure.or(answer.as_ref().err().cloned());
+        for (store, node) in answer.unwrap_or_default() {
+            let sighting = stores.entry(store).or_default();
+            sighting.peers.insert(peer.clone());
+            sighting.nodes.insert(node);
+        }
+    }
+    failure
+        .filter(|_| stores.is_empty())
+        .map_or(Ok(stores), Err)
+}
+
+#[derive(Debug)]
+pub(super) struct Locator {
+    pub(super) link: Link,
+    pub(super) store: Atom,
+    known: Mutex<Known>,
+    /// When the last search ended, and its result. Tasks that need a leader at the same time share one search.
+    search: tokio::sync::Mutex<Option<(Instant, Health)>>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    members: BTreeSet<NodeName>,
+    leader: Option<NodeName>,
+    worker: Option<Pid>,
+}
+
+impl Locator {
+    pub(super) fn new(link: Link, store: Atom) -> Locator {
+        Locator {
+            link,
+            store,
+            known: Mutex::default(),
+            search: Default::default(),
+        }
+    }
+
+    pub(super) fn replica(&self, node: &NodeName, limit: Duration) -> Replica {
+        Replica {
+            link: self.link.clone(),
+            store: self.store.clone(),
+            node: node.clone(),
+            limit,
+        }
+    }
+
+    /// Asks each member about the store, and begins to connect to those that run it.
+    pub(super) async fn health(&self) -> Health {
+        let mut asked = self.known.lock().unpoisoned().members.clone();
+        // Members that do not answer delay both questions, so the known ones are asked meanwhile.
+        let (stores, mut views) = tokio::join!(discover(&self.link), self.views(&asked));
+        let sighting = stores
+            .unwrap_or_default()
+            .remove(&self.store)
+            .unwrap_or_default();
+        self.link.set_relays(sighting.peers.into_iter().collect());
+        let mut named = sighting.nodes;
+        // The second round finds the members that have no worker.
+        for _ in 0..2 {
+            named.extend(views.values().flat_map(|view| view.members.clone()));
+            views.extend(self.views(&(&named - &asked)).await);
+            asked.extend(named.clone());
+        }
+        for node in views.keys() {
+            self.link.seek(node);
+        }
+        let health = Health::of(&views, &asked);
+        let mut known = self.known.lock().unpoisoned();
+        known.members = health
+            .members
+            .iter()
+            .map(|member| member.node.clone())
+            .collect();
+        known.leader.clone_from(&health.leader);
+        health
+    }
+
+    /// Returns the views of those nodes that answer and run the store.
+    async fn views(&self, nodes: &BTreeSet<NodeName>) -> BTreeMap<NodeName, View> {
+        let views = nodes.iter().map(|node| async {
+            let view = self.replica(node, AT_ONCE).view().await.ok()??;
+            Some((node.clone(), view))
+        });
+        join_all(views).await.into_iter().flatten().collect()
+    }
+
+    /// Returns the leader, after a majority has confirmed it. `limit` is for the reads and writes that follow.
+    pub(super) async fn leader(&self, limit: Duration) -> Result<Replica, StoreError> {
+        let known = self.known.lock().unpoisoned().leader.clone();
+        let node = match known {
+            Some(node) => node,
+            None => self.find_leader().await?,
+        };
+        let leader = self.replica(&node, limit);
+        if let Err(error) = leader.confirm_leader().await {
+            self.known
+                .lock()
+                .unpoisoned()
+                .leader
+                .take_if(|known| *known == node);
+            return Err(error);
+        }
+        Ok(leader)
+    }
+
+    /// Returns the node that was the leader last, without asking anybody.
+    pub(super) fn last_leader(&self) -> Option<Replica> {
+        let known = self.known.lock().unpoisoned();
+        Some(self.replica(known.leader.as_ref()?, AT_ONCE))
+    }
+
+    async fn find_leader(&self) -> Result<NodeName, StoreError> {
+        if self.link.peers().is_empty() {
+            return Err(StoreError::NotConnected);
+        }
+        let mut search = self.search.lock().await;
+        let (_, health) = match search.take().filter(|(at, _)| at.elapsed() < PAUSE) {
+            Some(recent) => search.insert(recent),
+            None => {
+                let health = self.health().await;
+                search.insert((Instant::now(), health))
+            }
+        };
+        health.led_by().cloned()
+    }
+
+    pub(super) async fn worker(&self, leader: &Replica) -> Result<Pid, StoreError> {
+        let known = self.known.lock().unpoisoned().worker.clone();
+        if let Some(worker) = known.filter(|worker| worker.node == *leader.node.atom()) {
+            return Ok(worker);
+        }
+        let worker = leader.worker().await?;
+        self.known.lock().unpoisoned().worker = Some(worker.clone());
+        Ok(worker)
+    }
+
+    pub(super) fn forget_worker(&self) {
+        self.known.lock().unpoisoned().worker = None;
+    }
+}

@@ -1,0 +1,198 @@
+//! Reads a stream page by page.
+
+use std::ops::Range;
+
+use futures_util::Stream;
+
+use super::error::StoreError;
+use super::event::Event;
+use super::store::Store;
+
+/// The number of events in a page, unless the caller sets another.
+pub(super) const PAGE: u64 = 200;
+
+impl Store {
+    /// Describes a read of `stream`, forwards from its first event. A stream that does not exist has no pages.
+    pub fn read(&self, stream: &str) -> Pages {
+        Pages {
+            store: self.clone(),
+            stream: stream.to_owned(),
+            window: Window {
+                start: None,
+                backwards: false,
+                limit: u64::MAX,
+                page: PAGE,
+            },
+            left: None,
+        }
+    }
+}
+
+/// The events that a stream has when the first page is read. Set the options before that.
+///
+/// ```no_run
+/// # async fn example(store: beamlink::eventstore::Store) -> Result<(), beamlink::eventstore::StoreError> {
+/// let newest = store.read("orders").backwards().limit(10).all().await?;
+/// let mut pages = store.read("orders").from(5000);
+/// while let Some(page) = pages.next().await? {
+///     println!("{} events", page.len());
+/// }
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug)]
+#[must_use = "nothing is read until a page is asked for"]
+pub struct Pages {
+    store: Store,
+    stream: String,
+    window: Window,
+    /// The versions that are still to be read, once the length of the stream is known.
+    left: Option<Range<u64>>,
+}
+
+impl Pages {
+    /// Begins with the event of this version.
+    pub fn from(mut self, version: u64) -> Pages {
+        self.window.start = Some(version);
+        self
+    }
+
+    /// Reads from newer events to older ones. Begins with the last event unless [`Pages::from`] names an earlier one.
+    pub fn backwards(mut self) -> Pages {
+        self.window.backwards = true;
+        self
+    }
+
+    /// Ends after so many events.
+    pub fn limit(mut self, events: u64) -> Pages {
+        self.window.limit = events;
+        self
+    }
+
+    /// Sets the number of events in a page: 200 unless set, at least 1 and at most 10,000.
+    pub fn page_size(mut self, events: u64) -> Pages {
+        self.window.page = events.clamp(1, 10_000);
+        self
+    }
+
+    /// Returns the next page, which is never empty, or `None` at the end. No event is skipped if the future is dropped.
+    ///
+    /// # Errors
+    /// Fails if no leader answers in time. The next call asks for the same page.
+    pub async fn next(&mut self) -> Result<Option<Vec<Event>>, StoreError> {
+        if self.left.as_ref().is_some_and(Range::is_empty) {
+            return Ok(None);
+        }
+        let Pages {
+            store,
+            stream,
+            window,
+            left,
+        } = &*self;
+        let read = store.on_leader(|leader| async move {
+            let (page, rest) = window.split(match left {
+                Some(left) => left.clone(),
+                None => window.versions(leader.length(stream).await?),
+            });
+            Ok((leader.events(stream, page).await?, rest))
+        });
+        let (mut events, rest) = read.await?;
+        self.left = Some(rest);
+        if self.window.backwards {
+            events.reverse();
+        }
+        Ok((!events.is_empty()).then_some(events))
+    }
+
+    /// Returns the events of all pages.
+    ///
+    /// # Errors
+    /// Fails if no leader answers in time.
+    pub async fn all(mut self) -> Result<Vec<Event>, StoreError> {
+        let mut events = Vec::new();
+        while let Some(page) = self.next().await? {
+            events.extend(page);
+        }
+        Ok(events)
+    }
+
+    /// Converts the pages to a [`Stream`], which ends after the first error.
+    pub fn into_stream(self) -> impl Stream<Item = Result<Vec<Event>, StoreError>> + Send {
+        futures_util::stream::try_unfold(self, |mut pages| async {
+            Ok(pages.next().await?.map(|page| (page, pages)))
+        })
+    }
+}
+
+/// Which part of a stream is read, and in which steps.
+#[derive(Debug)]
+struct Window {
+    start: Option<u64>,
+    backwards: bool,
+    limit: u64,
+    page: u64,
+}
+
+impl Window {
+    fn versions(&self, length: u64) -> Range<u64> {
+        if self.backwards {
+            let end = self.start.unwrap_or(length).saturating_add(1).min(length);
+            end.saturating_sub(self.limit)..end
+        } else {
+            let start = self.start.unwrap_or(0).min(length);
+            start..start.saturating_add(self.limit).min(length)
+        }
+    }
+
+    /// Returns the next page and the rest.
+    fn split(&self, Range { start, end }: Range<u64>) -> (Range<u64>, Range<u64>) {
+        let size = self.page.min(end - start);
+        if self.backwards {
+            (end - size..end, start..end - size)
+        } else {
+            (start..start + size, start + size..end)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::rngs::StdRng;
+    use rand::{RngExt as _, SeedableRng as _};
+
+    use super::*;
+
+    #[test]
+    fn the_pages_cover_the_window() {
+        let mut random = StdRng::seed_from_u64(1);
+        for round in 0..5000 {
+            let mut number = || [0, 1, 2, 5, 8, u64::MAX][random.random_range(0..6)];
+            let (length, backwards) = (number().min(9), round % 2 == 0);
+            let start = (round % 3 > 0).then(&mut number);
+            let window = Window {
+                start,
+                backwards,
+                limit: number(),
+                page: number().max(1),
+            };
+            let in_order = |range: Range<u64>| -> Vec<u64> {
+                if backwards {
+                    range.rev().collect()
+                } else {
+                    range.collect()
+                }
+            };
+            let mut expected = in_order(0..length);
+            expected
+                .retain(|&at| start.is_none_or(|start| at == start || (at < start) == backwards));
+            expected.truncate(window.limit as usize);
+            let (mut left, mut read) = (window.versions(length), Vec::new());
+            while !left.is_empty() {
+                let (page, rest) = window.split(left);
+                read.extend(in_order(page));
+                left = rest;
+            }
+            assert_eq!(read, expected, "{window:?} of {length}");
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Opens a store, and repeats requests to it until their time is up.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{sleep, timeout};
+
+use super::error::StoreError;
+use super::exesdb::Replica;
+use super::health::Health;
+use super::link::Link;
+use super::locator::{Locator, PAUSE, discover};
+use super::turns::Turns;
+use crate::node::{Node, NodeHandle, Visitor};
+use crate::runtime::Runtime;
+
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// Longer times are cut to this one, so that no deadline is past the end of the clock.
+const LONGEST: Duration = Duration::from_secs(24 * 3600);
+/// How many appends may wait at the worker. The requests of all other clients queue behind them.
+const CONCURRENT_APPENDS: usize = 8;
+
+/// A node of this program, through which a [`Store`] is reached.
+pub trait LocalNode {
+    /// Returns its processes and connections.
+    fn runtime(&self) -> &Runtime;
+}
+
+impl LocalNode for Node {
+    fn runtime(&self) -> &Runtime {
+        Node::runtime(self)
+    }
+}
+
+impl LocalNode for NodeHandle {
+    fn runtime(&self) -> &Runtime {
+        NodeHandle::runtime(self)
+    }
+}
+
+impl LocalNode for Visitor {
+    fn runtime(&self) -> &Runtime {
+        Visitor::runtime(self)
+    }
+}
+
+/// A store of ExESDB. Open it once and clone it: clones take turns when they append to the same stream. It does not keep its node
+/// alive.
+///
+/// ```no_run
+/// # async fn example(node: beamlink::Node) -> Result<(), beamlink::eventstore::StoreError> {
+/// let store = beamlink::eventstore::Store::open(&node, "reg_gh").await?;
+/// store.health().await.writable()?;
+/// for (stream, version) in store.streams().await? {
+///     println!("{stream} is at version {version}");
+/// }
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug, Clone)]
+pub struct Store {
+    pub(super) shared: Arc<Shared>,
+    pub(super) timeout: Duration,
+}
+
+#[derive(Debug)]
+pub(super) struct Shared {
+    pub(super) locator: Locator,
+    pub(super) turns: Turns,
+    pub(super) appends: Semaphore,
+    /// Wakes the subscriptions after an append.
+    pub(super) appended: watch::Sender<()>,
+}
+
+impl Store {
+    /// Finds the store `name` through the peers of `node`. One member or gateway is enough: a node then connects to the members, and
+    /// a visitor reaches them through its peer. Waits for up to 15 s until a peer knows any store.
+    ///
+    /// # Errors
+    /// Returns [`StoreError::NotConnected`] or [`StoreError::NoStore`], and [`StoreError::Failed`] if a peer does not answer.
+    pub async fn open(node: &impl LocalNode, name: &str) -> Result<Store, StoreError> {
+        let link = Link::new(node.runtime());
+        let no_store = |known| StoreError::NoStore {
+            store: name.to_owned(),
+            known,
+        };
+        let stores = persist(&link, TIMEOUT, || async {
+            match discover(&link).await? {
+                stores if stores.is_empty() && !link.is_final() => Err(no_store(Vec::new())),
+                stores => Ok(stores),
+            }
+        });
+        let stores = stores.await?;
+        let Some(store) = stores.keys().find(|store| store.as_str() == name) else {
+            return Err(no_store(
+                stores
+                    .keys()
+                    .map(|store| store.as_str().to_owned())
+                    .collect(),
+            ));
+        };
+        let shared = Arc::new(Shared {
+            locator: Locator::new(link, store.clone()),
+            turns: Turns::default(),
+            appends: Semaphore::new(CONCURRENT_APPENDS),
+            appended: watch::Sender::new(()),
+        });
+        // The only peer may be gone by the first request, so learn of the other members now.
+        shared.locator.health().await;
+        Ok(Store {
+            shared,
+            timeout: TIMEOUT,
+        })
+    }
+
+    /// Returns the names of the stores that the peers of `node` know, sorted.
+    ///
+    /// # Errors
+    /// Fails if no peer is connected and answers within 15 s.
+    pub async fn names(node: &impl LocalNode) -> Result<Vec<String>, StoreError> {
+        let link = Link::new(node.runtime());
+        let stores = persist(&link, TIMEOUT, || discover(&link)).await?;
+        Ok(stores
+            .keys()
+            .map(|store| store.as_str().to_owned())
+            .collect())
+    }
+
+    /// Returns the name of the store.
+    pub fn name(&self) -> &str {
+        self.shared.locator.store.as_str()
+    }
+
+    /// Returns a clone with another time limit for each operation, retries included: 15 s unless set, and a day at most.
+    #[must_use]
+    pub fn with_timeout(&self, timeout: Duration) -> Store {
+        Store {
+            shared: self.shared.clone(),
+            timeout: timeout.min(LONGEST),
+        }
+    }
+
+    /// Asks each member whether it runs the store, and which leader it follows. A member that is silent for 2 s counts as down.
+    pub async fn health(&self) -> Health {
+        self.shared.locator.health().await
+    }
+
+    /// Returns the version of the last event of `stream`; `None` if it has no events.
+    ///
+    /// # Errors
+    /// Fails if no leader answers in time.
+    pub async fn version(&self, stream: &str) -> Result<Option<u64>, StoreError> {
+        let length = self.on_leader(|leader| async move { leader.length(stream).await });
+        Ok(length.await?.checked_sub(1))
+    }
+
+    /// Returns each stream whose name is a text, with the version of its last event.
+    ///
+    /// # Errors
+    /// Fails if no leader answers in time.
+    pub async fn streams(&self) -> Result<BTreeMap<String, u64>, StoreError> {
+        let lengths = self.on_leader(|leader| async move { leader.lengths(None).await });
+        let lengths = lengths.await?.into_iter();
+        Ok(lengths
+            .filter_map(|(name, length)| Some((name, length.checked_sub(1)?)))
+            .collect())
+    }
+
+    /// Returns the confirmed leader. A request to it may take half of the time limit, which leaves time to find out what happened.
+    pub(super) async fn leader(&self) -> Result<Replica, StoreError> {
+        self.shared.locator.leader(self.timeout / 2).await
+    }
+
+    /// Repeats a request to the leader until it succeeds or the time is up.
+    pub(super) async fn on_leader<T, F>(
+        &self,
+        request: impl Fn(Replica) -> F,
+    ) -> Result<T, StoreError>
+    where
+        F: Future<Output = Result<T, StoreError>>,
+    {
+        let attempt = || async { request(self.leader().await?).await };
+        persist(&self.shared.locator.link, self.timeout, attempt).await
+    }
+}
+
+/// Repeats `attempt` until it succeeds. Returns the last error when the time is up, or when no connection can come any more.
+pub(super) async fn persist<T, F>(
+    link: &Link,
+    limit: Duration,
+    attempt: impl Fn() -> F,
+) -> Result<T, StoreError>
+where
+    F: Future<Output = Result<T, StoreError>>,
+{
+    let mut last = StoreError::Timeout(limit);
+    let attempts = async {
+        loop {
+            match attempt().await {
+                Err(_) if link.is_final() && link.peers().is_empty() => {
+                    return Err(StoreError::NotConnected);
+                }
+                Err(error) => last = error,
+                done => return done,
+            }
+            sleep(PAUSE).await;
+        }
+    };
+    let result = timeout(limit, attempts).await;
+    result.unwrap_or(Err(last))
+}

@@ -1,0 +1,196 @@
+//! Follows streams. Each event is read from its stream: a push of the store only says that it is time to look.
+
+use std::collections::{HashSet, VecDeque};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::error::StoreError;
+use super::event::Event;
+use super::locator::PAUSE;
+use super::position::{Position, Selection};
+use super::read::PAGE;
+use super::store::Store;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The shortest and the longest pause that a scan enforces before the next one.
+const REST: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(10));
+/// A process that waits for a push ends after this time, even if the poll interval is longer.
+const LONGEST_WAIT: Duration = Duration::from_secs(60);
+
+impl Store {
+    /// Follows the selected events from a position. The store keeps no record of the subscription.
+    pub fn subscribe(&self, selection: Selection, from: Position) -> Subscription {
+        Subscription {
+            store: self.clone(),
+            selection,
+            position: from,
+            interval: POLL_INTERVAL,
+            page: VecDeque::new(),
+            behind: VecDeque::new(),
+            shrunk: HashSet::new(),
+            push: JoinSet::new(),
+            appended: self.shared.appended.subscribe(),
+            is_due: true,
+            rest_until: Instant::now(),
+        }
+    }
+
+    /// Returns the position behind the last event of each selected stream, for a subscription to new events only.
+    ///
+    /// # Errors
+    /// Fails if no leader answers in time.
+    pub async fn end(&self, selection: &Selection) -> Result<Position, StoreError> {
+        let stream = selection.stream.as_deref();
+        let lengths = self.on_leader(|leader| async move { leader.lengths(stream).await });
+        lengths.await.map(Position)
+    }
+}
+
+/// Delivers each event once, in the order of its stream. It holds at most 200 events, and reads no more until they are taken.
+///
+/// ```no_run
+/// # use beamlink::eventstore::{Position, Selection, Store, StoreError};
+/// # async fn example(store: Store) -> Result<(), StoreError> {
+/// let mut payments = store.subscribe(Selection::all().of_type("paid"), Position::start());
+/// loop {
+///     let event = payments.next().await?;
+///     println!("{} is paid; continue from {:?}", event.stream, payments.position());
+/// }
+/// # }
+/// ```
+#[derive(Debug)]
+#[must_use = "nothing is read until an event is asked for"]
+pub struct Subscription {
+    store: Store,
+    selection: Selection,
+    position: Position,
+    interval: Duration,
+    /// Events that are read and not yet delivered.
+    page: VecDeque<Event>,
+    /// The streams whose length differed from the position at the last scan, with that length.
+    behind: VecDeque<(String, u64)>,
+    /// The streams that were reported as shrunk.
+    shrunk: HashSet<String>,
+    /// At most one task, which ends at a push or after the poll interval.
+    push: JoinSet<()>,
+    appended: watch::Receiver<()>,
+    /// Whether there is a reason to scan the streams.
+    is_due: bool,
+    rest_until: Instant,
+}
+
+impl Subscription {
+    /// Sets how often to look for events that the store did not push: every 500 ms unless set, and at least once a minute.
+    pub fn poll_interval(mut self, interval: Duration) -> Subscription {
+        self.interval = interval.min(LONGEST_WAIT);
+        self
+    }
+
+    /// Returns the position behind the last delivered event. Store it together with the result of that event.
+    pub fn position(&self) -> &Position {
+        &self.position
+    }
+
+    /// Waits for the next event. No event is lost if the future is dropped, so it can be used in `tokio::select!`.
+    ///
+    /// # Errors
+    /// Fails if no leader answers in time, and once with [`StoreError::Shrunk`] for each stream that has lost events. The next call
+    /// continues from the same position.
+    pub async fn next(&mut self) -> Result<Event, StoreError> {
+        loop {
+            if let Some(event) = self.page.pop_front() {
+                self.position
+                    .0
+                    .insert(event.stream.clone(), event.version + 1);
+                if self.selection.accepts(&event) {
+                    return Ok(event);
+                }
+                continue;
+            }
+            let step = match self.behind.front().cloned() {
+                Some((stream, length)) => self.read(stream, length).await,
+                None => self.scan().await,
+            };
+            // A caller that tries again at once must not spin.
+            step.inspect_err(|_| self.rest_until = Instant::now() + PAUSE)?;
+        }
+    }
+
+    /// Reads a page of the first stream that is behind, and then lets the other streams have their turn.
+    async fn read(&mut self, stream: String, length: u64) -> Result<(), StoreError> {
+        let position = self.position.next(&stream);
+        if length < position {
+            self.behind.pop_front();
+            if self.shrunk.insert(stream.clone()) {
+                return Err(StoreError::Shrunk {
+                    stream,
+                    length,
+                    position,
+                });
+            }
+            return Ok(());
+        }
+        let (name, end) = (&stream, position.saturating_add(PAGE).min(length));
+        let page = self
+            .store
+            .on_leader(|leader| async move { leader.events(name, position..end).await });
+        let page = page.await;
+        // After an error, the next scan finds the stream again.
+        self.behind.pop_front();
+        self.page = page?.into();
+        self.shrunk.remove(&stream);
+        if end < length {
+            self.behind.push_back((stream, length));
+        }
+        Ok(())
+    }
+
+    /// Waits for a reason, and then compares the length of each stream with the position.
+    async fn scan(&mut self) -> Result<(), StoreError> {
+        if !self.is_due {
+            tokio::select! {
+                _ = self.push.join_next() => {}
+                _ = self.appended.changed() => {}
+            }
+            self.is_due = true;
+        }
+        sleep_until(self.rest_until).await;
+        self.appended.mark_unchanged();
+        // Listen first, so that an event that the scan misses ends the next wait.
+        self.listen();
+        let stream = self.selection.stream.as_deref();
+        let scanned = self.store.on_leader(|leader| async move {
+            let begin = Instant::now();
+            Ok((leader.lengths(stream).await?, begin.elapsed()))
+        });
+        let (mut lengths, taken) = scanned.await?;
+        // The leader writes nothing while it lists streams, so a subscription takes a twentieth of its time at most.
+        self.rest_until = Instant::now() + (taken * 20).clamp(REST.0, REST.1);
+        self.is_due = false;
+        for seen in self.position.0.keys() {
+            if stream.is_none_or(|stream| stream == seen) && !lengths.contains_key(seen) {
+                lengths.insert(seen.clone(), 0);
+            }
+        }
+        lengths.retain(|stream, length| *length != self.position.next(stream));
+        self.behind = lengths.into_iter().collect();
+        Ok(())
+    }
+
+    fn listen(&mut self) {
+        self.push.try_join_next();
+        if !self.push.is_empty() {
+            return;
+        }
+        let (leader, interval) = (self.store.shared.locator.last_leader(), self.interval);
+        self.push.spawn(async move {
+            match leader {
+                Some(leader) if leader.wait_for_push(interval).await.is_ok() => {}
+                _ => sleep(interval.min(POLL_INTERVAL)).await,
+            }
+        });
+    }
+}
