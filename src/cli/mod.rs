@@ -4,6 +4,7 @@ mod config;
 mod console;
 mod doctor;
 mod epmd;
+mod events;
 mod exit;
 mod explain;
 mod export;
@@ -39,6 +40,7 @@ use clap::{Parser, Subcommand};
 use config::ConfigArgs;
 use doctor::DoctorArgs;
 use epmd::EpmdArgs;
+use events::EventsArgs;
 use exit::Exit;
 use explain::ExplainArgs;
 use gossip::GossipArgs;
@@ -85,6 +87,7 @@ enum Command {
     Pubsub(PubsubArgs),
     Publish(PublishArgs),
     Groups(GroupsArgs),
+    Events(EventsArgs),
     Nodes(NodesArgs),
     Names(NamesArgs),
     Gossip(GossipArgs),
@@ -138,6 +141,7 @@ pub(crate) fn run() -> ExitCode {
         Command::Pubsub(args) => visit::run(args),
         Command::Publish(args) => visit::run(args),
         Command::Groups(args) => visit::run(args),
+        Command::Events(args) => events::run(args),
         Command::Nodes(args) => visit::run(args),
         Command::Names(args) => names::run(&args),
         Command::Gossip(args) => gossip::run(&args),

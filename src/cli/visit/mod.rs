@@ -4,7 +4,7 @@ mod answer;
 mod apply;
 mod failure;
 mod groups;
-mod json;
+pub(crate) mod json;
 mod nodes;
 mod ping;
 mod printed;
@@ -57,6 +57,12 @@ pub(crate) struct Target {
     pub(crate) node: String,
     #[command(flatten)]
     pub(crate) flags: VisitFlags,
+}
+
+impl Target {
+    pub(crate) fn new(node: String, flags: VisitFlags) -> Target {
+        Target { node, flags }
+    }
 }
 
 /// What a command does once it is there.

@@ -1,0 +1,95 @@
+//! Reads the lines of `beamlink events append`.
+
+use std::io::{BufRead, Read as _};
+
+use beamlink::eventstore::NewEvent;
+
+use super::line;
+use crate::encoding::in_utf8;
+
+/// The limit for one line in bytes, and for the whole input if it is UTF-16.
+const LONGEST: usize = 16 << 20;
+
+/// Passes each event to `take` until that returns `false`. Stops at the first line that is not an event.
+pub(super) fn read(
+    mut input: impl BufRead,
+    take: &mut dyn FnMut(NewEvent) -> bool,
+) -> Result<(), String> {
+    let head = input.fill_buf().map_err(unreadable)?;
+    if !matches!(head, [0 | 0xfe | 0xff, ..] | [_, 0, ..]) {
+        return lines(input, take);
+    }
+    let mut bytes = Vec::new();
+    input
+        .take(LONGEST as u64 + 1)
+        .read_to_end(&mut bytes)
+        .map_err(unreadable)?;
+    if bytes.len() > LONGEST {
+        return Err("stdin is not UTF-8 and has more than 16 MiB: convert it to UTF-8".to_owned());
+    }
+    lines(&in_utf8(bytes.into())[..], take)
+}
+
+fn lines(mut input: impl BufRead, take: &mut dyn FnMut(NewEvent) -> bool) -> Result<(), String> {
+    let mut bytes = Vec::new();
+    for number in 1_u64.. {
+        let fault = |what: &str| format!("line {number} of stdin: {what}");
+        bytes.clear();
+        let mut limited = input.by_ref().take(LONGEST as u64 + 1);
+        match limited.read_until(b'\n', &mut bytes).map_err(unreadable)? {
+            0 => break,
+            1..=LONGEST => {}
+            _ => return Err(fault("it has more than 16 MiB")),
+        }
+        let text = std::str::from_utf8(&bytes).map_err(|_| fault("it is not UTF-8"))?;
+        let text = text.trim_start_matches('\u{feff}').trim();
+        if !text.is_empty() && !take(line::parse(text).map_err(|what| fault(&what))?) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn unreadable(error: std::io::Error) -> String {
+    format!("cannot read stdin: {error}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn types(bytes: &[u8]) -> Result<String, String> {
+        let mut types = String::new();
+        read(bytes, &mut |event| {
+            types += &event.event_type;
+            true
+        })?;
+        Ok(types)
+    }
+
+    #[test]
+    fn files_from_windows_are_read() {
+        let text = "\u{feff}{\"type\":\"é\"}\r\n\r\n{\"type\":\"b\"}";
+        let utf16 = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
+        for bytes in [
+            Vec::from(text),
+            utf16(u16::to_le_bytes),
+            utf16(u16::to_be_bytes),
+        ] {
+            assert_eq!(types(&bytes).unwrap(), "éb");
+        }
+    }
+
+    #[test]
+    fn a_fault_names_its_line() {
+        assert_eq!(
+            types(b"\n\xe9").unwrap_err(),
+            "line 2 of stdin: it is not UTF-8"
+        );
+        assert!(
+            types(&vec![b'x'; LONGEST + 1])
+                .unwrap_err()
+                .contains("16 MiB")
+        );
+    }
+}

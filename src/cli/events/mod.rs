@@ -1,0 +1,70 @@
+//! `beamlink events`: the streams of an ExESDB store. Each command is a hidden visit to one node.
+
+mod action;
+mod append;
+mod input;
+mod line;
+mod overview;
+mod read;
+
+use super::exit::Exit;
+use super::settings::VisitFlags;
+use super::visit::{self, Target};
+use action::{Action, OnStore};
+
+/// Append, read and follow the events of an ExESDB store
+#[derive(clap::Args)]
+pub(crate) struct EventsArgs {
+    #[command(subcommand)]
+    action: Subcommand,
+}
+
+#[derive(clap::Subcommand)]
+enum Subcommand {
+    /// Append one event, or the JSON lines on stdin, to a stream
+    ///
+    /// A line is {"type": …, "data": …}, with an optional "id" and "metadata", or a line of `events read --json`.
+    /// Status 16 means that the outcome is unknown.
+    Append(With<append::Append>),
+    /// Print the events of a stream
+    Read(With<read::Read>),
+    /// Print new events until Ctrl+C
+    Tail(With<read::Tail>),
+    /// List the streams and their versions
+    Streams(With<overview::Streams>),
+    /// Show the members and the leader; fail if the store cannot take appends
+    Health(With<overview::Health>),
+}
+
+// The arguments of one command, and those that all have. clap would show a doc comment as help.
+#[derive(clap::Args)]
+struct With<A: clap::Args> {
+    #[command(flatten)]
+    own: A,
+    /// Any member or gateway: name@host, name@host=port, name@host=address:port, or the name of a node on this host
+    #[arg(short, long, env = "BEAMLINK_EVENTS_NODE", default_value = "ex_esdb")]
+    node: String,
+    /// The store [default: the only one]
+    #[arg(short, long, env = "EX_ESDB_STORE_ID")]
+    store: Option<String>,
+    #[command(flatten)]
+    flags: VisitFlags,
+}
+
+pub(crate) fn run(args: EventsArgs) -> Exit {
+    match args.action {
+        Subcommand::Append(args) => run_action(args),
+        Subcommand::Read(args) => run_action(args),
+        Subcommand::Tail(args) => run_action(args),
+        Subcommand::Streams(args) => run_action(args),
+        Subcommand::Health(args) => run_action(args),
+    }
+}
+
+fn run_action(args: With<impl Action + clap::Args>) -> Exit {
+    visit::run(OnStore {
+        target: Target::new(args.node, args.flags),
+        store: args.store.filter(|name| !name.is_empty()),
+        action: args.own,
+    })
+}
