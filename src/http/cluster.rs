@@ -109,6 +109,8 @@ pub(crate) struct Store {
     pub(crate) members: Vec<String>,
     /// More than one if the members disagree.
     pub(crate) leaders: Vec<String>,
+    /// The highest number of streams that a member reports; `None` if none does.
+    pub(crate) streams: Option<u64>,
 }
 
 /// The heartbeats of this node, and the datagrams that arrived at its gossip port, by kind.
@@ -354,6 +356,12 @@ impl Sources<'_> {
             name: name.to_owned(),
             members: names(members),
             leaders: names(leaders),
+            streams: self
+                .survey
+                .services
+                .values()
+                .filter_map(|node| node.streams.get(name).copied())
+                .max(),
         });
         stores.collect()
     }

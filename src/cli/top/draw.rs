@@ -123,7 +123,15 @@ fn stores(top: &Top) -> String {
             store.leaders.join(", ")
         };
         let members = store.members.len();
-        format!("Store {}: {members} members, led by {leader}", store.name)
+        let streams = match store.streams {
+            Some(1) => "1 stream, ".to_owned(),
+            Some(count) => format!("{count} streams, "),
+            None => String::new(),
+        };
+        format!(
+            "Store {}: {members} members, {streams}led by {leader}",
+            store.name
+        )
     });
     stores.collect::<Vec<_>>().join("   ")
 }
@@ -250,7 +258,7 @@ mod tests {
             "reasons": ["1 of 3 peers are up"],
             "nodes": [node("a@h", "up", received), node("b@h", "down", 0), node("zz@h", "up", 0)],
             "edges": [{"from": "zz@h", "to": "a@h", "up": true}, {"from": "zz@h", "to": "b@h", "up": false}],
-            "stores": [{"name": "reg_gh", "members": ["a@h", "b@h"], "leaders": ["a@h"]}],
+            "stores": [{"name": "reg_gh", "members": ["a@h", "b@h"], "leaders": ["a@h"], "streams": 7}],
             "gossip": {"received": {"heartbeat": 5, "undecryptable": 2}, "sent": 7, "not_sent": 0},
             "calls": {"made": 1, "made_failed": 0, "served": 4, "served_failed": 0},
             "findings": [{"code": "cookie-mismatch", "seen": "b@h says no", "severity": "fault", "remedy": "give it ours"}],
@@ -284,7 +292,7 @@ mod tests {
             "not ready: 1 of 3 peers are up",
             "Missing 1",
             "rejected 2",
-            "led by a@h",
+            "2 members, 7 streams, led by a@h",
             "2 kB",
             "not connected",
             "leader",

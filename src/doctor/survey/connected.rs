@@ -12,7 +12,7 @@ use super::peer::Peer;
 use super::questions::{identity, visible_nodes};
 use super::reach::{Obstacle, Reach, Stage};
 use super::services::Services;
-use super::stores::{Stores, stores};
+use super::stores::{Stores, stores, streams};
 use super::swarm::Swarm;
 use crate::NodeName;
 use crate::cluster::{NodeState, Overview};
@@ -30,7 +30,7 @@ const MOST_REFUSED: usize = 64;
 /// Asks the peers of a running node about the cluster, again and again: for a page that somebody looks at.
 ///
 /// Each time, a visible peer is called once, once more if it runs Mnesia, and three times more if it runs stores. Every 20 seconds,
-/// ten more calls ask for what hardly changes, such as its applications, and some more for the state of Swarm if it runs there. No
+/// ten more calls ask for what hardly changes, such as its applications, and some more for the state of Swarm and the number of streams. No
 /// answer is waited for longer than a second.
 ///
 /// ```no_run
@@ -72,6 +72,8 @@ struct Identity {
     facts: Facts,
     /// The answer takes the peer some work.
     swarm: Option<Swarm>,
+    /// The number of streams in each store.
+    streams: BTreeMap<String, u64>,
     at: Instant,
 }
 
@@ -130,6 +132,7 @@ async fn ask(
             creation: info.creation,
             facts: identity(peer).await,
             swarm: None,
+            streams: BTreeMap::new(),
             at: Instant::now(),
         },
     };
@@ -149,6 +152,13 @@ async fn ask(
     };
     let services = Services::ask_again(peer, &known.facts);
     let (stores, swarm, mut services) = tokio::join!(stores, swarm, services);
+    if let Some(stores) = &stores
+        && is_new
+        && known.facts.runs("ex_esdb")
+    {
+        known.streams = streams(peer, stores).await;
+    }
+    services.streams.clone_from(&known.streams);
     examined.stores = stores;
     known.swarm.clone_from(&swarm);
     services.swarm = swarm;

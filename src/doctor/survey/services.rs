@@ -1,5 +1,7 @@
 //! What a node says about the distributed systems that run on it.
 
+use std::collections::BTreeMap;
+
 use super::facts::Facts;
 use super::libraries;
 use super::mnesia::Mnesia;
@@ -14,6 +16,8 @@ use crate::cluster::Library;
 pub struct Services {
     /// Mnesia, running or stopped.
     pub mnesia: Option<Mnesia>,
+    /// The number of streams in each store of ExESDB that runs there. Only a running node asks for it, every 20 seconds.
+    pub streams: BTreeMap<String, u64>,
     /// Swarm, if it runs there.
     pub(in crate::doctor) swarm: Option<Swarm>,
     /// Libraries that give work to guests. Only a visit asks for them: a running node warns of them itself.
@@ -40,6 +44,7 @@ impl Services {
         );
         Services {
             mnesia,
+            streams: BTreeMap::new(),
             swarm,
             libraries,
             tls,

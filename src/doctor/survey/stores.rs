@@ -1,11 +1,15 @@
 //! What a node says about the stores of ExESDB, which khepri and ra keep.
 
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
 use serde::Serialize;
 
 use super::facts::Facts;
 use super::peer::Peer;
+use super::terms::ok;
 use crate::NodeName;
-use crate::term::Term;
+use crate::term::{Atom, Term};
 
 /// What a node says about the stores.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -72,6 +76,27 @@ pub(super) async fn stores(peer: Peer<'_>) -> Option<Vec<Store>> {
         })
     };
     Some(ids.iter().enumerate().filter_map(store).collect())
+}
+
+/// Asks a node of ExESDB for the number of streams in each of its stores. khepri reads it from one entry of its local copy.
+pub(super) async fn streams(peer: Peer<'_>, stores: &Stores) -> BTreeMap<String, u64> {
+    let counts = stores.stores.iter().map(|store| async {
+        let options = "#{props_to_return => [child_list_length], timeout => 1000}";
+        let arguments = vec![
+            Term::Atom(Atom::new(&store.id).ok()?),
+            Term::list([Term::atom("streams")]),
+            Term::parse_erlang(options).ok()?,
+        ];
+        let Term::Map(entries) = ok(peer.get("khepri_adv", "get_many", arguments).await?)? else {
+            return None;
+        };
+        let count = match entries.iter().next() {
+            Some((_, Term::Map(entry))) => entry.get_atom("child_list_length")?.as_int()?,
+            _ => 0,
+        };
+        Some((store.id.clone(), u64::try_from(count).ok()?))
+    });
+    join_all(counts).await.into_iter().flatten().collect()
 }
 
 /// Returns the node of a server of ra, `{Name, Node}`.

@@ -167,6 +167,7 @@ function stores(all) {
     const item = make("div", undefined, "store");
     item.append(make("b", store.name), make("div", "★ " + (store.leaders.join(", ") || "no leader"), "lead"),
       make("div", store.members.length + " members: " + store.members.join(", ")));
+    if (Number.isInteger(store.streams)) item.append(make("div", store.streams + (store.streams === 1 ? " stream" : " streams")));
     return item;
   }));
 }
