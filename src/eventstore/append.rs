@@ -7,8 +7,9 @@ use tokio::time::{Instant, timeout};
 
 use super::error::{AppendError, StoreError};
 use super::event::NewEvent;
-use super::exesdb::{AT_ONCE, Reply, check_stream};
+use super::exesdb::AT_ONCE;
 use super::plan::{Expected, Plan, Step};
+use super::records::{Reply, check_stream};
 use super::store::{Store, persist};
 use super::turns::{Turn, Unanswered};
 use crate::NodeName;
@@ -120,7 +121,11 @@ impl Append<'_> {
                 }
                 Step::Unknown => {
                     let node = self.abandoned.take().unwrap_or(leader.node);
-                    return Ok(self.give_up(StoreError::Unfinished(node)));
+                    let cause = StoreError::failed(
+                        &node,
+                        "it was lost with the request, and other events were stored in its place",
+                    );
+                    return Ok(self.give_up(cause));
                 }
             };
             if let Some(last) = self.failures.get(MOST_FAILURES - 1) {

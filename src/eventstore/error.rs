@@ -29,8 +29,8 @@ pub enum StoreError {
         /// The number of all members.
         members: usize,
     },
-    /// Enough members run, but no majority of them follows one leader.
-    #[error("the members do not agree on a leader; run `beamlink doctor` if this lasts")]
+    /// No majority of the members confirms one leader, for example during an election.
+    #[error("no majority of the members confirms a leader; run `beamlink doctor` if this lasts")]
     NoLeader,
     /// This node of the store has no gateway worker.
     #[error("{0} has no gateway worker; run `beamlink doctor` if this lasts")]

@@ -1,19 +1,20 @@
-//! The requests and records of ExESDB 0.11, and of khepri and ra, in which it keeps its data.
+//! The requests to ExESDB 0.11, and to khepri and ra, in which it keeps its data.
 //!
 //! Reads do not use the gateway worker. It reports a failed read as an empty stream, drops events that it cannot fetch, and leaves
 //! a process with a global name behind for each stream that was read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use super::error::StoreError;
-use super::event::{Event, NewEvent, Payload};
+use super::event::{Event, NewEvent};
 use super::health::View;
 use super::link::{Function, Link, millis, tagged};
+use super::records::{Reply, as_map, event, map, new_event, reply, utf8};
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
-use crate::term::{Atom, Export, Map, Pid, Term};
+use crate::term::{Atom, Export, Pid, Term};
 
 /// The time limit for an answer that a healthy node gives at once.
 pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
@@ -32,17 +33,6 @@ const PUSH: &str = "[{call,1,{remote,1,{atom,1,'Elixir.Registry'},{atom,1,regist
 
 const EVALUATE: Function = ("erl_eval", "exprs");
 const STORE_IDS: Function = ("khepri_cluster", "get_store_ids");
-
-/// The answer of a worker to an append.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Reply {
-    /// The events are stored.
-    Stored,
-    /// Nothing is stored, because the stream has another version.
-    WrongVersion,
-    /// Nothing is stored, because the worker had ended.
-    NoWorker,
-}
 
 /// Returns the stores that `peer` knows, each with the nodes that seem to run it. The request contains no name of a store, because
 /// the node would keep the atom of a misspelt one forever.
@@ -64,29 +54,6 @@ pub(super) async fn stores(
     let others = workers_in(&workers)
         .filter_map(|(id, pid)| Some((id.clone(), pid.node.as_str().parse().ok()?)));
     Ok(own.chain(others).collect())
-}
-
-/// Checks the name of a stream. The worker makes an atom of it, and crashes if that is too long.
-pub(super) fn check_stream(store: &Atom, stream: &str) -> Result<(), StoreError> {
-    check_name(
-        &format!("streams_writer_worker_{}_", store.as_str()),
-        stream,
-    )
-}
-
-/// Checks the names of a snapshot, which become one atom.
-pub(super) fn check_snapshot(store: &Atom, [source, stream]: [&str; 2]) -> Result<(), StoreError> {
-    let prefix = format!("snapshots_writer_{}__", store.as_str());
-    check_name(&prefix, source)?;
-    check_name(&(prefix + source), stream)
-}
-
-fn check_name(prefix: &str, name: &str) -> Result<(), StoreError> {
-    let most = 255_usize.saturating_sub(prefix.chars().count());
-    match name.chars().count() {
-        length if (1..=most).contains(&length) => Ok(()),
-        length => Err(StoreError::Name { length, most }),
-    }
 }
 
 /// A store on one of its nodes.
@@ -379,75 +346,6 @@ fn snapshot_path([source, stream]: [&str; 2], version: Term) -> Term {
     ])
 }
 
-/// Wraps the state in a map. khepri would interpret some other terms, such as funs.
-pub(super) fn snapshot_record(state: &Payload) -> Term {
-    map([
-        ("data", state.term.clone()),
-        ("data_content_type", Term::Int(state.content_type)),
-    ])
-}
-
-/// Returns the state in a record of [`snapshot_record`], and the whole of any other record.
-pub(super) fn snapshot_state(record: Term) -> Payload {
-    let state = as_map(&record).and_then(|map| payload(map, "data", "data_content_type"));
-    state
-        .filter(|state| snapshot_record(state) == record)
-        .unwrap_or_else(|| record.into())
-}
-
-fn reply(answer: &Term) -> Option<Reply> {
-    const WRONG: &str = "wrong_expected_version";
-    if let Some([Term::Int(_)]) = tagged(answer, "ok") {
-        return Some(Reply::Stored);
-    }
-    // The worker adds the current version. The writer, which checks again, does not.
-    let reason = tagged(answer, "error")?.first()?;
-    (reason.as_atom() == Some(WRONG) || tagged(reason, WRONG).is_some())
-        .then_some(Reply::WrongVersion)
-}
-
-fn new_event(event: &NewEvent) -> Term {
-    map([
-        ("__struct__", Term::atom("Elixir.ExESDB.Schema.NewEvent")),
-        ("event_id", event.id.as_str().into()),
-        ("event_type", event.event_type.as_str().into()),
-        ("data", event.data.term.clone()),
-        ("data_content_type", Term::Int(event.data.content_type)),
-        ("metadata", event.metadata.term.clone()),
-        (
-            "metadata_content_type",
-            Term::Int(event.metadata.content_type),
-        ),
-    ])
-}
-
-/// Reads `{ok, EventRecord}`. The store does not check the fields, so each may be any term.
-fn event(stream: &str, version: u64, answer: &Term) -> Option<Event> {
-    let record = as_map(tagged(answer, "ok")?.first()?)?;
-    let text = |key| {
-        let term = record.get_atom(key)?;
-        Some(utf8(term).map_or_else(|| term.to_elixir().to_string(), str::to_owned))
-    };
-    let micros = record.get_atom("created_epoch")?.as_int()?;
-    Some(Event {
-        stream: stream.to_owned(),
-        version,
-        id: text("event_id")?,
-        event_type: text("event_type")?,
-        data: payload(record, "data", "data_content_type")?,
-        metadata: payload(record, "metadata", "metadata_content_type")?,
-        created: UNIX_EPOCH.checked_add(Duration::from_micros(micros.try_into().unwrap_or(0)))?,
-    })
-}
-
-fn payload(record: &Map, key: &str, type_key: &str) -> Option<Payload> {
-    let content_type = record.get_atom(type_key).and_then(Term::as_int);
-    Some(Payload {
-        term: record.get_atom(key)?.clone(),
-        content_type: content_type.unwrap_or(Payload::TERM),
-    })
-}
-
 /// Reads the result of [`WORKERS`]: `{value, [{Store, Pid}], Bindings}`.
 fn workers_in(answer: &Term) -> impl Iterator<Item = (&Atom, &Pid)> {
     let list = tagged(answer, "value").and_then(|rest| rest.first()?.as_list());
@@ -486,26 +384,6 @@ fn export((module, function): Function, arity: u8) -> Term {
     }))
 }
 
-fn map<const N: usize>(fields: [(&'static str, Term); N]) -> Term {
-    Term::Map(
-        fields
-            .into_iter()
-            .map(|(key, value)| (Term::atom(key), value))
-            .collect(),
-    )
-}
-
-fn as_map(term: &Term) -> Option<&Map> {
-    match term {
-        Term::Map(map) => Some(map),
-        _ => None,
-    }
-}
-
-fn utf8(term: &Term) -> Option<&str> {
-    std::str::from_utf8(term.as_binary()?).ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -514,22 +392,6 @@ mod tests {
     fn the_programs_parse() {
         for forms in [WORKERS, PUSH] {
             assert_ne!(program(forms, [])[0], Term::nil());
-        }
-    }
-
-    #[test]
-    fn only_a_wrong_version_proves_that_nothing_is_stored() {
-        for (answer, expected) in [
-            ("{ok, 3}", Some(Reply::Stored)),
-            ("{error, wrong_expected_version}", Some(Reply::WrongVersion)),
-            (
-                "{error, {wrong_expected_version, 3}}",
-                Some(Reply::WrongVersion),
-            ),
-            ("{error, timeout}", None),
-            ("ok", None),
-        ] {
-            assert_eq!(reply(&Term::parse_erlang(answer).unwrap()), expected);
         }
     }
 }

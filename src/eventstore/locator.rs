@@ -98,7 +98,11 @@ impl Locator {
             views.extend(self.views(&(&named - &asked)).await);
             asked.extend(named.clone());
         }
-        for node in views.keys() {
+        // If no member answers, the connections to all of them may have ended.
+        for node in asked
+            .iter()
+            .filter(|node| views.is_empty() || views.contains_key(node))
+        {
             self.link.seek(node);
         }
         let health = Health::of(&views, &asked);
@@ -140,16 +144,13 @@ impl Locator {
         Ok(leader)
     }
 
-    /// Returns the node that was the leader last, without asking anybody.
+    /// Returns the node that was the leader last, without a request.
     pub(super) fn last_leader(&self) -> Option<Replica> {
         let known = self.known.lock().unpoisoned();
         Some(self.replica(known.leader.as_ref()?, AT_ONCE))
     }
 
     async fn find_leader(&self) -> Result<NodeName, StoreError> {
-        if self.link.peers().is_empty() {
-            return Err(StoreError::NotConnected);
-        }
         let mut search = self.search.lock().await;
         let (_, health) = match search.take().filter(|(at, _)| at.elapsed() < PAUSE) {
             Some(recent) => search.insert(recent),
@@ -158,6 +159,9 @@ impl Locator {
                 search.insert((Instant::now(), health))
             }
         };
+        if self.link.peers().is_empty() {
+            return Err(StoreError::NotConnected);
+        }
         health.led_by().cloned()
     }
 

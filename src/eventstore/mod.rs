@@ -14,7 +14,7 @@
 //! ```
 //!
 //! Writes go through the gateway worker on the node of the store's leader. Reads ask the database on that node, so they do not
-//! occupy the worker. No public type contains a request or a record of ExESDB: only `exesdb.rs` knows them.
+//! occupy the worker. No public type contains a request or a record of ExESDB: only `exesdb.rs` and `records.rs` know them.
 
 mod append;
 mod error;
@@ -26,6 +26,7 @@ mod locator;
 mod plan;
 mod position;
 mod read;
+mod records;
 mod snapshot;
 mod store;
 mod subscription;

@@ -54,7 +54,7 @@ pub(super) enum Step {
     Done(u64),
     /// The stream is not as expected, and contains none of the events.
     WrongVersion,
-    /// So many events are stored, and another event follows them.
+    /// This number of events is stored, and another event follows them.
     Partial(usize),
     /// Other events are in their place, but an unanswered request may still overwrite them.
     Unknown,

@@ -6,7 +6,7 @@ use tokio::time::sleep;
 
 use super::error::StoreError;
 use super::event::Payload;
-use super::exesdb::{check_snapshot, snapshot_record, snapshot_state};
+use super::records::{check_snapshot, snapshot_record, snapshot_state};
 use super::store::Store;
 use crate::term::Term;
 

@@ -114,8 +114,11 @@ impl Subscription {
                 Some((stream, length)) => self.read(stream, length).await,
                 None => self.scan().await,
             };
-            // A caller that tries again at once must not spin.
-            step.inspect_err(|_| self.rest_until = Instant::now() + PAUSE)?;
+            if let Err(error) = step {
+                // The next call looks again, but a caller that repeats it at once must not spin.
+                (self.is_due, self.rest_until) = (true, Instant::now() + PAUSE);
+                return Err(error);
+            }
         }
     }
 
@@ -167,7 +170,7 @@ impl Subscription {
             Ok((leader.lengths(stream).await?, begin.elapsed()))
         });
         let (mut lengths, taken) = scanned.await?;
-        // The leader writes nothing while it lists streams, so a subscription takes a twentieth of its time at most.
+        // The leader writes nothing while it lists streams, so scans should take only a twentieth of its time.
         self.rest_until = Instant::now() + (taken * 20).clamp(REST.0, REST.1);
         self.is_due = false;
         for seen in self.position.0.keys() {

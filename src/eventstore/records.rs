@@ -1,0 +1,152 @@
+//! The terms of ExESDB 0.11: events, snapshots, replies, and the names that it can take. It does no I/O.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use super::error::StoreError;
+use super::event::{Event, NewEvent, Payload};
+use super::link::tagged;
+use crate::term::{Atom, Map, Term};
+
+/// The answer of a worker to an append.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Reply {
+    /// The events are stored.
+    Stored,
+    /// Nothing is stored, because the stream has another version.
+    WrongVersion,
+    /// Nothing is stored, because the worker had ended.
+    NoWorker,
+}
+
+/// Checks the name of a stream. The worker makes an atom of it, and crashes if that is too long.
+pub(super) fn check_stream(store: &Atom, stream: &str) -> Result<(), StoreError> {
+    check_name(
+        &format!("streams_writer_worker_{}_", store.as_str()),
+        stream,
+    )
+}
+
+/// Checks the names of a snapshot, which become one atom.
+pub(super) fn check_snapshot(store: &Atom, [source, stream]: [&str; 2]) -> Result<(), StoreError> {
+    let prefix = format!("snapshots_writer_{}__", store.as_str());
+    check_name(&prefix, source)?;
+    check_name(&(prefix + source), stream)
+}
+
+fn check_name(prefix: &str, name: &str) -> Result<(), StoreError> {
+    let most = 255_usize.saturating_sub(prefix.chars().count());
+    match name.chars().count() {
+        length if (1..=most).contains(&length) => Ok(()),
+        length => Err(StoreError::Name { length, most }),
+    }
+}
+
+/// Wraps the state in a map. khepri would interpret some other terms, such as funs.
+pub(super) fn snapshot_record(state: &Payload) -> Term {
+    map([
+        ("data", state.term.clone()),
+        ("data_content_type", Term::Int(state.content_type)),
+    ])
+}
+
+/// Returns the state in a record of [`snapshot_record`], and the whole of any other record.
+pub(super) fn snapshot_state(record: Term) -> Payload {
+    let state = as_map(&record).and_then(|map| payload(map, "data", "data_content_type"));
+    state
+        .filter(|state| snapshot_record(state) == record)
+        .unwrap_or_else(|| record.into())
+}
+
+pub(super) fn reply(answer: &Term) -> Option<Reply> {
+    const WRONG: &str = "wrong_expected_version";
+    if let Some([Term::Int(_)]) = tagged(answer, "ok") {
+        return Some(Reply::Stored);
+    }
+    // The worker adds the current version. The writer, which checks again, does not.
+    let reason = tagged(answer, "error")?.first()?;
+    (reason.as_atom() == Some(WRONG) || tagged(reason, WRONG).is_some())
+        .then_some(Reply::WrongVersion)
+}
+
+pub(super) fn new_event(event: &NewEvent) -> Term {
+    map([
+        ("__struct__", Term::atom("Elixir.ExESDB.Schema.NewEvent")),
+        ("event_id", event.id.as_str().into()),
+        ("event_type", event.event_type.as_str().into()),
+        ("data", event.data.term.clone()),
+        ("data_content_type", Term::Int(event.data.content_type)),
+        ("metadata", event.metadata.term.clone()),
+        (
+            "metadata_content_type",
+            Term::Int(event.metadata.content_type),
+        ),
+    ])
+}
+
+/// Reads `{ok, EventRecord}`. The store does not check the fields, so each may be any term.
+pub(super) fn event(stream: &str, version: u64, answer: &Term) -> Option<Event> {
+    let record = as_map(tagged(answer, "ok")?.first()?)?;
+    let text = |key| {
+        let term = record.get_atom(key)?;
+        Some(utf8(term).map_or_else(|| term.to_elixir().to_string(), str::to_owned))
+    };
+    let micros = record.get_atom("created_epoch")?.as_int()?;
+    Some(Event {
+        stream: stream.to_owned(),
+        version,
+        id: text("event_id")?,
+        event_type: text("event_type")?,
+        data: payload(record, "data", "data_content_type")?,
+        metadata: payload(record, "metadata", "metadata_content_type")?,
+        created: UNIX_EPOCH.checked_add(Duration::from_micros(micros.try_into().unwrap_or(0)))?,
+    })
+}
+
+fn payload(record: &Map, key: &str, type_key: &str) -> Option<Payload> {
+    let content_type = record.get_atom(type_key).and_then(Term::as_int);
+    Some(Payload {
+        term: record.get_atom(key)?.clone(),
+        content_type: content_type.unwrap_or(Payload::TERM),
+    })
+}
+
+pub(super) fn map<const N: usize>(fields: [(&'static str, Term); N]) -> Term {
+    Term::Map(
+        fields
+            .into_iter()
+            .map(|(key, value)| (Term::atom(key), value))
+            .collect(),
+    )
+}
+
+pub(super) fn as_map(term: &Term) -> Option<&Map> {
+    match term {
+        Term::Map(map) => Some(map),
+        _ => None,
+    }
+}
+
+pub(super) fn utf8(term: &Term) -> Option<&str> {
+    std::str::from_utf8(term.as_binary()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_wrong_version_proves_that_nothing_is_stored() {
+        for (answer, expected) in [
+            ("{ok, 3}", Some(Reply::Stored)),
+            ("{error, wrong_expected_version}", Some(Reply::WrongVersion)),
+            (
+                "{error, {wrong_expected_version, 3}}",
+                Some(Reply::WrongVersion),
+            ),
+            ("{error, timeout}", None),
+            ("ok", None),
+        ] {
+            assert_eq!(reply(&Term::parse_erlang(answer).unwrap()), expected);
+        }
+    }
+}
