@@ -1,0 +1,210 @@
+//! The library on a healthy store.
+
+use std::time::Duration;
+
+use beamlink::eventstore::Expected::{Any, Exists, NoStream, Version};
+use beamlink::eventstore::{
+    AppendError, NewEvent, Pages, Payload, Position, Selection, Store, StoreError,
+};
+use futures_util::TryStreamExt as _;
+use serde::{Deserialize, Serialize};
+
+use crate::ground::{Ground, on_ground};
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Measured {
+    degrees: u32,
+}
+
+#[test]
+fn a_healthy_store() {
+    on_ground(
+        "a_healthy_store",
+        &[
+            versions_are_checked,
+            pages_go_both_ways,
+            elixir_and_rust_read_each_other,
+            snapshots_are_kept,
+            harmful_requests_are_refused,
+            subscriptions_need_no_pushes,
+            a_push_is_only_a_hint,
+            the_store_has_the_faults_that_the_client_avoids,
+            crate::commands::the_page_gets_the_number_of_streams,
+        ],
+    );
+}
+
+fn versions_are_checked(ground: &mut Ground) {
+    let wrong = |expected, current| Err(AppendError::WrongVersion { expected, current });
+    let stream = "a/b c$é";
+    assert_eq!(ground.run(ground.store.streams()), Ok([].into()));
+    for (expected, ids, result) in [
+        (Exists, "a", wrong(Exists, None)),
+        (NoStream, "a b", Ok(1)),
+        (NoStream, "a b", Ok(1)),
+        (NoStream, "a b c", Ok(2)),
+        (NoStream, "a x", Err(AppendError::Partial { stored: 1 })),
+        (NoStream, "x", wrong(NoStream, Some(2))),
+        (Version(7), "x", wrong(Version(7), Some(2))),
+        (Version(2), "d", Ok(3)),
+        (Exists, "e", Ok(4)),
+        (Any, "", Err(AppendError::Count(0))),
+        (Any, &"x ".repeat(1001), Err(AppendError::Count(1001))),
+    ] {
+        assert_eq!(ground.append(stream, expected, ids), result, "{ids}");
+    }
+    assert_eq!(ground.ids(stream), "a b c d e");
+    assert_eq!(ground.run(ground.store.version("*")), Ok(None));
+    assert_eq!(
+        ground.run(ground.store.streams()),
+        Ok([(stream.to_owned(), 4)].into())
+    );
+}
+
+fn pages_go_both_ways(ground: &mut Ground) {
+    ground.append("pages", Any, "a b c d e").unwrap();
+    let ids = |pages: Pages| -> Vec<String> {
+        let pages = pages
+            .into_stream()
+            .map_ok(|page| page.into_iter().map(|event| event.id).collect::<String>());
+        ground.run(pages.try_collect()).unwrap()
+    };
+    let read = || ground.store.read("pages").page_size(2);
+    assert_eq!(ids(read()), ["ab", "cd", "e"]);
+    assert_eq!(ids(read().backwards().from(3).limit(3)), ["dc", "b"]);
+    assert!(ids(ground.store.read("missing").backwards()).is_empty());
+}
+
+fn elixir_and_rust_read_each_other(ground: &mut Ground) {
+    let (leader, data) = (ground.leader(), Measured { degrees: 21 });
+    let events = [NewEvent::new("term", &data), NewEvent::json("json", &data)].map(Result::unwrap);
+    ground
+        .run(ground.store.append("both", Any, &events))
+        .unwrap();
+    let seen = ground.ask(leader, r#"Enum.map(read("both"), & &1.data)"#);
+    assert_eq!(seen, r#"[%{degrees: 21}, "{\"degrees\":21}"]"#);
+    ground.ask(leader, r#"append("both", <<255>>)"#);
+    let read = ground.run(ground.store.read("both").all()).unwrap();
+    assert_eq!(NewEvent::from(read[1].clone()), events[1]);
+    assert_eq!(read[2].id, "<<255>>");
+    for event in read {
+        assert_eq!(event.data.decode::<Measured>().unwrap(), data);
+    }
+}
+
+fn snapshots_are_kept(ground: &mut Ground) {
+    let leader = ground.leader();
+    ground.ask(leader, r#"GenServer.cast(worker(), {:record_snapshot, :reg_gh, "sum", "pages", 1, %{degrees: 3}})"#);
+    ground.run(async {
+        assert_eq!(
+            ground.store.snapshots("other", "pages").latest().await,
+            Ok(None)
+        );
+        let (snapshots, state) = (
+            ground.store.snapshots("sum", "pages"),
+            Payload::json(&7).unwrap(),
+        );
+        snapshots.save(10, &Payload::default()).await.unwrap();
+        snapshots.save(10, &state).await.unwrap();
+        assert_eq!(snapshots.versions().await, Ok(vec![1, 10]));
+        assert_eq!(snapshots.latest().await, Ok(Some((10, state))));
+        snapshots.delete(10).await.unwrap();
+        let of_elixir = Payload::new(&Measured { degrees: 3 }).unwrap();
+        assert_eq!(snapshots.latest().await, Ok(Some((1, of_elixir))));
+    });
+}
+
+fn harmful_requests_are_refused(ground: &mut Ground) {
+    let workers = ground.ask(0, "Enum.sort(workers())");
+    for length in [0, 227] {
+        let refused = AppendError::NotStored(StoreError::Name { length, most: 226 });
+        assert_eq!(ground.append(&"é".repeat(length), Any, "a"), Err(refused));
+    }
+    assert_eq!(ground.append(&"é".repeat(226), Any, "a"), Ok(0));
+    let save = |length| {
+        ground.run(
+            ground
+                .store
+                .snapshots("s", &"x".repeat(length))
+                .save(0, &Payload::default()),
+        )
+    };
+    assert_eq!(
+        save(230),
+        Err(StoreError::Name {
+            length: 230,
+            most: 229
+        })
+    );
+    assert_eq!(save(229), Ok(()));
+    let error = ground
+        .run(Store::open(&ground.node, "misspelt_store"))
+        .unwrap_err();
+    assert!(matches!(error, StoreError::NoStore { known, .. } if known == ["reg_gh"]));
+    assert!(
+        ground.cluster.members[0]
+            .ask(r#"String.to_existing_atom("misspelt_store")"#)
+            .is_err()
+    );
+    assert_eq!(ground.ask(0, "Enum.sort(workers())"), workers);
+}
+
+fn subscriptions_need_no_pushes(ground: &mut Ground) {
+    let (leader, selection) = (ground.leader(), Selection::all().of_type("measured"));
+    let end = ground.run(ground.store.end(&selection)).unwrap();
+    let mut events = ground.store.subscribe(selection, end.with("lost", 3));
+    let shrunk = ground.run(events.next());
+    assert!(matches!(
+        shrunk,
+        Err(StoreError::Shrunk {
+            length: 0,
+            position: 3,
+            ..
+        })
+    ));
+    ground.append("live", Any, "other_type").unwrap();
+    for id in ["a", "b"] {
+        ground.ask(leader, &format!("append(\"live\", {id:?})"));
+        assert_eq!(ground.run(events.next()).unwrap().id, id);
+    }
+    assert_eq!(events.position().next("live"), 3);
+}
+
+fn a_push_is_only_a_hint(ground: &mut Ground) {
+    let (leader, interval) = (ground.leader(), Duration::from_secs(60));
+    let listeners = r#"Registry.lookup(:ex_esdb_events, "reg_gh:$all")"#;
+    ground.wait(leader, &format!("{listeners} == []"));
+    ground.append("pushed", Any, "a").unwrap();
+    let mut events = ground
+        .store
+        .subscribe(Selection::stream("pushed"), Position::start())
+        .poll_interval(interval);
+    assert_eq!(ground.run(events.next()).unwrap().id, "a");
+    ground.wait(leader, &format!("{listeners} != []"));
+    ground.ask(leader, r#"append("pushed", "b"); push("never stored")"#);
+    let next = ground.run(async { tokio::time::timeout(interval / 2, events.next()).await });
+    assert_eq!(next.unwrap().unwrap().id, "b");
+}
+
+/// On the real ExESDB, this shows that the stand-in has the right faults.
+fn the_store_has_the_faults_that_the_client_avoids(ground: &mut Ground) {
+    let leader = ground.leader();
+    ground.wait(leader, r#"loses_events?("raced")"#);
+    let requests = [
+        r#"{:append_events, :reg_gh, "bad", [%{}]}"#,
+        r#"{:append_events, :reg_gh, "bad", {event("a")}}"#,
+        r#"{:append_events, :reg_gh, "bad", :no_stream, []}"#,
+        r#"{:append_events, :reg_gh, String.duplicate("x", 227), []}"#,
+        r#"{:append_events, :other, "bad", []}"#,
+        "{:unknown}",
+    ];
+    for (at, request) in requests.iter().enumerate() {
+        ground.wait(at % 3, "worker() != nil");
+        assert_eq!(
+            ground.ask(at % 3, &format!("crashes?({request})")),
+            "true",
+            "{request}"
+        );
+    }
+    assert_eq!(ground.append("bad", NoStream, "a"), Ok(0));
+}

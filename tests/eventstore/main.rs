@@ -1,0 +1,9 @@
+//! The client for ExESDB, against three nodes on loopback. `interop::EventStore` says how to run the tests on the real ExESDB.
+//!
+//! A cluster takes seconds to start, so each test runs several checks on one.
+
+mod chaos;
+mod client;
+mod commands;
+mod faults;
+mod ground;
