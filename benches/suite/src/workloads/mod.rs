@@ -4,6 +4,7 @@ mod bulk;
 mod calls;
 mod commands;
 mod crowd;
+mod eventstore;
 mod gossip;
 mod growth;
 mod memory;
@@ -104,6 +105,11 @@ pub(crate) const GROUPS: &[Group] = &[
         name: "pubsub",
         title: "Phoenix.PubSub",
         measure: pubsub::measure,
+    },
+    Group {
+        name: "eventstore",
+        title: "ExESDB",
+        measure: eventstore::measure,
     },
     Group {
         name: "tls",

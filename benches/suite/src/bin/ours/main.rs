@@ -4,6 +4,7 @@
 
 mod calls;
 mod crowd;
+mod eventstore;
 mod gossip;
 mod handshake;
 mod messages;

@@ -13,7 +13,7 @@ use beamlink::tls::TlsOptions;
 use beamlink::{Cookie, GossipSecret, Node, NodeName};
 
 use crate::messages::Sink;
-use crate::{Answer, calls, gossip, messages, number, pubsub, terms, typed};
+use crate::{Answer, calls, eventstore, gossip, messages, number, pubsub, terms, typed};
 
 /// How many nodes have come, and gone.
 #[derive(Debug, Default)]
@@ -97,6 +97,10 @@ async fn request(node: &Node, seen: &Seen, sink: &mut Option<Sink>, words: &[&st
         },
         ["broadcast", count] => pubsub::broadcast(node, number(count)?).await,
         ["there_and_back", count] => pubsub::there_and_back(node, number(count)?).await,
+        ["appends", prefix, tasks, each] => {
+            eventstore::appends(node, prefix, number(tasks)?, number(each)?).await
+        }
+        ["reads", stream, times] => eventstore::reads(node, stream, number(times)?).await,
         ["spawn", count] => {
             for _ in 0..number::<usize>(count)? {
                 node.spawn(idle);

@@ -1,0 +1,77 @@
+//! Appends to and reads from a store of three members, beside `ExESDBGater.API` on a gateway node. [`EventStore`] says how to
+//! measure the real ExESDB instead of its stand-in.
+
+use interop::{BeamNode, EventStore};
+
+use super::{Measured, Plan};
+use crate::cores::{self, FAR, NEAR};
+use crate::failure::Failure;
+use crate::lab::{COOKIE, Lab};
+use crate::row::{Cells, OURS, Row, Target};
+
+const APPENDS: usize = 1_000;
+const TASKS: usize = 20;
+/// How often a stream is read in a round.
+const READS: usize = 10;
+const ELIXIR: &str = "Elixir";
+
+pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
+    let epmd = lab.epmd.port();
+    let store = cores::on(FAR, || EventStore::start(COOKIE, epmd))?;
+    let mut gateway = cores::on(NEAR, || store.gateway());
+    let mut ours = lab
+        .programs
+        .node(NEAR, "zz_maint_events@localhost", epmd, 60, 0)?;
+    for member in &store.members {
+        ours.ask(&format!("connect {}", member.name()))?;
+    }
+    let count = plan.of(APPENDS);
+    let [mut single, mut many, mut reads] = <[Cells; 3]>::default();
+    for round in 0..plan.rounds {
+        for (tasks, cells) in [(1, &mut single), (TASKS, &mut many)] {
+            let (name, each) = (format!("{round}-{tasks}"), count / tasks);
+            cells.add(
+                OURS,
+                ours.one(&format!("appends rust-{name} {tasks} {each}"))?,
+            );
+            let call = format!("appends(\"elixir-{name}\", {tasks}, {each})");
+            cells.add(ELIXIR, rate(&mut gateway, &call)?);
+        }
+        let stream = format!("elixir-{round}-1-1");
+        reads.add(OURS, ours.one(&format!("reads {stream} {READS}"))?);
+        reads.add(
+            ELIXIR,
+            rate(
+                &mut gateway,
+                &format!("reads({stream:?}, {count}, {READS})"),
+            )?,
+        );
+    }
+    // The speed of the stand-in says little about that of ExESDB, so its rows have no target.
+    let (kind, targets) = if store.is_real() {
+        ("ExESDB", vec![Target::at_least(1.0).times([ELIXIR])])
+    } else {
+        ("stand-in", Vec::new())
+    };
+    let rows = [
+        ("appends by 1 task", single),
+        (&*format!("appends by {TASKS} tasks"), many),
+        ("reads in pages of 200", reads),
+    ]
+    .map(|(what, cells)| {
+        Row::new(
+            "eventstore",
+            format!("{what}, {kind}"),
+            "events/s",
+            cells,
+            targets.clone(),
+        )
+    });
+    Ok(Vec::from(rows).into())
+}
+
+fn rate(gateway: &mut BeamNode, call: &str) -> Result<f64, Failure> {
+    let said = gateway.ask(&format!("Fixture.EventStore.{call}"));
+    let rate = said.as_ref().ok().and_then(|text| text.parse().ok());
+    rate.ok_or_else(|| Failure(format!("{call}: {said:?}")))
+}
