@@ -44,7 +44,7 @@ impl EventStore {
     /// # Panics
     /// Panics if the store does not start.
     pub fn start(cookie: &str, epmd_port: u16) -> Result<EventStore, Missing> {
-        let otp = std::env::var("TEST_OTP").map_or_else(|_| Otp::host(), |name| Otp::of(&name))?;
+        let otp = Otp::chosen()?;
         let mut sources = [("EX_ESDB_PATH", FROM_PATH), ("EX_ESDB_IMAGE", FROM_IMAGE)].into_iter();
         let real =
             sources.find_map(|(name, script)| Some(copy(&otp, script, std::env::var_os(name)?)));

@@ -1,23 +1,18 @@
 //! `beamlink events read` and `beamlink events tail`.
 
-use std::cell::Cell;
 use std::time::Duration;
 
 use beamlink::eventstore::{Event, Position, Selection, Store, StoreError};
 use beamlink::node::Visitor;
-use rustix::process::{Signal, getpid, kill_process};
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::action::Action;
 use super::line;
 use crate::cli::console;
 use crate::cli::exit::Exit;
+use crate::cli::follow::{Follow, suspend};
 use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
-use crate::cli::visit::{Answer, Failure, connect};
-
-/// The time in which the connection is closed before the process stops.
-const CLOSING: Duration = Duration::from_millis(20);
+use crate::cli::visit::{Answer, Failure};
 
 #[derive(clap::Args)]
 pub(super) struct Read {
@@ -72,20 +67,13 @@ pub(super) struct Tail {
     /// Begin with the first event of each stream
     #[arg(long, conflicts_with = "from")]
     from_start: bool,
-    /// End after so many events
-    #[arg(short, long, value_parser = clap::value_parser!(u64).range(1..))]
-    count: Option<u64>,
-    #[arg(skip)]
-    is_following: Cell<bool>,
+    #[command(flatten)]
+    follow: Follow,
 }
 
 impl Action for Tail {
-    /// Without `--count`, the time limit is the end that the user wants.
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
-        match self.count {
-            None if self.is_following.get() => Ok(Answer::printed()),
-            _ => Err(Failure::timeout(limit)),
-        }
+        self.follow.timed_out(limit)
     }
 
     async fn run(
@@ -110,8 +98,7 @@ impl Tail {
         visitor: &Visitor,
         settings: &Visit,
     ) -> Result<(), Failure> {
-        let mut suspend =
-            signal(SignalKind::from_raw(Signal::TSTP.as_raw())).map_err(not_started)?;
+        let mut suspend = suspend::requests().map_err(not_started)?;
         let streams = self
             .stream
             .as_deref()
@@ -132,9 +119,8 @@ impl Tail {
             None if self.from_start => Position::start(),
             None => end,
         };
-        self.is_following.set(true);
         let mut events = store.subscribe(selection.clone(), position);
-        let mut left = self.count.unwrap_or(u64::MAX);
+        let mut left = self.follow.begin().unwrap_or(u64::MAX);
         let (mut later_visit, mut printing) = (None, None);
         while left > 0 {
             // The event that is being printed is kept outside of this future, which Ctrl+Z drops.
@@ -155,8 +141,8 @@ impl Tail {
                     Err(error) => console::warning(error),
                 },
                 _ = suspend.recv() => {
-                    stop_process(later_visit.as_ref().unwrap_or(visitor)).await;
-                    let visitor = &*later_visit.insert(connect(settings).await?);
+                    let next = suspend::until_continued(later_visit.as_ref().unwrap_or(visitor), settings).await?;
+                    let visitor = &*later_visit.insert(next);
                     let store = Store::open(visitor, store.name()).await?;
                     events = store.subscribe(selection.clone(), events.position().clone());
                 }
@@ -164,14 +150,6 @@ impl Tail {
         }
         Ok(())
     }
-}
-
-/// Disconnects and stops this process. The node would otherwise log that our ticks do not come.
-async fn stop_process(visitor: &Visitor) {
-    visitor.runtime().stop();
-    tokio::time::sleep(CLOSING).await;
-    // If this fails, the command just goes on.
-    let _ = kill_process(getpid(), Signal::STOP);
 }
 
 fn not_started(error: std::io::Error) -> Failure {

@@ -1,6 +1,7 @@
-//! Prints what a [`Relay`] sends until the user ends the command: the common part of `pubsub` and `logs`.
+//! The common parts of commands that print until the user ends them: `pubsub`, `logs` and `events tail`.
 
 mod printer;
+pub(super) mod suspend;
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -8,23 +9,18 @@ use std::time::Duration;
 use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::term::Term;
-use rustix::process::{Signal, getpid, kill_process};
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::exit::Exit;
 use super::script::{Relay, Relayed, Script};
 use super::settings::Visit;
 use super::signals::Signals;
-use super::visit::{Answer, Failure, connect};
+use super::visit::{Answer, Failure};
 use printer::Printer;
 
-/// The time in which the connection is closed before the process stops.
-const CLOSING: Duration = Duration::from_millis(20);
-
-/// The flags of a command that follows a relay.
+/// When such a command ends by itself.
 #[derive(clap::Args)]
 pub(super) struct Follow {
-    /// End after so many messages
+    /// End after printing so many
     #[arg(short, long, value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
     #[arg(skip)]
@@ -32,6 +28,12 @@ pub(super) struct Follow {
 }
 
 impl Follow {
+    /// Notes that the command has begun to follow, and returns how many items it should print. `None` means all.
+    pub(super) fn begin(&self) -> Option<u64> {
+        self.is_following.set(true);
+        self.count
+    }
+
     /// Returns the result of a command whose time is over. Without `--count`, the time limit is the end that the user wants.
     pub(super) fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
         match self.count {
@@ -53,24 +55,17 @@ impl Follow {
     ) -> Result<Answer, Failure> {
         let not_started = |error| Failure::new(Exit::NotStarted, error);
         let mut signals = Signals::new().map_err(not_started)?;
-        let suspend = SignalKind::from_raw(Signal::TSTP.as_raw());
-        let mut suspend = signal(suspend).map_err(not_started)?;
-        let mut printer = Printer::new(show, settings.json, self.count);
-        self.is_following.set(true);
+        let mut suspend = suspend::requests().map_err(not_started)?;
+        let mut printer = Printer::new(show, settings.json, self.begin());
         let mut later = None;
         loop {
             let visitor = later.as_ref().unwrap_or(visitor);
             tokio::select! {
                 printed = print(visitor, script, &mut printer) => break printed?,
                 _ = signals.next() => break,
-                _ = suspend.recv() => {
-                    // The node would wait for our ticks, and log that they do not come.
-                    visitor.runtime().stop();
-                    tokio::time::sleep(CLOSING).await;
-                    let _ = kill_process(getpid(), Signal::STOP);
-                }
+                _ = suspend.recv() => {}
             }
-            later = Some(connect(settings).await?);
+            later = Some(suspend::until_continued(visitor, settings).await?);
         }
         Ok(Answer::printed())
     }

@@ -8,7 +8,7 @@ use ratatui::widgets::{Block, Paragraph, Wrap};
 
 use super::hour;
 use super::model::{Pane, Sort, Top};
-use super::style::{BAD, HEAD, SOFT, amount, cut, time};
+use super::style::{BAD, HEAD, SOFT, amount, cut, key_bar, time};
 use super::table;
 use crate::http::State;
 
@@ -225,13 +225,7 @@ fn keys(frame: &mut Frame<'_>, top: &Top, area: Rect) {
             ("F7", "Events"),
             ("F10", "Quit"),
         ];
-        let spans = keys.into_iter().flat_map(|(key, name)| {
-            [
-                Span::from(key),
-                Span::styled(name, Style::new().bg(Color::Cyan).fg(Color::Black)),
-            ]
-        });
-        spans.collect()
+        key_bar(&keys)
     };
     frame.render_widget(Paragraph::new(line).wrap(Wrap { trim: false }), area);
 }

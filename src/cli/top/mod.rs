@@ -54,8 +54,7 @@ pub(crate) fn run(args: TopArgs) -> Exit {
     let delay = args.delay.clamp(SHORTEST_DELAY, LONGEST_DELAY);
     let url = match args.watched {
         Some(node) if is_node(&node) => {
-            let flags = args.flags;
-            let target = Target { node, flags };
+            let target = Target::new(node, args.flags);
             return visit::run(TopNode { target, delay });
         }
         Some(url) => format!("{}/api/cluster", url.trim_end_matches('/')),

@@ -54,9 +54,9 @@ pub(crate) const AS_LONG_AS_IT_TAKES: Duration = Duration::from_secs(31_536_000)
 pub(crate) struct Target {
     /// name@host, name@host=port or name@host=address:port (without EPMD), or the name of a node on this host
     #[arg(value_name = "NODE")]
-    pub(crate) node: String,
+    node: String,
     #[command(flatten)]
-    pub(crate) flags: VisitFlags,
+    flags: VisitFlags,
 }
 
 impl Target {

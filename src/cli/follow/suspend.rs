@@ -1,0 +1,31 @@
+//! Ctrl+Z during a visit. The command disconnects before it stops, or the node would log that its ticks do not come.
+
+use std::io;
+use std::time::Duration;
+
+use beamlink::node::Visitor;
+use rustix::process::{Signal, getpid, kill_process};
+use tokio::signal::unix::{self, SignalKind};
+
+use crate::cli::settings::Visit;
+use crate::cli::visit::{Failure, connect};
+
+/// The time in which the connection is closed before the process stops.
+const CLOSING: Duration = Duration::from_millis(20);
+
+/// Returns the stream of SIGTSTP, which no longer stops the process.
+pub(crate) fn requests() -> io::Result<unix::Signal> {
+    unix::signal(SignalKind::from_raw(Signal::TSTP.as_raw()))
+}
+
+/// Ends the visit and stops this process. Returns a new visit when the process is continued.
+pub(crate) async fn until_continued(
+    visitor: &Visitor,
+    settings: &Visit,
+) -> Result<Visitor, Failure> {
+    visitor.runtime().stop();
+    tokio::time::sleep(CLOSING).await;
+    // If this fails, the command just goes on.
+    let _ = kill_process(getpid(), Signal::STOP);
+    connect(settings).await
+}
