@@ -26,7 +26,7 @@ impl LastLife {
         let mut builder = DirBuilder::new();
         builder.recursive(true).mode(0o700).create(folder)?;
         let found = fs::symlink_metadata(folder)?;
-        let own = fs::metadata("/proc/self").map_or(found.uid(), |own| own.uid());
+        let own = rustix::process::geteuid().as_raw();
         if !found.is_dir() || found.uid() != own {
             let message = "it is no folder of this user";
             return Err(io::Error::new(ErrorKind::PermissionDenied, message));

@@ -26,12 +26,12 @@ impl Usage {
     }
 }
 
-/// Returns the second field of `statm` (proc(5)). It counts pages, which have 4 KiB on all supported machines.
+/// Returns `VmRSS` of `status` (proc(5)) in bytes. `statm` counts pages, whose size differs between arm64 kernels.
 fn resident() -> Option<u64> {
-    const PAGE: u64 = 4096;
-    let statm = fs::read_to_string("/proc/self/statm").ok()?;
-    let pages: u64 = statm.split(' ').nth(1)?.parse().ok()?;
-    Some(pages * PAGE)
+    let status = fs::read_to_string("/proc/self/status").ok()?;
+    let (_, rest) = status.split_once("\nVmRSS:")?;
+    let kib: u64 = rest.split_whitespace().next()?.parse().ok()?;
+    Some(kib * 1024)
 }
 
 /// Adds the first fields of `schedstat` (proc(5)) of all threads: their nanoseconds on a CPU.

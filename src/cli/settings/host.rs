@@ -1,14 +1,13 @@
 //! I/O: finds the name of this host as OTP does (`inet_config.erl`).
 
 use std::net::IpAddr;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use beamlink::discovery::own_address;
 
 /// Returns the id of the user that runs this process.
 pub(super) fn uid() -> u32 {
-    std::fs::metadata("/proc/self").map_or(0, |own| own.uid())
+    rustix::process::geteuid().as_raw()
 }
 
 /// Returns the address of this host under which `peer` reaches it. If no peer is known yet: its first address that others can
