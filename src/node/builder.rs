@@ -9,73 +9,23 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::last_life::{LastLife, RENEWAL};
+use super::parent::Parent;
+use super::start_error::StartError;
 use super::{Node, NodeHandle};
 use crate::cluster::{self, Demand, Entrance, ScoutAddress, Shared};
 use crate::discovery::{Heartbeats, Prepared, Strategy, Wanted, is_here};
 use crate::dist::HandshakeError;
-use crate::epmd::{EpmdError, EpmdKeeper, EpmdMode, EpmdSettings};
-use crate::gossip::{Gossip, GossipError, GossipSocket};
+use crate::epmd::{EpmdKeeper, EpmdMode, EpmdSettings};
+use crate::gossip::{Gossip, GossipSocket};
 use crate::runtime::{DialError, Listener, PeerAddress, Runtime, RuntimeSettings, VisitSettings};
 use crate::tls::Tls;
-use crate::{Cookie, NodeName, NodeNameError, otp};
+use crate::{Cookie, NodeName, otp};
 
 /// How long a resolver may take to say where our own name leads.
 const ELSEWHERE: Duration = Duration::from_secs(1);
 
 /// For a guard that is too long for a clock.
 const FOREVER: Duration = Duration::from_secs(365 * 24 * 3600);
-
-/// Why a node did not start.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum StartError {
-    /// The text is not a valid node name.
-    #[error(transparent)]
-    Name(#[from] NodeNameError),
-    /// No cookie was given.
-    #[error(
-        "no cookie was given: peers compare it, so it must be the one of the cluster (RELEASE_COOKIE)"
-    )]
-    NoCookie,
-    /// The port for connections from peers cannot be had.
-    #[error("cannot listen for peers on {address}: {error}; choose another --dist-port")]
-    Listen {
-        /// Where we tried to listen.
-        address: SocketAddr,
-        /// What the system said.
-        error: std::io::Error,
-    },
-    /// The name could not be registered.
-    #[error(transparent)]
-    Epmd(#[from] EpmdError),
-    /// Where the host of our name leads, another node has that name.
-    #[error("name taken: {name} runs at {address}, which is not this node; choose another --name")]
-    NameElsewhere {
-        /// The name.
-        name: NodeName,
-        /// Where the other one takes connections.
-        address: SocketAddr,
-    },
-    /// The gossip socket cannot be had.
-    #[error(transparent)]
-    Gossip(#[from] GossipError),
-    /// The folder for what outlives the node cannot be used.
-    #[error("{}: {error}; give another --state-dir, or none", folder.display())]
-    StateFolder {
-        /// Which folder.
-        folder: PathBuf,
-        /// What the system said.
-        error: std::io::Error,
-    },
-    /// The settings of TLS have no certificate, and nodes that dial this one need to see it.
-    #[error(
-        "TLS needs a certificate, because other nodes dial this one: give --tls-cert and --tls-key"
-    )]
-    NoCertificate,
-    /// Without EPMD nobody can look our port up, so it must be a known one.
-    #[error("without EPMD the port must be fixed: give --dist-port")]
-    NoPort,
-}
 
 /// What a node will be.
 #[derive(Debug, Clone)]
@@ -104,6 +54,7 @@ pub struct NodeBuilder {
     state_folder: Option<PathBuf>,
     cluster: cluster::MembershipConfig,
     tls: Option<Tls>,
+    pub(super) parent: Option<Parent>,
 }
 
 impl NodeBuilder {
@@ -130,6 +81,7 @@ impl NodeBuilder {
             state_folder: None,
             cluster: cluster::MembershipConfig::default(),
             tls: None,
+            parent: None,
         }
     }
 
@@ -340,14 +292,15 @@ impl NodeBuilder {
     }
 
     /// Starts it: listens, registers the name, and only then lets others know of it. It must be called inside a tokio
-    /// runtime.
+    /// runtime. A [supervised](NodeBuilder::from_stdin) node also connects to its parent.
     ///
     /// # Errors
     /// See [`StartError`].
     pub async fn start(self) -> Result<Node, StartError> {
         let name = NodeName::new(&self.name)?;
         let cookie = self.cookie.clone().ok_or(StartError::NoCookie)?;
-        if self.epmd_mode == EpmdMode::None && self.dist_port == 0 {
+        // A supervised node dials its parent, so nobody has to know its port.
+        if self.epmd_mode == EpmdMode::None && self.dist_port == 0 && self.parent.is_none() {
             return Err(StartError::NoPort);
         }
         #[cfg(feature = "tls")]
@@ -441,14 +394,19 @@ impl NodeBuilder {
             address: self.peer_port.map_or(epmd_address, PeerAddress::Port),
             ended: ended.clone(),
         };
-        Ok(Node {
+        let node = Node {
             driver: tokio::spawn(driver.run(peer_events, ended)),
             handle,
             functions,
             epmd,
             dist_port,
+            parent: self.parent,
             _alive: alive,
-        })
+        };
+        if let Some(parent) = &node.parent {
+            parent.connect(&node.handle).await?;
+        }
+        Ok(node)
     }
 }
 

@@ -1,7 +1,7 @@
 //! One error for programs that do several things.
 
 use crate::NodeNameError;
-use crate::node::StartError;
+use crate::node::{ParentError, StartError};
 use crate::otp::erpc::RpcError;
 use crate::otp::eval::EvalError;
 use crate::otp::gen_server::{self, CallError};
@@ -83,6 +83,9 @@ pub enum Error {
     /// A text is not a term.
     #[error(transparent)]
     Parse(#[from] ParseError),
+    /// A supervised program got no settings from its parent, or lost it.
+    #[error(transparent)]
+    Parent(#[from] ParentError),
 }
 
 impl From<DecodeError> for Error {

@@ -8,19 +8,26 @@ mod handle;
 mod last_life;
 mod methods;
 mod observer;
+mod parent;
+mod parent_error;
 mod servers;
+mod start_error;
+mod start_packet;
+mod supervised;
 mod visitor;
 
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-pub use builder::{NodeBuilder, StartError};
+pub use builder::NodeBuilder;
 pub use error::Error;
 pub use handle::NodeHandle;
 pub use observer::Observer;
+pub use parent_error::ParentError;
 /// Another name of [`ServerBuilder`].
 pub use servers::ServerBuilder as Starting;
 pub use servers::{MultiAnswer, ServerBuilder};
+pub use start_error::StartError;
 pub use visitor::{VisitBuilder, Visitor};
 
 use crate::cluster::Events;
@@ -56,6 +63,7 @@ pub struct Node {
     functions: Functions,
     epmd: EpmdKeeper,
     dist_port: u16,
+    parent: Option<parent::Parent>,
     /// Dropping it ends all tasks of the node.
     _alive: watch::Sender<()>,
     driver: JoinHandle<()>,

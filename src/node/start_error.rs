@@ -1,0 +1,64 @@
+//! Why a node did not start.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use super::parent_error::ParentError;
+use crate::epmd::EpmdError;
+use crate::gossip::GossipError;
+use crate::{NodeName, NodeNameError};
+
+/// Why a node did not start.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The text is not a valid node name.
+    #[error(transparent)]
+    Name(#[from] NodeNameError),
+    /// No cookie was given.
+    #[error(
+        "no cookie was given: peers compare it, so it must be the one of the cluster (RELEASE_COOKIE)"
+    )]
+    NoCookie,
+    /// The port for connections from peers cannot be had.
+    #[error("cannot listen for peers on {address}: {error}; choose another --dist-port")]
+    Listen {
+        /// Where we tried to listen.
+        address: SocketAddr,
+        /// What the system said.
+        error: std::io::Error,
+    },
+    /// The name could not be registered.
+    #[error(transparent)]
+    Epmd(#[from] EpmdError),
+    /// Where the host of our name leads, another node has that name.
+    #[error("name taken: {name} runs at {address}, which is not this node; choose another --name")]
+    NameElsewhere {
+        /// The name.
+        name: NodeName,
+        /// Where the other one takes connections.
+        address: SocketAddr,
+    },
+    /// The gossip socket cannot be had.
+    #[error(transparent)]
+    Gossip(#[from] GossipError),
+    /// The folder for what outlives the node cannot be used.
+    #[error("{}: {error}; give another --state-dir, or none", folder.display())]
+    StateFolder {
+        /// Which folder.
+        folder: PathBuf,
+        /// What the system said.
+        error: std::io::Error,
+    },
+    /// The settings of TLS have no certificate, and nodes that dial this one need to see it.
+    #[error(
+        "TLS needs a certificate, because other nodes dial this one: give --tls-cert and --tls-key"
+    )]
+    NoCertificate,
+    /// Without EPMD nobody can look our port up, so it must be a known one.
+    #[error("without EPMD the port must be fixed: give --dist-port")]
+    NoPort,
+    /// A supervised node did not reach its parent.
+    #[error(transparent)]
+    Parent(#[from] ParentError),
+}
