@@ -33,7 +33,7 @@ pub(crate) struct Beam {
 }
 
 impl Beam {
-    fn start(core: usize, options: BeamOptions<'_>) -> Result<Beam, Failure> {
+    pub(crate) fn start(core: usize, options: BeamOptions<'_>) -> Result<Beam, Failure> {
         let mut node = cores::on(core, || BeamNode::start(options))?;
         node.value(&format!(
             "Code.compile_string(Base.decode16!(\"{}\")); :ok",

@@ -13,6 +13,7 @@ mod pubsub;
 mod served;
 mod shell;
 mod start;
+mod supervised;
 mod terms;
 mod tls;
 
@@ -100,6 +101,11 @@ pub(crate) const GROUPS: &[Group] = &[
         name: "served",
         title: "Calls from a BEAM",
         measure: served::measure,
+    },
+    Group {
+        name: "supervised",
+        title: "Rust beside an Elixir application",
+        measure: supervised::measure,
     },
     Group {
         name: "pubsub",
