@@ -38,7 +38,7 @@ defmodule Beamlink.Log do
     text |> String.splitter([" ", "[", "]"], trim: true) |> Enum.take(2) |> Enum.find_value(:info, &@levels[&1])
   end
 
-  # Logger needs valid UTF-8, and control characters would reach the terminal of whoever reads the log.
+  # Logger needs valid UTF-8, and control characters would reach the reader's terminal.
   defp escape(<<char::utf8, rest::binary>>) when char == ?\t or char in 0x20..0x7E or char > 0x9F,
     do: [<<char::utf8>> | escape(rest)]
 
