@@ -1,6 +1,9 @@
 //! **beamlink** is an Erlang distribution node: a program with this library joins a cluster of Elixir and Erlang nodes, calls them,
 //! and is called by them.
 //!
+//! Add it with `cargo add beamlink --no-default-features`; the default features are for the command. This example calls a node
+//! that was started by `iex --sname app@localhost --cookie clique`:
+//!
 //! ```no_run
 //! # async fn example() -> Result<(), beamlink::Error> {
 //! use beamlink::{Cookie, Node};
@@ -20,6 +23,7 @@
 //! | task | begin with | you will also need |
 //! |---|---|---|
 //! | start a node and find its cluster | [`Node::builder`] | [`NodeBuilder`](node::NodeBuilder), [`NodeName`], [`Cookie`], [`Gossip`](gossip::Gossip), [`GossipSecret`], [strategies](discovery) |
+//! | run under an Elixir supervisor | [`NodeBuilder::from_stdin`](node::NodeBuilder::from_stdin) | [`Node::serve_parent`], [`ParentError`](node::ParentError) |
 //! | see nodes come and go | [`Node::events`], [`Node::nodes`] | [`Event`](cluster::Event), [`DownReason`](cluster::DownReason), [`Refusal`](cluster::Refusal), [`Outage`](cluster::Outage) |
 //! | call a function of a node | [`Node::rpc`], [`Node::multicall`], [`Node::rpc_cast`] | [`Rpc`](otp::erpc::Rpc), [`RpcError`](otp::erpc::RpcError) |
 //! | run Elixir or Erlang code on a node | [`Node::eval_elixir`], [`Node::eval_erlang`] | [`Eval`](otp::eval::Eval), [`Evaluated`](otp::eval::Evaluated) |
@@ -38,13 +42,18 @@
 //! | report health and metrics | [`Node::observer`] | [`Observer`](node::Observer) |
 //! | find out why a cluster does not form | [`Doctor`](doctor::Doctor) | [`Report`](doctor::Report), [`Finding`](doctor::Finding) |
 //!
-//! `docs/LIBRARY.md` in the repository has an example for most of these tasks, and `examples/` has whole programs.
+//! [The guide] has an example for most of these tasks, and the repository has [whole programs].
 //!
 //! # Low-level modules
 //!
 //! [`dist`], [`epmd`] and [`gossip`] are the three wire protocols, for programs that speak them without a [`Node`]. They are pure,
 //! except for the files that own a socket. Decoders treat all bytes as hostile: they do not recurse, allocate in proportion to what
 //! arrived, and return errors with their offset.
+//!
+#![doc = concat!("[The guide]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/LIBRARY.md")]
+#![doc = concat!("[whole programs]: ", env!("CARGO_PKG_REPOSITORY"), "/tree/HEAD/examples")]
+// The published crate has no unit tests: see build.rs in the repository.
+#![cfg_attr(test, cfg(workspace))]
 
 pub mod term;
 
@@ -77,6 +86,7 @@ pub use secret::{Cookie, GossipSecret};
 /// Compiles the examples of the README and of the pages that have some.
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
+#[doc = include_str!("../docs/ELIXIR.md")]
 #[doc = include_str!("../docs/LIBRARY.md")]
 #[cfg_attr(feature = "dns", doc = include_str!("../docs/DISCOVERY.md"))]
 #[cfg_attr(feature = "tls", doc = include_str!("../docs/TLS.md"))]
