@@ -33,7 +33,7 @@ defmodule Beamlink.ServerTest do
     assert Server.node(name) in Node.list(:hidden)
     assert GenServer.call(name, 5) == {:error, {:call_the_node, Server.node(name)}}
     os_pid = Server.os_pid(name)
-    assert [_program, _watchdog] = processes(os_pid)
+    until(fn -> match?([_program, _watchdog], processes(os_pid)) end)
     assert capture_log(fn -> stop_supervised!(name) end) =~ ~r/\[info\] #{inspect(name)}: .*stopping/
     assert_gone(os_pid)
   end
@@ -76,7 +76,7 @@ defmodule Beamlink.ServerTest do
   test "a killed watchdog is replaced", %{name: name} do
     start_supervised!({Server, program: rust(), name: name})
     os_pid = Server.os_pid(name)
-    [watchdog] = watchdogs(os_pid)
+    watchdog = until(fn -> List.first(watchdogs(os_pid)) end)
     kill(watchdog, "KILL")
     assert until(fn -> watchdogs(os_pid) -- [watchdog] != [] end)
     assert Server.os_pid(name) == os_pid
@@ -101,6 +101,7 @@ defmodule Beamlink.ServerTest do
     {:ok, server} = Server.start_link(program: rust(), name: name, shutdown: 100)
     {node, os_pid} = {Server.node(name), Server.os_pid(name)}
     kill(os_pid, "STOP")
+    until(fn -> File.read!("/proc/#{os_pid}/stat") =~ ") T " end)
     Node.disconnect(node)
     assert_receive {:EXIT, ^server, {:nodedown, ^node}}
     assert_gone(os_pid)

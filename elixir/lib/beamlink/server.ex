@@ -104,7 +104,7 @@ defmodule Beamlink.Server do
     end
   end
 
-  defp await_ready(%{ended: nil, program: %{port: port}} = state) do
+  defp await_ready(%{ended: nil, program: %{port: port, watchdog: watchdog}} = state) do
     receive do
       :beamlink_ready ->
         Node.monitor(state.node, true)
@@ -115,6 +115,9 @@ defmodule Beamlink.Server do
 
       {:EXIT, ^port, reason} ->
         await_ready(port_event(state, {:port_closed, reason}))
+
+      {:EXIT, ^watchdog, _} ->
+        await_ready(%{state | program: Program.watch(state.program)})
 
       {:not_ready, _} = reason ->
         give_up(state, reason)
