@@ -1,0 +1,64 @@
+# Runs scripts/release on each system, and attaches the files to a draft release of the tag.
+#
+# This workflow has never run; only actionlint has checked it. scripts/release was run on Debian 12 for x86_64 only.
+# Nothing was linked or run for arm64 or macOS, and the macOS binaries are not notarized.
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+env:
+  # Fixed, so that a release can be built again with the same bytes.
+  RUSTUP_TOOLCHAIN: "1.95.0"
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - name: Cargo.toml names this version and this repository
+        run: |
+          grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+          grep -Fx "repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\"" Cargo.toml
+      - run: cargo install --locked cargo-deny
+      - run: cargo deny check
+      - run: ./scripts/check-crate --test
+
+  build:
+    strategy:
+      matrix:
+        system: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
+    runs-on: ${{ matrix.system }}
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - if: runner.os == 'macOS'
+        run: |
+          brew install bash coreutils gnu-tar
+          for tool in coreutils gnu-tar; do echo "$(brew --prefix "$tool")/libexec/gnubin"; done >>"$GITHUB_PATH"
+      - run: ./scripts/release
+        env:
+          DEBFULLNAME: ${{ vars.DEBFULLNAME }}
+          DEBEMAIL: ${{ vars.DEBEMAIL }}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.system }}
+          path: target/dist
+
+  draft:
+    needs: [check, build]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+      - run: |
+          sort -k2 ./*/SHA256SUMS >SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --notes "See CHANGELOG.md." SHA256SUMS ./*/beamlink*
+        env:
+          GH_TOKEN: ${{ github.token }}
