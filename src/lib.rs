@@ -32,6 +32,7 @@
 //! | send to, and hear from, Phoenix PubSub, channels and LiveViews | [`Node::pubsub`] | [`PubSub`](otp::pubsub::PubSub), [`Subscription`](otp::pubsub::Subscription), [`Broadcast`](otp::pubsub::Broadcast) |
 //! | group processes of the whole cluster (`pg`) | [`Node::groups`] | [`Groups`](otp::pg::Groups), [`GroupEvents`](otp::pg::GroupEvents) |
 //! | call `{:global, name}` or `{:via, module, name}`, and register a global name | [`Node::global`], [`Node::via`] | [`Registry`](otp::registry::Registry) |
+//! | append, read and follow the events of ExESDB | `eventstore::Store` | the feature `eventstore` |
 //! | let other nodes call a function | [`Node::export`], [`Node::export_async`] | [`Raised`](otp::Raised) |
 //! | write a GenServer | [`GenServer`](otp::gen_server::GenServer), [`Node::start_server`] | [`Answer`](otp::gen_server::Answer), [`Context`](otp::gen_server::Context), [`ReplyTo`](otp::gen_server::ReplyTo), [`Info`](otp::gen_server::Info) |
 //! | restart servers that end | [`Supervisor`](otp::supervisor::Supervisor) | [`ChildSpec`](otp::supervisor::ChildSpec), [`Restart`](otp::supervisor::Restart) |

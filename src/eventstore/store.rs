@@ -13,7 +13,6 @@ use super::health::Health;
 use super::link::Link;
 use super::locator::{Locator, PAUSE, discover};
 use super::turns::Turns;
-use crate::node::{Node, NodeHandle, Visitor};
 use crate::runtime::Runtime;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -26,24 +25,6 @@ const CONCURRENT_APPENDS: usize = 8;
 pub trait LocalNode {
     /// Returns its processes and connections.
     fn runtime(&self) -> &Runtime;
-}
-
-impl LocalNode for Node {
-    fn runtime(&self) -> &Runtime {
-        Node::runtime(self)
-    }
-}
-
-impl LocalNode for NodeHandle {
-    fn runtime(&self) -> &Runtime {
-        NodeHandle::runtime(self)
-    }
-}
-
-impl LocalNode for Visitor {
-    fn runtime(&self) -> &Runtime {
-        Visitor::runtime(self)
-    }
 }
 
 /// A store of ExESDB. Open it once and clone it: clones take turns when they append to the same stream. It does not keep its node

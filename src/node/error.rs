@@ -1,6 +1,8 @@
 //! One error for programs that do several things.
 
 use crate::NodeNameError;
+#[cfg(feature = "eventstore")]
+use crate::eventstore::{AppendError, PayloadError, StoreError};
 use crate::node::{ParentError, StartError};
 use crate::otp::erpc::RpcError;
 use crate::otp::eval::EvalError;
@@ -83,6 +85,18 @@ pub enum Error {
     /// A text is not a term.
     #[error(transparent)]
     Parse(#[from] ParseError),
+    /// An event store did not serve a request.
+    #[cfg(feature = "eventstore")]
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// An append was not acknowledged.
+    #[cfg(feature = "eventstore")]
+    #[error(transparent)]
+    Append(#[from] AppendError),
+    /// The data of an event was not converted.
+    #[cfg(feature = "eventstore")]
+    #[error(transparent)]
+    Payload(#[from] PayloadError),
     /// A supervised program got no settings from its parent, or lost it.
     #[error(transparent)]
     Parent(#[from] ParentError),
@@ -154,3 +168,5 @@ exit_from!(
     DeserializeError,
     DecodeError,
 );
+#[cfg(feature = "eventstore")]
+exit_from!(StoreError, AppendError, PayloadError);

@@ -13,6 +13,8 @@ mod parent_error;
 mod servers;
 mod start_error;
 mod start_packet;
+#[cfg(feature = "eventstore")]
+mod stores;
 mod supervised;
 mod visitor;
 
