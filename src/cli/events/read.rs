@@ -9,9 +9,9 @@ use super::action::Action;
 use super::line;
 use crate::cli::console;
 use crate::cli::exit::Exit;
-use crate::cli::follow::{Follow, suspend};
 use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
+use crate::cli::visit::follow::{Follow, suspend};
 use crate::cli::visit::{Answer, Failure};
 
 #[derive(clap::Args)]

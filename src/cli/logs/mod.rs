@@ -1,6 +1,6 @@
 //! `beamlink logs`: the log events of a node, as they happen.
 //!
-//! The handler is a filter that `relay.erl` evaluates. `logger_std_h` could write to a process of ours, but the node logs an
+//! The handler is a filter that `relay.erl` evaluates. `logger_std_h` could write to one of our processes, but the node logs an
 //! error if that process is gone before the handler.
 
 mod entry;
@@ -15,10 +15,10 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use jiff::tz::TimeZone;
 
 use super::console;
-use super::follow::Follow;
-use super::script::Script;
 use super::settings::Visit;
 use super::terminal::is_in_colour;
+use super::visit::follow::Follow;
+use super::visit::script::Script;
 use super::visit::{AT_ONCE, Answer, Command, Failure, Target};
 use entry::Entry;
 
@@ -30,7 +30,7 @@ use entry::Entry;
 pub(crate) struct LogsArgs {
     #[command(flatten)]
     target: Target,
-    /// Show only events of this level or a more severe one [default: all that the node logs]
+    /// Show only events of this level or a more severe one [default: everything that the node logs]
     #[arg(short, long, ignore_case = true, value_parser = levels())]
     level: Option<Level>,
     #[command(flatten)]

@@ -8,7 +8,7 @@ use beamlink::otp::erpc::{self, Request, RpcError};
 use beamlink::runtime::Runtime;
 use beamlink::term::{Atom, Pid, Term};
 
-use crate::cli::script::Script;
+use crate::cli::visit::script::Script;
 
 /// The longest that a node may take to start a shell or to complete a word. Elixir may have to load modules first.
 const PATIENCE: Duration = Duration::from_secs(30);

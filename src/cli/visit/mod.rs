@@ -3,6 +3,7 @@
 mod answer;
 mod apply;
 mod failure;
+pub(crate) mod follow;
 mod groups;
 pub(crate) mod json;
 mod nodes;
@@ -10,6 +11,7 @@ mod ping;
 mod printed;
 mod pubsub;
 mod rpc;
+pub(crate) mod script;
 mod server;
 mod table;
 pub(crate) mod words;
@@ -47,7 +49,7 @@ const SETUP_TIME: Duration = Duration::from_secs(7);
 pub(crate) const AT_ONCE: Duration = Duration::from_secs(5);
 
 /// For code that may run for as long as it needs: a year.
-pub(crate) const AS_LONG_AS_IT_TAKES: Duration = Duration::from_secs(31_536_000);
+const AS_LONG_AS_IT_TAKES: Duration = Duration::from_secs(31_536_000);
 
 /// Which node, and how to reach it.
 #[derive(clap::Args)]
@@ -131,7 +133,7 @@ async fn visit(command: &impl Command, settings: &Visit) -> Result<Answer, Failu
 }
 
 /// Connects to the node of `settings`.
-pub(crate) async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
+async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
     let peer = &settings.peer;
     let address = match peer.port {
         Some(port) => PeerAddress::Port(port),

@@ -19,8 +19,8 @@ use serde_json::json;
 use tokio::sync::oneshot;
 
 use super::{SHORTEST_DELAY, ending, screen};
-use crate::cli::script::{Relay, Relayed, Script};
 use crate::cli::settings::Visit;
+use crate::cli::visit::script::{Relay, Relayed, Script};
 use crate::cli::visit::{Answer, Command, Failure, Target};
 use load::Load;
 use sample::Sample;

@@ -11,10 +11,10 @@ use beamlink::term::{Atom, Term};
 use serde_json::{Value, json};
 
 use super::{BROADCAST, check_name};
-use crate::cli::follow::Follow;
 use crate::cli::foreign;
-use crate::cli::script::Script;
 use crate::cli::settings::Visit;
+use crate::cli::visit::follow::Follow;
+use crate::cli::visit::script::Script;
 use crate::cli::visit::{AT_ONCE, Answer, Command, Failure, Format, Target, json, words};
 
 /// Show the messages on a topic of Phoenix.PubSub

@@ -1,4 +1,4 @@
-//! Erlang expressions that a node evaluates for a command. Every release of OTP can run them, and they load no module of ours.
+//! Erlang expressions that a node evaluates for a command. Every release of OTP can run them, and no module has to be installed there.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -10,32 +10,32 @@ use beamlink::runtime::{Process, Received, Runtime, SpawnOptions};
 use beamlink::term::{Atom, Pid, Term};
 use tokio::sync::{mpsc, oneshot};
 
-use super::visit::AS_LONG_AS_IT_TAKES;
+use super::AS_LONG_AS_IT_TAKES;
 
 /// How long a node may take to parse a script.
 const PARSE_LIMIT: Duration = Duration::from_secs(30);
 
 /// The source of a script, and the values of its free variables.
 #[derive(Debug, Clone)]
-pub(super) struct Script {
+pub(crate) struct Script {
     source: &'static str,
     variables: Vec<(&'static str, Term)>,
 }
 
 impl Script {
-    pub(super) fn new(source: &'static str) -> Script {
+    pub(crate) fn new(source: &'static str) -> Script {
         let variables = Vec::new();
         Script { source, variables }
     }
 
     /// Binds a variable. The value travels as a term, so it is never parsed as code.
-    pub(super) fn bind(mut self, name: &'static str, value: impl Into<Term>) -> Script {
+    pub(crate) fn bind(mut self, name: &'static str, value: impl Into<Term>) -> Script {
         self.variables.push((name, value.into()));
         self
     }
 
     /// Lets `peer` evaluate the script within `limit`, and returns the value of its last expression.
-    pub(super) async fn run(
+    pub(crate) async fn run(
         mut self,
         runtime: &Runtime,
         peer: &NodeName,
@@ -69,13 +69,13 @@ impl Script {
 ///
 /// The script gets the variable `Reader`, and ends when that process ends. It sends `{self(), Batch}` to `Reader`, and waits for
 /// the message `Reader` before each further batch.
-pub(super) struct Relay<'a> {
+pub(crate) struct Relay<'a> {
     asks: mpsc::Sender<oneshot::Sender<Term>>,
     running: Pin<Box<dyn Future<Output = Result<Term, RpcError>> + 'a>>,
 }
 
 /// What a [`Relay`] has done next.
-pub(super) enum Relayed {
+pub(crate) enum Relayed {
     Batch(Term),
     /// The script has returned this value.
     Ended(Term),
@@ -83,7 +83,7 @@ pub(super) enum Relayed {
 
 impl Relay<'_> {
     /// Prepares the script. The first call of [`Relay::next`] starts it.
-    pub(super) fn new(visitor: &Visitor, script: Script) -> Relay<'_> {
+    pub(crate) fn new(visitor: &Visitor, script: Script) -> Relay<'_> {
         let runtime = visitor.runtime();
         let (asks, asked) = mpsc::channel(1);
         let reader = runtime.spawn(SpawnOptions::default(), async move |process| {
@@ -95,7 +95,7 @@ impl Relay<'_> {
     }
 
     /// Asks for a batch and waits for it. It must not be called again once it has returned anything else.
-    pub(super) async fn next(&mut self) -> Result<Relayed, RpcError> {
+    pub(crate) async fn next(&mut self) -> Result<Relayed, RpcError> {
         let (answer, answered) = oneshot::channel();
         // If the reader has ended, the script ends too.
         let _ = self.asks.send(answer).await;

@@ -1,7 +1,7 @@
 //! The common parts of commands that print until the user ends them: `pubsub`, `logs` and `events tail`.
 
 mod printer;
-pub(super) mod suspend;
+pub(crate) mod suspend;
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -10,16 +10,16 @@ use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::term::Term;
 
-use super::exit::Exit;
 use super::script::{Relay, Relayed, Script};
-use super::settings::Visit;
-use super::signals::Signals;
-use super::visit::{Answer, Failure};
+use super::{Answer, Failure};
+use crate::cli::exit::Exit;
+use crate::cli::settings::Visit;
+use crate::cli::signals::Signals;
 use printer::Printer;
 
 /// When such a command ends by itself.
 #[derive(clap::Args)]
-pub(super) struct Follow {
+pub(crate) struct Follow {
     /// End after printing so many
     #[arg(short, long, value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
@@ -29,13 +29,13 @@ pub(super) struct Follow {
 
 impl Follow {
     /// Notes that the command has begun to follow, and returns how many items it should print. `None` means all.
-    pub(super) fn begin(&self) -> Option<u64> {
+    pub(crate) fn begin(&self) -> Option<u64> {
         self.is_following.set(true);
         self.count
     }
 
     /// Returns the result of a command whose time is over. Without `--count`, the time limit is the end that the user wants.
-    pub(super) fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
+    pub(crate) fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
         match self.count {
             None if self.is_following.get() => Ok(Answer::printed()),
             _ => Err(Failure::timeout(limit)),
@@ -46,7 +46,7 @@ impl Follow {
     ///
     /// A batch is a list of `[Message]`, and of numbers of dropped messages. A script that cannot keep up returns `[Dropped]` or
     /// is killed by its `max_heap_size`, and is started again.
-    pub(super) async fn run(
+    pub(crate) async fn run(
         &self,
         visitor: &Visitor,
         settings: &Visit,
