@@ -40,7 +40,7 @@ impl Link {
 
     /// Returns whether this node will get no more connections.
     pub(super) fn is_final(&self) -> bool {
-        self.runtime.is_stopped() || self.runtime.name().is_visitor()
+        self.runtime.is_stopped() || !self.runtime.can_seek()
     }
 
     pub(super) fn set_relays(&self, relays: Vec<NodeName>) {

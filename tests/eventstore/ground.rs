@@ -86,14 +86,15 @@ fn imported(expression: &str) -> String {
 
 /// Starts a hidden node that is given one peer, and opens the store.
 pub(crate) async fn open(name: &str, epmd_port: u16, peer: &str) -> (Node, Store) {
-    let builder = Node::builder(&format!("zz_maint_{name}@localhost"))
+    let builder = Node::builder(&format!("remsh_{name}@localhost"))
         .cookie(Cookie::new(COOKIE))
         .epmd(EpmdMode::External)
         .epmd_port(epmd_port)
         .dist_address([127, 0, 0, 1].into())
+        .peer(peer.parse().unwrap())
         .hidden(true);
     let node = builder.start().await.unwrap();
-    node.connect(&peer.parse().unwrap()).await.unwrap();
+    // The store has to wait for the connection, although the node is named as visitors are.
     let store = Store::open(&node, "reg_gh").await.unwrap();
     (node, store.with_timeout(LIMIT))
 }

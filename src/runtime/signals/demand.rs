@@ -51,6 +51,12 @@ impl Runtime {
         }
     }
 
+    /// Returns whether [`Runtime::seek`] can make connections. That of a visit cannot.
+    #[cfg(feature = "eventstore")]
+    pub(crate) fn can_seek(&self) -> bool {
+        self.0.demand.connector.get().is_some()
+    }
+
     fn connects_on_demand(&self) -> bool {
         let connector = self.0.demand.connector.get();
         connector.is_some_and(|connector| connector.is_on_demand())
