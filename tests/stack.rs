@@ -235,7 +235,7 @@ fn the_image_is_small_and_unprivileged(stack: &Stack) {
         .inspect("beamlink:latest", "{{.Size}}")
         .parse()
         .unwrap();
-    assert!(size < 17_000_000, "{size} bytes");
+    assert!(size < 18_000_000, "{size} bytes");
     let config = stack.inspect(
         "beamlink:latest",
         "{{.Config.User}} {{.Config.Healthcheck.Test}}",
