@@ -392,7 +392,7 @@ impl WriteHalf for SecureWrite {
         self.0.socket.local_addr()
     }
 
-    /// With its head, a fragment fits into four records. A fifth one would take a BEAM as long as each of the others.
+    /// With its head, a fragment fits into four records. That saves the peer an almost empty fifth one.
     fn fragment_size(&self) -> usize {
         4 * RECORD - FRAGMENT_HEAD
     }
