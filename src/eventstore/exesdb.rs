@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::error::StoreError;
 use super::event::{Event, NewEvent};
 use super::health::View;
-use super::link::{Function, Link, millis, tagged};
+use super::link::{Function, Link, Variables, millis, tagged};
 use super::records::{Reply, as_map, event, map, new_event, reply, utf8};
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
@@ -19,19 +19,10 @@ use crate::term::{Atom, Export, Pid, Term};
 /// The time limit for an answer that a healthy node gives at once.
 pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
 
-/// `[{S, P} || {{gateway_worker, S, _, _}, P} <- 'Elixir.Swarm':registered()]`, as Erlang's parser returns it. The node filters the
-/// registry, because it has entries for each stream.
-const WORKERS: &str = "[{lc,1,{tuple,1,[{var,1,'S'},{var,1,'P'}]},[{generate,1,\
-    {tuple,1,[{tuple,1,[{atom,1,gateway_worker},{var,1,'S'},{var,1,'_'},{var,1,'_'}]},{var,1,'P'}]},\
-    {call,1,{remote,1,{atom,1,'Elixir.Swarm'},{atom,1,registered}},[]}}]}]";
+const STORES: &str = include_str!("stores.erl");
+const WORKERS: &str = include_str!("workers.erl");
+const PUSH: &str = include_str!("push.erl");
 
-/// `'Elixir.Registry':register(ex_esdb_events, S, nil), receive _ -> ok after T -> ok end`. The process ends at the first push, so
-/// no message waits for us on the node.
-const PUSH: &str = "[{call,1,{remote,1,{atom,1,'Elixir.Registry'},{atom,1,register}},\
-    [{atom,1,ex_esdb_events},{var,1,'S'},{atom,1,nil}]},\
-    {'receive',1,[{clause,1,[{var,1,'_'}],[],[{atom,1,ok}]}],{var,1,'T'},[{atom,1,ok}]}]";
-
-const EVALUATE: Function = ("erl_eval", "exprs");
 const STORE_IDS: Function = ("khepri_cluster", "get_store_ids");
 
 /// Returns the stores that `peer` knows, each with the nodes that seem to run it. The request contains no name of a store, because
@@ -40,20 +31,18 @@ pub(super) async fn stores(
     link: &Link,
     peer: &NodeName,
 ) -> Result<Vec<(Atom, NodeName)>, StoreError> {
-    let ask =
-        async |function, arguments| match link.direct(peer, function, arguments, AT_ONCE).await {
-            Ok(answer) => Ok(answer),
-            // A gateway has no khepri, and other nodes have no Swarm either.
-            Err(RpcError::Undefined { .. } | RpcError::Error { .. }) => Ok(Term::nil()),
-            Err(error) => Err(StoreError::failed(peer, error)),
-        };
-    let (own, workers) =
-        tokio::try_join!(ask(STORE_IDS, vec![]), ask(EVALUATE, program(WORKERS, [])))?;
-    let own = own.as_list().unwrap_or_default().iter();
-    let own = own.filter_map(|id| Some((Atom::new(id.as_atom()?).ok()?, peer.clone())));
-    let others = workers_in(&workers)
-        .filter_map(|(id, pid)| Some((id.clone(), pid.node.as_str().parse().ok()?)));
-    Ok(own.chain(others).collect())
+    let answer = match link.evaluate_direct(peer, STORES, AT_ONCE).await {
+        Ok(answer) => answer,
+        // The peer is not a BEAM.
+        Err(RpcError::Undefined { .. } | RpcError::Error { .. }) => Term::nil(),
+        Err(error) => return Err(StoreError::failed(peer, error)),
+    };
+    let stores = answer.as_list().unwrap_or_default().iter();
+    let stores = stores.filter_map(|store| match store.as_tuple()? {
+        [Term::Atom(id), node] => Some((id.clone(), node.as_atom()?.parse().ok()?)),
+        _ => None,
+    });
+    Ok(stores.collect())
 }
 
 /// A store on one of its nodes.
@@ -71,7 +60,7 @@ impl Replica {
         Term::Atom(self.store.clone())
     }
 
-    fn unexpected(&self, answer: &Term) -> StoreError {
+    pub(super) fn unexpected(&self, answer: &Term) -> StoreError {
         StoreError::failed(
             &self.node,
             format_args!("it answered {}", answer.to_elixir()),
@@ -82,6 +71,26 @@ impl Replica {
         self.link
             .rpc(&self.node, function, arguments, AT_ONCE)
             .await
+    }
+
+    /// Lets the node evaluate Erlang expressions within the time limit, and returns the value of
+    /// the last one. The script also gets the variables `Store` and `Timeout` (in milliseconds).
+    pub(super) async fn evaluate(
+        &self,
+        script: &'static str,
+        mut variables: Variables,
+    ) -> Result<Term, StoreError> {
+        variables.extend([("Store", self.id()), ("Timeout", millis(self.limit))]);
+        let Replica { link, node, .. } = self;
+        link.evaluate(node, script, variables, self.limit).await
+    }
+
+    /// Returns a clone with another time limit.
+    fn within(&self, limit: Duration) -> Replica {
+        Replica {
+            limit,
+            ..self.clone()
+        }
     }
 
     /// Returns what the node says about the store; `None` if it does not run it.
@@ -109,10 +118,13 @@ impl Replica {
 
     /// Returns the gateway worker of this node. All clients choose the same one if there are several.
     pub(super) async fn worker(&self) -> Result<Pid, StoreError> {
-        let answer = self.ask(EVALUATE, program(WORKERS, [])).await?;
-        let own = workers_in(&answer)
-            .filter(|(id, pid)| **id == self.store && pid.node == *self.node.atom());
-        let worker = own.map(|(_, pid)| pid).max().cloned();
+        let answer = self.within(AT_ONCE).evaluate(WORKERS, vec![]).await?;
+        let workers = answer.as_list().unwrap_or_default().iter();
+        let workers = workers.filter_map(|worker| match worker {
+            Term::Pid(pid) => Some(pid),
+            _ => None,
+        });
+        let worker = workers.max().cloned();
         worker.ok_or_else(|| StoreError::NoWorker(self.node.clone()))
     }
 
@@ -279,11 +291,9 @@ impl Replica {
     /// Waits until the store pushes any event, but no longer than `time`.
     pub(super) async fn wait_for_push(&self, time: Duration) -> Result<(), StoreError> {
         let topic = format!("{}:$all", self.store.as_str());
-        let arguments = program(PUSH, [("S", topic.into()), ("T", millis(time))]);
-        self.link
-            .rpc(&self.node, EVALUATE, arguments, time + AT_ONCE)
-            .await
-            .map(drop)
+        let variables = vec![("Topic", topic.into()), ("Wait", millis(time))];
+        let patient = self.within(time + AT_ONCE);
+        patient.evaluate(PUSH, variables).await.map(drop)
     }
 
     /// Returns the versions for which snapshots exist.
@@ -346,25 +356,6 @@ fn snapshot_path([source, stream]: [&str; 2], version: Term) -> Term {
     ])
 }
 
-/// Reads the result of [`WORKERS`]: `{value, [{Store, Pid}], Bindings}`.
-fn workers_in(answer: &Term) -> impl Iterator<Item = (&Atom, &Pid)> {
-    let list = tagged(answer, "value").and_then(|rest| rest.first()?.as_list());
-    list.into_iter()
-        .flatten()
-        .filter_map(|pair| match pair.as_tuple()? {
-            [Term::Atom(store), Term::Pid(pid)] => Some((store, pid)),
-            _ => None,
-        })
-}
-
-/// Returns the arguments of `erl_eval:exprs/2`. The variables must be sorted by name.
-fn program<const N: usize>(forms: &str, variables: [(&'static str, Term); N]) -> Vec<Term> {
-    let variables = variables.map(|(name, value)| Term::tuple([Term::atom(name), value]));
-    // A test checks that each program parses.
-    let forms = Term::parse_erlang(forms).unwrap_or_else(|_| Term::nil());
-    vec![forms, Term::list(variables)]
-}
-
 /// Returns the node of a server of ra, `{Name, Node}`.
 fn node_of(server: &Term) -> Option<NodeName> {
     server.as_tuple()?.get(1)?.as_atom()?.parse().ok()
@@ -382,16 +373,4 @@ fn export((module, function): Function, arity: u8) -> Term {
         function,
         arity,
     }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_programs_parse() {
-        for forms in [WORKERS, PUSH] {
-            assert_ne!(program(forms, [])[0], Term::nil());
-        }
-    }
 }

@@ -1,5 +1,6 @@
 //! Reaches any node of the cluster: directly if it is connected, and otherwise through a node that is.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -15,11 +16,19 @@ use crate::term::{Atom, Pid, Term};
 /// A module and one of its functions.
 pub(super) type Function = (&'static str, &'static str);
 
+/// The free variables of a script. The values travel as terms, so they are never parsed as code.
+pub(super) type Variables = Vec<(&'static str, Term)>;
+
+/// Unlike `exprs/2`, `expr/5` neither runs the linter nor sends the bindings back.
+const EVALUATE: Function = ("erl_eval", "expr");
+
 #[derive(Debug, Clone)]
 pub(super) struct Link {
     runtime: Runtime,
     /// The peers that know the store, and so can pass requests on to its members.
     relays: Arc<Mutex<Vec<NodeName>>>,
+    /// The syntax tree of each script that a node has parsed, by its source.
+    scripts: Arc<Mutex<HashMap<&'static str, Term>>>,
 }
 
 impl Link {
@@ -27,6 +36,7 @@ impl Link {
         Link {
             runtime: runtime.clone(),
             relays: Arc::default(),
+            scripts: Arc::default(),
         }
     }
 
@@ -136,6 +146,53 @@ impl Link {
         }
     }
 
+    /// Lets any node evaluate Erlang expressions, and returns the value of the last one.
+    pub(super) async fn evaluate(
+        &self,
+        node: &NodeName,
+        script: &'static str,
+        variables: Variables,
+        limit: Duration,
+    ) -> Result<Term, StoreError> {
+        let parser = self.relay(node).unwrap_or_else(|| node.clone());
+        let block = self.parse(&parser, script, limit).await;
+        let block = block.map_err(|error| StoreError::failed(&parser, error))?;
+        self.rpc(node, EVALUATE, evaluation(block, variables), limit)
+            .await
+    }
+
+    /// Does what [`Link::evaluate`] does, on a connected node.
+    pub(super) async fn evaluate_direct(
+        &self,
+        node: &NodeName,
+        script: &'static str,
+        limit: Duration,
+    ) -> Result<Term, RpcError> {
+        let arguments = evaluation(self.parse(node, script, limit).await?, Vec::new());
+        self.direct(node, EVALUATE, arguments, limit).await
+    }
+
+    /// Returns a script as one expression. Only the first call asks the connected `node` to parse it.
+    async fn parse(
+        &self,
+        node: &NodeName,
+        script: &'static str,
+        limit: Duration,
+    ) -> Result<Term, RpcError> {
+        if let Some(block) = self.scripts.lock().unpoisoned().get(script) {
+            return Ok(block.clone());
+        }
+        let mut term = Term::charlist(script);
+        for function in [("erl_scan", "string"), ("erl_parse", "parse_exprs")] {
+            let answer = self.direct(node, function, vec![term], limit).await?;
+            let result = tagged(&answer, "ok").and_then(<[Term]>::first).cloned();
+            term = result.ok_or(RpcError::Exit(answer))?;
+        }
+        let block = Term::tuple([Term::atom("block"), Term::Int(0), term]);
+        let mut scripts = self.scripts.lock().unpoisoned();
+        Ok(scripts.entry(script).or_insert(block).clone())
+    }
+
     /// Calls a GenServer on any node. Returns `None` if it had ended before, and so did not get the request.
     pub(super) async fn call(
         &self,
@@ -161,6 +218,16 @@ impl Link {
             Err(error) => Err(StoreError::failed(node, error)),
         }
     }
+}
+
+/// Returns the arguments of [`EVALUATE`].
+fn evaluation(block: Term, mut variables: Variables) -> Vec<Term> {
+    // `erl_eval` takes the bindings as an `orddict`.
+    variables.sort_by_key(|(name, _)| *name);
+    let binding = |(name, value)| Term::tuple([Term::atom(name), value]);
+    let bindings = Term::list(variables.into_iter().map(binding));
+    let options = ["none", "none", "value"].map(Term::atom);
+    [block, bindings].into_iter().chain(options).collect()
 }
 
 /// Returns the other elements of a tuple that begins with the atom `tag`.

@@ -34,6 +34,7 @@ impl Store {
             push: JoinSet::new(),
             appended: self.shared.appended.subscribe(),
             is_due: true,
+            has_scanned: false,
             rest_until: Instant::now(),
         }
     }
@@ -79,6 +80,8 @@ pub struct Subscription {
     appended: watch::Receiver<()>,
     /// Whether there is a reason to scan the streams.
     is_due: bool,
+    /// Whether a scan has succeeded since the start or the last error.
+    has_scanned: bool,
     rest_until: Instant,
 }
 
@@ -92,6 +95,16 @@ impl Subscription {
     /// Returns the position behind the last delivered event. Store it together with the result of that event.
     pub fn position(&self) -> &Position {
         &self.position
+    }
+
+    /// Returns whether the subscription has delivered each selected event that the store had when
+    /// it last looked. It is `false` before the first look and after an error.
+    ///
+    /// Only [`Subscription::next`] looks, and skips events of other types. So ask after a call of
+    /// it has returned or has been dropped, for example by a timeout.
+    pub fn is_caught_up(&self) -> bool {
+        let is_wanted = |event| self.selection.accepts(event);
+        self.has_scanned && self.behind.is_empty() && !self.page.iter().any(is_wanted)
     }
 
     /// Waits for the next event. No event is lost if the future is dropped, so it can be used in `tokio::select!`.
@@ -117,6 +130,7 @@ impl Subscription {
             if let Err(error) = step {
                 // The next call looks again, but a caller that repeats it at once must not spin.
                 (self.is_due, self.rest_until) = (true, Instant::now() + PAUSE);
+                self.has_scanned = false;
                 return Err(error);
             }
         }
@@ -172,7 +186,7 @@ impl Subscription {
         let (mut lengths, taken) = scanned.await?;
         // The leader writes nothing while it lists streams, so scans should take only a twentieth of its time.
         self.rest_until = Instant::now() + (taken * 20).clamp(REST.0, REST.1);
-        self.is_due = false;
+        (self.is_due, self.has_scanned) = (false, true);
         for seen in self.position.0.keys() {
             if stream.is_none_or(|stream| stream == seen) && !lengths.contains_key(seen) {
                 lengths.insert(seen.clone(), 0);

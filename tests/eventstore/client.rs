@@ -174,12 +174,16 @@ fn a_push_is_only_a_hint(ground: &mut Ground) {
     let (leader, interval) = (ground.leader(), Duration::from_secs(60));
     let listeners = r#"Registry.lookup(:ex_esdb_events, "reg_gh:$all")"#;
     ground.wait(leader, &format!("{listeners} == []"));
-    ground.append("pushed", Any, "a").unwrap();
+    ground.append("pushed", Any, "first a").unwrap();
     let mut events = ground
         .store
         .subscribe(Selection::stream("pushed"), Position::start())
         .poll_interval(interval);
-    assert_eq!(ground.run(events.next()).unwrap().id, "a");
+    assert!(!events.is_caught_up());
+    for id in ["first", "a"] {
+        assert_eq!(ground.run(events.next()).unwrap().id, id);
+        assert_eq!(events.is_caught_up(), id == "a");
+    }
     ground.wait(leader, &format!("{listeners} != []"));
     ground.ask(leader, r#"append("pushed", "b"); push("never stored")"#);
     let next = ground.run(async { tokio::time::timeout(interval / 2, events.next()).await });
