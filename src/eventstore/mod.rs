@@ -17,6 +17,7 @@
 //! occupy the worker. No public type contains a request or a record of ExESDB: only `exesdb.rs` and `records.rs` know them.
 
 mod append;
+mod backup;
 mod error;
 mod event;
 mod exesdb;
@@ -32,6 +33,7 @@ mod store;
 mod subscription;
 mod turns;
 
+pub use backup::{Backup, BackupError, Counts, FormatError, Imported};
 pub use error::{AppendError, PayloadError, StoreError};
 pub use event::{Event, NewEvent, Payload};
 pub use health::{Health, Member};

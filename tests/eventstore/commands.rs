@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::ground::{COOKIE, Ground, LIMIT, eventually, on_ground};
 
-const BEAMLINK: &str = env!("CARGO_BIN_EXE_beamlink");
+pub(crate) const BEAMLINK: &str = env!("CARGO_BIN_EXE_beamlink");
 
 #[test]
 fn programs_use_the_store() {
@@ -30,8 +30,9 @@ fn programs_use_the_store() {
     );
 }
 
-fn spawn(ground: &Ground, command: &mut Command, input: &str) -> Child {
-    let mut child = command
+/// Gives a program the settings of the cluster, and pipes.
+pub(crate) fn prepared<'a>(ground: &Ground, command: &'a mut Command) -> &'a mut Command {
+    command
         .env("RELEASE_COOKIE", COOKIE)
         .env("ERL_EPMD_PORT", ground.epmd.port().to_string())
         // The last member is a follower, so it passes the requests on.
@@ -42,8 +43,18 @@ fn spawn(ground: &Ground, command: &mut Command, input: &str) -> Child {
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+}
+
+/// Returns `beamlink events WORDS`.
+pub(crate) fn events(ground: &Ground, words: &str) -> Command {
+    let mut command = Command::new(BEAMLINK);
+    command.arg("events").args(words.split(' '));
+    prepared(ground, &mut command).env("BEAMLINK_TIMEOUT", "60");
+    command
+}
+
+fn spawn(ground: &Ground, command: &mut Command, input: &str) -> Child {
+    let mut child = prepared(ground, command).spawn().unwrap();
     child
         .stdin
         .take()
@@ -53,18 +64,13 @@ fn spawn(ground: &Ground, command: &mut Command, input: &str) -> Child {
     child
 }
 
-fn start(ground: &Ground, words: &str, input: &str) -> Child {
-    let mut command = Command::new(BEAMLINK);
-    command
-        .arg("events")
-        .args(words.split(' '))
-        .arg("--timeout=60");
-    spawn(ground, &mut command, input)
+pub(crate) fn start(ground: &Ground, words: &str, input: &str) -> Child {
+    spawn(ground, &mut events(ground, words), input)
 }
 
 /// Returns stdout and stderr of a program that must end with `status`.
 #[track_caller]
-fn output(child: Child, status: i32) -> String {
+pub(crate) fn output(child: Child, status: i32) -> String {
     let output = child.wait_with_output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert_eq!(output.status.code(), Some(status), "{text}");
@@ -72,7 +78,7 @@ fn output(child: Child, status: i32) -> String {
 }
 
 #[track_caller]
-fn done(ground: &Ground, words: &str) -> String {
+pub(crate) fn done(ground: &Ground, words: &str) -> String {
     output(start(ground, words, ""), 0)
 }
 

@@ -2,6 +2,7 @@
 //!
 //! A cluster takes seconds to start, so each test runs several checks on one.
 
+mod backup;
 mod chaos;
 mod client;
 mod commands;

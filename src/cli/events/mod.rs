@@ -2,9 +2,11 @@
 
 mod action;
 mod append;
+mod backup;
 mod input;
 mod line;
 mod overview;
+mod progress;
 mod read;
 
 use super::exit::Exit;
@@ -12,7 +14,7 @@ use super::settings::VisitFlags;
 use super::visit::{self, Target};
 use action::{Action, OnStore};
 
-/// Append, read and follow the events of an ExESDB store
+/// Append, read, follow, export and import the events of an ExESDB store
 #[derive(clap::Args)]
 pub(crate) struct EventsArgs {
     #[command(subcommand)]
@@ -34,6 +36,16 @@ enum Subcommand {
     Streams(With<overview::Streams>),
     /// Show the members and the leader; fail if the store cannot take appends
     Health(With<overview::Health>),
+    /// Write all streams and snapshots to a file
+    ///
+    /// The file has the events that the store has at the start. It appears only when it is
+    /// complete.
+    Export(With<backup::Export>),
+    /// Store the streams and snapshots of an export
+    ///
+    /// The import skips records that the store has already, and never overwrites one. Run it again
+    /// to continue after an interruption.
+    Import(With<backup::Import>),
 }
 
 // The arguments of one command, and those that all have. clap would show a doc comment as help.
@@ -58,6 +70,8 @@ pub(crate) fn run(args: EventsArgs) -> Exit {
         Subcommand::Tail(args) => run_action(args),
         Subcommand::Streams(args) => run_action(args),
         Subcommand::Health(args) => run_action(args),
+        Subcommand::Export(args) => run_action(args),
+        Subcommand::Import(args) => run_action(args),
     }
 }
 

@@ -1,0 +1,201 @@
+//! `beamlink events export` and `beamlink events import`.
+
+use std::fs::File;
+use std::io::{self, IsTerminal as _};
+use std::os::fd::AsFd;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use beamlink::eventstore::{BackupError, Counts, FormatError, Store};
+use beamlink::node::Visitor;
+use serde_json::{Value, json};
+
+use super::action::Action;
+use super::progress::Progress;
+use crate::cli::console;
+use crate::cli::exit::Exit;
+use crate::cli::settings::Visit;
+use crate::cli::signals::Signals;
+use crate::cli::visit::{Answer, Failure};
+
+const CONTINUE: &str = "the import is incomplete, and the same command continues it";
+
+#[derive(clap::Args)]
+pub(super) struct Export {
+    /// The file to create, or - for stdout
+    file: PathBuf,
+    /// Replace FILE if it exists, once the new export is complete
+    #[arg(short, long)]
+    force: bool,
+}
+
+impl Action for Export {
+    fn check(&mut self) -> Result<(), Failure> {
+        if is_dash(&self.file) && io::stdout().is_terminal() {
+            return Err(Failure::usage(
+                "an export is binary, and stdout is a terminal: name a file, or redirect stdout",
+            ));
+        }
+        Ok(())
+    }
+
+    async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
+        let progress = Progress::new("exported");
+        let backup = store.backup().replace(self.force);
+        let backup = backup.on_progress(|done, total| progress.show(done, total));
+        let export = async {
+            if !is_dash(&self.file) {
+                return backup.export_file(&self.file).await;
+            }
+            let stdout = duplicate(io::stdout()).map_err(BackupError::Write)?;
+            backup.export(stdout).await
+        };
+        let counts = until_signal(export, Exit::Unwritten, "the export is not written").await??;
+        drop(progress);
+        let text = format!("exported {} from {}", described(counts), store.name());
+        if is_dash(&self.file) {
+            console::note(text);
+            return Ok(Answer::printed());
+        }
+        Ok(Answer::new(text, as_json(&store, counts)))
+    }
+}
+
+#[derive(clap::Args)]
+pub(super) struct Import {
+    /// A file of `events export`, or - for stdin
+    file: PathBuf,
+    #[arg(skip)]
+    opened: std::cell::Cell<Option<File>>,
+}
+
+impl Action for Import {
+    fn check(&mut self) -> Result<(), Failure> {
+        let file = self.open()?;
+        if file.is_terminal() {
+            return Err(Failure::usage(
+                "an export cannot be read from a terminal: name a file, or redirect stdin",
+            ));
+        }
+        self.opened.set(Some(file));
+        Ok(())
+    }
+
+    fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
+        Err(incomplete(Failure::timeout(limit)))
+    }
+
+    async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
+        let file = self.opened.take().map_or_else(|| self.open(), Ok)?;
+        let is_checked_first = file.metadata().is_ok_and(|file| file.is_file());
+        let progress = Progress::new("imported");
+        let backup = store.backup();
+        let backup = backup.on_progress(|done, total| progress.show(done, total));
+        let imported = until_signal(backup.import_file(file), Exit::Remote, CONTINUE).await?;
+        let imported = imported.map_err(|error| match error {
+            BackupError::Store(error) => incomplete(error.into()),
+            BackupError::Format(error) => self.refused(&error, is_checked_first),
+            error => error.into(),
+        })?;
+        let (events, snapshots) = (imported.stored_events, imported.stored_snapshots);
+        let stored = match events + snapshots {
+            0 => "nothing".to_owned(),
+            _ => format!("{} and {}", of(events, "event"), of(snapshots, "snapshot")),
+        };
+        let (name, all) = (store.name(), described(imported.counts));
+        let text = format!("stored {stored}; {name} has all of the export: {all}");
+        let mut value = as_json(&store, imported.counts);
+        value["stored_events"] = events.into();
+        value["stored_snapshots"] = snapshots.into();
+        Ok(Answer::new(text, value))
+    }
+}
+
+impl Import {
+    fn open(&self) -> Result<File, Failure> {
+        let file = if is_dash(&self.file) {
+            duplicate(io::stdin())
+        } else {
+            File::open(&self.file)
+        };
+        file.map_err(|error| Failure::usage(format!("cannot open {}: {error}", self.name())))
+    }
+
+    fn name(&self) -> String {
+        if is_dash(&self.file) {
+            return "stdin".to_owned();
+        }
+        self.file.display().to_string()
+    }
+
+    fn refused(&self, error: &FormatError, is_checked_first: bool) -> Failure {
+        let stored = match error {
+            FormatError::Read(_) => "",
+            FormatError::Incomplete { .. } | FormatError::Damaged { .. } if !is_checked_first => {
+                "; the records before that are stored"
+            }
+            _ => "; nothing is stored",
+        };
+        Failure::usage(format!("{}: {error}{stored}", self.name()))
+    }
+}
+
+impl From<BackupError> for Failure {
+    fn from(error: BackupError) -> Failure {
+        match error {
+            BackupError::Store(error) => error.into(),
+            BackupError::Write(_) => Failure::new(Exit::Unwritten, error),
+            BackupError::Exists(_) => {
+                Failure::usage(format!("{error}: name another file, or add --force"))
+            }
+            _ => Failure::remote(error),
+        }
+    }
+}
+
+fn incomplete(failure: Failure) -> Failure {
+    Failure::new(failure.exit, format!("{}; {CONTINUE}", failure.message))
+}
+
+/// Drops `work` at SIGINT or SIGTERM, so that it can remove its temporary file.
+async fn until_signal<T>(
+    work: impl Future<Output = T>,
+    exit: Exit,
+    consequence: &str,
+) -> Result<T, Failure> {
+    let mut signals = Signals::new().map_err(|error| Failure::new(Exit::NotStarted, error))?;
+    tokio::select! {
+        result = work => Ok(result),
+        signal = signals.next() => {
+            Err(Failure::new(exit, format!("stopped by {signal}: {consequence}")))
+        }
+    }
+}
+
+fn is_dash(path: &Path) -> bool {
+    path.as_os_str() == "-"
+}
+
+/// Returns stdin or stdout as a file, without the buffer and the lock of the standard library.
+pub(super) fn duplicate(stream: impl AsFd) -> io::Result<File> {
+    stream.as_fd().try_clone_to_owned().map(File::from)
+}
+
+fn described(counts: Counts) -> String {
+    let (events, streams) = (of(counts.events, "event"), of(counts.streams, "stream"));
+    let snapshots = of(counts.snapshots, "snapshot");
+    format!("{events} in {streams} and {snapshots}")
+}
+
+fn of(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+fn as_json(store: &Store, counts: Counts) -> Value {
+    json!({
+        "store": store.name(),
+        "streams": counts.streams,
+        "events": counts.events,
+        "snapshots": counts.snapshots,
+    })
+}

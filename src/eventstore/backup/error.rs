@@ -1,0 +1,43 @@
+//! The errors of an export and of an import.
+
+use std::io;
+use std::path::PathBuf;
+
+use super::format::FormatError;
+use crate::eventstore::error::StoreError;
+
+/// Why an export or an import is not complete.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum BackupError {
+    /// The store did not serve a request.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The input is not a complete export, or a record is too large to be exported.
+    #[error(transparent)]
+    Format(#[from] FormatError),
+    /// The export cannot be written.
+    #[error("cannot write the export: {0}")]
+    Write(#[source] io::Error),
+    /// The target of an export exists.
+    #[error("{} exists already", .0.display())]
+    Exists(PathBuf),
+    /// A record that the store had is gone or has changed. The string names it.
+    #[error(
+        "{0} is missing from the store or has changed, probably because the store was reset \
+         meanwhile; run `beamlink doctor`, then try again"
+    )]
+    Reset(String),
+    /// The store has other records in the places of exported ones. The import has left these
+    /// streams and snapshots alone from the first difference on, and has stored everything else.
+    #[error(
+        "the store differs from the export in {count} of its streams and snapshots, first in \
+         {first}; these are not overwritten or continued, and all others are imported"
+    )]
+    Conflict {
+        /// The number of streams and snapshots that differ.
+        count: u64,
+        /// The first event or snapshot that differs, for people.
+        first: String,
+    },
+}

@@ -1,0 +1,71 @@
+//! Reads all records of a store, and writes them as an export.
+
+use std::io::{self, Write};
+
+use tokio::task::spawn_blocking;
+
+use super::error::BackupError;
+use super::format::{Counts, Encoder, Key, Record};
+use super::requests::{self, Listing};
+use crate::eventstore::store::Store;
+use crate::term::Term;
+
+/// The most records of one request.
+const PAGE: usize = 500;
+
+/// Writes the export, and returns `output` with its counts.
+pub(super) async fn export<W: Write + Send + 'static>(
+    store: &Store,
+    mut output: W,
+    progress: impl Fn(u64, Option<u64>),
+) -> Result<(W, Counts), BackupError> {
+    let Listing { streams, snapshots } = requests::list(store).await?;
+    let total = streams.iter().map(|(_, length)| length).sum::<u64>() + snapshots.len() as u64;
+    let mut keys = streams.into_iter().flat_map(events_of).chain(snapshots);
+    let (mut encoder, mut page, mut first) = (Encoder::new(), Vec::new(), None);
+    loop {
+        progress(encoder.counts.records(), Some(total));
+        page.extend(keys.by_ref().take(PAGE - page.len()));
+        if page.is_empty() {
+            break;
+        }
+        let values = requests::fetch(store, &page).await?;
+        for (key, value) in page.drain(..values.len()).zip(values) {
+            let record = match value {
+                Some(value) => Record { key, value },
+                // Applications delete snapshots. The check of `first` tells that from a reset.
+                None if key.source.is_some() && first.is_some() => continue,
+                None => return Err(BackupError::Reset(key.to_string())),
+            };
+            encoder.add(&record)?;
+            first.get_or_insert(record);
+        }
+        output = write(output, encoder.take()).await?;
+    }
+    if let Some(first) = &first {
+        requests::confirm(store, first).await?;
+    }
+    let counts = encoder.counts;
+    Ok((write(output, encoder.finish()).await?, counts))
+}
+
+fn events_of((stream, length): (Term, u64)) -> impl Iterator<Item = Key> {
+    (0..length).map(move |version| Key {
+        source: None,
+        stream: stream.clone(),
+        version,
+    })
+}
+
+/// Writes on another thread, so that the node answers ticks while a pipe is full.
+async fn write<W>(mut output: W, bytes: Vec<u8>) -> Result<W, BackupError>
+where
+    W: Write + Send + 'static,
+{
+    let written = spawn_blocking(move || {
+        output.write_all(&bytes)?;
+        output.flush().map(|()| output)
+    });
+    let written = written.await.map_err(io::Error::from).flatten();
+    written.map_err(BackupError::Write)
+}

@@ -1,0 +1,165 @@
+//! Creates the records of an export in a store.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, BufReader, Read, Seek as _, SeekFrom};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+
+use super::error::BackupError;
+use super::format::{Counts, FormatError, Key, Reader, Record};
+use super::requests::{self, Restored};
+use crate::eventstore::store::Store;
+use crate::term::Term;
+
+/// A batch ends at this many records, or at this many bytes of the input.
+const BATCH: (usize, u64) = (3200, 2 << 20);
+/// The number of streams that are written at the same time. Raft commits their events together.
+const CONCURRENT_STREAMS: usize = 32;
+/// The most records of one request. Each takes a commit, and all must fit into the time limit.
+const REQUEST: usize = 50;
+
+/// The result of an import.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Imported {
+    /// The size of the export. The store now has all of it.
+    pub counts: Counts,
+    /// The number of events that this import has stored. It found the others in the store.
+    pub stored_events: u64,
+    /// The number of snapshots that this import has stored.
+    pub stored_snapshots: u64,
+}
+
+/// Reads a regular file to its end, and returns it at its former position, with its counts.
+pub(super) fn check(mut file: File) -> Result<(File, Option<Counts>), FormatError> {
+    if !file.metadata()?.is_file() {
+        return Ok((file, None));
+    }
+    let start = file.stream_position()?;
+    let mut reader = Reader::new(BufReader::new(&file))?;
+    while reader.next()?.is_some() {}
+    let counts = reader.counts;
+    file.seek(SeekFrom::Start(start))?;
+    Ok((file, Some(counts)))
+}
+
+pub(super) async fn import(
+    store: &Store,
+    input: impl Read + Send + 'static,
+    progress: impl Fn(u64),
+) -> Result<Imported, BackupError> {
+    let (sender, mut batches) = mpsc::channel(1);
+    let reading = spawn_blocking(move || read_batches(input, &sender));
+    let done = AtomicU64::new(0);
+    let advance = |records: usize| {
+        progress(done.fetch_add(records as u64, Ordering::Relaxed) + records as u64);
+    };
+    let (mut imported, mut conflicts) = (Imported::default(), Conflicts::default());
+    // The first record that the store is known to have.
+    let mut first = None;
+    while let Some(batch) = batches.recv().await {
+        let mut runs = Vec::new();
+        for run in batch.chunk_by(|one, next| next.key.continues(&one.key)) {
+            if conflicts.streams.contains(&run[0].key.stream) {
+                advance(run.len());
+            } else {
+                runs.push(restore(store, run, &advance));
+            }
+        }
+        let mut runs = stream::iter(runs).buffer_unordered(CONCURRENT_STREAMS);
+        while let Some(result) = runs.next().await {
+            let (head, Restored { created, differs }) = result?;
+            match head.key.source {
+                None => imported.stored_events += created,
+                Some(_) => imported.stored_snapshots += created,
+            }
+            if differs.as_ref() != Some(&head.key) {
+                first.get_or_insert_with(|| head.clone());
+            }
+            if let Some(key) = differs {
+                conflicts.add(key);
+            }
+        }
+    }
+    let read = reading.await.map_err(io::Error::from);
+    imported.counts = read.map_err(FormatError::Read)??;
+    if let Some(first) = &first {
+        requests::confirm(store, first).await?;
+    }
+    match conflicts.first {
+        None => Ok(imported),
+        Some(first) => Err(BackupError::Conflict {
+            count: conflicts.count,
+            first: first.to_string(),
+        }),
+    }
+}
+
+/// The records of the export for which the store has other ones.
+#[derive(Default)]
+struct Conflicts {
+    /// The later events and the snapshots of these streams do not fit the store either.
+    streams: BTreeSet<Term>,
+    count: u64,
+    first: Option<Key>,
+}
+
+impl Conflicts {
+    fn add(&mut self, key: Key) {
+        if key.source.is_none() {
+            self.streams.insert(key.stream.clone());
+        }
+        self.count += 1;
+        self.first = self.first.take().into_iter().chain([key]).min();
+    }
+}
+
+/// Restores one snapshot, or consecutive events of one stream. Returns the first of them, too.
+async fn restore<'a>(
+    store: &Store,
+    run: &'a [Record],
+    advance: &impl Fn(usize),
+) -> Result<(&'a Record, Restored), BackupError> {
+    let (mut created, mut differs) = (0, None);
+    for records in run.chunks(REQUEST) {
+        if differs.is_none() {
+            let restored = requests::restore(store, records).await?;
+            (created, differs) = (created + restored.created, restored.differs);
+        }
+        advance(records.len());
+    }
+    Ok((&run[0], Restored { created, differs }))
+}
+
+/// Sends all intact records. A batch has either events or snapshots, so a snapshot is stored after
+/// the events that it includes.
+fn read_batches(
+    input: impl Read,
+    batches: &mpsc::Sender<Vec<Record>>,
+) -> Result<Counts, FormatError> {
+    let mut reader = Reader::new(BufReader::new(input))?;
+    let (mut batch, mut start) = (Vec::new(), 0);
+    loop {
+        let offset = reader.offset;
+        let record = match reader.next() {
+            Ok(Some(record)) => record,
+            end => {
+                let _ = batches.blocking_send(batch);
+                return end.map(|_| reader.counts);
+            }
+        };
+        let is_full = batch.len() >= BATCH.0 || offset - start >= BATCH.1;
+        if is_full || reader.counts.snapshots == 1 {
+            if batches.blocking_send(std::mem::take(&mut batch)).is_err() {
+                // The import has stopped, and does not use the result.
+                return Ok(reader.counts);
+            }
+            start = offset;
+        }
+        batch.push(record);
+    }
+}

@@ -1,0 +1,153 @@
+//! Lists, reads and creates records in khepri, by scripts that the leader's node evaluates.
+
+use super::error::BackupError;
+use super::format::{Key, Record, integer};
+use crate::eventstore::error::StoreError;
+use crate::eventstore::records::utf8;
+use crate::eventstore::store::Store;
+use crate::term::Term;
+
+/// What a store holds at one moment, in the order of an export.
+pub(super) struct Listing {
+    /// The name and the length of each stream.
+    pub(super) streams: Vec<(Term, u64)>,
+    pub(super) snapshots: Vec<Key>,
+}
+
+/// The result of [`restore`].
+pub(super) struct Restored {
+    /// The number of records that did not exist before.
+    pub(super) created: u64,
+    /// The record at which the request stopped, because the store has another one in its place.
+    pub(super) differs: Option<Key>,
+}
+
+pub(super) async fn list(store: &Store) -> Result<Listing, StoreError> {
+    let stream = |entry: &Term| match entry.as_tuple()? {
+        [name, length] => Some((name.clone(), length.as_int()?.try_into().ok()?)),
+        _ => None,
+    };
+    let snapshot = |entry: &Term| {
+        let [_, source, stream, version] = entry.as_list()? else {
+            return None;
+        };
+        let key = Key {
+            source: Some(source.clone()),
+            stream: stream.clone(),
+            version: utf8(version)?.parse().ok()?,
+        };
+        (path(&key, stream.clone()) == *entry).then_some(key)
+    };
+    let read = |answer: &Term| {
+        let [Term::List(snapshots), Term::List(streams)] = answer.as_tuple()? else {
+            return None;
+        };
+        Some(Listing {
+            streams: streams.iter().map(stream).collect::<Option<_>>()?,
+            snapshots: snapshots.iter().map(snapshot).collect::<Option<_>>()?,
+        })
+    };
+    let mut listing = run(store, include_str!("list.erl"), None, read).await?;
+    listing.streams.sort_unstable();
+    listing.snapshots.sort_unstable();
+    Ok(listing)
+}
+
+/// Returns the values of the first keys: at least one, and as many as make up 1 MiB.
+pub(super) async fn fetch(store: &Store, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError> {
+    let paths = Term::list(keys.iter().map(|key| path(key, key.stream.clone())));
+    let read = |answer: &Term| {
+        let values = answer.as_list()?;
+        let values = (1..=keys.len()).contains(&values.len()).then_some(values)?;
+        let value = |value: &Term| Some(value.as_list()?.first().cloned());
+        values.iter().map(value).collect()
+    };
+    run(
+        store,
+        include_str!("fetch.erl"),
+        Some(("Paths", paths)),
+        read,
+    )
+    .await
+}
+
+/// Checks that the store still has `record`. A store that was reset does not, even if it has
+/// grown again.
+pub(super) async fn confirm(store: &Store, record: &Record) -> Result<(), BackupError> {
+    match &fetch(store, std::slice::from_ref(&record.key)).await?[..] {
+        [Some(value)] if *value == record.value => Ok(()),
+        _ => Err(BackupError::Reset(record.key.to_string())),
+    }
+}
+
+/// Creates the records that do not exist, in their order. Repeating the request does no harm.
+pub(super) async fn restore(store: &Store, records: &[Record]) -> Result<Restored, BackupError> {
+    let entries = records.iter().map(|Record { key, value }| {
+        let plain = path(key, key.stream.clone());
+        Term::tuple([plain, path(key, without_gap(key)), value.clone()])
+    });
+    let read = |answer: &Term| {
+        let [outcome, Term::Int(done), Term::Int(created)] = answer.as_tuple()? else {
+            return None;
+        };
+        let next = records.get(usize::try_from(*done).ok()?);
+        let differs = match outcome.as_atom()? {
+            "ok" => None,
+            "differs" => Some(next?.key.clone()),
+            "refused" => {
+                let previous = format!("the event before {}", next?.key);
+                return Some(Err(BackupError::Reset(previous)));
+            }
+            _ => return None,
+        };
+        let created = (*created).try_into().ok()?;
+        Some(Ok(Restored { created, differs }))
+    };
+    let variable = Some(("Records", Term::list(entries)));
+    run(store, include_str!("restore.erl"), variable, read).await?
+}
+
+/// Returns the name of the stream, with the condition that it ends directly before this event.
+/// khepri checks the condition in the same Raft command that creates the event.
+fn without_gap(key: &Key) -> Term {
+    if key.source.is_some() || key.version == 0 {
+        return key.stream.clone();
+    }
+    let length = Term::tuple([Term::atom("if_child_list_length"), integer(key.version)]);
+    let conditions = Term::list([key.stream.clone(), length]);
+    Term::tuple([Term::atom("if_all"), conditions])
+}
+
+fn path(key: &Key, stream: Term) -> Term {
+    let version = key.version;
+    match key.source.clone() {
+        None => Term::list([
+            Term::atom("streams"),
+            stream,
+            format!("{version:06}").into(),
+        ]),
+        Some(source) => {
+            let version = format!("{version:010}").into();
+            Term::list([Term::atom("snapshots"), source, stream, version])
+        }
+    }
+}
+
+/// Evaluates `script` on the leader's node, and converts its value with `read`.
+async fn run<T>(
+    store: &Store,
+    script: &'static str,
+    variable: Option<(&'static str, Term)>,
+    read: impl Fn(&Term) -> Option<T>,
+) -> Result<T, StoreError> {
+    let (variable, read) = (&variable, &read);
+    let request = store.on_leader(|leader| async move {
+        let variables = variable.iter().cloned().collect();
+        let answer = leader.evaluate(script, variables).await?;
+        read(&answer).ok_or_else(|| {
+            let reason = "it does not keep its data as ExESDB 0.11 does";
+            StoreError::failed(&leader.node, reason)
+        })
+    });
+    request.await
+}

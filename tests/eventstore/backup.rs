@@ -1,0 +1,251 @@
+//! Exports and imports, by the library and by the commands.
+
+use std::fs::{self, File};
+use std::io::{Cursor, Read as _, Write as _};
+use std::path::Path;
+use std::sync::Mutex;
+
+use beamlink::eventstore::Expected::Any;
+use beamlink::eventstore::{BackupError, Imported, NewEvent, Payload};
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+
+use crate::commands::{done, events, output, start};
+use crate::ground::{Ground, eventually, on_ground};
+
+/// All events and snapshots, as a BEAM reads them.
+const RECORDS: &str = "(any = {:if_name_matches, :any, :undefined}; \
+    for path <- [[:streams, any, any], [:snapshots, any, any, any]], \
+    do: :khepri_adv.get_many(:reg_gh, path, %{props_to_return: [:payload]}))";
+
+#[test]
+fn a_store_is_exported_and_imported() {
+    on_ground(
+        "a_store_is_exported_and_imported",
+        &[
+            an_empty_store_has_an_export,
+            fill,
+            a_wiped_store_gets_the_exact_records_back,
+            a_cut_export_stores_no_gap,
+            two_imports_run_at_once,
+            other_records_are_not_overwritten,
+            a_reset_fails_the_export_and_the_import,
+            an_export_has_what_the_store_had_at_its_start,
+            a_failed_export_leaves_no_file,
+            a_terminal_gets_progress_and_no_export,
+        ],
+    );
+}
+
+fn on_leader(ground: &mut Ground, expression: &str) -> String {
+    let leader = ground.leader();
+    ground.ask(leader, expression)
+}
+
+fn wipe(ground: &mut Ground) {
+    let delete = if ground.cluster.is_real() {
+        ":khepri.delete(:reg_gh, [name])"
+    } else {
+        "Fixture.EventStore.Khepri.delete([name])"
+    };
+    let wipe = format!("for name <- [:streams, :snapshots], do: {delete}");
+    assert_eq!(on_leader(ground, &wipe), "[:ok, :ok]");
+}
+
+fn export(ground: &Ground) -> Vec<u8> {
+    let exported = events(ground, "export -").output().unwrap();
+    assert!(exported.status.success(), "{exported:?}");
+    exported.stdout
+}
+
+fn import(ground: &Ground, bytes: &[u8]) -> Result<Imported, BackupError> {
+    ground.run(ground.store.backup().import(Cursor::new(bytes.to_vec())))
+}
+
+fn length(ground: &Ground, stream: &str) -> u64 {
+    let version = ground.run(ground.store.version(stream)).unwrap();
+    version.map_or(0, |version| version + 1)
+}
+
+/// Returns a function that calls `act` once, at the first report of at least `records`.
+fn once_at<'a>(records: u64, act: impl FnOnce() + Send + 'a) -> impl Fn(u64, Option<u64>) + 'a {
+    let act = Mutex::new(Some(act));
+    move |done, _| {
+        if let Some(act) = act.lock().unwrap().take_if(|_| done >= records) {
+            act();
+        }
+    }
+}
+
+fn an_empty_store_has_an_export(ground: &mut Ground) {
+    assert_eq!(
+        import(ground, &export(ground)).unwrap(),
+        Imported::default()
+    );
+}
+
+/// Stores 126 events in 5 streams, and 2 snapshots. An export needs several requests for them.
+fn fill(ground: &mut Ground) {
+    let large = NewEvent::new("large", &"x".repeat(600_000)).unwrap();
+    for _ in 0..3 {
+        let appended = ground.store.append("large", Any, [large.clone()]);
+        ground.run(appended).unwrap();
+    }
+    let ids: String = (0..120).map(|id| format!("{id} ")).collect();
+    ground.append("long", Any, &ids).unwrap();
+    ground.append("short", Any, "a").unwrap();
+    let odd = "%{event(<<1, 200>>) | event_type: :placed, data_content_type: \"text/plain\", \
+        data: {2 ** 70, [1 | 2.5], <<1::3>>, self(), &Enum.map/2}}";
+    let odd = format!(
+        "GenServer.call(worker(), {{:append_events, :reg_gh, :odd, [{odd}]}}, 60_000); \
+         :khepri.put(:reg_gh, [:streams, <<255>>, \"000000\"], %{{event_id: nil}}); \
+         :khepri.put(:reg_gh, [:snapshots, \"sum\", \"gone\", \"0000000003\"], {{:any, 1}})"
+    );
+    assert_eq!(on_leader(ground, &odd), ":ok");
+    let (snapshots, state) = (ground.store.snapshots("sum", "long"), Payload::default());
+    ground.run(snapshots.save(99, &state)).unwrap();
+}
+
+fn a_wiped_store_gets_the_exact_records_back(ground: &mut Ground) {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("export").display().to_string();
+    on_leader(ground, &format!(":persistent_term.put(:before, {RECORDS})"));
+    let said = done(ground, &format!("export {file}"));
+    let counts = "126 events in 5 streams and 2 snapshots";
+    assert_eq!(said, format!("exported {counts} from reg_gh\n"));
+    wipe(ground);
+    let said = done(ground, &format!("import {file} --json"));
+    let expected = json!({"store": "reg_gh", "streams": 5, "events": 126, "snapshots": 2,
+        "stored_events": 126, "stored_snapshots": 2});
+    let said: Value = serde_json::from_str(&said).unwrap();
+    assert_eq!(said["value"], expected);
+    let is_same = format!(":persistent_term.get(:before) === {RECORDS}");
+    assert_eq!(on_leader(ground, &is_same), "true");
+    assert!(export(ground) == fs::read(&file).unwrap());
+    let said = done(ground, &format!("import {file}"));
+    assert!(said.starts_with("stored nothing;"), "{said}");
+    let said = output(start(ground, &format!("export {file}"), ""), 2);
+    assert!(said.contains("--force"), "{said}");
+    done(ground, &format!("export {file} --force"));
+}
+
+fn a_cut_export_stores_no_gap(ground: &mut Ground) {
+    let whole = export(ground);
+    let cut = &whole[..whole.len() - 9000];
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    file.write_all(cut).unwrap();
+    wipe(ground);
+    let mut named = events(ground, &format!("import {}", file.path().display()));
+    let mut redirected = events(ground, "import -");
+    for command in [&mut named, redirected.stdin(file.reopen().unwrap())] {
+        let said = output(command.spawn().unwrap(), 2);
+        assert!(said.contains("incomplete") && said.contains("nothing is stored"));
+    }
+    assert!(ground.run(ground.store.streams()).unwrap().is_empty());
+    let mut piped = events(ground, "import -").spawn().unwrap();
+    piped.stdin.take().unwrap().write_all(cut).unwrap();
+    assert!(output(piped, 2).contains("the records before that are stored"));
+    let partial = length(ground, "long");
+    assert!((1..120).contains(&partial), "{partial}");
+    let imported = import(ground, &whole).unwrap();
+    assert_eq!(imported.stored_events, 122 - partial);
+    assert!(export(ground) == whole);
+}
+
+fn two_imports_run_at_once(ground: &mut Ground) {
+    let whole = export(ground);
+    wipe(ground);
+    let one = || ground.store.backup().import(Cursor::new(whole.clone()));
+    let (first, second) = ground.run(async { tokio::try_join!(one(), one()).unwrap() });
+    assert_eq!(first.stored_events + second.stored_events, 126);
+    assert!(export(ground) == whole);
+}
+
+fn other_records_are_not_overwritten(ground: &mut Ground) {
+    let whole = export(ground);
+    wipe(ground);
+    ground.append("long", Any, "newer").unwrap();
+    let error = import(ground, &whole).unwrap_err();
+    let BackupError::Conflict { count: 1, first } = &error else {
+        panic!("{error}");
+    };
+    assert_eq!(first, "event 0 of stream \"long\"");
+    assert_eq!(ground.ids("long"), "newer");
+    let snapshots = ground.store.snapshots("sum", "long").versions();
+    assert_eq!(ground.run(snapshots), Ok(vec![]));
+    assert_eq!((length(ground, "large"), length(ground, "short")), (3, 1));
+    wipe(ground);
+    import(ground, &whole).unwrap();
+}
+
+fn a_reset_fails_the_export_and_the_import(ground: &mut Ground) {
+    let (whole, store) = (export(ground), ground.store.clone());
+    let tokio = ground.tokio.handle().clone();
+    // The reset comes between two requests, and then after the last one.
+    for records in [1, 128] {
+        let backup = store
+            .backup()
+            .on_progress(once_at(records, || wipe(ground)));
+        let exported = tokio.block_on(backup.export(std::io::sink()));
+        assert!(matches!(exported, Err(BackupError::Reset(_))), "{records}");
+        import(ground, &whole).unwrap();
+    }
+    for records in [50, 128] {
+        wipe(ground);
+        let backup = store
+            .backup()
+            .on_progress(once_at(records, || wipe(ground)));
+        let imported = tokio.block_on(backup.import(Cursor::new(whole.clone())));
+        assert!(matches!(imported, Err(BackupError::Reset(_))), "{records}");
+        assert_eq!(length(ground, "long"), 0, "it would begin with a gap");
+    }
+    import(ground, &whole).unwrap();
+}
+
+fn an_export_has_what_the_store_had_at_its_start(ground: &mut Ground) {
+    let (store, tokio) = (ground.store.clone(), ground.tokio.handle().clone());
+    let write = || drop(on_leader(ground, "append(\"short\", \"later\")"));
+    let backup = store.backup().on_progress(once_at(1, write));
+    let counts = tokio.block_on(backup.export(std::io::sink())).unwrap();
+    assert_eq!((counts.events, length(ground, "short")), (126, 2));
+}
+
+fn a_failed_export_leaves_no_file(ground: &mut Ground) {
+    let mut closed = events(ground, "export -").spawn().unwrap();
+    drop(closed.stdout.take());
+    assert!(output(closed, 19).contains("cannot write the export"));
+    let mut full = events(ground, "export -");
+    let full = full.stdout(File::create("/dev/full").unwrap());
+    assert!(output(full.spawn().unwrap(), 19).contains("No space"));
+
+    let directory = tempfile::tempdir().unwrap();
+    let files = |directory: &Path| fs::read_dir(directory).unwrap().count();
+    // The export creates its temporary file, and then waits for the suspended leader.
+    let server = if ground.cluster.is_real() {
+        ":reg_gh"
+    } else {
+        "Fixture.EventStore.Raft"
+    };
+    let leader = ground.leader();
+    ground.ask(leader, &format!(":sys.suspend({server})"));
+    let mut stopped = events(ground, "export file");
+    let stopped = stopped.current_dir(&directory).spawn().unwrap();
+    eventually(|| (files(directory.path()) == 1).then_some(()));
+    assert!(!directory.path().join("file").exists());
+    kill_process(Pid::from_child(&stopped), Signal::TERM).unwrap();
+    assert!(output(stopped, 19).contains("stopped by SIGTERM"));
+    ground.ask(leader, &format!(":sys.resume({server})"));
+    assert_eq!(files(directory.path()), 0);
+}
+
+fn a_terminal_gets_progress_and_no_export(ground: &mut Ground) {
+    let terminal = nix::pty::openpty(None, None).unwrap();
+    let slave = || terminal.slave.try_clone().unwrap();
+    let refused = events(ground, "export -").stdout(slave()).spawn().unwrap();
+    assert!(output(refused, 2).contains("terminal"));
+    let shown = events(ground, "export -").stderr(slave()).output().unwrap();
+    assert!(shown.status.success());
+    let mut first = [0; 29];
+    File::from(terminal.master).read_exact(&mut first).unwrap();
+    assert_eq!(&first, b"\r\x1b[Kexported 0 of 129 records");
+}
