@@ -5,7 +5,10 @@ defmodule Beamlink.VisibleTest do
 
   alias Beamlink.Server
 
-  test "a visible program that is restarted stays away for ten seconds" do
+  test "a visible program that is restarted beside ExESDB stays away for ten seconds" do
+    # Guests recognize the defect of ExESDB by the name of this process.
+    monitor = [fn -> nil end, [name: ExESDBGater.ClusterMonitor]]
+    start_supervised!(%{id: :monitor, start: {Agent, :start_link, monitor}})
     name = name()
     start_supervised!({Server, program: rust(), name: name, hidden: false, timeout: 120_000})
     node = Server.node(name)

@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::time::{Duration, Instant};
 
 use beamlink::Node;
-use beamlink::cluster::{Event, Refusal, RefusalKind};
+use beamlink::cluster::{AtGuestLimit, Event, Refusal, RefusalKind};
 use beamlink::dist::HandshakeError;
 use beamlink::epmd::{EpmdError, RegisterError};
 use beamlink::gossip::VerdictKind;
@@ -153,6 +153,10 @@ async fn name(settings: &Settings) -> String {
 }
 
 async fn start(settings: &Settings) -> Result<Node, StartError> {
+    let at_guest_limit = match settings.force_visible {
+        true => AtGuestLimit::StayVisible,
+        false => AtGuestLimit::HideUntilFree,
+    };
     let mut builder = Node::builder(&name(settings).await)
         .cookie(settings.cookie.clone())
         .epmd(settings.epmd)
@@ -160,6 +164,7 @@ async fn start(settings: &Settings) -> Result<Node, StartError> {
         .epmd_addresses(settings.epmd_addresses.clone())
         .dist_port(settings.dist_port.unwrap_or(0))
         .hidden(settings.hidden)
+        .at_guest_limit(at_guest_limit)
         .net_ticktime(settings.net_ticktime);
     if let Some(port) = settings.peer_port {
         builder = builder.peer_port(port);
@@ -202,9 +207,7 @@ async fn start(settings: &Settings) -> Result<Node, StartError> {
             started => return started,
         }
     }
-    tracing::info!(
-        "no folder remembers when this node leaves: its next start relies on what peers remember"
-    );
+    tracing::info!("no directory records when this node leaves");
     builder.start().await
 }
 
@@ -317,6 +320,15 @@ impl Watch<'_> {
                 library: library.to_string(),
                 message,
             },
+            Event::ExEsdbDefect { node } => Notice::ExesdbDefect {
+                node: node.to_string(),
+                message,
+            },
+            Event::Hidden { guest } => Notice::Hidden {
+                guest: guest.map(|guest| guest.to_string()),
+                message: message + ", and --force-visible ignores it",
+            },
+            Event::Visible => Notice::Visible { message },
             Event::Missed { count } => Notice::Missed { count },
             Event::Stranger {
                 address,

@@ -66,6 +66,20 @@ pub(crate) enum Notice {
         library: String,
         message: String,
     },
+    /// ExESDB on `node` has the defect by which guests can erase its store.
+    ExesdbDefect {
+        node: String,
+        message: String,
+    },
+    /// This node works as a hidden node, because `guest` is visible.
+    Hidden {
+        guest: Option<String>,
+        message: String,
+    },
+    /// This node was hidden, and connects again as a visible node.
+    Visible {
+        message: String,
+    },
     /// The number of notices that were lost.
     Missed {
         count: u64,
@@ -75,7 +89,10 @@ pub(crate) enum Notice {
 impl Notice {
     fn level(&self) -> Level {
         match self {
-            Notice::Ready { .. } | Notice::Nodeup { .. } | Notice::Nodedown { .. } => Level::INFO,
+            Notice::Ready { .. }
+            | Notice::Nodeup { .. }
+            | Notice::Nodedown { .. }
+            | Notice::Visible { .. } => Level::INFO,
             _ => Level::WARN,
         }
     }
@@ -123,9 +140,11 @@ impl fmt::Display for Notice {
                     told(message, reason, *count)
                 )
             }
-            Notice::SortsBefore { message, .. } | Notice::CountsGuests { message, .. } => {
-                f.write_str(message)
-            }
+            Notice::SortsBefore { message, .. }
+            | Notice::CountsGuests { message, .. }
+            | Notice::ExesdbDefect { message, .. }
+            | Notice::Hidden { message, .. }
+            | Notice::Visible { message } => f.write_str(message),
             Notice::Missed { count } => write!(f, "{count} events came too fast to be told"),
         }
     }

@@ -4,7 +4,7 @@
 mod discovering;
 mod entering;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep};
 use self::discovering::Discovering;
 use self::entering::Entering;
 use super::entrance::{Entrance, is_scout};
+use super::exesdb;
 use super::libraries::{self, LibrariesInUse, LibrariesOfPeers, Library};
 use super::{
     Action, Direction, Event, Membership, MembershipConfig, Overview, Refusal, RefusalKind,
@@ -56,7 +57,10 @@ enum Outcome {
     Dialled(NodeName, Result<(), Refusal>),
     Looked(NodeName, Result<(), Refusal>),
     Mesh(NodeName, Vec<NodeName>),
-    Surveyed(NodeName, Option<LibrariesInUse>),
+    /// What a peer runs, and whether it has the defect of ExESDB.
+    Surveyed(NodeName, Option<LibrariesInUse>, bool),
+    /// What happens to the connections of a new scout.
+    Scouted(UnboundedReceiver<PeerEvent>),
     /// A step of the entrance, which has its result.
     Entrance,
 }
@@ -80,6 +84,8 @@ pub(crate) struct Driver {
     strangers: Tally<RefusalKind>,
     /// What the peers run.
     surveys: LibrariesOfPeers,
+    /// The peers whose defect was reported.
+    defective: HashSet<NodeName>,
     /// How many more peers may be asked for their libraries now.
     questions: Arc<Semaphore>,
     entering: Entering,
@@ -117,6 +123,7 @@ impl Driver {
             dials: HashMap::new(),
             strangers: Tally::new(),
             surveys: LibrariesOfPeers::default(),
+            defective: HashSet::new(),
             questions: Arc::new(Semaphore::new(libraries::AT_ONCE)),
             entering,
             displaced: false,
@@ -163,20 +170,23 @@ impl Driver {
             self.update_presence();
             let counted = self.strangers.next_due().map(Instant::from_std);
             tokio::select! {
-                Some(event) = peers.recv() => self.peer_event(event),
-                Some(outcome) = self.work.join_next() => {
-                    if let Ok(outcome) = outcome {
-                        self.outcome(outcome);
-                    }
-                }
-                reports = self.discovering.next() => self.discovered(reports),
-                () = until(wakeup) => {}
-                () = until(counted) => self.tell_counted(),
-                _ = mesh.tick() => self.ask_someone(),
-                Some(request) = self.requests.recv() => self.answer(request),
-                Ok(()) = self.epmd.changed() => self.registration(),
-                step = self.entering.next() => self.enter(step),
+                           Some(event) = peers.recv() => self.peer_event(event),
+                           Some(outcome) = self.work.join_next() => {
+                               if let Ok(outcome) = outcome {
+                                   self.outcome(outcome);
+                               }
+                           }
+                           reports = self.discovering.next() => self.discovered(reports),
+                           () = until(wakeup) => {}
+                           () = until(counted) => self.tell_counted(),
+                           _ = mesh.tick() => {
+            self.ask_someone();
+            self.ask_for_room();
             }
+                           Some(request) = self.requests.recv() => self.answer(request),
+                           Ok(()) = self.epmd.changed() => self.registration(),
+                           step = self.entering.next() => self.enter(step),
+                       }
         }
     }
 }
@@ -234,6 +244,7 @@ impl Driver {
             PeerEvent::Up(info) | PeerEvent::Down { info, .. }
                 if info.hidden && is_scout(&info.name) => {}
             PeerEvent::Up(info) => {
+                self.catch_up_with_entrance();
                 let direction = if info.dialled {
                     Direction::Outbound
                 } else {
@@ -245,7 +256,7 @@ impl Driver {
                     self.abandon_dial(&info.name);
                 }
                 // To a hidden node every peer is hidden.
-                if !info.hidden || self.runtime.settings().hidden {
+                if !info.hidden || self.runtime.is_hidden() {
                     self.survey(&info);
                 }
                 if !info.hidden {
@@ -253,8 +264,12 @@ impl Driver {
                 }
             }
             PeerEvent::Down { info, reason } => {
-                self.membership
-                    .disconnected(now, &info.name, (&reason).into());
+                let ours = self.entering.down_reason(&info.name);
+                let reason = ours.unwrap_or_else(|| (&reason).into());
+                self.membership.disconnected(now, &info.name, reason);
+                if !info.hidden {
+                    self.entering.entrance().lose_connection(&self.runtime);
+                }
             }
             // The scout of a guest is called off as soon as that may be seen.
             PeerEvent::Refused(failure)
@@ -303,12 +318,19 @@ impl Driver {
                     self.membership.known(now, &node, &by);
                 }
             }
-            Outcome::Surveyed(_, None) => {}
-            Outcome::Surveyed(node, Some(survey)) => self.surveyed(&node, survey),
+            Outcome::Scouted(events) => self.entering.set_scouted(events),
+            Outcome::Surveyed(_, None, _) => {}
+            Outcome::Surveyed(node, Some(survey), has_defect) => {
+                self.surveyed(&node, survey);
+                if has_defect && self.defective.insert(node.clone()) {
+                    self.shared.tell(Event::ExEsdbDefect { node });
+                }
+            }
         }
     }
 
     fn survey(&mut self, peer: &PeerInfo) {
+        let is_hidden = peer.hidden;
         for moment in libraries::moments(peer) {
             let (runtime, peer) = (self.runtime.clone(), peer.name.clone());
             let questions = self.questions.clone();
@@ -317,17 +339,27 @@ impl Driver {
                 let _question = questions.acquire_owned().await;
                 // In a box: otherwise each of a thousand peers would take 12 KiB while the task waits.
                 let survey = Box::pin(libraries::ask(&runtime, &peer)).await;
-                Outcome::Surveyed(peer, survey)
+                // A node that has started after us does not know yet that this guest is visible.
+                let action = match is_hidden {
+                    true => exesdb::Action::Look,
+                    false => exesdb::Action::Hold(runtime.name()),
+                };
+                let has_defect = survey.as_ref().is_some_and(|survey| survey.exesdb)
+                    && Box::pin(exesdb::ask_one(&runtime, &peer, action)).await == Ok(true);
+                Outcome::Surveyed(peer, survey, has_defect)
             });
         }
     }
 
     /// Warns of each library that would count this node as one of its own.
     fn surveyed(&mut self, node: &NodeName, survey: LibrariesInUse) {
+        if survey.exesdb {
+            self.entering.entrance().meet_exesdb(&self.runtime, node);
+        }
         // Swarm must not meet a guest while it starts.
         let robust = !survey.exesdb && !survey.libraries.contains(&Library::Swarm);
         self.membership.surveyed(self.now(), node, robust);
-        let (own, hidden) = (self.runtime.name(), self.runtime.settings().hidden);
+        let (own, hidden) = (self.runtime.name(), self.runtime.is_hidden());
         for library in self.surveys.note(node, survey) {
             if !library.ignores(own, hidden) {
                 let node = node.clone();

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
+use super::exesdb;
 use super::libraries::{self, Library};
 use crate::gossip::VerdictKind;
 use crate::name::NodeName;
@@ -73,6 +74,19 @@ pub enum Event {
         /// The library.
         library: Library,
     },
+    /// The `ClusterMonitor` of ExESDB on a peer crashes at each `nodeup` and `nodedown`, and four
+    /// crashes within 6 s delete its replica. Reported once for each node. The message has the fix.
+    ExEsdbDefect {
+        /// The peer.
+        node: NodeName,
+    },
+    /// This node works as a hidden node, because it is [beyond the limit](super::AtGuestLimit).
+    Hidden {
+        /// The guest that is visible; `None` if this node has waited for its turn in vain.
+        guest: Option<NodeName>,
+    },
+    /// This node was [hidden](Event::Hidden), and now connects again as a visible node.
+    Visible,
     /// A connection that ended before the other side gave a name. For each address and kind, the first one is reported at
     /// once, and the number of further ones after ten seconds and then less and less often, up to every ten minutes.
     Stranger {
@@ -117,6 +131,28 @@ impl fmt::Display for Event {
                 "our name sorts before that of {node}: where the lowest name becomes coordinator, as in ExESDB, that would be us; choose a name that sorts last"
             ),
             Event::CountsGuests { node, library } => libraries::warn(f, *library, node),
+            Event::ExEsdbDefect { node } => write!(
+                f,
+                "ExESDB on {node} deletes its replica if four nodes come or go within 6 s, because \
+                 its ClusterMonitor crashes each time; add `{}` to its configuration, and until \
+                 it restarts apply that by: {}",
+                exesdb::FIX,
+                exesdb::fix_command(node)
+            ),
+            Event::Hidden { guest } => {
+                f.write_str("joining as a hidden node: ")?;
+                match guest {
+                    Some(guest) => write!(f, "{guest} is visible already")?,
+                    None => f.write_str("this node got no turn to become visible")?,
+                }
+                write!(
+                    f,
+                    ", and a second visible guest could make ExESDB erase its store; `{}` on its \
+                     nodes lifts this limit",
+                    exesdb::FIX
+                )
+            }
+            Event::Visible => f.write_str("there is room now: connecting again as a visible node"),
             Event::Stranger {
                 address,
                 kind,
@@ -176,6 +212,8 @@ pub enum DownReason {
     Disconnect,
     /// TLS 1.2 had to end, because its keys can only be used for so many records. This node connects again.
     KeysUsedUp,
+    /// This node has closed a hidden connection, and [connects again](Event::Visible).
+    BecomesVisible,
 }
 
 impl fmt::Display for DownReason {
@@ -187,6 +225,7 @@ impl fmt::Display for DownReason {
             DownReason::Replaced => "wait_pending",
             DownReason::Disconnect => "disconnect",
             DownReason::KeysUsedUp => "keys_used_up",
+            DownReason::BecomesVisible => "becomes_visible",
         })
     }
 }

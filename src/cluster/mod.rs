@@ -5,13 +5,17 @@
 //! the driver reports heartbeats and connections to it, and carries out the dials that it orders.
 //!
 //! # Before the node becomes visible
-//! A visible node sends no heartbeat under its own name and dials no BEAM until it has asked one over a hidden connection, as a
-//! node named `remsh16` to `remsh31` on our host:
-//! - Does the peer remember our name? Then our last life may have ended a moment ago, and we wait until
-//!   [`guard`](MembershipConfig::guard), 10 s, has passed since our start, or since the end that a
+//! A visible node sends no heartbeat under its own name and dials no BEAM until it has asked one
+//! over a hidden connection, as a node named `remsh16` to `remsh31` on our host. That peer asks all
+//! nodes that it lists whether they have the defect of ExESDB, or may get it while they boot.
+//! - If none has, this node becomes visible at once.
+//! - Otherwise only one guest is visible at a time, and the next one comes 10 s after its departure
+//!   at the earliest. A further guest [works as a hidden node](AtGuestLimit).
+//! - If the peer refuses the question, this node waits for [`guard`](MembershipConfig::guard),
+//!   10 s, from its start, or from the stop that a
 //!   [state folder](crate::node::NodeBuilder::state_folder) remembers.
-//! - Is it another guest's turn? One guest becomes visible in 7 s. The turn is a process on the node with the lowest name,
-//!   registered as `beamlink_turn`, which ends by itself.
+//!
+//! A node that has met ExESDB asks again whenever it has no visible connection to a BEAM left.
 //!
 //! Nodes given by hand are asked first. If no peer is known, our heartbeats contain the name of the hidden node, so that libcluster
 //! nodes dial it and can be asked. With a fixed port or without EPMD they contain no name, and we ask the first nodes whose
@@ -37,7 +41,7 @@
 //! A node given by hand is dialled at once the first time. After a loss or a failed dial, the grace begins again.
 //!
 //! # Guarantees
-//! - It never closes a connection that it has made.
+//! - It never closes a visible connection.
 //! - After a loss, the next dial of that node comes after [`guard`](MembershipConfig::guard), 10 s, at the earliest. A node that runs neither
 //!   ExESDB nor Swarm is dialled after a second or two. If its connections keep ending early, the waits grow to a minute.
 //! - A driver that sends no heartbeat until [`quiet_until`](Membership::quiet_until) gives a peer cause for at most one `nodeup` and three
@@ -58,6 +62,7 @@ mod demand;
 mod driver;
 mod entrance;
 mod event;
+pub(crate) mod exesdb;
 mod failure;
 mod libraries;
 mod membership;
@@ -73,6 +78,7 @@ mod tests;
 
 pub use backoff::Backoff;
 pub use config::MembershipConfig;
+pub use entrance::AtGuestLimit;
 pub use event::{Action, Direction, DownReason, Event, Refusal, RefusalKind};
 pub(crate) use libraries::LibrariesInUse;
 pub use libraries::Library;
@@ -84,6 +90,6 @@ pub use snapshot::{NodeState, NodeView};
 
 pub(crate) use demand::Demand;
 pub(crate) use driver::{Driver, DriverSettings};
-pub(crate) use entrance::{Entrance, ScoutAddress};
+pub(crate) use entrance::{Entrance, EntranceSettings, ScoutAddress};
 pub(crate) use overview::Request;
 pub(crate) use shared::Shared;

@@ -482,7 +482,11 @@ impl Record {
         } else {
             config.guard.saturating_add(spread)
         };
-        let wait = wait.max(self.backoff.next_delay(rng));
+        let wait = match reason {
+            // No monitor has noticed the hidden connection, and our turn lasts only seconds.
+            DownReason::BecomesVisible => Duration::ZERO,
+            _ => wait.max(self.backoff.next_delay(rng)),
+        };
         self.not_before = now.saturating_add(wait);
         self.guarded_until = self.not_before;
         self.touched = now;
@@ -494,7 +498,7 @@ impl Record {
             DownReason::Disconnect => Search::Nothing,
             _ if self.has_left => Search::Nothing,
             // This node has ended the connection.
-            DownReason::KeysUsedUp => Search::Dial,
+            DownReason::KeysUsedUp | DownReason::BecomesVisible => Search::Dial,
             _ if link.hidden => Search::Nothing,
             _ if self.robust => Search::Dial,
             _ => Search::LookUp,

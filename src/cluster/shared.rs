@@ -23,8 +23,6 @@ const KEPT: usize = 1024;
 #[derive(Debug)]
 pub(crate) struct Shared {
     members: Mutex<Members>,
-    /// Whether this node is hidden: then all others are so for it.
-    hidden: bool,
     /// How many nodes are up that count.
     count: watch::Sender<usize>,
     traffic: Arc<Traffic>,
@@ -36,6 +34,8 @@ pub(crate) struct Shared {
 #[derive(Debug)]
 struct Members {
     up: BTreeSet<(NodeName, bool)>,
+    /// Whether this node is hidden: then all others are so for it.
+    hidden: bool,
     /// `None` once the driver has ended.
     events: Option<broadcast::Sender<Event>>,
     /// Keeps the events from before the first call of `events`, because a refusal is reported only once.
@@ -48,13 +48,13 @@ impl Shared {
         let (events, unheard) = broadcast::channel(KEPT);
         let members = Members {
             up: BTreeSet::new(),
+            hidden,
             events: Some(events),
             unheard: Some(unheard),
         };
         let (driver, requests) = unbounded_channel();
         let shared = Shared {
             members: Mutex::new(members),
-            hidden,
             count: watch::Sender::new(0),
             traffic: Arc::default(),
             refused: Default::default(),
@@ -138,9 +138,11 @@ impl Shared {
             Event::Down { node, hidden, .. } => {
                 members.up.remove(&(node.clone(), *hidden));
             }
+            Event::Hidden { .. } => members.hidden = true,
+            Event::Visible => members.hidden = false,
             _ => {}
         }
-        let counts = |(_, hidden): &&(NodeName, bool)| self.hidden || !hidden;
+        let counts = |(_, hidden): &&(NodeName, bool)| members.hidden || !hidden;
         let count = members.up.iter().filter(counts).count();
         self.count.send_replace(count);
         if let Some(events) = &members.events {

@@ -249,7 +249,7 @@ impl Sources<'_> {
         let runtime = self.observer.runtime();
         Node {
             own: true,
-            hidden: runtime.settings().hidden,
+            hidden: runtime.is_hidden(),
             otp: Some("beamlink".to_owned()),
             uptime: Some(runtime.uptime().as_secs_f64()),
             received: traffic(|peer| peer.received),

@@ -67,7 +67,7 @@ impl Past {
     fn note(&self, event: Event) {
         let now = Instant::now();
         // To a hidden node every peer is hidden.
-        let hides = self.observer.runtime().settings().hidden;
+        let hides = self.observer.runtime().is_hidden();
         let known = &mut *self.lock();
         match event {
             Event::Up { node, hidden, .. } => {

@@ -12,7 +12,9 @@ use super::last_life::{LastLife, RENEWAL};
 use super::parent::Parent;
 use super::start_error::StartError;
 use super::{Node, NodeHandle};
-use crate::cluster::{self, Demand, Entrance, ScoutAddress, Shared};
+use crate::cluster::{
+    self, AtGuestLimit, Demand, Entrance, EntranceSettings, ScoutAddress, Shared,
+};
 use crate::discovery::{Heartbeats, Prepared, Strategy, Wanted, is_here};
 use crate::dist::HandshakeError;
 use crate::epmd::{EpmdKeeper, EpmdMode, EpmdSettings};
@@ -44,6 +46,7 @@ pub struct NodeBuilder {
     /// The port on which all peers listen. Without it, EPMD is asked for each.
     peer_port: Option<u16>,
     hidden: bool,
+    at_guest_limit: AtGuestLimit,
     peers: Vec<(NodeName, Option<u16>)>,
     /// Where to look for peers that are not at the host in their name.
     peer_hosts: Vec<(NodeName, String)>,
@@ -72,6 +75,7 @@ impl NodeBuilder {
             dist_port: 0,
             peer_port: None,
             hidden: false,
+            at_guest_limit: AtGuestLimit::default(),
             peers: Vec::new(),
             peer_hosts: Vec::new(),
             net_ticktime: Duration::from_secs(60),
@@ -161,6 +165,13 @@ impl NodeBuilder {
         self
     }
 
+    /// Sets what this node does if a second visible guest would endanger an ExESDB store. It works
+    /// as a hidden node unless this is set, and reports [`Event::Hidden`](cluster::Event::Hidden).
+    pub fn at_guest_limit(mut self, choice: AtGuestLimit) -> NodeBuilder {
+        self.at_guest_limit = choice;
+        self
+    }
+
     /// A peer to dial, gossip or not; its port is looked up in the EPMD of its host.
     pub fn peer(mut self, peer: NodeName) -> NodeBuilder {
         self.peers.push((peer, None));
@@ -204,10 +215,10 @@ impl NodeBuilder {
         self
     }
 
-    /// Where the node notes that it is alive. With it, a visible node that starts within ten seconds
-    /// ([`MembershipConfig::guard`](cluster::MembershipConfig::guard)) of the end of its last life waits until these are
-    /// over: to a cluster a quick restart is a flapping node, which ExESDB answers by resetting its store. The folder
-    /// must outlive the process, and belong to its user.
+    /// Sets a directory in which the node notes that it is alive. It matters only if no peer can be
+    /// asked whether the node may become visible. After a restart, the node then refuses BEAMs
+    /// until its last run is ten seconds ago ([`guard`](cluster::MembershipConfig::guard)). The
+    /// directory must outlive the process, and belong to its user.
     pub fn state_folder(mut self, folder: impl Into<PathBuf>) -> NodeBuilder {
         self.state_folder = Some(folder.into());
         self
@@ -266,18 +277,21 @@ impl NodeBuilder {
         Ok((epmd, gossip))
     }
 
-    /// From when on the last life of this node, which ended before now, is long ago.
-    fn free_at(&self) -> Instant {
-        let now = Instant::now();
-        now.checked_add(self.cluster.guard).unwrap_or(now + FOREVER)
-    }
-
-    /// What keeps a visible node out of sight at first.
-    fn entrance(&self, name: &NodeName, free_at: Instant) -> Arc<Entrance> {
-        let is_open = self.hidden || self.cluster.guard.is_zero();
+    /// Creates what keeps a visible node out of sight at first.
+    fn entrance(&self, runtime: &Runtime, last_life: Option<&LastLife>) -> Arc<Entrance> {
+        let guard = self.cluster.guard;
+        let restart = last_life.map(|life| life.wait(guard));
+        let restart = restart.filter(|wait| !wait.is_zero());
         let looks = self.gossip.is_some() || !self.strategies.is_empty();
-        let seeks = looks || !self.peers.is_empty();
-        Arc::new(Entrance::new(name, free_at, is_open, seeks))
+        let settings = EntranceSettings {
+            free_at: Instant::now() + restart.unwrap_or(guard).min(FOREVER),
+            is_open: self.hidden || guard.is_zero(),
+            // A node that is only dialled accepts BEAMs at once, unless it has just restarted.
+            seeks: looks || !self.peers.is_empty() || restart.is_some(),
+            at_limit: self.at_guest_limit,
+            door: self.door(),
+        };
+        Arc::new(Entrance::new(runtime, settings))
     }
 
     /// Where BEAMs that hear our heartbeats may dial the scout of this node.
@@ -307,19 +321,7 @@ impl NodeBuilder {
         if self.tls.as_ref().is_some_and(|tls| !tls.can_serve()) {
             return Err(StartError::NoCertificate);
         }
-        let mut free_at = self.free_at();
         let last_life = self.last_life(&name)?;
-        if let Some(last_life) = &last_life {
-            let wait = last_life.wait(self.cluster.guard);
-            if !wait.is_zero() {
-                tracing::info!(
-                    "{name} left its cluster a moment ago: starting in {:.1} s, so that nobody takes it for a flapping node",
-                    wait.as_secs_f64()
-                );
-                tokio::time::sleep(wait).await;
-                free_at = Instant::now();
-            }
-        }
         let listener = Listener::bind(self.dist_address, self.dist_port)
             .map_err(|(address, error)| StartError::Listen { address, error })?;
         let dist_port = listener.port();
@@ -344,7 +346,7 @@ impl NodeBuilder {
         if let Err(error) = otp::install(&runtime, &functions) {
             unreachable!("a new runtime has no names yet: {error}");
         }
-        let entrance = self.entrance(runtime.name(), free_at);
+        let entrance = self.entrance(&runtime, last_life.as_ref());
         let gate = entrance.clone();
         runtime.admit_beams_if(move || {
             let gate = gate.clone();
@@ -355,7 +357,7 @@ impl NodeBuilder {
         let public = self.make_public(&runtime, dist_port).await;
         // A peer that has connected meanwhile must not keep a node alive that does not start.
         let (epmd, gossip) = public.inspect_err(|_| runtime.stop())?;
-        let scouted = entrance.send_scout(&runtime, self.door()).await;
+        let scouted = entrance.send_scout(&runtime).await;
         let (shared, requests) = Shared::new(self.hidden);
         let heartbeats = gossip
             .zip(self.gossip)

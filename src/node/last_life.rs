@@ -40,7 +40,7 @@ impl LastLife {
         match ended {
             // A clock that was set back says nothing of the time that has passed.
             Ok(ended) if !pause.is_zero() => match SystemTime::now().duration_since(ended) {
-                Ok(passed) => (pause + RENEWAL).saturating_sub(passed),
+                Ok(passed) => pause.saturating_add(RENEWAL).saturating_sub(passed),
                 Err(_) => pause,
             },
             _ => Duration::ZERO,

@@ -40,9 +40,10 @@ methods_of! { Node, NodeHandle => {
     }
 
     /// Connects to `peer`, whose port is looked up in the EPMD of its host, and returns once the connection stands, whoever
-    /// made it: the peer may dial at the same time. A peer that remembers this node's name from a moment ago is dialled once that is
-    /// ten seconds old, as all are. If the connection to a visible peer is lost,
-    /// this node looks for the peer for an hour; for a peer that the [builder](super::NodeBuilder::peer) was given, as long as it runs.
+    /// made it: the peer may dial at the same time. Beside ExESDB, the first connection may have to
+    /// wait for some seconds, or [be a hidden one](crate::cluster::AtGuestLimit). If the connection
+    /// to a visible peer is lost, this node looks for the peer for an hour; for a peer that the
+    /// [builder](super::NodeBuilder::peer) was given, as long as it runs.
     ///
     /// # Errors
     /// See [`DialError`].

@@ -50,7 +50,7 @@ pub(super) fn call(
             pair("error", Term::atom("badfile"))
         }
         ("init", "get_argument", [flag]) => match flag.as_atom() {
-            Some("hidden") if runtime.settings().hidden => {
+            Some("hidden") if runtime.is_hidden() => {
                 Term::tuple([Term::atom("ok"), Term::list([Term::nil()])])
             }
             _ => Term::atom("error"),

@@ -22,6 +22,8 @@ pub mod pg;
 pub mod pubsub;
 pub mod registry;
 mod rpc;
+#[doc(hidden)]
+pub mod script;
 mod services;
 pub mod supervisor;
 pub mod user;

@@ -14,7 +14,7 @@ mod usage;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, Weak};
 use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
@@ -62,22 +62,13 @@ pub struct RuntimeSettings {
     /// Distinguishes this life of the node from earlier ones with the same name, in pids, references and the handshake. It must be
     /// greater than 3 and differ at every start.
     pub creation: u32,
-    /// Whether this is a hidden node: it is not in `Node.list()` of its peers, and `global` and `pg` ignore it.
+    /// Whether it starts as a hidden node: it is not in `Node.list()` of its peers, and `global`
+    /// and `pg` ignore it. [`Runtime::is_hidden`] tells what it is now.
     pub hidden: bool,
     /// `net_ticktime`: the connection to a peer ends if the peer completes no frame for 1.25 times as long.
     pub net_ticktime: Duration,
     /// The time limit of each stage of a handshake (`net_setuptime`).
     pub setup_time: Duration,
-}
-
-impl RuntimeSettings {
-    fn flags(&self) -> Flags {
-        if self.hidden {
-            Flags::OFFERED_HIDDEN
-        } else {
-            Flags::OFFERED
-        }
-    }
 }
 
 /// An event of the connections of a runtime.
@@ -107,6 +98,15 @@ type Stopped = bool;
 #[derive(Clone)]
 pub struct Runtime(Arc<Core>, Access);
 
+/// A handle for things that the runtime owns itself.
+pub(crate) struct WeakRuntime(Weak<Core>);
+
+impl WeakRuntime {
+    pub(crate) fn upgrade(&self) -> Option<Runtime> {
+        Some(Runtime(self.0.upgrade()?, Access::All))
+    }
+}
+
 /// What a handle of the runtime may do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Access {
@@ -117,6 +117,7 @@ enum Access {
 
 struct Core {
     settings: RuntimeSettings,
+    is_hidden: AtomicBool,
     processes: RwLock<HashMap<(u32, u32), Arc<Entry>>>,
     names: RwLock<Names>,
     peers: RwLock<HashMap<Atom, Arc<Connection>>>,
@@ -185,6 +186,7 @@ impl Runtime {
     ) -> (Runtime, UnboundedReceiver<PeerEvent>) {
         let (events, receiver) = unbounded_channel();
         let core = Arc::new(Core {
+            is_hidden: AtomicBool::new(settings.hidden),
             processes: RwLock::default(),
             names: RwLock::default(),
             peers: RwLock::default(),
@@ -235,6 +237,31 @@ impl Runtime {
     /// Returns the settings with which this runtime was started.
     pub fn settings(&self) -> &RuntimeSettings {
         &self.0.settings
+    }
+
+    /// Returns whether this is a hidden node now. A node that was started as a visible one is
+    /// hidden while it is [beyond the limit of guests](crate::cluster::AtGuestLimit).
+    pub fn is_hidden(&self) -> bool {
+        self.0.is_hidden.load(Ordering::SeqCst)
+    }
+
+    /// Sets whether further connections are hidden.
+    pub(crate) fn set_hidden(&self, is_hidden: bool) {
+        self.0.is_hidden.store(is_hidden, Ordering::SeqCst);
+    }
+
+    /// Returns a handle that does not keep the runtime alive.
+    pub(crate) fn downgrade(&self) -> WeakRuntime {
+        WeakRuntime(Arc::downgrade(&self.0))
+    }
+
+    /// Returns the flags that a handshake offers now.
+    fn flags(&self) -> Flags {
+        if self.is_hidden() {
+            Flags::OFFERED_HIDDEN
+        } else {
+            Flags::OFFERED
+        }
     }
 
     /// Lets this node take part in distribution over TLS, and in no other. Only the first call counts, and only for connections that

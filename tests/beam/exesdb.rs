@@ -165,7 +165,7 @@ fn a_guest_that_comes_back_under_new_names_resets_no_store() {
 }
 
 /// Three nodes that have been connected for a while, and what the store of each holds.
-fn stores(ground: &Ground) -> (Vec<BeamNode>, Vec<String>) {
+pub(crate) fn stores(ground: &Ground) -> (Vec<BeamNode>, Vec<String>) {
     let exesdb = |at: usize| {
         let options = ground.beam(&format!("ex_esdb{at}"), 0);
         ENCRYPTED.of_beam(options.env("FIXTURE_EXESDB", "on"))

@@ -3,6 +3,7 @@
 mod citizen;
 mod exesdb;
 mod ground;
+mod guests;
 mod join;
 mod libraries;
 mod memory;

@@ -9,15 +9,15 @@ use interop::Otp;
 
 use crate::ground::{Ground, LIMIT, OWN, beside_others, peer, with_one};
 
-/// To a cluster a quick restart is a flapping node. No file remembers the last life: the peer does.
+/// Only the defect of ExESDB is a reason to wait.
 #[test]
-fn a_node_that_is_started_again_at_once_waits_for_ten_seconds() {
-    let name = "a_node_that_is_started_again_at_once_waits_for_ten_seconds";
+fn a_node_that_is_started_again_at_once_does_not_wait() {
+    let name = "a_node_that_is_started_again_at_once_does_not_wait";
     let _shared = beside_others();
     match Otp::host().and_then(|otp| Ground::new(&otp)) {
         Ok(mut ground) => {
             let took = ground.restart();
-            assert!(took >= Duration::from_secs(10), "{took:?}");
+            assert!(took < Duration::from_secs(7), "{took:?}");
         }
         Err(missing) => interop::skip(name, &missing),
     }

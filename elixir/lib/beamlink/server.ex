@@ -18,7 +18,7 @@ defmodule Beamlink.Server do
     * `:args` - a list of strings. Other users of the host can read them
     * `:env` - more variables, as `[{"RUST_LOG", "debug"}]`
     * `:peers` - more nodes for the program to connect to. The start does not wait for them
-    * `:hidden` - `false` puts the program into every `Node.list()`. A restart then takes 10 s. Default: `true`
+    * `:hidden` - `false` puts the program into every `Node.list()`. Beside ExESDB, a restart may then take 10 s. Default: `true`
     * `:node` - the node name. Default: `:"remsh_MyApp-Rust_app@host"`, or with `zz_maint` for `remsh` if not hidden
     * `:timeout` - milliseconds for the program to become ready. Default: 30000
     * `:shutdown` - milliseconds from SIGTERM to SIGKILL. Default: 5000

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::ground::{Ground, QUIET};
-use super::{COOKIE, EPMD_PORT, Guest, Who};
+use super::{COOKIE, EPMD_PORT, Guest, Step, Who};
 use crate::beam::{BeamNode, BeamOptions};
 use crate::beamlink::{Beamlink, BeamlinkOptions};
 use crate::skip::Missing;
@@ -100,6 +100,15 @@ impl Ground<'_> {
         let options = match &self.tls {
             Some(tls) => options.env("ERL_FLAGS", &tls.flags),
             None => options,
+        };
+        // The nodes have the defect of ExESDB, so further guests would be hidden.
+        let starts_another = |step: &Step| match step {
+            Step::Starts(all) => all.iter().any(|who| matches!(who, Who::Another(_))),
+            _ => false,
+        };
+        let options = match scenario.steps.iter().any(starts_another) {
+            true => options.args(&["--force-visible"]),
+            false => options,
         };
         if scenario.remembers {
             options.args(&["--state-dir", &self.memory.to_string_lossy()])

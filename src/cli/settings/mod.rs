@@ -65,6 +65,7 @@ pub(crate) struct Settings {
     pub(crate) name: NodeName,
     pub(crate) cookie: Cookie,
     pub(crate) hidden: bool,
+    pub(crate) force_visible: bool,
     pub(crate) net_ticktime: Duration,
     /// `None` to neither send heartbeats nor listen for them.
     pub(crate) gossip: Option<Gossip>,
@@ -164,6 +165,7 @@ impl Settings {
         let (discover, reckon) = from.discover(release.as_ref())?;
         let (name, host_is_address) = from.name(&peers, &discover)?;
         let hidden = from.with_default(&table::HIDDEN, resolve::switch)?;
+        let force_visible = from.with_default(&table::FORCE_VISIBLE, resolve::switch)?;
         let net_ticktime =
             from.with_default(&table::NET_TICKTIME, resolve::parsed::<NonZeroU16>)?;
         let gossip = if from.with_default(&table::NO_GOSSIP, resolve::switch)? {
@@ -213,6 +215,7 @@ impl Settings {
             name,
             cookie,
             hidden,
+            force_visible,
             net_ticktime: Duration::from_secs(net_ticktime.get().into()),
             gossip,
             gossip_also_at: from.gossip_also_at,

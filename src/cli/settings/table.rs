@@ -139,6 +139,17 @@ pub(super) const HIDDEN: Setting = Setting {
     help: "Join as a hidden node: others list it in Node.list(:hidden) only",
 };
 
+pub(super) const FORCE_VISIBLE: Setting = Setting {
+    key: "force_visible",
+    flag: "force-visible",
+    shape: Shape::Switch,
+    env: &["BEAMLINK_FORCE_VISIBLE"],
+    default: Some("false"),
+    expects: A_SWITCH,
+    heading: NODE,
+    help: "Be visible beside other guests even if that can make ExESDB erase its store",
+};
+
 pub(super) const NET_TICKTIME: Setting = Setting {
     key: "net_ticktime",
     flag: "net-ticktime",
@@ -407,7 +418,9 @@ pub(super) const STATE_DIR: Setting = Setting {
     default: None,
     expects: "a path, or none",
     heading: REACH,
-    help: "Folder that remembers when this name left its cluster, so that a restart waits no longer than needed; none: rely on what peers remember [default: $XDG_RUNTIME_DIR/beamlink, else /tmp/beamlink-<uid>]",
+    help: "Directory that records when this node left, for a restart in which no peer can be \
+           asked whether it may be visible; none: off \
+           [default: $XDG_RUNTIME_DIR/beamlink, else /tmp/beamlink-<uid>]",
 };
 
 pub(super) const HTTP: Setting = Setting {
@@ -619,6 +632,7 @@ pub(super) const ALL: &[&Setting] = &[
     &COOKIE,
     &COOKIE_FILE,
     &HIDDEN,
+    &FORCE_VISIBLE,
     &NET_TICKTIME,
     &NO_GOSSIP,
     &GOSSIP_PORT,

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rand::seq::IndexedRandom;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -12,6 +13,7 @@ use tokio::time::Instant;
 use super::{Driver, Entrance, Outcome};
 use crate::NodeName;
 use crate::cluster::entrance::Standing;
+use crate::cluster::{DownReason, Event};
 use crate::runtime::PeerEvent;
 use crate::timer::until;
 
@@ -37,6 +39,10 @@ pub(super) struct Entering {
     scouted: Option<UnboundedReceiver<PeerEvent>>,
     visited: HashSet<NodeName>,
     dismiss_at: Option<Instant>,
+    /// The standing on which the driver has acted last.
+    followed: Standing,
+    /// The peers whose hidden connections were closed so that they become visible ones.
+    reconnecting: HashSet<NodeName>,
 }
 
 impl Entering {
@@ -50,11 +56,23 @@ impl Entering {
             scouted,
             visited: HashSet::new(),
             dismiss_at: None,
+            followed: Standing::Closed,
+            reconnecting: HashSet::new(),
         }
     }
 
     pub(super) fn entrance(&self) -> &Arc<Entrance> {
         &self.entrance
+    }
+
+    pub(super) fn set_scouted(&mut self, events: UnboundedReceiver<PeerEvent>) {
+        self.scouted = Some(events);
+    }
+
+    /// Returns the reason for a lost connection, if the entrance is that reason.
+    pub(super) fn down_reason(&mut self, node: &NodeName) -> Option<DownReason> {
+        let is_ours = self.reconnecting.remove(node);
+        is_ours.then_some(DownReason::BecomesVisible)
     }
 
     pub(super) fn end(&self) {
@@ -91,11 +109,7 @@ impl Driver {
             // Anybody can come to the scout without the cookie. That says nothing of the cluster.
             Step::Scouted(event @ PeerEvent::Refused(_)) => self.peer_event(event),
             Step::Scouted(_) => {}
-            Step::Moved => {
-                if self.entering.entrance.is_open() {
-                    self.entering.dismiss_at = Some(Instant::now() + LINGER);
-                }
-            }
+            Step::Moved => self.follow_entrance(),
             Step::Overdue => {
                 tracing::debug!("nobody could be asked whether we may be visible");
                 self.entering.visited.clear();
@@ -106,6 +120,57 @@ impl Driver {
                 self.entering.scouted = None;
                 self.entering.end();
             }
+        }
+    }
+
+    /// Makes sure that users hear that this node is hidden before they hear of its connections.
+    pub(super) fn catch_up_with_entrance(&mut self) {
+        if self.entering.standing.has_changed().unwrap_or(false) {
+            self.follow_entrance();
+        }
+    }
+
+    /// Acts on the last decision of the entrance.
+    fn follow_entrance(&mut self) {
+        let entering = &mut self.entering;
+        let standing = *entering.standing.borrow_and_update();
+        entering.dismiss_at = standing.is_decided().then(|| Instant::now() + LINGER);
+        let before = std::mem::replace(&mut entering.followed, standing);
+        if standing == Standing::Hidden && before != standing {
+            let guest = entering.entrance.visible_guest();
+            self.shared.tell(Event::Hidden { guest });
+        }
+        if before == Standing::Hidden && before != standing {
+            self.shared.tell(Event::Visible);
+            for peer in self.runtime.peers() {
+                if peer.hidden && !peer.name.is_visitor() && self.runtime.disconnect(&peer.name) {
+                    entering.reconnecting.insert(peer.name);
+                }
+            }
+        }
+        if before.is_decided() && !standing.is_decided() {
+            entering.visited.clear();
+            let (entrance, runtime) = (entering.entrance.clone(), self.runtime.clone());
+            self.work.spawn(async move {
+                let events = entrance.send_scout(&runtime).await;
+                events.map_or(Outcome::Entrance, Outcome::Scouted)
+            });
+        }
+    }
+
+    /// Lets a hidden node ask one BEAM whether there is room for it now.
+    pub(super) fn ask_for_room(&mut self) {
+        let (entrance, runtime) = (self.entering.entrance.clone(), self.runtime.clone());
+        if !entrance.waits_for_room() {
+            return;
+        }
+        let mut peers = runtime.peers();
+        peers.retain(|peer| self.surveys.runs_exesdb(&peer.name).is_some());
+        if let Some(peer) = peers.choose(&mut rand::rng()).cloned() {
+            self.work.spawn(async move {
+                entrance.ask_for_room(&runtime, &peer.name).await;
+                Outcome::Entrance
+            });
         }
     }
 

@@ -4,62 +4,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::question::Memory;
-
 /// How long a node that BEAMs cannot ask waits for a heartbeat of one. By then it has missed a dozen of each, if there are
 /// any, and must be found by them.
 const UNHEARD: Duration = Duration::from_secs(60);
-
-/// What a peer has answered so far, and how long we have waited.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Facts {
-    /// What the peer remembers of our name; `None` if it did not say.
-    pub(super) memory: Option<Memory>,
-    /// Whether our last life is so long ago that nobody takes our coming for a flap.
-    pub(super) last_life_is_over: bool,
-    pub(super) turn: Turn,
-    /// Whether we have waited for our turn longer than any queue of guests takes.
-    pub(super) patience_is_over: bool,
-}
-
-/// What a peer has said of our turn to become visible.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Turn {
-    /// It was not asked so far.
-    NotAsked,
-    /// The turn is ours.
-    Ours,
-    /// Another guest has it.
-    Taken,
-    /// It did not say.
-    Unclear,
-}
-
-/// What is to be done next.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Step {
-    /// Ask another peer: this one is a guest, and says nothing about the cluster.
-    Leave,
-    /// Wait until our last life is long enough ago.
-    OutwaitLastLife,
-    /// Ask whether it is our turn.
-    AskForTurn,
-    /// Become visible.
-    Open,
-}
-
-pub(super) fn next(facts: Facts) -> Step {
-    // A peer that does not say what it remembers may remember us.
-    let may_be_known = facts.memory != Some(Memory::Unknown);
-    match facts.turn {
-        _ if facts.memory == Some(Memory::Guest) => Step::Leave,
-        _ if may_be_known && !facts.last_life_is_over => Step::OutwaitLastLife,
-        Turn::Ours | Turn::Unclear => Step::Open,
-        // Something other than a guest keeps the turn for so long.
-        Turn::Taken if facts.patience_is_over => Step::Open,
-        Turn::NotAsked | Turn::Taken => Step::AskForTurn,
-    }
-}
 
 /// How far this node has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,6 +19,15 @@ pub(in crate::cluster) enum Standing {
     Unasked,
     /// This node may be seen.
     Open,
+    /// Another guest is visible, so this node connects as a hidden node.
+    Hidden,
+}
+
+impl Standing {
+    /// Returns whether this node may connect to BEAMs.
+    pub(in crate::cluster) fn is_decided(self) -> bool {
+        matches!(self, Standing::Open | Standing::Hidden)
+    }
 }
 
 /// What decides how a node is met that is not open.
@@ -84,13 +40,16 @@ pub(super) struct Situation {
     pub(super) seeks: bool,
     /// Whether BEAMs that hear our heartbeats dial the scout.
     pub(super) has_door: bool,
+    /// Whether a peer has said that its cluster has ExESDB. Then only an answer lets BEAMs in.
+    pub(super) has_met_exesdb: bool,
 }
 
 impl Situation {
     /// Whether a BEAM that dials us may connect.
     pub(super) fn admits(self, last_life_is_over: bool) -> bool {
         match self.standing {
-            Standing::Open => true,
+            Standing::Open | Standing::Hidden => true,
+            _ if self.has_met_exesdb => false,
             // A BEAM that remembers us would have dialled the scout by now, if it can. Without a door we do not know.
             Standing::Closed => {
                 let is_new = self.has_door && !self.is_asking;
@@ -103,7 +62,7 @@ impl Situation {
     /// Whether our heartbeats name this node.
     pub(super) fn is_named(self) -> bool {
         match self.standing {
-            Standing::Open => true,
+            Standing::Open | Standing::Hidden => true,
             Standing::Unasked => !self.has_door,
             Standing::Closed | Standing::Waits => false,
         }
@@ -119,7 +78,7 @@ impl Situation {
     ) -> Option<Instant> {
         let is_unseen = matches!(self.standing, Standing::Closed | Standing::Waits);
         let nobody_comes = self.seeks && !self.has_door && !self.is_asking;
-        (is_unseen && nobody_comes).then(|| {
+        (is_unseen && nobody_comes && !self.has_met_exesdb).then(|| {
             if has_failed {
                 free_at
             } else {
@@ -133,73 +92,28 @@ impl Situation {
 mod tests {
     use super::*;
 
-    const FIRST: Facts = Facts {
-        memory: Some(Memory::Unknown),
-        last_life_is_over: false,
-        turn: Turn::NotAsked,
-        patience_is_over: false,
-    };
-
-    #[test]
-    fn a_new_name_needs_only_its_turn() {
-        assert_eq!(next(FIRST), Step::AskForTurn);
-        let turn = Turn::Ours;
-        assert_eq!(next(Facts { turn, ..FIRST }), Step::Open);
-    }
-
-    #[test]
-    fn a_name_that_may_be_remembered_waits_before_it_asks_for_its_turn() {
-        for memory in [Some(Memory::Known), None] {
-            let early = Facts { memory, ..FIRST };
-            assert_eq!(next(early), Step::OutwaitLastLife);
-            let later = Facts {
-                last_life_is_over: true,
-                ..early
-            };
-            assert_eq!(next(later), Step::AskForTurn);
-        }
-    }
-
-    #[test]
-    fn a_guest_opens_the_entrance_for_nobody() {
-        for turn in [Turn::NotAsked, Turn::Ours, Turn::Taken, Turn::Unclear] {
-            let facts = Facts {
-                memory: Some(Memory::Guest),
-                last_life_is_over: true,
-                turn,
-                patience_is_over: true,
-            };
-            assert_eq!(next(facts), Step::Leave);
-        }
-    }
-
-    #[test]
-    fn the_turn_of_another_guest_is_waited_for_with_patience() {
-        let taken = Facts {
-            turn: Turn::Taken,
-            ..FIRST
-        };
-        assert_eq!(next(taken), Step::AskForTurn);
-        let at_last = Facts {
-            patience_is_over: true,
-            ..taken
-        };
-        assert_eq!(next(at_last), Step::Open);
-    }
-
-    #[test]
-    fn a_peer_that_does_not_know_turns_keeps_nobody_out() {
-        let turn = Turn::Unclear;
-        assert_eq!(next(Facts { turn, ..FIRST }), Step::Open);
-    }
-
     /// A node with gossip and a fixed port.
     const DOORLESS: Situation = Situation {
         standing: Standing::Closed,
         is_asking: false,
         seeks: true,
         has_door: false,
+        has_met_exesdb: false,
     };
+
+    #[test]
+    fn beside_exesdb_no_time_replaces_an_answer() {
+        for standing in [Standing::Closed, Standing::Waits] {
+            let situation = Situation {
+                standing,
+                has_met_exesdb: true,
+                ..DOORLESS
+            };
+            assert!(!situation.admits(true) && !situation.is_named());
+            let now = Instant::now();
+            assert_eq!(situation.overdue_at(now, now, true), None);
+        }
+    }
 
     #[test]
     fn without_a_door_a_beam_is_refused_until_a_quick_restart_is_ruled_out() {

@@ -1,19 +1,19 @@
 //! The entrance: keeps a visible node out of sight until its coming harms nobody.
 //!
-//! Every connection of a visible node is a `nodeup` at a real node and every loss a `nodedown`, and four of them within
-//! six seconds make an ExESDB node reset its store. A node that restarts quickly, and several guests that start
-//! together, cause as many. So a node sends no heartbeat under its own name, and dials no BEAM, before one has been asked
-//! over a hidden connection:
-//! - Does it remember our name (`erlang:nodes(known)`)? Then our last life may have ended a moment ago, and we wait until
-//!   [`guard`](super::MembershipConfig::guard) has passed since this life began.
-//! - Is it the turn of another guest? Then we wait until ours begins: one guest becomes visible in seven seconds.
+//! Every connection of a visible node is a `nodeup` at a real node and every loss a `nodedown`.
+//! Four of them within six seconds make an ExESDB node with [the defect](super::exesdb) reset its
+//! store. So a node sends no heartbeat under its own name, and dials no BEAM, before it has
+//! [asked one](admission) over a hidden connection.
 //!
-//! Until then a BEAM that dials us by our name is refused: after a quick restart, Swarm does so for ten seconds. If no peer
-//! can be asked, BEAMs may find this node once these ten seconds are over, and it still asks those that it finds itself. Guests
-//! connect to each other at any time, and so do nodes in C and Java.
+//! Until then a BEAM that dials us by our name is refused: after a quick restart, Swarm does so for
+//! ten seconds. If no peer can be asked, BEAMs may find this node once these ten seconds are over,
+//! and it still asks those that it finds itself. Guests connect to each other at any time, and so
+//! do nodes in C and Java.
 
+mod admission;
+mod budget;
 mod decision;
-mod question;
+mod listing;
 mod refusals;
 mod scout;
 #[cfg(test)]
@@ -29,22 +29,29 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use self::admission::Admission;
+pub use self::budget::AtGuestLimit;
+use self::budget::Verdict;
+use self::decision::Situation;
 pub(super) use self::decision::Standing;
-use self::decision::{Facts, Situation, Step, Turn, next};
-use self::question::{Memory, memory, takes_turn};
+use self::listing::ExEsdbNodes;
 use self::refusals::{Refusal, Refusals};
 use self::scout::Scout;
 pub(crate) use self::scout::{ScoutAddress, is_scout};
 use crate::NodeName;
 use crate::lock::Lock;
 use crate::otp::erpc::RpcError;
-use crate::runtime::{DialError, PeerAddress, PeerEvent, Runtime};
+use crate::runtime::{DialError, PeerAddress, PeerEvent, Runtime, WeakRuntime};
 
-/// The time between two questions whether our turn has come, and between two connections to a peer, in milliseconds.
-const PAUSE: std::ops::Range<u64> = 150..350;
-/// How long a guest waits for its turn, behind some forty others at most. After that time, something other than a guest holds
-/// the name.
+/// The time between two questions whether our turn has come, and between two connections to a
+/// peer, in milliseconds.
+const PAUSE: std::ops::Range<u64> = 300..600;
+/// How long a guest waits for its turn before it joins as a hidden node. Some forty guests that
+/// [stay visible](AtGuestLimit::StayVisible) can be before it.
 const PATIENCE: Duration = Duration::from_secs(300);
+
+/// How long this node may take to connect after it was let in. The nodes keep its place for 10 s.
+const ARRIVAL: Duration = Duration::from_secs(7);
 
 /// How long a BEAM that dials us waits until we have asked a peer. Usually that takes milliseconds.
 const FIRST_ANSWER: Duration = Duration::from_secs(2);
@@ -52,14 +59,24 @@ const FIRST_ANSWER: Duration = Duration::from_secs(2);
 /// How often the scout connects to a peer that ends its connections, before this node does without an answer.
 const ATTEMPTS: usize = 5;
 
+/// What an entrance is made of.
+pub(crate) struct EntranceSettings {
+    /// From then on our last run is so long ago that nobody takes our coming for a flap.
+    pub(crate) free_at: Instant,
+    /// Whether nobody is asked, as for a hidden node.
+    pub(crate) is_open: bool,
+    /// Whether this node looks for peers, so that there will be somebody to ask.
+    pub(crate) seeks: bool,
+    pub(crate) at_limit: AtGuestLimit,
+    /// Where BEAMs can dial the scout, if they can.
+    pub(crate) door: Option<ScoutAddress>,
+}
+
 /// Whether this node may be seen. Everything that makes it visible asks here first.
 pub(crate) struct Entrance {
-    own: NodeName,
-    /// From then on our last life is so long ago that nobody takes our coming for a flap.
-    free_at: Instant,
+    node: WeakRuntime,
+    settings: EntranceSettings,
     begun: Instant,
-    /// Whether this node looks for peers, so that there will be somebody to ask.
-    seeks: bool,
     standing: watch::Sender<Standing>,
     /// Whether a peer was found that the scout cannot connect to.
     has_failed: AtomicBool,
@@ -68,9 +85,14 @@ pub(crate) struct Entrance {
     asking: AtomicUsize,
     /// Whether the user knows why we wait.
     is_reported: AtomicBool,
+    exesdb: ExEsdbNodes,
+    /// When this node was last let in.
+    opened_at: Mutex<Instant>,
+    /// The guest for whose sake this node is hidden.
+    visible_guest: Mutex<Option<NodeName>>,
     /// Held by the one task that asks for our turn: another would take it for that of another guest.
     turn: tokio::sync::Mutex<()>,
-    scout: Mutex<Option<Arc<Scout>>>,
+    scout: watch::Sender<Option<Arc<Scout>>>,
     door: Mutex<Access>,
 }
 
@@ -83,44 +105,41 @@ enum Access {
 }
 
 impl Entrance {
-    /// The entrance of the node `own`, whose last life is long ago from `free_at` on; open from the start for a hidden node.
-    pub(crate) fn new(own: &NodeName, free_at: Instant, is_open: bool, seeks: bool) -> Entrance {
-        let standing = if is_open {
+    pub(crate) fn new(node: &Runtime, settings: EntranceSettings) -> Entrance {
+        let standing = if settings.is_open {
             Standing::Open
         } else {
             Standing::Closed
         };
         Entrance {
-            own: own.clone(),
-            free_at,
+            node: node.downgrade(),
+            settings,
             begun: Instant::now(),
-            seeks,
             standing: watch::Sender::new(standing),
             has_failed: AtomicBool::new(false),
             refusals: Refusals::default(),
             asking: AtomicUsize::new(0),
             is_reported: AtomicBool::new(false),
+            exesdb: ExEsdbNodes::default(),
+            opened_at: Mutex::new(Instant::now()),
+            visible_guest: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
-            scout: Mutex::default(),
+            scout: watch::Sender::new(None),
             door: Mutex::new(Access::NoneSince(Instant::now())),
         }
     }
 
-    /// Starts the scout of `node`, unless the entrance is open. With a `door` BEAMs can dial it. Returns what happens to its
-    /// connections.
-    pub(crate) async fn send_scout(
-        &self,
-        node: &Runtime,
-        door: Option<ScoutAddress>,
-    ) -> Option<UnboundedReceiver<PeerEvent>> {
-        if self.is_open() {
+    /// Starts the scout of `node`, unless the entrance is open or has one. Returns what happens to
+    /// its connections.
+    pub(crate) async fn send_scout(&self, node: &Runtime) -> Option<UnboundedReceiver<PeerEvent>> {
+        if self.is_open() || self.scout().is_some() {
             return None;
         }
-        let (scout, events, is_callable) = Scout::start(node, door).await;
+        let (scout, events, is_callable) = Scout::start(node, self.settings.door).await;
         if is_callable {
             *self.door.lock().unpoisoned() = Access::Door(scout.runtime().name().clone());
         }
-        *self.scout.lock().unpoisoned() = Some(Arc::new(scout));
+        self.scout.send_replace(Some(Arc::new(scout)));
         Some(events)
     }
 
@@ -133,38 +152,40 @@ impl Entrance {
         }
     }
 
+    /// Returns whether this node may connect to BEAMs, as a visible or as a hidden node.
     pub(crate) fn is_open(&self) -> bool {
-        *self.standing.borrow() == Standing::Open
+        self.standing.borrow().is_decided()
     }
 
     /// Returns once it is open.
     pub(super) async fn opened(&self) {
         let mut standing = self.standing.subscribe();
         // The sender lives as long as this does.
-        let _ = standing
-            .wait_for(|standing| *standing == Standing::Open)
-            .await;
+        let _ = standing.wait_for(|standing| standing.is_decided()).await;
     }
 
     /// Whether a BEAM that dials us may connect. It waits for the answer of the first peer.
     pub(crate) async fn admits(&self) -> bool {
         let mut standing = self.standing.subscribe();
         let answered = standing.wait_for(|standing| *standing != Standing::Closed);
-        let patience = if self.seeks {
+        let patience = if self.settings.seeks {
             self.begun + FIRST_ANSWER
         } else {
             self.begun
         };
         let _ = tokio::time::timeout_at(patience, answered).await;
-        self.situation().admits(Instant::now() >= self.free_at)
+        self.check_place().await;
+        self.situation()
+            .admits(Instant::now() >= self.settings.free_at)
     }
 
     fn situation(&self) -> Situation {
         Situation {
             standing: *self.standing.borrow(),
             is_asking: self.asking.load(Ordering::Relaxed) > 0,
-            seeks: self.seeks,
+            seeks: self.settings.seeks,
             has_door: self.door().is_some(),
+            has_met_exesdb: !self.exesdb.is_empty(),
         }
     }
 
@@ -179,7 +200,8 @@ impl Entrance {
             return None;
         };
         let has_failed = self.has_failed.load(Ordering::Relaxed);
-        self.situation().overdue_at(self.free_at, since, has_failed)
+        self.situation()
+            .overdue_at(self.settings.free_at, since, has_failed)
     }
 
     /// Lets BEAMs find this node although nobody was asked.
@@ -211,11 +233,11 @@ impl Entrance {
     /// Ends the scout.
     pub(super) fn dismiss(&self) {
         self.lose_door();
-        *self.scout.lock().unpoisoned() = None;
+        self.scout.send_replace(None);
     }
 
     fn scout(&self) -> Option<Arc<Scout>> {
-        self.scout.lock().unpoisoned().clone()
+        self.scout.borrow().clone()
     }
 
     /// Waits until this node may dial `peer`, which is at `address`: at once if that is a guest too.
@@ -227,6 +249,7 @@ impl Entrance {
         peer: &NodeName,
         address: PeerAddress,
     ) -> Result<(), DialError> {
+        self.check_place().await;
         tokio::select! {
             biased;
             () = self.opened() => Ok(()),
@@ -253,7 +276,7 @@ impl Entrance {
             }
             // If the peer takes this node, that is a nodeup there.
             Refusal::OwnAttempt => {
-                sleep_until(self.free_at).await;
+                sleep_until(self.settings.free_at).await;
                 Ok(())
             }
         }
@@ -278,7 +301,10 @@ impl Entrance {
         peer: &NodeName,
         address: PeerAddress,
     ) -> Result<(), DialError> {
-        let Some(scout) = self.scout() else {
+        // An entrance that was closed again is without a scout for a moment.
+        let mut scout = self.scout.subscribe();
+        let scout = scout.wait_for(Option::is_some).await.map(|it| it.clone());
+        let Ok(Some(scout)) = scout else {
             return Ok(());
         };
         let (entrance, peer) = (self.clone(), peer.clone());
@@ -311,7 +337,7 @@ impl Entrance {
             // The connection was lost. That says nothing of the peer's memory, nor of our turn.
             pause().await;
         }
-        sleep_until(self.free_at).await;
+        sleep_until(self.settings.free_at).await;
         Ok(())
     }
 
@@ -338,89 +364,139 @@ impl Entrance {
     }
 
     async fn find_out(&self, runtime: &Runtime, peer: &NodeName) -> Result<(), RpcError> {
-        let memory = match memory(runtime, peer, &self.own).await {
-            Ok(memory) => Some(memory),
-            Err(error @ RpcError::NoConnection(_)) => return Err(error),
-            Err(error) => {
-                tracing::debug!(%peer, %error, "the peer does not say whether it remembers us");
-                None
-            }
-        };
-        let mut turn = Turn::NotAsked;
-        let mut queue = None;
+        let begun = Instant::now();
         loop {
-            let facts = Facts {
-                memory,
-                last_life_is_over: Instant::now() >= self.free_at,
-                turn,
-                patience_is_over: queue
-                    .as_ref()
-                    .is_some_and(|(_, since): &(_, Instant)| since.elapsed() >= PATIENCE),
-            };
-            match next(facts) {
-                Step::Leave => return Ok(()),
-                Step::OutwaitLastLife => {
-                    self.moves(Standing::Waits);
-                    if memory == Some(Memory::Known) {
-                        self.tell_wait(peer);
-                    }
-                    sleep_until(self.free_at).await;
-                }
-                Step::AskForTurn => {
-                    if queue.is_none() {
-                        queue = Some((self.turn.lock().await, Instant::now()));
-                    } else {
-                        pause().await;
-                    }
-                    turn = self.ask_for_turn(runtime, peer).await?;
-                }
-                Step::Open => {
-                    self.moves(Standing::Open);
+            let turn = self.turn.lock().await;
+            match self.admission(runtime, peer).await {
+                Ok(Admission::NoBeam) => return Ok(()),
+                Ok(Admission::NoExEsdb | Admission::ExEsdb(Verdict::Enter)) => break,
+                Ok(Admission::ExEsdb(Verdict::Full(guest))) => {
+                    self.hide(Some(guest));
                     return Ok(());
                 }
+                Ok(Admission::ExEsdb(Verdict::Wait)) => self.tell_wait(),
+                Err(error @ RpcError::NoConnection(_)) => return Err(error),
+                Err(error @ RpcError::Timeout(_)) => {
+                    tracing::debug!(%peer, %error, "asking again whether we may be visible");
+                }
+                Err(error) => {
+                    tracing::debug!(%peer, %error, "the peer refuses the question");
+                    if self.exesdb.is_empty() {
+                        self.moves(Standing::Waits);
+                        drop(turn);
+                        sleep_until(self.settings.free_at).await;
+                        break;
+                    }
+                }
             }
+            if begun.elapsed() >= PATIENCE {
+                self.hide(None);
+                return Ok(());
+            }
+            self.moves(Standing::Waits);
+            pause().await;
         }
+        self.moves(Standing::Open);
+        Ok(())
     }
 
-    /// Goes on to `next`. What is open stays so.
+    async fn admission(&self, runtime: &Runtime, peer: &NodeName) -> Result<Admission, RpcError> {
+        let node = self.node.upgrade();
+        let node = node.ok_or_else(|| RpcError::NoConnection(peer.clone()))?;
+        admission::ask(runtime, peer, &node, self.settings.at_limit, &self.exesdb).await
+    }
+
+    /// Goes on to `next`, unless it is decided already how this node connects.
     fn moves(&self, next: Standing) {
         self.standing.send_if_modified(|standing| {
-            let is_news = *standing != Standing::Open && *standing != next;
+            let is_news = !standing.is_decided() && *standing != next;
             if is_news {
+                if let (Standing::Hidden, Some(node)) = (next, self.node.upgrade()) {
+                    node.set_hidden(true);
+                }
+                *self.opened_at.lock().unpoisoned() = Instant::now();
                 *standing = next;
             }
             is_news
         });
     }
 
-    fn tell_wait(&self, peer: &NodeName) {
-        let wait = self.free_at.saturating_duration_since(Instant::now());
-        if !wait.is_zero() && !self.is_reported.swap(true, Ordering::Relaxed) {
+    fn hide(&self, guest: Option<NodeName>) {
+        *self.visible_guest.lock().unpoisoned() = guest;
+        self.moves(Standing::Hidden);
+    }
+
+    fn tell_wait(&self) {
+        if !self.is_reported.swap(true, Ordering::Relaxed) {
             tracing::info!(
-                "{peer} remembers {}: joining in {:.1} s, so that nobody takes a restart for a flapping node",
-                self.own,
-                wait.as_secs_f64()
+                "a node came or went a moment ago: waiting about 10 s, so that ExESDB stays within \
+                 its restart limit"
             );
         }
     }
 
-    async fn ask_for_turn(&self, runtime: &Runtime, peer: &NodeName) -> Result<Turn, RpcError> {
-        match takes_turn(runtime, peer).await {
-            Ok(true) => Ok(Turn::Ours),
-            Ok(false) => {
-                self.moves(Standing::Waits);
-                if !self.is_reported.swap(true, Ordering::Relaxed) {
-                    tracing::info!(
-                        "another guest is joining: we follow when its seven seconds are over"
-                    );
-                }
-                Ok(Turn::Taken)
-            }
-            Err(error @ RpcError::NoConnection(_)) => Err(error),
-            Err(error) => {
-                tracing::debug!(%peer, %error, "the peer does not say whose turn it is");
-                Ok(Turn::Unclear)
-            }
+    /// Returns the guest for whose sake this node is hidden, if it is known.
+    pub(super) fn visible_guest(&self) -> Option<NodeName> {
+        self.visible_guest.lock().unpoisoned().clone()
+    }
+
+    /// Notes that `peer` runs ExESDB. A node that has never been able to ask must stay reachable.
+    pub(super) fn meet_exesdb(&self, node: &Runtime, peer: &NodeName) {
+        if self.is_open() && !self.settings.is_open {
+            self.exesdb.add(node, std::slice::from_ref(peer));
+        }
+    }
+
+    /// Returns whether this node is visible beside ExESDB. It has this right only as long as a node
+    /// with ExESDB lists it, because another guest may get its place afterwards.
+    fn has_place(&self) -> bool {
+        *self.standing.borrow() == Standing::Open && !self.exesdb.is_empty()
+    }
+
+    /// Closes the entrance if `node` has lost its last connection to ExESDB.
+    pub(super) fn lose_connection(&self, node: &Runtime) {
+        if self.has_place() && self.exesdb.connected_to(node).is_empty() {
+            self.close();
+        }
+    }
+
+    /// Closes the entrance unless this node provably has its place still.
+    async fn check_place(&self) {
+        let opened_at = *self.opened_at.lock().unpoisoned();
+        if self.has_place()
+            && opened_at.elapsed() > ARRIVAL
+            && let Some(node) = self.node.upgrade()
+            && !self.exesdb.list(&node).await
+            && opened_at == *self.opened_at.lock().unpoisoned()
+        {
+            self.close();
+        }
+    }
+
+    fn close(&self) {
+        self.is_reported.store(false, Ordering::Relaxed);
+        self.standing.send_replace(Standing::Closed);
+    }
+
+    /// Returns whether this node is hidden, and wants to become visible when there is room.
+    pub(super) fn waits_for_room(&self) -> bool {
+        self.settings.at_limit != AtGuestLimit::Hide && *self.standing.borrow() == Standing::Hidden
+    }
+
+    /// Asks `peer`, which the hidden `node` is connected to, and opens if there is room now.
+    pub(super) async fn ask_for_room(&self, node: &Runtime, peer: &NodeName) {
+        let Ok(_turn) = self.turn.try_lock() else {
+            return;
+        };
+        // A peer without ExESDB may only have lost the nodes that have it.
+        if self.waits_for_room()
+            && let Ok(admission) = self.admission(node, peer).await
+            && (admission == Admission::ExEsdb(Verdict::Enter)
+                || admission == Admission::NoExEsdb && self.exesdb.is_empty())
+        {
+            *self.opened_at.lock().unpoisoned() = Instant::now();
+            node.set_hidden(false);
+            self.standing.send_replace(Standing::Open);
         }
     }
 }

@@ -8,7 +8,7 @@ use interop::{Epmd, ForeignNode, Missing};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::Entrance;
+use super::{AtGuestLimit, Entrance, EntranceSettings};
 use crate::dist::HandshakeError;
 use crate::epmd::lookup;
 use crate::runtime::{
@@ -22,7 +22,7 @@ const COOKIE: &str = "entrance";
 /// Ten times what is expected, or more.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// What a BEAM says that has been up for long and does not know us.
+/// What a node with the defect of ExESDB says, which has been up for long.
 #[derive(Default)]
 struct Answers {
     /// How many more questions end the connection.
@@ -52,26 +52,34 @@ impl SpawnService for Arc<Answers> {
             panic!("erpc:execute_call/4: {request:?}");
         };
         let arguments = arguments.as_list().unwrap();
-        // `rpc:call/5` asks another node, here always this one.
-        let function = match function.as_atom() {
-            Some("call") => arguments[2].as_atom(),
-            function => function,
+        // `erpc:multicall/5` asks other nodes, here always this one.
+        let is_multicall = function.as_atom() == Some("multicall");
+        let function = if is_multicall {
+            &arguments[2]
+        } else {
+            function
         };
         let pid = Term::Pid(process.pid().clone());
-        let value = match function.unwrap() {
+        let value = match function.as_atom().unwrap() {
             "nodes" => Term::nil(),
             "system_info" if arguments[0].as_atom() == Some("start_time") => Term::from(-60),
             "system_info" => Term::charlist("BEAM"),
             "monotonic_time" => Term::from(0),
             "convert_time_unit" => Term::from(1),
-            "whereis" if self.is_taken.load(Ordering::SeqCst) => pid,
-            "whereis" => Term::atom("undefined"),
-            "spawn" => pid,
-            "register" => {
-                self.turns.fetch_add(1, Ordering::SeqCst);
-                Term::from(true)
+            "whereis" => pid,
+            "lib_dir" | "string" | "parse_exprs" => Term::nil(),
+            "exprs" => {
+                let is_taken = self.is_taken.load(Ordering::SeqCst);
+                if !is_taken && arguments[3].to_erlang().to_string().contains("claim") {
+                    self.turns.fetch_add(1, Ordering::SeqCst);
+                }
+                Term::parse_erlang(&format!("{{value, {{true, {is_taken}, free}}, []}}")).unwrap()
             }
             other => panic!("{other}"),
+        };
+        let value = match is_multicall {
+            true => Term::list([Term::tuple([Term::atom("ok"), value])]),
+            false => value,
         };
         let exit = Exit::with(Term::tuple([tag.clone(), Term::atom("return"), value]));
         Box::pin(async move { exit })
@@ -88,6 +96,16 @@ fn runtime(name: &str, cookie: &str) -> Runtime {
         setup_time: Duration::from_secs(7),
     });
     runtime
+}
+
+fn settings() -> EntranceSettings {
+    EntranceSettings {
+        free_at: Instant::now(),
+        is_open: false,
+        seeks: true,
+        at_limit: AtGuestLimit::Hide,
+        door: None,
+    }
 }
 
 struct Ground {
@@ -110,9 +128,9 @@ impl Ground {
         let at = PeerAddress::Port(listener.port());
         let (alive, ended) = watch::channel(());
         listener.serve(beam.clone(), ended);
-        let entrance = Entrance::new(own.name(), Instant::now(), false, true);
+        let entrance = Entrance::new(&own, settings());
         let entrance = Arc::new(entrance);
-        entrance.send_scout(&own, None).await;
+        entrance.send_scout(&own).await;
         Ground {
             own,
             entrance,
@@ -195,8 +213,8 @@ async fn nodes_of_c_and_java_are_not_asked() {
             }
         };
         let own = runtime("guest@localhost", COOKIE);
-        let entrance = Arc::new(Entrance::new(own.name(), Instant::now(), false, true));
-        entrance.send_scout(&own, None).await;
+        let entrance = Arc::new(Entrance::new(&own, settings()));
+        entrance.send_scout(&own).await;
         let peer: NodeName = foreign.name().parse().unwrap();
         // A single question that is not answered takes two seconds.
         let permitted = entrance.permit(&peer, PeerAddress::Epmd(epmd.port()));
@@ -215,12 +233,12 @@ async fn the_scout_is_registered_with_the_next_epmd_too() {
         Err(missing) => return interop::skip(name, &missing),
     };
     let own = runtime("guest@localhost", COOKIE);
-    let entrance = Entrance::new(own.name(), Instant::now(), false, true);
-    let door = super::ScoutAddress {
+    let door = Some(super::ScoutAddress {
         epmd_port: port,
         address: Some([127, 0, 0, 1].into()),
-    };
-    entrance.send_scout(&own, Some(door)).await;
+    });
+    let entrance = Entrance::new(&own, EntranceSettings { door, ..settings() });
+    entrance.send_scout(&own).await;
     let scout = entrance.door().unwrap();
     epmd.kill9();
     entrance.lose_door();
@@ -235,12 +253,22 @@ async fn the_scout_is_registered_with_the_next_epmd_too() {
 /// As after a quick restart of a node with a fixed port: a BEAM dials it by its name before any was heard.
 #[tokio::test(start_paused = true)]
 async fn a_beam_that_comes_first_is_refused_while_it_may_remember_us() {
-    let own = "guest@localhost".parse().unwrap();
+    let own = runtime("guest@localhost", COOKIE);
     let free_at = Instant::now() + Duration::from_secs(10);
-    let entrance = Entrance::new(&own, free_at, false, true);
+    let entrance = Entrance::new(
+        &own,
+        EntranceSettings {
+            free_at,
+            ..settings()
+        },
+    );
     assert!(!entrance.admits().await);
     tokio::time::sleep_until(free_at).await;
     assert!(entrance.admits().await);
-    let seeks_nobody = Entrance::new(&own, free_at + Duration::from_secs(10), false, false);
-    assert!(seeks_nobody.admits().await);
+    let seeks_nobody = EntranceSettings {
+        free_at: free_at + Duration::from_secs(10),
+        seeks: false,
+        ..settings()
+    };
+    assert!(Entrance::new(&own, seeks_nobody).admits().await);
 }

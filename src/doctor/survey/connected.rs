@@ -205,7 +205,7 @@ impl Survey {
             facts: Some(Facts {
                 nodes: visible.map(|peer| peer.name.clone()).collect(),
                 machine: Some("beamlink".to_owned()),
-                hidden: settings.hidden,
+                hidden: observer.runtime().is_hidden(),
                 net_ticktime: i64::try_from(settings.net_ticktime.as_secs()).ok(),
                 uptime: Some(observer.runtime().uptime()),
                 ..Facts::default()

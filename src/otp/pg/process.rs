@@ -149,7 +149,7 @@ async fn run(mut process: Process, ending: Ending) {
     }
     process.monitor_nodes(Some(NodeKinds::All));
     // `pg` does not ask hidden nodes. They ask. To a hidden node all others are hidden.
-    let asks = |hidden: bool| !hidden || core.runtime.settings().hidden;
+    let asks = |hidden: bool| !hidden || core.runtime.is_hidden();
     core.update(|state| {
         state.monitors.clear();
         state.scope.restart(process.pid().clone());

@@ -319,7 +319,7 @@ impl PubSub {
         for peer in peers {
             let node = peer.name.atom().clone();
             // To a hidden node all others are hidden.
-            if peer.hidden && !self.runtime.settings().hidden {
+            if peer.hidden && !self.runtime.is_hidden() {
                 hidden.push(node);
             } else {
                 receivers.push(Destination::Remote(self.group.clone(), node));

@@ -279,7 +279,7 @@ impl<'a> Registry<'a> {
 
     /// Returns the connected nodes that may be members of `global`. To a hidden node, all nodes are hidden.
     fn members(&self) -> Vec<NodeName> {
-        let is_hidden = self.from.runtime.settings().hidden;
+        let is_hidden = self.from.runtime.is_hidden();
         let peers = self.from.runtime.peers().into_iter();
         let members =
             peers.filter(|peer| (is_hidden || !peer.hidden) && peer.flags.contains(Flags::SPAWN));

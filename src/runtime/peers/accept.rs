@@ -13,7 +13,7 @@ use super::dial::Attempt;
 use super::handshake_io::{HandshakeFailure, Wire, WireError};
 use super::stream::Stream;
 use super::table::AcceptVerdict;
-use crate::dist::{AcceptProgress, Acceptor, Connected, Decision, HandshakeError};
+use crate::dist::{AcceptProgress, Acceptor, Connected, Decision, Flags, HandshakeError};
 use crate::runtime::{PeerEvent, Runtime};
 use crate::throttle::log_throttled;
 use crate::tls::TlsError;
@@ -160,9 +160,11 @@ async fn handshake(
 ) -> Result<(), HandshakeFailure> {
     let mut wire = Wire::new(stream, runtime.settings().setup_time);
     let challenge = runtime.0.common.challenges.pose();
-    let mut machine = Acceptor::new(runtime.local(), challenge.number());
+    let local = runtime.local();
+    let offered = local.flags;
+    let mut machine = Acceptor::new(local, challenge.number());
     let mut attempt = None;
-    let result = accept(runtime, &mut wire, &mut machine, &mut attempt).await;
+    let result = accept(runtime, offered, &mut wire, &mut machine, &mut attempt).await;
     let peer = machine.peer().cloned();
     let error = match result {
         Ok(connected) => {
@@ -204,6 +206,7 @@ async fn handshake(
 
 async fn accept<'a>(
     runtime: &'a Runtime,
+    offered: Flags,
     wire: &mut Wire,
     machine: &mut Acceptor,
     attempt: &mut Option<Attempt<'a>>,
@@ -218,7 +221,8 @@ async fn accept<'a>(
         let message = wire.receive().await.map_err(failed)?;
         let replies = match machine.receive(&message)? {
             AcceptProgress::Decide(hello) => {
-                if !runtime.admits(hello.flags).await {
+                // This node may become hidden or visible while the peer waits.
+                if !runtime.admits(hello.flags).await || offered != runtime.flags() {
                     return Err(HandshakeError::NotAllowed);
                 }
                 machine.set_cookie(runtime.cookie_for(&hello.name));

@@ -262,7 +262,7 @@ impl Runtime {
         Local {
             name: settings.name.clone(),
             creation: settings.creation,
-            flags: settings.flags(),
+            flags: self.flags(),
             cookie: self.cookie(),
         }
     }

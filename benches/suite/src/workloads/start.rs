@@ -30,8 +30,6 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     }
     let mut cells = Cells::default();
     for round in 0..plan.rounds {
-        // A guest waits while it is the turn of the one before it.
-        members[0].wait_until("Process.whereis(:beamlink_turn)", "nil", LIMIT);
         let name = format!("zz_maint_start{round}@localhost");
         let options = BeamlinkOptions::new(lab.programs.beamlink()?)
             .env("RELEASE_COOKIE", COOKIE)

@@ -1,0 +1,81 @@
+//! Asks a peer whether this node may become visible, and claims its turn where that is needed.
+
+use std::time::Duration;
+
+use super::budget::{AtGuestLimit, Verdict, verdict};
+use super::listing::ExEsdbNodes;
+use crate::NodeName;
+use crate::cluster::exesdb::{Action, Gateways, LIMIT, call};
+use crate::dist::Flags;
+use crate::otp::erpc::{self, RpcError};
+use crate::runtime::Runtime;
+use crate::term::Term;
+
+/// A node with Gossip has met the other nodes of its cluster after this time.
+const SETTLED: Duration = Duration::from_secs(7);
+
+/// What a peer says about its cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Admission {
+    /// The peer is a guest, or is made of `ei` or JInterface. It knows nothing about the cluster.
+    NoBeam,
+    /// No node has the code of ExESDB.
+    NoExEsdb,
+    /// The verdict of the nodes that have it. With [`Verdict::Enter`], the turn is ours.
+    ExEsdb(Verdict),
+}
+
+/// Asks `peer`, which `runtime` is connected to, on behalf of `guest`. Adds the nodes that
+/// have ExESDB to `known`.
+pub(super) async fn ask(
+    runtime: &Runtime,
+    peer: &NodeName,
+    guest: &Runtime,
+    at_limit: AtGuestLimit,
+    known: &ExEsdbNodes,
+) -> Result<Admission, RpcError> {
+    // Every BEAM runs functions for others.
+    if !runtime.peer_can(peer.atom(), Flags::SPAWN) {
+        return Ok(Admission::NoBeam);
+    }
+    let erlang = |function, arguments| call(runtime, peer, ("erlang", function), arguments);
+    let (machine, others) = tokio::try_join!(
+        erlang("system_info", vec![Term::atom("machine")]),
+        erlang("nodes", vec![]),
+    )?;
+    if machine == Term::charlist("beamlink") {
+        return Ok(Admission::NoBeam);
+    }
+    let mut nodes = NodeName::all_in(&others);
+    let is_alone = nodes.is_empty();
+    nodes.push(peer.clone());
+    nodes.sort();
+    let Some(gateways) = Gateways::find(runtime, peer, nodes).await? else {
+        return Ok(Admission::NoExEsdb);
+    };
+    known.add(guest, &gateways.nodes);
+    // A BEAM may have dialled the guest while nobody could be asked. It is too late to hide then.
+    if known.list(guest).await {
+        return Ok(Admission::ExEsdb(Verdict::Enter));
+    }
+    let own = guest.name();
+    let budgets = gateways.ask(&gateways.nodes, Action::Look).await?;
+    let mut result = verdict(&budgets, own, at_limit);
+    // A node that has just started knows nothing of a guest that is visible to the other nodes.
+    if is_alone && !budgets.is_empty() {
+        let uptime = erpc::uptime(runtime, peer, LIMIT).await;
+        if uptime.is_none_or(|uptime| uptime < SETTLED) {
+            result = Verdict::Wait;
+        }
+    }
+    // All guests ask the same node first, so that only one of them goes on to the others.
+    let defective: Vec<NodeName> = budgets.into_iter().map(|(node, _)| node).collect();
+    let (first, rest) = defective.split_at(defective.len().min(1));
+    for nodes in [first, rest] {
+        if result == Verdict::Enter && !nodes.is_empty() {
+            let budgets = gateways.ask(nodes, Action::Claim(own)).await?;
+            result = verdict(&budgets, own, at_limit);
+        }
+    }
+    Ok(Admission::ExEsdb(result))
+}

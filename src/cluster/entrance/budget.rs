@@ -1,0 +1,69 @@
+//! Decides from the restart budgets of all nodes whether a guest may become visible. It does no
+//! I/O.
+//!
+//! A node with ExESDB's defect survives three events within 6 s, and one of them is kept for a real
+//! node. A guest causes one event when it arrives. It can be killed at any moment, which is another
+//! one. So only one guest may be visible, and the next may come once the departure is forgotten.
+
+use crate::NodeName;
+use crate::cluster::exesdb::{Budget, Place};
+
+/// What a node does if it would be the second visible guest of a cluster whose ExESDB has the
+/// defect that `docs/SAFETY.md` describes.
+///
+/// ```
+/// use beamlink::cluster::AtGuestLimit;
+///
+/// let builder = beamlink::Node::builder("zz_maint_app@host");
+/// let builder = builder.at_guest_limit(AtGuestLimit::HideUntilFree);
+/// ```
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AtGuestLimit {
+    /// Works as a hidden node until it stops.
+    #[default]
+    Hide,
+    /// Works as a hidden node until the other guest has left or the defect is fixed. Then it closes
+    /// its connections and connects again as a visible node, which breaks links and running calls.
+    HideUntilFree,
+    /// Becomes visible anyway, 7 s after the guest before it. Guests that stop together can then
+    /// erase the store.
+    StayVisible,
+}
+
+/// What the budgets allow.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// The guest may become visible, once it has claimed its turn on all nodes with the defect.
+    Enter,
+    /// A guest came or went a moment ago.
+    Wait,
+    /// This other guest is visible.
+    Full(NodeName),
+}
+
+/// Decides for the guest `own`.
+pub(super) fn verdict(
+    budgets: &[(NodeName, Budget)],
+    own: &NodeName,
+    at_limit: AtGuestLimit,
+) -> Verdict {
+    let mut verdict = Verdict::Enter;
+    for (_, budget) in budgets {
+        let must_wait = match &budget.place {
+            Place::Free => false,
+            Place::Reserved => true,
+            // The node has not noticed yet that our last connection is gone.
+            Place::Taken(guest) if guest == own => true,
+            Place::Taken(_) if at_limit == AtGuestLimit::StayVisible => false,
+            Place::Taken(guest) => return Verdict::Full(guest.clone()),
+        };
+        if must_wait || budget.is_turn_taken {
+            verdict = Verdict::Wait;
+        }
+    }
+    verdict
+}
+
+#[cfg(test)]
+mod tests;

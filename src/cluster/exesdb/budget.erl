@@ -1,0 +1,64 @@
+%% Tells whether this node has the defect of ExESDB's ClusterMonitor, and how guests use its
+%% restart budget. Evaluated with two variables:
+%%
+%%   Action  `look' changes nothing. `claim' takes the turn to become visible, and with it the
+%%           place of the visible guest. `hold' takes only that place.
+%%   Guest   the name of the guest that asks
+%%
+%% Returns `cured', or `{IsRunning, IsTurnTaken, Place}' as it was before the action.
+
+%% Spawns a process under a name. Returns false if the name is taken.
+Start = fun(Name, Run) ->
+    Pid = spawn(fun() -> group_leader(whereis(init), self()), Run() end),
+    try register(Name, Pid) catch error:badarg -> not exit(Pid, kill) end
+end,
+
+%% Runs while the guest is visible, and until no node has come or gone for 10 s.
+Hold = fun() ->
+    put(guest, Guest),
+    net_kernel:monitor_nodes(true),
+    fun Wait() ->
+        Time = case lists:member(Guest, nodes()) of true -> infinity; false -> 10000 end,
+        receive _ -> Wait() after Time -> ok end
+    end()
+end,
+
+Place = fun() ->
+    case whereis(beamlink_guest) of
+        undefined ->
+            free;
+        Holder ->
+            Names = [Name || {_, Entries} <- [process_info(Holder, dictionary)],
+                             {guest, Name} <- Entries],
+            case [Name || Name <- Names, lists:member(Name, nodes())] of
+                [Visible] -> {visible, Visible};
+                [] -> reserved
+            end
+    end
+end,
+
+Act = fun
+    (look) ->
+        is_pid(whereis(beamlink_turn));
+    (claim) ->
+        IsOurs = Start(beamlink_turn, fun() -> receive after 7000 -> ok end end),
+        IsOurs andalso Start(beamlink_guest, Hold),
+        not IsOurs;
+    (hold) ->
+        Start(beamlink_guest, Hold),
+        false
+end,
+
+PubSub = case application:get_env(phoenix_pubsub, name, nil) of
+    nil -> 'Elixir.ExESDBGater.PubSub';
+    Configured -> Configured
+end,
+
+%% ExESDB starts `ex_esdb_system' itself, so that name is right even while the node boots.
+case PubSub =:= ex_esdb_system orelse is_atom(PubSub) andalso is_pid(whereis(PubSub)) of
+    true ->
+        cured;
+    false ->
+        Before = Place(),
+        {is_pid(whereis('Elixir.ExESDBGater.ClusterMonitor')), Act(Action), Before}
+end.
