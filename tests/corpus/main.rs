@@ -6,6 +6,7 @@ use std::path::Path;
 use beamlink::term;
 
 mod checks;
+mod export;
 mod private;
 
 fn run(target: &str, check: fn(&[u8])) {
@@ -63,4 +64,9 @@ fn environment_files() {
 #[test]
 fn calls_without_a_compiler() {
     run("plain_call", private::plain_call);
+}
+
+#[test]
+fn exports_of_a_store() {
+    run("event_export", export::event_export);
 }

@@ -6,6 +6,8 @@ mod format;
 mod import;
 mod requests;
 mod target;
+#[cfg(test)]
+mod tests;
 
 use std::fmt;
 use std::fs::File;

@@ -1,0 +1,8 @@
+#![no_main]
+
+use beamlink::term;
+
+#[path = "../../tests/corpus/export.rs"]
+mod export;
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| export::event_export(bytes));
