@@ -25,6 +25,8 @@ pub struct Payload {
     pub term: Term,
     /// [`Payload::TERM`], [`Payload::JSON`], or a number of the application. The store does not interpret it.
     pub content_type: i64,
+    /// The stored content type, if it is not an integer of 64 bits.
+    other_content_type: Option<Box<Term>>,
 }
 
 impl Payload {
@@ -46,10 +48,28 @@ impl Payload {
     /// # Errors
     /// Fails if the value cannot be expressed as JSON.
     pub fn json(value: &(impl Serialize + ?Sized)) -> Result<Payload, PayloadError> {
-        Ok(Payload {
-            term: serde_json::to_string(value)?.into(),
-            content_type: Payload::JSON,
-        })
+        let text = Payload::from(Term::from(serde_json::to_string(value)?));
+        Ok(text.with_content_type_term(Term::Int(Payload::JSON)))
+    }
+
+    /// Returns the content type as it is stored. Elixir code can store any term, such as
+    /// `"application/json"`. [`Payload::content_type`] is then [`Payload::TERM`].
+    pub fn content_type_term(&self) -> Term {
+        match &self.other_content_type {
+            Some(term) if self.content_type == Payload::TERM => Term::clone(term),
+            _ => Term::Int(self.content_type),
+        }
+    }
+
+    /// Sets the content type to any term.
+    #[must_use]
+    pub fn with_content_type_term(self, content_type: Term) -> Payload {
+        let number = content_type.as_int();
+        Payload {
+            term: self.term,
+            content_type: number.unwrap_or(Payload::TERM),
+            other_content_type: number.is_none().then(|| Box::new(content_type)),
+        }
     }
 
     /// Returns the JSON text, if this is one. Elixir code also stores other terms with the content type of JSON.
@@ -75,8 +95,11 @@ impl Payload {
 
 impl From<Term> for Payload {
     fn from(term: Term) -> Payload {
-        let content_type = Payload::TERM;
-        Payload { term, content_type }
+        Payload {
+            term,
+            content_type: Payload::TERM,
+            other_content_type: None,
+        }
     }
 }
 
@@ -84,6 +107,31 @@ impl From<Term> for Payload {
 impl Default for Payload {
     fn default() -> Payload {
         Term::Map(Map::default()).into()
+    }
+}
+
+/// The term behind an id or a type, if it is not a string.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Original(Option<Box<Term>>);
+
+impl Original {
+    /// Returns the string for `term`, and what is needed to get the term back.
+    pub(super) fn split(term: &Term) -> (String, Original) {
+        match term.as_binary().map(|bytes| std::str::from_utf8(bytes)) {
+            Some(Ok(text)) => (text.to_owned(), Original(None)),
+            _ => {
+                let original = Original(Some(Box::new(term.clone())));
+                (term.to_elixir().to_string(), original)
+            }
+        }
+    }
+
+    /// Returns the term, unless the caller has changed its string.
+    fn term(&self, text: &str) -> Term {
+        match &self.0 {
+            Some(term) if term.to_elixir().to_string() == text => Term::clone(term),
+            _ => text.into(),
+        }
     }
 }
 
@@ -107,6 +155,8 @@ pub struct NewEvent {
     pub data: Payload,
     /// The metadata; an empty map unless set.
     pub metadata: Payload,
+    original_id: Original,
+    original_type: Original,
 }
 
 impl NewEvent {
@@ -142,6 +192,8 @@ impl NewEvent {
             event_type: event_type.to_owned(),
             data,
             metadata: Payload::default(),
+            original_id: Original::default(),
+            original_type: Original::default(),
         }
     }
 
@@ -150,9 +202,44 @@ impl NewEvent {
     pub fn with_metadata(self, metadata: Payload) -> NewEvent {
         NewEvent { metadata, ..self }
     }
+
+    /// Sets the id to any term. [`NewEvent::id`] has a term that is not a string as Elixir prints
+    /// it. The term is stored unless the caller changes that field.
+    ///
+    /// ```
+    /// # use beamlink::{eventstore::NewEvent, term::Term};
+    /// let mut event = NewEvent::new("placed", &1)?.with_id_term(&Term::atom("first"));
+    /// assert_eq!((event.id.as_str(), event.id_term()), (":first", Term::atom("first")));
+    /// event.id = "second".to_owned();
+    /// assert_eq!(event.id_term(), Term::from("second"));
+    /// # Ok::<(), beamlink::eventstore::PayloadError>(())
+    /// ```
+    #[must_use]
+    pub fn with_id_term(mut self, id: &Term) -> NewEvent {
+        (self.id, self.original_id) = Original::split(id);
+        self
+    }
+
+    /// Sets the type to any term, as [`NewEvent::with_id_term`] sets the id.
+    #[must_use]
+    pub fn with_type_term(mut self, event_type: &Term) -> NewEvent {
+        (self.event_type, self.original_type) = Original::split(event_type);
+        self
+    }
+
+    /// Returns the id as it will be stored.
+    pub fn id_term(&self) -> Term {
+        self.original_id.term(&self.id)
+    }
+
+    /// Returns the type as it will be stored.
+    pub fn type_term(&self) -> Term {
+        self.original_type.term(&self.event_type)
+    }
 }
 
-/// A stored event. An id or a type that Elixir code stored as another term than a text is given as Elixir prints it.
+/// A stored event. An id or a type that is not a string is given as Elixir prints it.
+/// [`NewEvent::from`] keeps the exact terms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Event {
@@ -170,9 +257,11 @@ pub struct Event {
     pub metadata: Payload,
     /// When it was stored, by the clock of the node that wrote it.
     pub created: SystemTime,
+    pub(super) original_id: Original,
+    pub(super) original_type: Original,
 }
 
-/// Makes a copy for another stream or store, with the same id.
+/// Makes a copy for another stream or store, with the exact id, type and content types.
 impl From<Event> for NewEvent {
     fn from(event: Event) -> NewEvent {
         NewEvent {
@@ -180,6 +269,8 @@ impl From<Event> for NewEvent {
             event_type: event.event_type,
             data: event.data,
             metadata: event.metadata,
+            original_id: event.original_id,
+            original_type: event.original_type,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use super::error::StoreError;
-use super::event::{Event, NewEvent, Payload};
+use super::event::{Event, NewEvent, Original, Payload};
 use super::link::tagged;
 use crate::term::{Atom, Map, Term};
 
@@ -71,31 +71,28 @@ pub(super) fn reply(answer: &Term) -> Option<Reply> {
 pub(super) fn new_event(event: &NewEvent) -> Term {
     map([
         ("__struct__", Term::atom("Elixir.ExESDB.Schema.NewEvent")),
-        ("event_id", event.id.as_str().into()),
-        ("event_type", event.event_type.as_str().into()),
+        ("event_id", event.id_term()),
+        ("event_type", event.type_term()),
         ("data", event.data.term.clone()),
-        ("data_content_type", Term::Int(event.data.content_type)),
+        ("data_content_type", event.data.content_type_term()),
         ("metadata", event.metadata.term.clone()),
-        (
-            "metadata_content_type",
-            Term::Int(event.metadata.content_type),
-        ),
+        ("metadata_content_type", event.metadata.content_type_term()),
     ])
 }
 
 /// Reads `{ok, EventRecord}`. The store does not check the fields, so each may be any term.
 pub(super) fn event(stream: &str, version: u64, answer: &Term) -> Option<Event> {
     let record = as_map(tagged(answer, "ok")?.first()?)?;
-    let text = |key| {
-        let term = record.get_atom(key)?;
-        Some(utf8(term).map_or_else(|| term.to_elixir().to_string(), str::to_owned))
-    };
+    let (id, original_id) = Original::split(record.get_atom("event_id")?);
+    let (event_type, original_type) = Original::split(record.get_atom("event_type")?);
     let micros = record.get_atom("created_epoch")?.as_int()?;
     Some(Event {
         stream: stream.to_owned(),
         version,
-        id: text("event_id")?,
-        event_type: text("event_type")?,
+        id,
+        original_id,
+        event_type,
+        original_type,
         data: payload(record, "data", "data_content_type")?,
         metadata: payload(record, "metadata", "metadata_content_type")?,
         created: UNIX_EPOCH.checked_add(Duration::from_micros(micros.try_into().unwrap_or(0)))?,
@@ -103,10 +100,10 @@ pub(super) fn event(stream: &str, version: u64, answer: &Term) -> Option<Event> 
 }
 
 fn payload(record: &Map, key: &str, type_key: &str) -> Option<Payload> {
-    let content_type = record.get_atom(type_key).and_then(Term::as_int);
-    Some(Payload {
-        term: record.get_atom(key)?.clone(),
-        content_type: content_type.unwrap_or(Payload::TERM),
+    let payload = Payload::from(record.get_atom(key)?.clone());
+    Some(match record.get_atom(type_key) {
+        Some(content_type) => payload.with_content_type_term(content_type.clone()),
+        None => payload,
     })
 }
 
