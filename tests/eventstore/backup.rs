@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io::{Cursor, Read as _, Write as _};
 use std::path::Path;
+use std::pin::Pin;
 use std::sync::Mutex;
 
 use beamlink::eventstore::Expected::Any;
@@ -12,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::commands::{done, events, output, start};
 use crate::ground::{Ground, eventually, on_ground};
+use crate::{copies, search};
 
 /// All events and snapshots, as a BEAM reads them.
 const RECORDS: &str = "(any = {:if_name_matches, :any, :undefined}; \
@@ -33,6 +35,13 @@ fn a_store_is_exported_and_imported() {
             an_export_has_what_the_store_had_at_its_start,
             a_failed_export_leaves_no_file,
             a_terminal_gets_progress_and_no_export,
+            // These share the cluster, because another one would take seconds to start.
+            wipe,
+            copies::odd_terms_are_copied_exactly,
+            copies::lines_of_several_streams_need_merge,
+            copies::tail_continues_from_its_position,
+            copies::tail_says_that_it_has_not_caught_up,
+            search::settings_come_from_files,
         ],
     );
 }
@@ -86,18 +95,17 @@ fn an_empty_store_has_an_export(ground: &mut Ground) {
 
 /// Stores 126 events in 5 streams, and 2 snapshots. An export needs several requests for them.
 fn fill(ground: &mut Ground) {
-    let large = NewEvent::new("large", &"x".repeat(600_000)).unwrap();
-    for _ in 0..3 {
-        let appended = ground.store.append("large", Any, [large.clone()]);
-        ground.run(appended).unwrap();
-    }
+    let large = [(); 3].map(|()| NewEvent::new("large", &"x".repeat(600_000)).unwrap());
+    ground
+        .run(ground.store.append("large", Any, large))
+        .unwrap();
     let ids: String = (0..120).map(|id| format!("{id} ")).collect();
     ground.append("long", Any, &ids).unwrap();
     ground.append("short", Any, "a").unwrap();
     let odd = "%{event(<<1, 200>>) | event_type: :placed, data_content_type: \"text/plain\", \
         data: {2 ** 70, [1 | 2.5], <<1::3>>, self(), &Enum.map/2}}";
     let odd = format!(
-        "GenServer.call(worker(), {{:append_events, :reg_gh, :odd, [{odd}]}}, 60_000); \
+        "GenServer.call(worker(), {{:append_events, :reg_gh, :atom, [{odd}]}}, 60_000); \
          :khepri.put(:reg_gh, [:streams, <<255>>, \"000000\"], %{{event_id: nil}}); \
          :khepri.put(:reg_gh, [:snapshots, \"sum\", \"gone\", \"0000000003\"], {{:any, 1}})"
     );
@@ -155,8 +163,12 @@ fn a_cut_export_stores_no_gap(ground: &mut Ground) {
 fn two_imports_run_at_once(ground: &mut Ground) {
     let whole = export(ground);
     wipe(ground);
-    let one = || ground.store.backup().import(Cursor::new(whole.clone()));
-    let (first, second) = ground.run(async { tokio::try_join!(one(), one()).unwrap() });
+    let [first, second] = [(); 2].map(|()| {
+        let (store, input) = (ground.store.clone(), Cursor::new(whole.clone()));
+        let import = async move { store.backup().import(input).await };
+        ground.tokio.spawn(import)
+    });
+    let [first, second] = [first, second].map(|task| ground.run(task).unwrap().unwrap());
     assert_eq!(first.stored_events + second.stored_events, 126);
     assert!(export(ground) == whole);
 }
@@ -206,7 +218,8 @@ fn an_export_has_what_the_store_had_at_its_start(ground: &mut Ground) {
     let (store, tokio) = (ground.store.clone(), ground.tokio.handle().clone());
     let write = || drop(on_leader(ground, "append(\"short\", \"later\")"));
     let backup = store.backup().on_progress(once_at(1, write));
-    let counts = tokio.block_on(backup.export(std::io::sink())).unwrap();
+    let export: Pin<Box<dyn Future<Output = _> + Send>> = Box::pin(backup.export(std::io::sink()));
+    let counts = tokio.block_on(export).unwrap();
     assert_eq!((counts.events, length(ground, "short")), (126, 2));
 }
 

@@ -6,5 +6,7 @@ mod backup;
 mod chaos;
 mod client;
 mod commands;
+mod copies;
 mod faults;
 mod ground;
+mod search;

@@ -1,15 +1,17 @@
 //! Opens the store for a command.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use beamlink::eventstore::{Store, StoreError};
 use beamlink::node::Visitor;
 
+use super::search;
 use crate::cli::exit::Exit;
-use crate::cli::settings::Visit;
-use crate::cli::visit::{Answer, Command, Failure, Target};
+use crate::cli::settings::{Events, Visit};
+use crate::cli::visit::{self, Answer, Failure};
 
-/// What a command does with an open store. The methods are those of [`Command`].
+/// What a command does with an open store. The methods are those of [`visit::Command`].
 pub(super) trait Action {
     fn check(&mut self) -> Result<(), Failure> {
         Ok(())
@@ -27,36 +29,31 @@ pub(super) trait Action {
     ) -> Result<Answer, Failure>;
 }
 
-pub(super) struct OnStore<A> {
-    pub(super) target: Target,
-    pub(super) store: Option<String>,
-    pub(super) action: A,
+/// Finds a node, opens the store, runs `action`, and prints its result.
+pub(super) fn run(mut action: impl Action, settings: &Events) -> Exit {
+    let as_json = settings.visit.json;
+    visit::begin(&settings.visit);
+    if let Err(failure) = action.check() {
+        return visit::tell(Err(failure), as_json);
+    }
+    let answer = async {
+        let answer = visit::within(&settings.visit, on_store(&action, settings)).await;
+        answer.unwrap_or_else(|limit| action.timed_out(limit))
+    };
+    visit::in_tokio(as_json, pin!(answer))
 }
 
-impl<A: Action> Command for OnStore<A> {
-    fn target(&self) -> &Target {
-        &self.target
+async fn on_store(action: &impl Action, settings: &Events) -> Result<Answer, Failure> {
+    let (visitor, visit) = search::connect(settings).await?;
+    let mut store = match &settings.store {
+        Some(name) => Store::open(&visitor, name).await?,
+        None => Store::open(&visitor, &only_store(&visitor).await?).await?,
+    };
+    if let Some(limit) = visit.timeout {
+        // The store gives up first, because its error names the cause.
+        store = store.with_timeout(limit * 3 / 4);
     }
-
-    fn check(&mut self) -> Result<(), Failure> {
-        self.action.check()
-    }
-
-    fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
-        self.action.timed_out(limit)
-    }
-
-    async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
-        let mut store = match &self.store {
-            Some(name) => Store::open(visitor, name).await?,
-            None => Store::open(visitor, &only_store(visitor).await?).await?,
-        };
-        if let Some(limit) = settings.timeout {
-            // The store gives up first, because its error names the cause.
-            store = store.with_timeout(limit * 3 / 4);
-        }
-        self.action.run(store, visitor, settings).await
-    }
+    action.run(store, &visitor, &visit).await
 }
 
 async fn only_store(visitor: &Visitor) -> Result<String, Failure> {

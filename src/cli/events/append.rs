@@ -1,7 +1,7 @@
 //! `beamlink events append`.
 
-use std::cell::Cell;
-use std::io::IsTerminal as _;
+use std::cell::{Cell, RefCell};
+use std::io::{self, BufReader, IsTerminal as _, Seek as _, SeekFrom};
 use std::time::Duration;
 
 use beamlink::eventstore::{AppendError, Expected, NewEvent, Payload, Store, StoreError};
@@ -10,7 +10,10 @@ use serde_json::json;
 use tokio::sync::mpsc;
 
 use super::action::Action;
-use super::input;
+use super::backup::duplicate;
+use super::input::{self, Refusal};
+use super::line;
+use crate::cli::console;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::visit::{Answer, Failure, words};
@@ -37,10 +40,21 @@ pub(super) struct Append {
     /// The version of the stream's last event, or any, none or exists
     #[arg(short, long, value_name = "VERSION", default_value = "any", value_parser = expected, allow_negative_numbers = true)]
     expect: Expected,
+    /// Accept lines that were read from several streams
+    #[arg(long, conflicts_with = "event_type")]
+    merge: bool,
     #[arg(skip)]
     event: Option<NewEvent>,
     #[arg(skip)]
-    stored: Cell<usize>,
+    stored: Cell<u64>,
+    /// The number of events that were in their place already, in a repeated copy.
+    #[arg(skip)]
+    skipped: Cell<u64>,
+    /// The events of the request that is under way, and the number of their last line.
+    #[arg(skip)]
+    pending: RefCell<(Vec<NewEvent>, u64)>,
+    #[arg(skip)]
+    as_json: Cell<bool>,
 }
 
 fn expected(text: &str) -> Result<Expected, &'static str> {
@@ -67,6 +81,24 @@ fn payload(word: Option<&str>) -> Result<Payload, Failure> {
     words::term(word).map(Payload::from)
 }
 
+/// Refuses a file with lines of several streams before any is stored. A pipe can be read only once.
+fn check_streams() -> Result<(), Failure> {
+    let check = || {
+        let mut file = duplicate(io::stdin())?;
+        if !file.metadata()?.is_file() {
+            return Ok(Ok(()));
+        }
+        let start = file.stream_position()?;
+        let read = input::read(BufReader::new(&file), false, &mut |_, _| true);
+        file.seek(SeekFrom::Start(start)).map(|_| read)
+    };
+    match check() {
+        Ok(Err(Refusal::Streams(message))) => Err(Failure::usage(message)),
+        Ok(_) => Ok(()),
+        Err(error) => Err(Failure::usage(format!("cannot read stdin: {error}"))),
+    }
+}
+
 impl Action for Append {
     fn check(&mut self) -> Result<(), Failure> {
         let Some(event_type) = &self.event_type else {
@@ -75,7 +107,7 @@ impl Action for Append {
                     "give TYPE and DATA, or pipe JSON lines into the command",
                 ));
             }
-            return Ok(());
+            return if self.merge { Ok(()) } else { check_streams() };
         };
         let mut event = NewEvent::from_payload(event_type, payload(self.data.as_deref())?);
         event.metadata = payload(self.metadata.as_deref())?;
@@ -88,36 +120,47 @@ impl Action for Append {
         let message = format!(
             "outcome unknown, events may be stored now or later: not done within {limit:?}; read the stream before you append again"
         );
-        Err(self.failure(Exit::Timeout, &message))
+        Err(self.unknown(message))
     }
 
-    async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
-        let version = match &self.event {
-            Some(event) => Some(
-                self.append(&store, self.expect, std::slice::from_ref(event))
-                    .await?,
-            ),
-            None => self.append_stdin(&store).await?,
+    async fn run(&self, store: Store, _: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
+        self.as_json.set(settings.json);
+        // An append with an exact version succeeds if the same events are in that place already.
+        let existing = match self.expect {
+            Expected::NoStream | Expected::Version(_) => store.version(&self.stream).await,
+            _ => Ok(None),
         };
-        let (stream, count) = (&self.stream, self.stored.get());
-        let text = match version {
-            Some(version) => format!("{count} stored; {stream} is at version {version}"),
+        let existing = existing.map_err(|error| self.refused(AppendError::NotStored(error)))?;
+        let version = match &self.event {
+            Some(event) => {
+                let events = vec![(0, event.clone())];
+                Some(self.append(&store, self.expect, events, existing).await?)
+            }
+            None => self.append_stdin(&store, existing).await?,
+        };
+        let (stream, done) = (&self.stream, self.done());
+        let text = match version.max(version.and(existing)) {
+            Some(version) => format!("{done}; {stream} is at version {version}"),
             None => "0 stored: the input has no events".to_owned(),
         };
-        Ok(Answer::new(
-            text,
-            json!({"stream": stream, "stored": count, "version": version}),
-        ))
+        let (stored, skipped) = (self.stored.get(), self.skipped.get());
+        let value =
+            json!({"stream": stream, "stored": stored, "skipped": skipped, "version": version});
+        Ok(Answer::new(text, value))
     }
 }
 
 impl Append {
     /// Appends the lines as they arrive, and returns the version of the last one.
-    async fn append_stdin(&self, store: &Store) -> Result<Option<u64>, Failure> {
-        let (sender, mut lines) = mpsc::channel(BATCH);
+    async fn append_stdin(
+        &self,
+        store: &Store,
+        existing: Option<u64>,
+    ) -> Result<Option<u64>, Failure> {
+        let ((sender, mut lines), merge) = (mpsc::channel(BATCH), self.merge);
         let reading = tokio::task::spawn_blocking(move || {
-            input::read(std::io::stdin().lock(), &mut |event| {
-                sender.blocking_send(event).is_ok()
+            input::read(io::stdin().lock(), merge, &mut |number, event| {
+                sender.blocking_send((number, event)).is_ok()
             })
         });
         let (mut batch, mut version) = (Vec::new(), None);
@@ -126,39 +169,78 @@ impl Append {
                 (Expected::NoStream | Expected::Version(_), Some(last)) => Expected::Version(last),
                 (expected, _) => expected,
             };
-            version = Some(self.append(store, expected, &batch).await?);
-            batch.clear();
+            let batch = std::mem::take(&mut batch);
+            version = Some(self.append(store, expected, batch, existing).await?);
         }
-        let read = reading.await.unwrap_or_else(|error| Err(error.to_string()));
-        read.map_err(|message| self.failure(Exit::Usage, &message))?;
-        Ok(version)
+        let read = reading.await;
+        match read.unwrap_or_else(|error| Err(Refusal::Line(error.to_string()))) {
+            Ok(()) => Ok(version),
+            Err(Refusal::Line(message) | Refusal::Streams(message)) => {
+                Err(self.failure(Exit::Usage, &message))
+            }
+        }
     }
 
+    /// Appends numbered lines. `existing` is the version of the stream before the command.
     async fn append(
         &self,
         store: &Store,
         expected: Expected,
-        events: &[NewEvent],
+        lines: Vec<(u64, NewEvent)>,
+        existing: Option<u64>,
     ) -> Result<u64, Failure> {
-        let version = store
-            .append(&self.stream, expected, events)
-            .await
-            .map_err(|error| match error {
-                AppendError::Unknown { .. } => {
-                    let id = events.first().map_or("", |event| &event.id);
-                    self.failure(Exit::Timeout, &format!("{error}; the first id is {id}"))
-                }
-                AppendError::NotStored(StoreError::Name { .. }) => Failure::usage(error),
-                _ => self.failure(Exit::Remote, &error.to_string()),
-            })?;
-        self.stored.set(self.stored.get() + events.len());
+        let last_line = lines.last().map_or(0, |(number, _)| *number);
+        let events: Vec<NewEvent> = lines.into_iter().map(|(_, event)| event).collect();
+        self.pending.replace((events.clone(), last_line));
+        let version = store.append(&self.stream, expected, &events).await;
+        let version = version.map_err(|error| self.refused(error))?;
+        self.pending.take();
+        let count = events.len() as u64;
+        let stored = existing.map_or(count, |last| version.saturating_sub(last).min(count));
+        self.stored.update(|all| all + stored);
+        self.skipped.update(|all| all + count - stored);
         Ok(version)
     }
 
+    fn refused(&self, error: AppendError) -> Failure {
+        match error {
+            AppendError::Unknown { .. } => self.unknown(error.to_string()),
+            AppendError::NotStored(StoreError::Name { .. }) => Failure::usage(error),
+            _ => self.failure(Exit::Remote, &error.to_string()),
+        }
+    }
+
+    /// Prints the events whose outcome is unknown. Their ids may exist nowhere else.
+    fn unknown(&self, mut message: String) -> Failure {
+        let (events, last_line) = self.pending.take();
+        let Some(first) = events.first() else {
+            return self.failure(Exit::Timeout, &message);
+        };
+        let lines: String = events.iter().map(|it| line::pending(it) + "\n").collect();
+        let place = if self.as_json.get() {
+            "in \"output\""
+        } else {
+            console::print(&lines);
+            "on stdout"
+        };
+        message += &format!("; the first id is {}, and the lines are {place}", first.id);
+        if last_line > 0 {
+            message += &format!("; nothing after line {last_line} of stdin was sent");
+        }
+        self.failure(Exit::Timeout, &message).with_output(lines)
+    }
+
+    fn done(&self) -> String {
+        match (self.stored.get(), self.skipped.get()) {
+            (stored, 0) => format!("{stored} stored"),
+            (stored, skipped) => format!("{stored} stored, {skipped} there already"),
+        }
+    }
+
     fn failure(&self, exit: Exit, message: &str) -> Failure {
-        match self.stored.get() {
+        match self.stored.get() + self.skipped.get() {
             0 => Failure::new(exit, message),
-            count => Failure::new(exit, format!("{count} stored, then: {message}")),
+            _ => Failure::new(exit, format!("{}, then: {message}", self.done())),
         }
     }
 }

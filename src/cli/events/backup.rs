@@ -1,5 +1,6 @@
 //! `beamlink events export` and `beamlink events import`.
 
+use std::cell::Cell;
 use std::fs::File;
 use std::io::{self, IsTerminal as _};
 use std::os::fd::AsFd;
@@ -66,7 +67,7 @@ pub(super) struct Import {
     /// A file of `events export`, or - for stdin
     file: PathBuf,
     #[arg(skip)]
-    opened: std::cell::Cell<Option<File>>,
+    opened: Cell<Option<File>>,
 }
 
 impl Action for Import {

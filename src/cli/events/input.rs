@@ -4,17 +4,48 @@ use std::io::{BufRead, Read as _};
 
 use beamlink::eventstore::NewEvent;
 
-use super::line;
+use super::line::{self, Line};
 use crate::encoding::in_utf8;
 
 /// The limit for one line in bytes, and for the whole input if it is UTF-16.
 const LONGEST: usize = 16 << 20;
 
-/// Passes each event to `take` until that returns `false`. Stops at the first line that is not an event.
+/// Why the input is not read to its end.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Refusal {
+    /// A line is not an event, or cannot be read.
+    Line(String),
+    /// A line is from another stream than an earlier one.
+    Streams(String),
+}
+
+/// Passes each event and the number of its line to `take`, until that returns `false`. Lines of
+/// several streams are refused, unless `merge` is set.
 pub(super) fn read(
-    mut input: impl BufRead,
-    take: &mut dyn FnMut(NewEvent) -> bool,
-) -> Result<(), String> {
+    input: impl BufRead,
+    merge: bool,
+    take: &mut dyn FnMut(u64, NewEvent) -> bool,
+) -> Result<(), Refusal> {
+    let (mut first, mut refusal) = (None, None);
+    let read = decoded(input, &mut |number, Line { event, stream }| {
+        if let Some(stream) = stream.filter(|_| !merge) {
+            let first = first.get_or_insert_with(|| stream.clone());
+            if *first != stream {
+                refusal = Some(format!(
+                    "line {number} of stdin is from the stream {stream}, and earlier lines are \
+                     from {first}: add --merge to put them into one stream, or copy a store with \
+                     `events export` and `events import`"
+                ));
+                return false;
+            }
+        }
+        take(number, event)
+    });
+    read.map_err(Refusal::Line)?;
+    refusal.map_or(Ok(()), |message| Err(Refusal::Streams(message)))
+}
+
+fn decoded(mut input: impl BufRead, take: &mut dyn FnMut(u64, Line) -> bool) -> Result<(), String> {
     let head = input.fill_buf().map_err(unreadable)?;
     if !matches!(head, [0 | 0xfe | 0xff, ..] | [_, 0, ..]) {
         return lines(input, take);
@@ -30,7 +61,7 @@ pub(super) fn read(
     lines(&in_utf8(bytes.into())[..], take)
 }
 
-fn lines(mut input: impl BufRead, take: &mut dyn FnMut(NewEvent) -> bool) -> Result<(), String> {
+fn lines(mut input: impl BufRead, take: &mut dyn FnMut(u64, Line) -> bool) -> Result<(), String> {
     let mut bytes = Vec::new();
     for number in 1_u64.. {
         let fault = |what: &str| format!("line {number} of stdin: {what}");
@@ -43,7 +74,7 @@ fn lines(mut input: impl BufRead, take: &mut dyn FnMut(NewEvent) -> bool) -> Res
         }
         let text = std::str::from_utf8(&bytes).map_err(|_| fault("it is not UTF-8"))?;
         let text = text.trim_start_matches('\u{feff}').trim();
-        if !text.is_empty() && !take(line::parse(text).map_err(|what| fault(&what))?) {
+        if !text.is_empty() && !take(number, line::parse(text).map_err(|what| fault(&what))?) {
             break;
         }
     }
@@ -60,8 +91,8 @@ mod tests {
 
     fn types(bytes: &[u8]) -> Result<String, String> {
         let mut types = String::new();
-        read(bytes, &mut |event| {
-            types += &event.event_type;
+        decoded(bytes, &mut |_, line| {
+            types += &line.event.event_type;
             true
         })?;
         Ok(types)

@@ -1,13 +1,15 @@
 //! An event as one line of text or of JSON.
 //!
-//! JSON has no atoms and no tuples. If `data` or `metadata` would not be read back as the same term, the line also has `data_etf` or
-//! `metadata_etf`: the term in the External Term Format, in Base64.
+//! JSON has no atoms and no tuples. If a field such as `data` or `id` would not be read back as the
+//! same term, the line also has `data_etf` or `id_etf`: the term in the External Term Format, in
+//! Base64.
 
 use beamlink::eventstore::{Event, NewEvent, Payload};
 use beamlink::term::{Decoder, Term};
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
 
+use super::integers;
 use crate::cli::foreign;
 use crate::cli::visit::json::json as term_as_json;
 
@@ -33,16 +35,32 @@ pub(super) fn as_text(event: &Event) -> String {
 }
 
 pub(super) fn as_json(event: &Event) -> String {
-    let mut line = json!({
-        "stream": event.stream,
-        "version": event.version,
-        "id": event.id,
-        "type": event.event_type,
-        "created": created(event),
-    });
+    let mut line = fields(&event.clone().into());
+    line["stream"] = event.stream.as_str().into();
+    line["version"] = event.version.into();
+    line["created"] = created(event).into();
+    written(&line)
+}
+
+/// Returns the line with which `events append` stores this event.
+pub(super) fn pending(event: &NewEvent) -> String {
+    written(&fields(event))
+}
+
+fn written(line: &Value) -> String {
+    foreign::safe_json(&integers::unquoted(&line.to_string()))
+}
+
+fn fields(event: &NewEvent) -> Value {
+    let mut line = json!({"id": event.id, "type": event.event_type});
+    for (key, term) in [("id", event.id_term()), ("type", event.type_term())] {
+        if line[key].as_str().map(Term::from).as_ref() != Some(&term) {
+            put_etf(&mut line, key, &term);
+        }
+    }
     put(&mut line, "data", &event.data);
     put(&mut line, "metadata", &event.metadata);
-    foreign::safe_json(&line.to_string())
+    line
 }
 
 fn created(event: &Event) -> String {
@@ -53,21 +71,27 @@ fn created(event: &Event) -> String {
 fn put(line: &mut Value, key: &str, payload: &Payload) {
     let (written, read) = view(payload);
     line[key] = written;
-    if payload.content_type != Payload::TERM {
-        line[format!("{key}_content_type")] = payload.content_type.into();
+    match payload.content_type_term() {
+        Term::Int(Payload::TERM) => {}
+        Term::Int(number) => line[format!("{key}_content_type")] = number.into(),
+        other => put_etf(line, &format!("{key}_content_type"), &other),
     }
-    if from_view(&read, payload.content_type).as_ref() != Ok(payload) {
-        // A term that came from a node can be encoded. An empty field would be refused by `take`.
-        let bytes = payload.term.to_external().unwrap_or_default();
-        line[format!("{key}_etf")] = BASE64.encode(&bytes).into();
+    if from_view(&read, payload.content_type).as_ref() != Ok(&payload.term) {
+        put_etf(line, key, &payload.term);
     }
+}
+
+fn put_etf(line: &mut Value, key: &str, term: &Term) {
+    // A term that came from a node can be encoded. An empty field would be refused by `take_etf`.
+    let bytes = term.to_external().unwrap_or_default();
+    line[format!("{key}_etf")] = BASE64.encode(&bytes).into();
 }
 
 /// Returns a payload as JSON, and what the parser makes of that inside a line: it may round floats, and it refuses deep values.
 fn view(payload: &Payload) -> (Value, Value) {
     let parsed = payload
         .as_json()
-        .and_then(|text| serde_json::from_str(text).ok());
+        .and_then(|text| serde_json::from_str(&integers::quoted(text)).ok());
     let written = parsed.unwrap_or_else(|| term_as_json(&payload.term));
     match serde_json::from_str::<[Value; 1]>(&format!("[{written}]")) {
         Ok([read]) => (written, read),
@@ -78,20 +102,43 @@ fn view(payload: &Payload) -> (Value, Value) {
     }
 }
 
-fn from_view(value: &Value, content_type: i64) -> Result<Payload, String> {
-    let payload = match content_type {
-        Payload::JSON => Payload::json(value),
-        _ => Payload::new(value),
-    };
-    let mut payload = payload.map_err(|error| error.to_string())?;
-    payload.content_type = content_type;
-    Ok(payload)
+fn from_view(value: &Value, content_type: i64) -> Result<Term, String> {
+    match content_type {
+        Payload::JSON => Ok(integers::unquoted(&value.to_string()).into()),
+        _ => integers::to_term(value),
+    }
+}
+
+/// Returns whether `value` shows `payload`. Large integers may be rounded, as beamlink 0.1 and
+/// many tools for JSON write them.
+fn shows(value: &Value, payload: &Payload) -> bool {
+    let rounded =
+        |value: &Value| serde_json::from_str::<Value>(&integers::unquoted(&value.to_string())).ok();
+    let view = view(payload).1;
+    *value == view || rounded(&view).is_some_and(|view| view == *value)
+}
+
+/// A line of JSON.
+#[derive(Debug)]
+pub(super) struct Line {
+    pub(super) event: NewEvent,
+    /// The stream from which the event was read.
+    pub(super) stream: Option<Value>,
 }
 
 /// Reads a line of JSON. Unknown fields are refused, because a misspelt `data` would store an empty event forever.
-pub(super) fn parse(text: &str) -> Result<NewEvent, String> {
-    let mut line: Map<String, Value> = serde_json::from_str(text).map_err(|error| {
-        format!("it is not a JSON object (column {}); write one event on each line, as `events read --json` does", error.column())
+pub(super) fn parse(text: &str) -> Result<Line, String> {
+    let line = serde_json::from_str(&integers::quoted(text));
+    let mut line: Map<String, Value> = line.map_err(|error| {
+        // Quoting has moved the columns.
+        let column = serde_json::from_str::<Map<_, _>>(text)
+            .err()
+            .unwrap_or(error)
+            .column();
+        format!(
+            "it is not a JSON object (column {column}); write one event on each line, as \
+             `events read --json` does"
+        )
     })?;
     if let Some(message) = line
         .get("error")
@@ -99,46 +146,68 @@ pub(super) fn parse(text: &str) -> Result<NewEvent, String> {
     {
         return Err(format!("the command that wrote it has failed: {message}"));
     }
-    let event_type = take_text(&mut line, "type")?.ok_or("it has no \"type\"")?;
-    let mut event = NewEvent::from_payload(&event_type, take(&mut line, "data")?);
-    event.metadata = take(&mut line, "metadata")?;
-    event.id = take_text(&mut line, "id")?.unwrap_or(event.id);
-    let is_set_by_store = |key: &str| matches!(key, "stream" | "version" | "created");
+    let event_type = take_name(&mut line, "type")?.ok_or("it has no \"type\"")?;
+    let mut event = NewEvent::from_payload("", take(&mut line, "data")?)
+        .with_type_term(&event_type)
+        .with_metadata(take(&mut line, "metadata")?);
+    if let Some(id) = take_name(&mut line, "id")? {
+        event = event.with_id_term(&id);
+    }
+    let stream = line.remove("stream");
+    let is_set_by_store = |key: &str| matches!(key, "version" | "created");
     match line.keys().find(|key| !is_set_by_store(key)) {
         Some(key) => Err(format!(
             "{key:?} is not a field of an event: put it into \"data\" or \"metadata\""
         )),
-        None => Ok(event),
+        None => Ok(Line { event, stream }),
     }
 }
 
 fn take_text(line: &mut Map<String, Value>, key: &str) -> Result<Option<String>, String> {
     match line.remove(key) {
-        Some(Value::String(text)) => Ok(Some(text)),
+        Some(Value::String(text)) if integers::digits(&text).is_none() => Ok(Some(text)),
         Some(_) => Err(format!("{key:?} must be a string")),
         None => Ok(None),
     }
 }
 
+/// Takes an id or a type.
+fn take_name(line: &mut Map<String, Value>, key: &str) -> Result<Option<Term>, String> {
+    match (take_text(line, key)?, take_etf(line, key)?) {
+        (Some(text), Some(term)) if text != term.to_elixir().to_string() => Err(differ(key)),
+        (text, term) => Ok(term.or(text.map(Term::from))),
+    }
+}
+
 fn take(line: &mut Map<String, Value>, key: &str) -> Result<Payload, String> {
-    let (type_key, etf_key) = (format!("{key}_content_type"), format!("{key}_etf"));
-    let content_type = line
-        .remove(&type_key)
-        .map_or(Some(Payload::TERM), |value| value.as_i64());
+    let type_key = format!("{key}_content_type");
+    let content_type = match (line.remove(&type_key), take_etf(line, &type_key)?) {
+        (Some(_), Some(_)) => return Err(differ(&type_key)),
+        (Some(value), None) => value.as_i64().map(Term::Int),
+        (None, term) => term.or(Some(Term::Int(Payload::TERM))),
+    };
     let content_type = content_type.ok_or_else(|| format!("{type_key:?} must be an integer"))?;
     let value = line.remove(key);
-    let Some(etf) = take_text(line, &etf_key)? else {
-        return from_view(&value.unwrap_or_else(|| json!({})), content_type);
+    let Some(term) = take_etf(line, key)? else {
+        let number = content_type.as_int().unwrap_or(Payload::TERM);
+        let term = from_view(&value.unwrap_or_else(|| json!({})), number)?;
+        return Ok(Payload::from(term).with_content_type_term(content_type));
     };
-    let mut payload =
-        Payload::from(term(&etf).ok_or_else(|| format!("{etf_key:?} is not a term in Base64"))?);
-    payload.content_type = content_type;
-    if value.is_some_and(|value| value != view(&payload).1) {
-        return Err(format!(
-            "{key:?} and {etf_key:?} differ: remove the one that should not be stored"
-        ));
+    let payload = Payload::from(term).with_content_type_term(content_type);
+    if value.is_some_and(|value| !shows(&value, &payload)) {
+        return Err(differ(key));
     }
     Ok(payload)
+}
+
+fn take_etf(line: &mut Map<String, Value>, key: &str) -> Result<Option<Term>, String> {
+    let key = format!("{key}_etf");
+    let decode = |etf: String| term(&etf).ok_or_else(|| format!("{key:?} is not a term in Base64"));
+    take_text(line, &key)?.map(decode).transpose()
+}
+
+fn differ(key: &str) -> String {
+    format!("\"{key}\" and \"{key}_etf\" differ: remove the one that should not be stored")
 }
 
 fn term(base64: &str) -> Option<Term> {
@@ -161,17 +230,57 @@ mod tests {
             "[0.1, 1.0, -0.0, 2.2250738585072011e-308, 51.248178375505404]",
             r#""{\"b\": 1, \"a\": 1e400}""#,
             r#""{\"a\":1}""#,
+            r#""{\"a\":-123456789012345678901}""#,
             &deep,
             &format!("{deep:?}"),
         ] {
             for content_type in 0..3 {
                 let mut payload = Payload::from(Term::parse_elixir(text).unwrap());
                 payload.content_type = content_type;
-                let mut line = json!({"type": "t"});
-                put(&mut line, "data", &payload);
-                assert_eq!(parse(&line.to_string()).unwrap().data, payload);
+                let event = NewEvent::from_payload("t", payload);
+                assert_eq!(parse(&pending(&event)).unwrap().event, event);
             }
         }
+    }
+
+    #[test]
+    fn any_id_type_and_content_type_is_read_back_as_it_was() {
+        for text in [
+            "<<1, 200>>",
+            ":placed",
+            "nil",
+            "7",
+            "\":placed\"",
+            "{1, [2.5]}",
+        ] {
+            let term = Term::parse_elixir(text).unwrap();
+            let payload = Payload::default().with_content_type_term(term.clone());
+            let event = NewEvent::from_payload("", payload.clone()).with_metadata(payload);
+            let event = event.with_id_term(&term).with_type_term(&term);
+            let read = parse(&pending(&event)).unwrap().event;
+            let types = [&read.data, &read.metadata].map(Payload::content_type_term);
+            assert_eq!([read.id_term(), read.type_term()], types);
+            assert_eq!((&types[0], &read), (&term, &event));
+        }
+    }
+
+    #[test]
+    fn a_large_integer_is_not_rounded() {
+        let data = r#"{"big":123456789012345678901}"#;
+        let stored = |more: &str| parse(&format!(r#"{{"type":"t",{more}}}"#)).unwrap().event;
+        let term = Term::parse_elixir(r#"%{"big" => 123456789012345678901}"#);
+        assert_eq!(
+            stored(&format!(r#""data":{data}"#)).data.term,
+            term.unwrap()
+        );
+        let text = stored(&format!(r#""data":{data},"data_content_type":1"#));
+        assert_eq!(text.data.as_json(), Some(data));
+        assert!(pending(&text).contains(data));
+        // The line of beamlink 0.1 for the same event.
+        let etf = BASE64.encode(&Term::from(data).to_external().unwrap());
+        let rounded = r#""data":{"big":1.2345678901234568e20},"data_content_type":1"#;
+        let old = stored(&format!(r#"{rounded},"data_etf":"{etf}""#));
+        assert_eq!(old.data, text.data);
     }
 
     #[test]
@@ -180,6 +289,8 @@ mod tests {
             ("[]", "not a JSON object"),
             (r#"{"data":1}"#, "no \"type\""),
             (r#"{"type":"t","id":1}"#, "must be a string"),
+            (r#"{"type":123456789012345678901}"#, "must be a string"),
+            (r#"{"type":"t","type_etf":"g2EB"}"#, "differ"),
             (r#"{"type":"t","dta":1}"#, "not a field"),
             (r#"{"type":"t","data_etf":""}"#, "not a term"),
             (r#"{"type":"t","data":2,"data_etf":"g2EB"}"#, "differ"),

@@ -4,15 +4,19 @@ mod action;
 mod append;
 mod backup;
 mod input;
+mod integers;
 mod line;
 mod overview;
+mod position_file;
 mod progress;
 mod read;
+mod search;
+mod tail;
 
 use super::exit::Exit;
-use super::settings::VisitFlags;
-use super::visit::{self, Target};
-use action::{Action, OnStore};
+use super::settings::{Events, Surroundings, VisitFlags};
+use super::visit;
+use action::Action;
 
 /// Append, read, follow, export and import the events of an ExESDB store
 #[derive(clap::Args)]
@@ -31,7 +35,7 @@ enum Subcommand {
     /// Print the events of a stream
     Read(With<read::Read>),
     /// Print new events until Ctrl+C
-    Tail(With<read::Tail>),
+    Tail(With<tail::Tail>),
     /// List the streams and their versions
     Streams(With<overview::Streams>),
     /// Show the members and the leader; fail if the store cannot take appends
@@ -53,11 +57,13 @@ enum Subcommand {
 struct With<A: clap::Args> {
     #[command(flatten)]
     own: A,
-    /// Any member or gateway: name@host, name@host=port, name@host=address:port, or the name of a node on this host
-    #[arg(short, long, env = "BEAMLINK_EVENTS_NODE", default_value = "ex_esdb")]
-    node: String,
-    /// The store [default: the only one]
-    #[arg(short, long, env = "EX_ESDB_STORE_ID")]
+    /// Any member or gateway: name@host, name@host=port, name@host=address:port, or the name of a
+    /// node on this host [default: ex_esdb on this host, a peer, or a node that gossips]
+    /// [env: BEAMLINK_EVENTS_NODE]
+    #[arg(short, long)]
+    node: Option<String>,
+    /// The store [default: the only one] [env: BEAMLINK_EVENTS_STORE, EX_ESDB_STORE_ID]
+    #[arg(short, long)]
     store: Option<String>,
     #[command(flatten)]
     flags: VisitFlags,
@@ -76,9 +82,9 @@ pub(crate) fn run(args: EventsArgs) -> Exit {
 }
 
 fn run_action(args: With<impl Action + clap::Args>) -> Exit {
-    visit::run(OnStore {
-        target: Target::new(args.node, args.flags),
-        store: args.store.filter(|name| !name.is_empty()),
-        action: args.own,
-    })
+    let (node, store) = (args.node.as_deref(), args.store.as_deref());
+    match Events::resolve(node, store, &args.flags, &Surroundings::of_this_process()) {
+        Ok(settings) => action::run(args.own, &settings),
+        Err(error) => visit::refused(error, &args.flags),
+    }
 }

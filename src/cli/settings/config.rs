@@ -16,7 +16,7 @@ use crate::encoding::in_utf8;
 pub(super) type Config = HashMap<&'static str, Vec<Zeroizing<String>>>;
 
 /// The tables of the file. The key of a setting begins with the name of its table: `gossip.port`.
-const TABLES: [&str; 3] = ["gossip", "reckon", "tls"];
+const TABLES: [&str; 4] = ["events", "gossip", "reckon", "tls"];
 
 pub(super) fn read(path: &Path) -> Result<Config, SettingsError> {
     let bytes = in_utf8(file::read(path)?.bytes);
@@ -58,7 +58,7 @@ pub(super) fn read(path: &Path) -> Result<Config, SettingsError> {
 }
 
 fn add(config: &mut Config, path: &Path, key: String, value: Value) -> Result<(), SettingsError> {
-    let Some(setting) = table::ALL.iter().find(|setting| setting.key == key) else {
+    let Some(setting) = table::all().find(|setting| setting.key == key) else {
         return Err(SettingsError::UnknownKey {
             path: path.into(),
             nearest: nearest(&key),
@@ -100,7 +100,7 @@ fn text_of(value: Value) -> Result<Zeroizing<String>, Problem> {
 /// Returns the key with the same name in the other table, or the one with the most similar spelling.
 fn nearest(key: &str) -> &'static str {
     let last = |key: &'static str| key.rsplit('.').next().unwrap_or(key);
-    let keys = || table::ALL.iter().map(|setting| setting.key).chain(TABLES);
+    let keys = || table::all().map(|setting| setting.key).chain(TABLES);
     let moved = keys().find(|ours| last(ours) == key.rsplit('.').next().unwrap_or(key));
     moved
         .or_else(|| keys().min_by_key(|ours| strsim::osa_distance(ours, key)))

@@ -33,6 +33,15 @@ impl Flags {
         }
     }
 
+    /// Adds a setting whose flag the command defines itself. An empty value counts as none.
+    pub(super) fn with(mut self, setting: &Setting, text: Option<&str>) -> Flags {
+        if let Some(text) = text.filter(|text| !text.is_empty()) {
+            let texts = vec![Zeroizing::new(text.to_owned())];
+            self.given.insert(setting.flag, texts);
+        }
+        self
+    }
+
     pub(super) fn get(&self, setting: &Setting) -> Option<&[Zeroizing<String>]> {
         self.given.get(setting.flag).map(Vec::as_slice)
     }

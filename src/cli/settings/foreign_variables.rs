@@ -53,7 +53,7 @@ fn nearest(name: &str) -> Option<&'static str> {
     if !name.starts_with("BEAMLINK_") {
         return None;
     }
-    let settings = table::ALL.iter().flat_map(|setting| setting.env);
+    let settings = table::all().flat_map(|setting| setting.env);
     let known =
         settings
             .copied()

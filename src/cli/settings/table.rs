@@ -625,6 +625,32 @@ pub(super) const HEARTBEAT: &[&Setting] = &[
 /// The settings of an EPMD.
 pub(super) const SERVE_EPMD: &[&Setting] = &[&EPMD_PORT, &EPMD_ADDR, &LOG];
 
+pub(super) const EVENTS_NODE: Setting = Setting {
+    key: "events.node",
+    flag: "node",
+    shape: Shape::Value("NODE"),
+    env: &["BEAMLINK_EVENTS_NODE"],
+    default: None,
+    expects: PEER.expects,
+    heading: "The event store (`beamlink events` only)",
+    help: "Any member or gateway [default: ex_esdb on this host, a peer, or a node that gossips]",
+};
+
+pub(super) const EVENTS_STORE: Setting = Setting {
+    key: "events.store",
+    flag: "store",
+    shape: Shape::Value("STORE"),
+    env: &["BEAMLINK_EVENTS_STORE", "EX_ESDB_STORE_ID"],
+    expects: "the name of a store",
+    help: "The store [default: the only one]",
+    ..EVENTS_NODE
+};
+
+/// Returns every setting that a file or a variable can have.
+pub(super) fn all() -> impl Iterator<Item = &'static Setting> {
+    ALL.iter().copied().chain([&EVENTS_NODE, &EVENTS_STORE])
+}
+
 /// Every row of `join`, in the order of the help and of `--print-config`.
 pub(super) const ALL: &[&Setting] = &[
     &NAME,

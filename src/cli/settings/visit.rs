@@ -50,7 +50,7 @@ impl<S> Only<S> {
 }
 
 /// The checked settings of a visit.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Visit {
     pub(crate) peer: Peer,
     /// Whether the host of the peer was given. Otherwise it is this one.
@@ -80,23 +80,31 @@ impl Visit {
     ) -> Result<Visit, SettingsError> {
         let mut from = Resolver::new(&flags.flags, surroundings)?;
         let peer = peer(node, surroundings)?;
+        Visit::to(peer, node.contains('@'), &mut from)
+    }
+
+    /// Reads the settings of a visit to `peer`, and takes the warnings of `from`.
+    pub(super) fn to(
+        peer: Peer,
+        names_host: bool,
+        from: &mut Resolver<'_>,
+    ) -> Result<Visit, SettingsError> {
         let peer_port = from.optional(&table::PEER_PORT, resolve::port)?;
         // Without a host, the name is that of a node here. Its certificate may be for the full name of this host, for example.
-        let names_host = node.contains('@');
         let is_here = !names_host && peer.host.is_none();
         let tls = from.tls(Some(&peer.node), is_here)?;
         Ok(Visit {
             peer: peer.or_at(peer_port),
             names_host,
             epmd_port: from.with_default(&table::EPMD_PORT, resolve::port)?,
-            timeout: timeout(&mut from)?,
+            timeout: timeout(from)?,
             json: from.with_default(&table::ANSWER_JSON, resolve::switch)?,
             log: from.optional(&table::QUIET_LOG, resolve::log_filter)?,
             tls,
             // Last, so that a missing cookie file does not hide what else is wrong.
             cookie: from.cookie()?,
             cookie_origin: from.report.origin(&table::COOKIE),
-            warnings: from.warnings,
+            warnings: std::mem::take(&mut from.warnings),
         })
     }
 }

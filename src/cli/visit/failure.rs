@@ -39,6 +39,12 @@ impl Failure {
         Failure::new(Exit::Remote, message)
     }
 
+    /// Adds the field `output` of `--json`.
+    pub(crate) fn with_output(self, output: String) -> Failure {
+        let output = Some(output);
+        Failure { output, ..self }
+    }
+
     /// The node went away before it answered, for example because of `System.halt()`.
     fn lost(node: impl std::fmt::Display) -> Failure {
         let message = format!("connection lost before the answer: {node} has gone, or cut us off");

@@ -102,19 +102,14 @@ pub(crate) fn run(mut command: impl Command) -> Exit {
         Ok(settings) => settings,
         Err(error) => return refused(error, flags),
     };
-    if let Some(filter) = &settings.log {
-        start_log(filter, LogFormat::Text);
-    }
-    for warning in &settings.warnings {
-        console::warning(warning);
-    }
+    begin(&settings);
     if let Err(failure) = command.check() {
         return tell(Err(failure), settings.json);
     }
     let answer = async {
-        let limit = settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES);
-        let visited = tokio::time::timeout(limit, visit(&command, &settings)).await;
-        let visited = visited.unwrap_or_else(|_| command.timed_out(limit));
+        let visited = async { command.run(&arrive(&settings).await?, &settings).await };
+        let visited = within(&settings, visited).await;
+        let visited = visited.unwrap_or_else(|limit| command.timed_out(limit));
         match command.printed() {
             Some(printed) => answer::with_output(visited, printed),
             None => visited,
@@ -123,13 +118,33 @@ pub(crate) fn run(mut command: impl Command) -> Exit {
     in_tokio(settings.json, pin!(answer))
 }
 
-async fn visit(command: &impl Command, settings: &Visit) -> Result<Answer, Failure> {
+/// Starts the log, and prints the warnings of the settings.
+pub(crate) fn begin(settings: &Visit) {
+    if let Some(filter) = &settings.log {
+        start_log(filter, LogFormat::Text);
+    }
+    for warning in &settings.warnings {
+        console::warning(warning);
+    }
+}
+
+/// Runs `work` until `--timeout` has passed, and then returns that time as the error.
+pub(crate) async fn within<T>(
+    settings: &Visit,
+    work: impl Future<Output = T>,
+) -> Result<T, Duration> {
+    let limit = settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES);
+    tokio::time::timeout(limit, work).await.map_err(|_| limit)
+}
+
+/// Connects to the node of `settings`, and tells the user if it has another name.
+pub(crate) async fn arrive(settings: &Visit) -> Result<Visitor, Failure> {
     let visitor = connect(settings).await?;
     let (peer, own_name) = (&settings.peer.node, visitor.peer());
     if settings.names_host && own_name != peer {
         console::note(format_args!("{peer} is called {own_name}"));
     }
-    command.run(&visitor, settings).await
+    Ok(visitor)
 }
 
 /// Connects to the node of `settings`.

@@ -11,7 +11,7 @@ const END: &str = "\n<!-- end -->";
 fn rows() -> String {
     let mut text = String::new();
     let mut heading = "";
-    for setting in table::ALL {
+    for setting in table::all() {
         if setting.heading != heading {
             heading = setting.heading;
             let columns = "| key | flag | variables | default | |\n|---|---|---|---|---|";

@@ -1,0 +1,73 @@
+//! How `beamlink events` finds its node and its store.
+
+use std::fs;
+use std::process::Stdio;
+
+use interop::{BeamNode, BeamOptions, Bridge, Otp};
+
+use crate::commands::{BEAMLINK, events, output};
+use crate::ground::{COOKIE, Ground};
+
+const GROUP: &str = "239.255.0.1";
+
+pub(crate) fn settings_come_from_files(ground: &mut Ground) {
+    let directory = tempfile::tempdir().unwrap();
+    let member = ground.cluster.members[0].name();
+    let run = |files: [&str; 2], words: &str, status| {
+        fs::write(directory.path().join("env"), files[0]).unwrap();
+        fs::write(directory.path().join("toml"), files[1]).unwrap();
+        let mut command = events(ground, &format!("{words} --env-file env --config toml"));
+        command.env_remove("BEAMLINK_EVENTS_NODE");
+        command.env("BEAMLINK_NO_GOSSIP", "true");
+        output(command.current_dir(&directory).spawn().unwrap(), status)
+    };
+    let other = format!("BEAMLINK_EVENTS_NODE={member}\r\nEX_ESDB_STORE_ID=other\r\n");
+    let toml = format!("[events]\nnode = '{member}'\nstore = 'third'");
+    assert!(run([&other, &toml], "append set t", 17).contains("no store \"other\""));
+    assert!(run(["", &toml], "append set t", 17).contains("no store \"third\""));
+    let said = run([&other, &toml], "append set t --store reg_gh", 0);
+    assert_eq!(said, "1 stored; set is at version 0\n");
+    let peers = format!("BEAMLINK_PEER=nobody@localhost,{member}");
+    assert!(run([&peers, ""], "health", 0).contains("takes appends"));
+    assert!(run(["", ""], "health", 12).contains("by --node"));
+    assert!(run(["BEAMLINK_EVENTS_NODE=a@b=", ""], "health", 2).contains("env-file env:1"));
+}
+
+#[test]
+fn heartbeats_of_the_configured_cluster_lead_to_a_node() {
+    let hosts = Otp::host().and_then(|otp| Ok((otp, Bridge::new(&["n0", "n1", "guest"])?)));
+    let (otp, (_bridge, hosts)) = match hosts {
+        Ok(hosts) => hosts,
+        Err(missing) => return interop::skip("heartbeats_lead_to_a_node", &missing),
+    };
+    let node = |at: usize| {
+        BeamOptions::new(&otp, &format!("ex_esdb@n{at}"), COOKIE, 4369)
+            .on(&hosts[at])
+            .env("FIXTURE_KHEPRI", "on")
+            .env("FIXTURE_GOSSIP", "on")
+            .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", GROUP)
+    };
+    // The second node is another cluster, whose plain heartbeats everybody can read.
+    let nodes = vec![node(0).env("EX_ESDB_CLUSTER_SECRET", "ours"), node(1)];
+    let mut nodes = BeamNode::start_all(nodes).unwrap();
+    let health = |at: usize, secret: &str, group: &str| {
+        let mut command = hosts[at].command(BEAMLINK);
+        command
+            .args(["events", "health"])
+            .env("RELEASE_COOKIE", COOKIE)
+            .env("EX_ESDB_CLUSTER_SECRET", secret)
+            .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", group)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        command.spawn().unwrap()
+    };
+    let strangers = [health(2, "other", GROUP), health(2, "ours", "239.255.0.2")];
+    assert!(output(health(2, "ours", GROUP), 0).contains("ex_esdb@n0"));
+    assert!(output(health(1, "ours", GROUP), 0).contains("ex_esdb@n1"));
+    for stranger in strangers {
+        let said = output(stranger, 11);
+        assert!(said.contains("no heartbeat") && said.contains("--node"));
+    }
+    let visible = "Enum.reject(Node.list(:known), &(\"#{&1}\" =~ ~r/^(remsh|ex_esdb|nonode)/))";
+    assert_eq!(nodes[0].value(visible), "[]");
+}
