@@ -9,7 +9,7 @@ use super::findings::of_sections;
 use super::heartbeats::{Candidates, HeardNode, Key, LeftOut, Reason, Table, Unreadable};
 use super::host;
 use super::sources::{SourceAnswers, Sources};
-use super::survey::{Examined, Matrix, Scope, Services, Visits};
+use super::survey::{Examined, Matrix, ReckonAnswers, Scope, Services, Visits};
 use crate::gossip::Gossip;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
@@ -111,12 +111,12 @@ impl Doctor {
 
     /// Runs one round. It must be called inside a tokio runtime.
     pub async fn round(&self) -> Report {
-        self.round_over(None).await
+        self.round_over(&Sources::default()).await
     }
 
-    async fn round_over(&self, tls: Option<&Tls>) -> Report {
+    async fn round_over(&self, sources: &Sources) -> Report {
         let begun = Instant::now();
-        let (host, mut report) = tokio::join!(self.this_host(), self.all_nodes(begun, tls));
+        let (host, mut report) = tokio::join!(self.this_host(), self.all_nodes(begun, sources));
         if let Some((facts, mut findings)) = host {
             if nobody_gossips(&report.nodes, &report.heard) {
                 findings.retain(|finding| !OF_GOSSIP.contains(&finding.code));
@@ -145,6 +145,9 @@ impl Doctor {
     /// were given, the doctor begins with those that the sources list.
     pub async fn round_with(&self, sources: &Sources) -> Report {
         let mut doctor = self.clone();
+        if sources.of_reckon().is_some() {
+            doctor.listen = doctor.listen.max(ReckonAnswers::LISTEN);
+        }
         if doctor.nodes.is_empty() && self.asks_nodes() {
             let nodes = sources.nodes(self.epmd_port).await;
             doctor.nodes = nodes.into_iter().map(|node| (node, None)).collect();
@@ -152,13 +155,13 @@ impl Doctor {
         let examine = async {
             if self.wants(Section::Discovery) {
                 sources
-                    .examine(&self.cookie, self.epmd_port, self.listen)
+                    .examine(&self.cookie, self.epmd_port, doctor.listen)
                     .await
             } else {
                 SourceAnswers::default()
             }
         };
-        let (mut report, answers) = tokio::join!(doctor.round_over(sources.over_tls()), examine);
+        let (mut report, answers) = tokio::join!(doctor.round_over(sources), examine);
         report.sources = answers.texts;
         report.findings.extend(answers.findings);
         report.findings = ranked(report.findings);
@@ -179,13 +182,15 @@ impl Doctor {
     }
 
     /// Examines everything except this host.
-    async fn all_nodes(&self, begun: Instant, tls: Option<&Tls>) -> Report {
+    async fn all_nodes(&self, begun: Instant, sources: &Sources) -> Report {
+        let tls = sources.over_tls();
         let scope = Scope {
             nodes: self.nodes.clone(),
             cookie: self.cookie.clone(),
             epmd_port: self.epmd_port,
             tls: tls.cloned(),
             gossip: self.gossip.clone(),
+            reckon: sources.of_reckon().cloned(),
             listen: self.wants(Section::Discovery).then_some(self.listen),
             follows: self.asks_nodes(),
             stores: self.wants(Section::ExEsdb),

@@ -67,7 +67,7 @@ impl Sources {
         self.strategy(kubernetes)
     }
 
-    /// The gossip of ReckonDB.
+    /// The gossip of ReckonDB. The nodes that are heard are examined, and the doctor sends nothing.
     pub fn reckon(mut self, reckon: Reckon) -> Sources {
         self.reckon = Some(reckon);
         self
@@ -77,6 +77,10 @@ impl Sources {
     pub fn tls(mut self, tls: Tls) -> Sources {
         self.tls = Some(tls);
         self
+    }
+
+    pub(super) fn of_reckon(&self) -> Option<&Reckon> {
+        self.reckon.as_ref()
     }
 
     pub(super) fn over_tls(&self) -> Option<&Tls> {
@@ -92,7 +96,7 @@ impl Sources {
         }
     }
 
-    /// Examines the sources. Listens for gossip for `listen` at least.
+    /// Examines the sources. Listens for gossip for `listen`.
     pub(super) async fn examine(
         &self,
         cookie: &Cookie,
@@ -102,7 +106,6 @@ impl Sources {
         let reckon = async {
             match &self.reckon {
                 Some(reckon) => {
-                    let listen = listen.max(ReckonAnswers::LISTEN);
                     let answers = ReckonAnswers::ask(Some(reckon), listen).await;
                     let here = hostname::get().unwrap_or_default();
                     of_reckon(&answers, &here.to_string_lossy())

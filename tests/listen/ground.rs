@@ -29,6 +29,11 @@ impl Ground {
         })
     }
 
+    /// A node with this full name on the host `at`.
+    pub(crate) fn named(&self, name: &str, at: usize) -> BeamOptions<'_> {
+        BeamOptions::new(&self.otp, name, COOKIE, 4369).on(&self.hosts[at])
+    }
+
     /// A node `name` on the host `at`, with gossip to `group` if there is one.
     pub(crate) fn beam(
         &self,
@@ -37,9 +42,7 @@ impl Ground {
         group: Option<&str>,
         secret: Option<&str>,
     ) -> BeamOptions<'_> {
-        let host = &self.hosts[at];
-        let name = format!("{name}@{}", host.host());
-        let mut options = BeamOptions::new(&self.otp, &name, COOKIE, 4369).on(host);
+        let mut options = self.named(&format!("{name}@{}", self.hosts[at].host()), at);
         if let Some(group) = group {
             options = options
                 .env("FIXTURE_GOSSIP", "on")

@@ -4,3 +4,4 @@ mod gossip;
 mod ground;
 mod host;
 mod join;
+mod reckon;

@@ -29,7 +29,8 @@ const REDRAW: Duration = Duration::from_secs(1);
 /// terminal it shows a live table, otherwise a line for each change and the table at the end. SECRET is the secret that
 /// decrypts the heartbeats: `ours` is the first one found, and those of the flags are tried as well. RESOLVES says where a
 /// node on this host would dial it. CONNECTED says whether its host is connected to a node of this one; - if that is
-/// unknown.
+/// unknown. ReckonDB nodes are shown if RECKON_DB_CLUSTER_SECRET or one of the flags has their
+/// secret.
 #[derive(clap::Args)]
 pub(crate) struct ListenArgs {
     /// Stop after so many seconds [default: at SIGINT or SIGTERM]
@@ -70,7 +71,8 @@ pub(crate) fn run(args: &ListenArgs) -> Exit {
 async fn listen(settings: Listen, time: Option<Duration>) -> Result<(), Failure> {
     let not_started = |error: io::Error| Failure::new(Exit::NotStarted, error);
     let mut signals = Signals::new().map_err(not_started)?;
-    let listening = Listening::begin(&settings.gossip, Candidates::new(settings.candidates));
+    let candidates = Candidates::new(settings.candidates);
+    let listening = Listening::begin_with(&settings.gossip, candidates, settings.reckon.as_ref());
     for deaf in listening.deaf() {
         console::warning(deaf);
     }

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use beamlink::GossipSecret;
+use beamlink::discovery::Reckon;
 use beamlink::doctor::discovery::Candidate;
 use beamlink::gossip::Gossip;
 
@@ -37,6 +38,8 @@ pub(crate) struct Listen {
     pub(crate) gossip: Gossip,
     /// The configured secret, then those of the flags.
     pub(crate) candidates: Vec<Candidate>,
+    /// `None` without a secret of ReckonDB.
+    pub(crate) reckon: Option<Reckon>,
     pub(crate) epmd_port: u16,
     pub(crate) json: bool,
     /// Warnings for the user.
@@ -81,6 +84,7 @@ impl Listen {
         Ok(Listen {
             gossip,
             candidates,
+            reckon: from.reckon(false)?,
             epmd_port: from.with_default(&table::EPMD_PORT, resolve::port)?,
             json: from.with_default(&table::LISTEN_JSON, resolve::switch)?,
             warnings: from.warnings,

@@ -1,4 +1,4 @@
-//! Encodes our announcements, and says what each received datagram is.
+//! Encodes announcements, and says what each received datagram is.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -132,6 +132,8 @@ impl ReckonCodec {
     }
 
     /// The datagram that announces `node` at the time `now`.
+    ///
+    /// Do not send it for a guest: see [`Reckon`](super::Reckon).
     pub fn encode(&mut self, node: &NodeName, now: SystemTime) -> Bytes {
         let now = millis(now);
         let signed = Signed::new(node, now, &self.secret);

@@ -56,6 +56,14 @@ impl Datagram {
             _ => None,
         }
     }
+
+    /// Returns the node that it announces, if it was made with this secret.
+    pub(crate) fn node_with(&self, secret: &GossipSecret) -> Option<&NodeName> {
+        match self {
+            Datagram::Signed(signed) => signed.fits(secret).then_some(&signed.node),
+            Datagram::InClear { node, secret: sent } => (sent == secret).then_some(node),
+        }
+    }
 }
 
 fn node_name(text: &str) -> Option<NodeName> {

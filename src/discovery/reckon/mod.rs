@@ -1,4 +1,5 @@
-//! ReckonDB's gossip as a strategy: announces this node under the cluster's secret, and reports the nodes that do the same.
+//! ReckonDB's gossip as a strategy: reports the nodes that announce themselves under the cluster's
+//! secret, and sends nothing.
 
 mod codec;
 mod datagram;
@@ -8,15 +9,14 @@ mod tests;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, SystemTime};
 
-use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::gossip::{OUR_NAME, REFRESH, REST};
-use super::{Presence, Rejection, Report, Reporter, Strategy, is_here};
-use crate::GossipSecret;
-use crate::gossip::{EXESDB_GROUP, Gossip, GossipSocket, MAX_PACKET, Schedule, Turn};
+use super::{Rejection, Report, Reporter, Strategy, is_here, own_address};
+use crate::gossip::{EXESDB_GROUP, Gossip, GossipSocket, MAX_PACKET};
 use crate::tally::Tally;
 use crate::timer::until;
+use crate::{GossipSecret, NodeName};
 pub(crate) use codec::TOLERANCE as RECKON_TOLERANCE;
 pub use codec::{ReckonCodec, ReckonVerdict};
 pub(crate) use datagram::{Datagram as ReckonDatagram, millis};
@@ -27,13 +27,17 @@ const REOPEN: Duration = Duration::from_secs(5);
 /// Finds the nodes of ReckonDB (reckon-db 5.1 and later), the successor of ExESDB, by the signed datagrams with which they find
 /// each other.
 ///
+/// The strategy only listens, and this node dials the nodes that it hears. It never announces this
+/// node: before reckon-db 5.11, each new name in the gossip makes every member delete its replica
+/// and join the store again. This node's name must have the form of theirs, which is usually long.
+///
 /// ```no_run
 /// use beamlink::discovery::Reckon;
 /// use beamlink::{Cookie, GossipSecret, Node};
 ///
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 /// let secret = GossipSecret::new(std::env::var("RECKON_DB_CLUSTER_SECRET")?);
-/// let node = Node::builder("zz_maint_rust@rust0")
+/// let node = Node::builder("zz_maint_rust@10.0.0.9")
 ///     .cookie(Cookie::new("clique"))
 ///     .discover(Reckon::new(secret))
 ///     .start()
@@ -54,7 +58,7 @@ pub struct Reckon {
 }
 
 impl Reckon {
-    /// Gossips at ReckonDB's default address, 239.255.0.1:45892, with the nodes that have this secret
+    /// Listens at ReckonDB's default address, 239.255.0.1:45892, for the nodes that have this secret
     /// (`RECKON_DB_CLUSTER_SECRET`).
     pub fn new(secret: GossipSecret) -> Reckon {
         Reckon {
@@ -111,16 +115,13 @@ impl Strategy for Reckon {
 
     async fn run(self, reporter: Reporter) {
         let socket = self.open(&reporter).await;
-        let mut presence = reporter.presence();
-        let exchange = Exchange {
+        let listener = Listener {
             socket,
             codec: ReckonCodec::new(self.secret),
-            schedule: Schedule::new(Instant::now().into_std()),
-            presence: presence.borrow_and_update().clone(),
             refused: Tally::new(),
             reporter,
         };
-        exchange.run(presence).await;
+        listener.run().await;
     }
 }
 
@@ -131,7 +132,8 @@ impl Reckon {
             match GossipSocket::open(&self.group()) {
                 Ok(socket) => {
                     if has_failed {
-                        works_again(reporter).await;
+                        // An empty list clears the problem. What was heard stays valid.
+                        reporter.listed([]).await;
                     }
                     return socket;
                 }
@@ -143,11 +145,6 @@ impl Reckon {
             }
         }
     }
-}
-
-/// An empty list says that nothing is wrong any more. What was heard stays valid.
-async fn works_again(reporter: &Reporter) {
-    reporter.listed([]).await;
 }
 
 /// Why a datagram is not a sign of a node that we could connect to.
@@ -174,18 +171,16 @@ impl Refused {
     }
 }
 
-/// The gossip of a running node, in both directions.
-struct Exchange {
+/// Receives the gossip for a running node.
+struct Listener {
     socket: GossipSocket,
     codec: ReckonCodec,
-    schedule: Schedule,
-    presence: Presence,
     refused: Tally<Refused>,
     reporter: Reporter,
 }
 
-impl Exchange {
-    async fn run(mut self, mut presence: watch::Receiver<Presence>) {
+impl Listener {
+    async fn run(mut self) {
         let mut refresh = tokio::time::interval(REFRESH);
         let mut buffer = [0; MAX_PACKET + 1];
         loop {
@@ -198,55 +193,41 @@ impl Exchange {
                         sleep(REST).await;
                     }
                 },
-                () = until(self.announcement_due()) => self.announce().await,
                 () = until(counted) => self.report_counted().await,
                 _ = refresh.tick() => {
                     for notice in self.socket.refresh() {
                         tracing::info!("{notice}");
                     }
                 }
-                Ok(()) = presence.changed() => {
-                    let presence = presence.borrow_and_update().clone();
-                    self.appear(presence);
-                }
             }
         }
     }
 
-    /// `None` while nobody may dial us.
-    fn announcement_due(&self) -> Option<Instant> {
-        self.presence.name.as_ref()?;
-        let due: Instant = self.schedule.due().into();
-        Some(due.max(self.presence.silent_until?))
-    }
-
-    /// ReckonDB's nodes dial each name once, so a new name is announced at once.
-    fn appear(&mut self, presence: Presence) {
-        if presence.name != self.presence.name {
-            self.schedule.hurry(Instant::now().into_std());
+    /// Reports `node`, unless the form of its name rules out a connection.
+    async fn heard(&self, node: &NodeName, from: SocketAddr) {
+        let own = self.reporter.own_name();
+        if node.is_long() == own.is_long() {
+            return self.reporter.heard(node.clone(), from).await;
         }
-        self.presence = presence;
-    }
-
-    async fn announce(&mut self) {
-        let Some(name) = &self.presence.name else {
-            return;
+        // The message names no peer, so that it is logged once for all of them.
+        let (theirs, ours, host) = match own_address(from.ip()) {
+            _ if own.is_long() => ("short", "long", "HOST".to_owned()),
+            Some(address) => ("long", "short", address.to_string()),
+            None => ("long", "short", "ADDRESS".to_owned()),
         };
-        let packet = self.codec.encode(name, SystemTime::now());
-        let sent = self.socket.send(&packet);
-        let now = Instant::now().into_std();
-        match self.schedule.sent(sent, now, rand::random()) {
-            Some(Turn::Failing(error)) => self.reporter.failed(error).await,
-            Some(Turn::Recovered) => works_again(&self.reporter).await,
-            None => {}
-        }
+        let problem = format!(
+            "ReckonDB nodes with {theirs} names are not dialled, because {own} is a {ours} name. \
+             Give this node a {theirs} name: --name {}@{host}",
+            own.name()
+        );
+        self.reporter.failed(problem).await;
     }
 
     async fn received(&mut self, packet: &[u8], from: SocketAddr) {
         let verdict = self.codec.decode(packet, SystemTime::now());
         let refused = match &verdict {
             ReckonVerdict::Announced(node) if node != self.reporter.own_name() => {
-                return self.reporter.heard(node.clone(), from).await;
+                return self.heard(node, from).await;
             }
             ReckonVerdict::Announced(_) if !is_here(from.ip()) => Refused::OurName,
             ReckonVerdict::Announced(_) | ReckonVerdict::OwnEcho | ReckonVerdict::NotReckonDb => {

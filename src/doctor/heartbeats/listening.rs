@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use super::secrets::Candidates;
 use super::sockets::{GossipSockets, LeftOut, ListenError};
 use super::table::{Destination, News, Table};
+use crate::discovery::Reckon;
 use crate::gossip::Gossip;
 
 /// Listens to all heartbeats, and sends nothing.
@@ -35,9 +36,21 @@ impl Listening {
     /// # Panics
     /// Outside a Tokio runtime with I/O and time.
     pub fn begin(configured: &Gossip, candidates: Candidates) -> Listening {
+        Listening::begin_with(configured, candidates, None)
+    }
+
+    /// Like [`begin`](Listening::begin), and also listens for the ReckonDB nodes of `reckon`.
+    ///
+    /// # Panics
+    /// Outside a Tokio runtime with I/O and time.
+    pub fn begin_with(
+        configured: &Gossip,
+        candidates: Candidates,
+        reckon: Option<&Reckon>,
+    ) -> Listening {
         Listening {
-            sockets: GossipSockets::open(configured),
-            candidates,
+            sockets: GossipSockets::open_with(configured, reckon),
+            candidates: candidates.and_reckon(reckon),
             table: Table::default(),
         }
     }

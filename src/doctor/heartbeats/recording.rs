@@ -11,6 +11,7 @@ use super::secrets::{Candidates, Reading};
 use super::sockets::{Datagram, GossipSockets, LeftOut, ListenError};
 use super::table::{Destination, Table};
 use crate::NodeName;
+use crate::discovery::Reckon;
 use crate::gossip::Gossip;
 use crate::lock::Lock;
 
@@ -37,8 +38,8 @@ impl Drop for Recording {
 }
 
 impl Recording {
-    pub(in crate::doctor) fn start(configured: &Gossip) -> Recording {
-        let mut sockets = GossipSockets::open(configured);
+    pub(in crate::doctor) fn start(configured: &Gossip, reckon: Option<&Reckon>) -> Recording {
+        let mut sockets = GossipSockets::open_with(configured, reckon);
         let datagrams = Arc::new(Mutex::new(Datagrams::new()));
         let to = Arc::clone(&datagrams);
         let open = sockets.listening().to_vec();

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::discovery::{Reckon, ReckonDatagram};
 use crate::gossip::{Codec, MAX_PACKET, Malformed, Verdict};
 use crate::{GossipSecret, NodeName};
 
@@ -87,6 +88,25 @@ impl Candidates {
             plain: codec(None),
             codecs,
         }
+    }
+
+    /// Adds the secret of ReckonDB's gossip, if there is one.
+    pub(in crate::doctor) fn and_reckon(self, reckon: Option<&Reckon>) -> Candidates {
+        let Some(reckon) = reckon else { return self };
+        let candidate = Candidate {
+            label: "that of ReckonDB".to_owned(),
+            secret: reckon.secret().clone(),
+        };
+        Candidates::new(self.labels.into_iter().chain([candidate]))
+    }
+
+    /// Returns the node that a datagram of ReckonDB announces, if one of the secrets fits.
+    pub(super) fn read_reckon(&self, packet: &[u8]) -> Option<(NodeName, Key)> {
+        let datagram = ReckonDatagram::read(packet)?;
+        self.labels.iter().enumerate().find_map(|(at, candidate)| {
+            let node = datagram.node_with(&candidate.secret)?;
+            Some((node.clone(), Key::Secret(at)))
+        })
     }
 
     /// Returns the secrets in their order.

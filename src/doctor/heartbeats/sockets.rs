@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 
 use super::secrets::READ_LENGTH;
 use super::table::Destination;
+use crate::discovery::Reckon;
 use crate::doctor::interfaces::broadcast_addresses;
 use crate::gossip::{EXESDB_GROUP, Gossip, GossipError, GossipSocket, Groups, Joining};
 
@@ -85,10 +86,18 @@ impl GossipSockets {
     /// # Panics
     /// Outside a Tokio runtime with I/O and time.
     pub fn open(configured: &Gossip) -> GossipSockets {
-        let ports = unique([configured.port, Gossip::default().port]);
+        GossipSockets::open_with(configured, None)
+    }
+
+    /// Also listens on the group and the port of ReckonDB's gossip.
+    pub(super) fn open_with(configured: &Gossip, reckon: Option<&Reckon>) -> GossipSockets {
+        let reckon = reckon.map(Reckon::group);
+        let wanted = || std::iter::once(configured).chain(&reckon);
+        let ports = wanted().map(|gossip| gossip.port);
+        let ports = unique(ports.chain([Gossip::default().port]));
         let groups = unique(
-            [configured.multicast_addr]
-                .into_iter()
+            wanted()
+                .map(|gossip| gossip.multicast_addr)
                 .chain(KNOWN_GROUPS)
                 .chain(broadcast_addresses()),
         );

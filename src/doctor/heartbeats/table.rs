@@ -148,7 +148,8 @@ impl Table {
         table
     }
 
-    /// Records a datagram that came from `from` and was sent to `to`. Leaves out those of ReckonDB, which has a gossip of its own.
+    /// Records a datagram that came from `from` and was sent to `to`. A datagram of ReckonDB
+    /// counts as a heartbeat if one of the secrets fits, and is left out otherwise.
     pub fn note(
         &mut self,
         candidates: &Candidates,
@@ -158,7 +159,8 @@ impl Table {
         now: Instant,
     ) -> Option<News> {
         if is_of_reckon_db(packet) {
-            return None;
+            let (node, key) = candidates.read_reckon(packet)?;
+            return self.record_heartbeat(from, to, node, key, now);
         }
         match candidates.read(packet) {
             Reading::Heartbeat(node, key) => self.record_heartbeat(from, to, node, key, now),

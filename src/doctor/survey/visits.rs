@@ -20,6 +20,7 @@ use super::services::Services;
 use super::stores::{Stores, stores};
 use super::tls::TlsUse;
 use super::traffic::{NodeTraffic, Traffic};
+use crate::discovery::Reckon;
 use crate::dist::HandshakeError;
 use crate::doctor::heartbeats::{Candidate, Candidates, Reason, Recording, Table};
 use crate::doctor::interfaces::{host_name, own_addresses};
@@ -53,6 +54,8 @@ pub(in crate::doctor) struct Scope {
     /// Set if the nodes use TLS.
     pub(in crate::doctor) tls: Option<Tls>,
     pub(in crate::doctor) gossip: Gossip,
+    /// Set if the nodes use the gossip of ReckonDB.
+    pub(in crate::doctor) reckon: Option<Reckon>,
     /// How long to listen for heartbeats; `None` to open no socket for them.
     pub(in crate::doctor) listen: Option<Duration>,
     /// Whether to visit nodes that were not given: those that others list, and those whose heartbeats arrive.
@@ -96,7 +99,7 @@ impl Visits {
         begun: Instant,
     ) -> (Survey, Option<Recording>, Candidates) {
         let listen = scope.listen;
-        let mut recording = listen.map(|_| Recording::start(&scope.gossip));
+        let mut recording = listen.map(|_| Recording::start(&scope.gossip, scope.reckon.as_ref()));
         let mut visits = Visits {
             scope,
             running: JoinSet::new(),
@@ -270,7 +273,7 @@ impl Visits {
                 secret: strategy.secret.clone()?,
             })
         });
-        Candidates::new(configured.chain(found))
+        Candidates::new(configured.chain(found)).and_reckon(self.scope.reckon.as_ref())
     }
 
     /// Asks each node for the cookie and the address that it uses for each other node.

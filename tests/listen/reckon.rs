@@ -1,0 +1,54 @@
+//! The commands beside a ReckonDB node, which has a long name and a gossip of its own.
+
+use interop::{BeamNode, Beamlink, BeamlinkOptions};
+
+use crate::ground::{COOKIE, Ground, LIMIT, objects, on};
+
+const SECRET: (&str, &str) = ("RECKON_DB_CLUSTER_SECRET", "a secret of ReckonDB");
+
+fn join(ground: &Ground, arguments: &[&str]) -> Beamlink {
+    let options = BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink")).on(&ground.hosts[1]);
+    let options = options.env("RELEASE_COOKIE", COOKIE).args(arguments);
+    Beamlink::start(options.env(SECRET.0, SECRET.1))
+}
+
+#[test]
+fn the_commands_hear_reckon_db_and_announce_nothing() {
+    on("the_commands_hear_reckon_db", &["n0", "n1"], |ground| {
+        let name = format!("app@{}", ground.address(0));
+        let mut node = BeamNode::start(ground.named(&name, 0)).unwrap();
+        node.value(&format!("Fixture.Reckon.start({:?})", SECRET.1));
+        let run = |words: &[&str]| {
+            let mut command = ground.command(1, words);
+            command.env_remove("EX_ESDB_CLUSTER_SECRET");
+            command
+                .env("RELEASE_COOKIE", COOKIE)
+                .env(SECRET.0, SECRET.1);
+            objects(&command.output().unwrap()).pop().unwrap()
+        };
+        let short = join(&ground, &[]);
+        let (listened, examined) = std::thread::scope(|scope| {
+            let listen = scope.spawn(|| run(&["gossip", "listen", "--json", "--seconds", "7"]));
+            let examined = run(&["doctor", "--json", "--listen", "7"]);
+            (listen.join().unwrap(), examined)
+        });
+        for report in [&listened, &examined] {
+            let mut heard = report["heard"].as_array().unwrap().iter();
+            assert!(heard.any(|row| row["node"] == *name), "{report}");
+        }
+        assert_eq!(
+            examined["nodes"][0]["facts"]["machine"], "BEAM",
+            "{examined}"
+        );
+
+        // The default name is short. The warning names one that works.
+        let warning = short.wait_stderr(LIMIT, |line| line.contains("--name"));
+        let long = format!("zz_maint_beamlink@{}", ground.address(1));
+        assert!(warning.contains(&format!("--name {long}")), "{warning}");
+        assert!(short.terminate().unwrap().success());
+        let _guest = join(&ground, &["--name", &long]);
+        node.wait_until("Node.list()", &format!("[:{long:?}]"), LIMIT);
+        assert_eq!(node.value("Fixture.Reckon.discovered()"), "[]");
+        assert_eq!(node.log(), "[]");
+    });
+}
