@@ -15,7 +15,7 @@ use super::reckon::is_of_reckon_db;
 use super::{Codec, Gossip, MAX_PACKET, Verdict};
 use crate::lock::Lock;
 
-/// The most datagrams of ReckonDB that [`GossipSocket::try_next`] passes over, so that a flood of them does not hold up its caller.
+/// The most datagrams that [`GossipSocket::try_next`] passes over, so that a flood of them does not hold up its caller.
 const PASSED_OVER: usize = 64;
 
 /// A datagram that came in.
@@ -167,6 +167,7 @@ impl GossipSocket {
     /// little and call again.
     ///
     /// Passes over the datagrams of ReckonDB, which has a gossip of its own on the same port.
+    /// Also passes over empty ones, by which the doctor tests whether its host receives gossip.
     pub async fn next(&self, codec: &Codec) -> io::Result<Received> {
         let mut buffer = [0; MAX_PACKET + 1];
         loop {
@@ -213,10 +214,10 @@ impl GossipSocket {
     }
 }
 
-/// What the first `length` bytes of `buffer` are. `None` if they are ReckonDB's.
+/// What the first `length` bytes of `buffer` are. `None` if they are ReckonDB's, or empty.
 fn judged(codec: &Codec, buffer: &[u8], (length, from): (usize, SocketAddr)) -> Option<Received> {
     let packet = &buffer[..length];
-    (!is_of_reckon_db(packet)).then(|| Received {
+    (!packet.is_empty() && !is_of_reckon_db(packet)).then(|| Received {
         from,
         verdict: codec.decode(packet),
     })

@@ -1,5 +1,6 @@
 //! `beamlink join` with as few settings as ExESDB needs itself.
 
+use std::net::UdpSocket;
 use std::time::{Duration, Instant};
 
 use interop::{BeamNode, Beamlink, BeamlinkOptions, Namespace};
@@ -112,5 +113,22 @@ fn a_node_that_hears_nobody_says_so_and_names_the_doctor() {
         for group in [GROUP, DEFAULT_GROUP] {
             assert!(line.contains(group), "{line}");
         }
+    });
+}
+
+#[test]
+fn the_test_datagram_of_the_doctor_is_not_reported() {
+    on("the_test_datagram_of_the_doctor", &["n0", "n1"], |ground| {
+        let broadcast = ("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255");
+        let beamlink = join(&ground.hosts[1], &[broadcast]);
+        beamlink.wait_event(LIMIT, |event| event["event"] == "ready");
+        let mut doctor = ground.command(0, &["doctor", "--only", "host"]);
+        let report = doctor.env(broadcast.0, broadcast.1).output().unwrap();
+        assert!(text(&report.stdout).contains("hears itself"), "{report:?}");
+        // Only the first datagram of a kind is reported at once, so that must be this one.
+        let send = || UdpSocket::bind("0.0.0.0:0")?.send_to(b"hello", (ground.address(1), 45_892));
+        ground.hosts[0].inside(send).unwrap().unwrap();
+        let first = beamlink.wait_event(LIMIT, |event| event["event"] == "heartbeat_rejected");
+        assert!(first.to_string().contains("5 bytes"), "{first}");
     });
 }
