@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use beamlink::NodeName;
 use beamlink::doctor::validation::{
     Check, Outcome, gossip_check, leader_check, lists_check, members, members_check, mnesia_check,
-    swarm_check,
+    replicas_check, swarm_check,
 };
 use beamlink::doctor::{Examined, Section};
 use beamlink::gossip::Gossip;
@@ -42,7 +42,12 @@ pub(crate) struct ValidateArgs {
     nodes: Vec<String>,
     /// How many members there must be
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    expect: u32,
+    #[arg(required_unless_present = "replicas")]
+    expect: Option<u32>,
+    /// Also check that each store has N members, and that all of them run it. After the restart of
+    /// an ExESDB node, wait for this before you stop the next one
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    replicas: Option<u16>,
     /// Each member must have a health endpoint at http://<its address>:PORT/PATH [default: 4000/health, where there is one]
     #[arg(long, value_name = "PORT/PATH")]
     health: Option<String>,
@@ -92,7 +97,7 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
     let until = Instant::now() + args.wait.unwrap_or_default();
     let checks = runtime.block_on(async {
         loop {
-            let checks = look(&settings, args.expect, &health).await;
+            let checks = look(&settings, args, &health).await;
             if is_valid(&checks) || Instant::now() >= until {
                 return checks;
             }
@@ -115,7 +120,7 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
     }
 }
 
-async fn look(settings: &Examine, expect: u32, health: &Health) -> Vec<Check> {
+async fn look(settings: &Examine, args: &ValidateArgs, health: &Health) -> Vec<Check> {
     let report = settings.doctor.round_with(&settings.sources).await;
     let members = members(&report.nodes);
     // Without a given port, the port of the cluster is the right one.
@@ -123,8 +128,10 @@ async fn look(settings: &Examine, expect: u32, health: &Health) -> Vec<Check> {
     let port = port.filter(|port| *port != Gossip::default().port);
     let named = settings.doctor.nodes.iter().map(|(node, _)| node.clone());
     let named: Vec<NodeName> = named.collect();
-    let expect = usize::try_from(expect).unwrap_or(usize::MAX);
-    vec![
+    let expect = args.expect.map_or(members.len().max(1), |expect| {
+        usize::try_from(expect).unwrap_or(usize::MAX)
+    });
+    let mut checks = vec![
         members_check(&report.nodes, &named, expect),
         lists_check(&members),
         gossip_check(&members, port),
@@ -132,7 +139,12 @@ async fn look(settings: &Examine, expect: u32, health: &Health) -> Vec<Check> {
         leader_check(&members),
         swarm_check(&report.nodes, &report.services),
         mnesia_check(&report.nodes, &report.services),
-    ]
+    ];
+    checks.extend(
+        args.replicas
+            .map(|count| replicas_check(&members, count.into())),
+    );
+    checks
 }
 
 fn is_valid(checks: &[Check]) -> bool {

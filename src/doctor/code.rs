@@ -15,7 +15,7 @@ pub enum Section {
     Nodes,
     /// All nodes compared with each other.
     Whole,
-    /// The stores of ExESDB.
+    /// The stores of ExESDB and ReckonDB.
     ExEsdb,
 }
 
@@ -47,7 +47,7 @@ impl Section {
             Section::Discovery => "Discovery",
             Section::Nodes => "Each node",
             Section::Whole => "The whole",
-            Section::ExEsdb => "ExESDB",
+            Section::ExEsdb => "Stores",
         }
     }
 
@@ -625,16 +625,21 @@ codes! {
     SplitBrain = "split-brain", ExEsdb, Fault {
         title: "A store has more than one leader",
         means: "parts of the cluster write independently: one side never sees what the other stores",
-        remedy: "first save the data directories of both sides, and repair the network. Then stop the nodes of the smaller side \
-            and start them again, one at a time, with more than 6 s between any two of these steps",
+        remedy: "export each side (`beamlink events export FILE --node NODE`), and repair the \
+            network. Stop all nodes of the smaller side, 6 s apart. Start one, wait until \
+            `beamlink validate NODE --replicas N --wait 120` succeeds for the N nodes that \
+            run, and go on with the next. Then import the export of the smaller side",
         more: "Each member is asked for the members (`ra_leaderboard:lookup_members/1`) and the leader \
-            (`ra_leaderboard:lookup_leader/1`). Nodes that name the same leader are one side. Four nodes that come or go \
-            within 6 s make ExESDB restart its store on the others, which empties it.",
+            (`ra_leaderboard:lookup_leader/1`). Nodes that name the same leader are one side. A node that stops \
+            deletes its replica, and one that starts joins the store of any node that it sees. \
+            The import reports streams that have different events on the two sides.",
     }
     NoQuorum = "no-quorum", ExEsdb, Fault {
         title: "A store has lost its majority",
         means: "nothing can be written: an append waits until more than half of the members run the store again",
-        remedy: "start the members that are named here, one at a time, with more than 6 s between any two of them",
+        remedy: "start the members that are named here, 6 s apart, and stop no other node: it \
+            would delete its replica. Then wait until `beamlink validate NODE --replicas N \
+            --wait 120` succeeds, where N is the number of members",
         more: "The members are those that ra knows (`ra_leaderboard:lookup_members/1`), whether they run or not. A member counts as \
             running if it answers and `khepri_cluster:get_store_ids/0` names the store there. ExESDB's own `quick_health_check` \
             says `healthy` without a majority, too. An append that timed out may be stored once the majority is back.",
@@ -642,7 +647,9 @@ codes! {
     MemberDown = "member-down", ExEsdb, Fault {
         title: "A member of a store is down",
         means: "the store still works, and has fewer members left to lose. Without a majority nothing can be written",
-        remedy: "start the node again. If it is gone for good, remove it from the store: `ra:remove_member/2`",
+        remedy: "start the node again, and stop no other one until `beamlink validate NODE \
+            --replicas N --wait 120` succeeds. If it is gone for good, remove it: `beamlink rpc \
+            NODE ':ra.remove_member({:STORE, node()}, {:STORE, :\"GONE\"})'`",
         more: "A node that is gone remains a member until it is removed, and counts for the majority. ra and khepri go on to name it, \
             and may name it as the leader.",
     }
@@ -650,19 +657,19 @@ codes! {
         title: "A store does not run on one of its members",
         means: "the node is up, and its store has stopped: it counts as a member that is down",
         remedy: "read the log of the node for the reason, then restart the node",
-        more: "`khepri_cluster:get_store_ids/0` returns the stores that run on a node. A node that started less than 30 s ago is not \
-            reported.",
+        more: "`khepri_cluster:get_store_ids/0` returns the stores that run on a node. A node that started less than 30 s \
+            ago is reported as `store-starting`.",
     }
     MembersDiffer = "members-differ", ExEsdb, Fault {
         title: "Nodes disagree about the members of a store",
         means: "a node is outside the store, or does not know all members",
-        remedy: "restart the store on the node that is outside, once the others have a leader",
+        remedy: "restart the node that is outside, once the others have a leader",
         more: "Each node is asked for `ra_leaderboard:lookup_members/1`.",
     }
     NoLeader = "no-leader", ExEsdb, Fault {
         title: "A store has no leader",
         means: "nothing can be written: a majority of its members is down, or an election does not end",
-        remedy: "start members until a majority is up",
+        remedy: "start members until a majority is up, 6 s apart, and stop no other node",
         more: "`ra_leaderboard:lookup_leader/1` returns `undefined` on every node.",
     }
     SwarmSilent = "swarm-silent", ExEsdb, Fault {
@@ -679,6 +686,16 @@ codes! {
         more: "ExESDB nodes that start at the same time can block each other. `sys:get_state('Elixir.Swarm.Tracker')` then begins with \
             `syncing` or `awaiting_sync_ack`, not with `tracking`, and `sync_node` in it is the node that it waits for. Only the restart \
             of a node in a circle helps. Start the nodes one after the other. For 30 s after the start of a node nothing is reported.",
+    }
+    StoreStarting = "store-starting", ExEsdb, Hint {
+        title: "A node has just started, and is not a working member of its store yet",
+        means: "the store has one replica less than it will have. A node that is stopped now takes \
+            another one with it",
+        remedy: "stop no other node until `beamlink validate NODE --replicas N --wait 120` \
+            succeeds, where N is the number of nodes with the store",
+        more: "ExESDB starts with a store of its own, and joins that of the others after \
+            EX_ESDB_TIMEOUT (10 s). From 30 s after the start of the node, the same state is \
+            a fault.",
     }
     CertificateExpires = "certificate-expires-soon", Nodes, Hint {
         title: "A certificate expires within 30 days",
@@ -870,7 +887,9 @@ pub fn troubleshooting() -> String {
     let mut text = "# Why does my cluster not form?\n\n\
         `beamlink doctor [NODE…]` looks for all of this in seconds, and names the machine. Each heading is the code of a finding, \
         the likeliest root of trouble first; `beamlink explain CODE` shows the same text. This file is generated \
-        from `src/doctor/code.rs`: `beamlink explain --all`.\n\n"
+        from `src/doctor/code.rs`: `beamlink explain --all`.\n\n\
+        **An ExESDB node deletes its replica when it stops.** Where a remedy says to restart one, follow\n\
+        [EXESDB.md](EXESDB.md#6-restarts): export first, and wait until it is a member again.\n\n"
         .to_owned();
     for code in Code::ALL {
         // Writing to a string does not fail.

@@ -175,13 +175,13 @@ pub fn leader_check(members: &[&Examined]) -> Check {
         }
     }
     let nodes: Vec<Examined> = members.iter().map(|node| (*node).clone()).collect();
-    let mut faults: Vec<String> = store_findings(&nodes)
+    let (starting, found): (Vec<Finding>, Vec<Finding>) = store_findings(&nodes)
         .into_iter()
         // They are described below, with the leader of each node.
         .filter(|finding| !matches!(finding.code, Code::SplitBrain | Code::NoLeader))
-        .map(|finding| shown(&finding))
-        .collect();
-    if leaders.is_empty() && faults.is_empty() {
+        .partition(|finding| finding.code == Code::StoreStarting);
+    let mut faults: Vec<String> = found.iter().map(shown).collect();
+    if leaders.is_empty() && faults.is_empty() && starting.is_empty() {
         return Check::absent("leader", "no node runs a store");
     }
     let mut passed = Vec::new();
@@ -196,7 +196,48 @@ pub fn leader_check(members: &[&Examined]) -> Check {
             })),
         }
     }
+    if faults.is_empty() {
+        faults.extend(starting.iter().map(shown));
+    }
     Check::new("leader", &faults, passed.join("; "))
+}
+
+/// Checks that there is a store, and that each store has `expected` members which all run it and
+/// all know each other as members.
+pub fn replicas_check(members: &[&Examined], expected: usize) -> Check {
+    let mut views: BTreeMap<&str, BTreeMap<&NodeName, &[NodeName]>> = BTreeMap::new();
+    for node in members {
+        for store in node.stores.iter().flat_map(|stores| &stores.stores) {
+            let known = store.members.as_deref().unwrap_or_default();
+            views
+                .entry(&store.id)
+                .or_default()
+                .insert(&node.node, known);
+        }
+    }
+    let mut faults = Vec::new();
+    if views.is_empty() {
+        faults.push("no node runs a store".to_owned());
+    }
+    for (store, views) in &views {
+        if views.len() != expected {
+            faults.push(format!(
+                "{store} runs on {} nodes, not on {expected}",
+                views.len()
+            ));
+            continue;
+        }
+        for (node, known) in views {
+            if !known.iter().eq(views.keys().copied()) {
+                let known: Vec<&str> = known.iter().map(NodeName::as_str).collect();
+                faults.push(format!(
+                    "{store}: {node} knows the members [{}]",
+                    known.join(" ")
+                ));
+            }
+        }
+    }
+    Check::new("replicas", &faults, format!("{expected} of {expected}"))
 }
 
 /// Checks that Swarm works, and that each node with a store has a gateway worker.
@@ -357,6 +398,23 @@ mod tests {
         three.facts.as_mut().unwrap().gossip.as_mut().unwrap().port = 45892;
         let seen = gossip_check(&[&one, &two, &three], None).seen;
         assert_eq!(seen, "a@h has port 45892 open, not 45900");
+    }
+
+    #[test]
+    fn a_replica_is_a_member_that_runs_the_store() {
+        let seen = |nodes: &[Examined]| replicas_check(&members(nodes), 2).seen;
+        let with = |own, known| with_members(own, Some("a"), Some(known));
+        assert_eq!(
+            seen(&[with("a", "a b"), with("b", "a b"), node("c", "")]),
+            "2 of 2"
+        );
+        assert_eq!(seen(&[node("a", "")]), "no node runs a store");
+        let booting = [with("a", "a b"), node("b", "")];
+        assert_eq!(seen(&booting), "reg_gh runs on 1 nodes, not on 2");
+        let joining = [with("a", "a b"), with("b", "b")];
+        assert_eq!(seen(&joining), "reg_gh: b@h knows the members [b@h]");
+        let one_down = [with("a", "a b c"), with("b", "a b c")];
+        assert!(seen(&one_down).starts_with("reg_gh: a@h knows the members [a@h b@h c@h]"));
     }
 
     #[test]

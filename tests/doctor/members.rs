@@ -207,3 +207,18 @@ fn a_part_that_is_cut_off_is_one_finding() {
         both_find(&cluster, &["partitioned ex_esdb@node3 ex_esdb@node4"]);
     });
 }
+
+#[test]
+fn a_store_that_does_not_run_on_a_new_node_is_starting() {
+    on_cluster("a_store_is_starting", |cluster| {
+        let mut new = BeamNode::start(cluster.options("ex_esdb", SPARE)).unwrap();
+        new.value("Fixture.Khepri.run(false)");
+        let told = cluster.ask_about(&[new.name()], &["--only", "exesdb"]);
+        let found = shown(&told.json["findings"]);
+        assert_eq!(found, ["store-starting ex_esdb@spare0"]);
+        assert_eq!(
+            (told.status, &told.json["verdict"]),
+            (Some(0), &"starting".into())
+        );
+    });
+}

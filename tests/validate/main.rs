@@ -190,6 +190,14 @@ fn a_store_has_one_leader() {
         assert_eq!((status, &*checks[4].0), (0, PASSED), "{checks:?}");
         assert_eq!(checks[4].1, "reg_gh: ex_esdb@n0");
 
+        let replicas = |count| ground.checks(&["--replicas", count, "ex_esdb@n0"]);
+        assert_eq!(replicas("3").0, 0);
+        let (status, checks) = replicas("4");
+        assert_eq!(
+            (status, &*checks[7].1),
+            (1, "reg_gh runs on 3 nodes, not on 4")
+        );
+
         nodes[2].value("Fixture.Khepri.answer([:ex_esdb@n2], :ex_esdb@n2)");
         let (status, checks) = ground.checks(&words);
         assert_eq!((status, &*checks[4].0), (1, FAILED), "{checks:?}");

@@ -7,7 +7,7 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::doctor::host::name_cookie;
-use beamlink::doctor::{Doctor, Report, Section, Severity};
+use beamlink::doctor::{Code, Doctor, Report, Section, Severity};
 
 use super::exit::Exit;
 use super::settings::{DoctorFlags, Examine, Surroundings};
@@ -28,7 +28,7 @@ const LONGEST_LISTENING: Duration = Duration::from_secs(3600);
 /// is wrong, on which machine, and what to do, the likeliest cause first. Without NODE it begins with the nodes that it
 /// hears and those that the EPMD of this host lists.
 ///
-/// Exit status: 0 healthy, or hints alone; 1 faults were found; 2 could not look.
+/// Exit status: 0 healthy, starting, or hints alone; 1 faults were found; 2 could not look.
 #[derive(clap::Args)]
 pub(crate) struct DoctorArgs {
     /// name@host, name@host=port (without EPMD), or the name of a node on this host
@@ -158,6 +158,8 @@ fn has_looked(report: &Report, doctor: &Doctor) -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verdict {
     Healthy,
+    /// Nothing is wrong so far, but a store is not complete yet.
+    Starting,
     Faults,
     CouldNotLook,
 }
@@ -168,9 +170,11 @@ impl Verdict {
             .findings
             .iter()
             .any(|finding| finding.severity == Severity::Fault);
+        let mut codes = report.findings.iter().map(|finding| finding.code);
         match faults {
             true => Verdict::Faults,
             false if !has_looked(report, doctor) => Verdict::CouldNotLook,
+            false if codes.any(|code| code == Code::StoreStarting) => Verdict::Starting,
             false => Verdict::Healthy,
         }
     }
@@ -178,6 +182,7 @@ impl Verdict {
     fn name(self) -> &'static str {
         match self {
             Verdict::Healthy => "healthy",
+            Verdict::Starting => "starting",
             Verdict::Faults => "faults",
             Verdict::CouldNotLook => "could_not_look",
         }
@@ -185,7 +190,7 @@ impl Verdict {
 
     fn exit(self) -> Exit {
         match self {
-            Verdict::Healthy => Exit::Done,
+            Verdict::Healthy | Verdict::Starting => Exit::Done,
             Verdict::Faults => Exit::Findings,
             Verdict::CouldNotLook => Exit::Usage,
         }

@@ -58,6 +58,7 @@ pub(super) fn report(
     match (terminal, verdict) {
         (None, _) => text + &last,
         (Some(_), Verdict::Healthy) => format!("{text}{}\n", terminal::healthy(last.trim_end())),
+        (Some(_), Verdict::Starting) => format!("{text}{}\n", terminal::hint(last.trim_end())),
         (Some(_), _) => format!("{text}{}\n", terminal::fault(last.trim_end())),
     }
 }
@@ -316,7 +317,7 @@ fn verdict(report: &Report, verdict: Verdict) -> String {
         hints => format!(", {hints} hints"),
     };
     match verdict {
-        Verdict::Healthy => format!("healthy{hints}: {looked}\n"),
+        Verdict::Healthy | Verdict::Starting => format!("{}{hints}: {looked}\n", verdict.name()),
         Verdict::Faults => {
             let faults = count(Severity::Fault);
             let first = report.findings.first();

@@ -28,6 +28,7 @@ mod other_cluster;
 mod quorum;
 mod reach;
 mod reckon;
+mod restarts;
 mod secrets;
 mod stores;
 mod swarm;
@@ -63,7 +64,9 @@ pub fn findings(survey: &Survey) -> Vec<Finding> {
 pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) -> Vec<Finding> {
     let mut found = all(survey);
     found.retain(|finding| is_wanted(finding.code.section()));
-    ranked(consequences::without_consequences(found))
+    let mut found = consequences::without_consequences(found);
+    restarts::add_precautions(&mut found, &survey.nodes);
+    ranked(found)
 }
 
 /// Returns everything that is detected, in any order.
@@ -203,8 +206,9 @@ mod tests {
             }
             let text = std::fs::read_to_string(&path).unwrap();
             let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-            // These two only compare and order them.
-            if !path.ends_with("mod.rs") && !path.ends_with("consequences.rs") {
+            // These only compare, order and complete them.
+            let others = ["mod.rs", "consequences.rs", "restarts.rs"];
+            if !others.iter().any(|name| path.ends_with(name)) {
                 files.push((path, code.to_owned()));
             }
         }

@@ -241,7 +241,7 @@ mod tests {
             "one finding for both stores"
         );
         all[3].facts.as_mut().unwrap().uptime = Some(STARTING / 2);
-        assert_eq!(found(&all), [""; 0]);
+        assert_eq!(found(&all), ["store-starting d@h"]);
         // It did not answer the question for its stores.
         all[3].facts.as_mut().unwrap().uptime = Some(STARTING);
         all[3].stores = None;

@@ -27,6 +27,7 @@ pub(in crate::doctor) fn findings(all: &[Examined]) -> Vec<Finding> {
         }
     }
     let parts = Matrix::of_those(all, Facts::is_beam).parts();
+    found.extend(starting(all, &views));
     let mut absent = Absent::default();
     for (store, views) in views {
         match absent.note(store, &views, all) {
@@ -41,6 +42,38 @@ pub(in crate::doctor) fn findings(all: &[Examined]) -> Vec<Finding> {
     found.extend(absent.findings());
     found.extend(guests_first(all));
     found
+}
+
+/// Finds nodes that have just started, and do not run their store yet or have not joined the others.
+fn starting(all: &[Examined], views: &BTreeMap<&str, Vec<View<'_>>>) -> Option<Finding> {
+    let is_pending = |node: &&Examined| {
+        let (Some(facts), Some(stores)) = (&node.facts, &node.stores) else {
+            return false;
+        };
+        let lacks = |views: &Vec<View<'_>>| match views.iter().find(|view| *view.0 == node.node) {
+            Some(own) => stands_alone(own) && views.len() > 1,
+            None => {
+                let mut members = views
+                    .iter()
+                    .flat_map(|(_, view)| view.members.iter().flatten());
+                members.any(|member| *member == node.node)
+            }
+        };
+        let needs_one = facts.runs("khepri") && facts.runs("ex_esdb");
+        (needs_one && stores.stores.is_empty()) || views.values().any(lacks)
+    };
+    let nodes = all.iter().filter(|node| is_starting(node));
+    let nodes: Vec<NodeName> = nodes
+        .filter(is_pending)
+        .map(|node| node.node.clone())
+        .collect();
+    let seen =
+        "started less than 30 s ago, and the store does not run there or has no other member";
+    (!nodes.is_empty()).then(|| Finding::new(Code::StoreStarting, subject(nodes), seen))
+}
+
+fn stands_alone((node, view): &View<'_>) -> bool {
+    view.members.as_deref() == Some(std::slice::from_ref(*node))
 }
 
 /// Leaves out what a partition explains. A part that is cut off still has the members of the whole store, and names the leader that
@@ -63,9 +96,11 @@ fn without_parts_apart<'a>(parts: &[Vec<NodeName>], mut views: Vec<View<'a>>) ->
 /// Leaves out nodes that have started a moment ago and stand alone. A new node leads a store of its own for some ten seconds, and then
 /// joins that of the others.
 fn without_newcomers<'a>(all: &[Examined], mut views: Vec<View<'a>>) -> Vec<View<'a>> {
-    views.retain(|(node, view)| {
-        let stands_alone = view.members.as_deref() == Some(std::slice::from_ref(*node));
-        !stands_alone || !all.iter().any(|one| one.node == **node && is_starting(one))
+    views.retain(|view| {
+        !stands_alone(view)
+            || !all
+                .iter()
+                .any(|one| one.node == *view.0 && is_starting(one))
     });
     views
 }
@@ -102,7 +137,7 @@ fn of_store(store: &str, views: &[View<'_>]) -> Vec<Finding> {
         let seen = format!("it knows no leader of the store {store}, and others do");
         Finding::new(Code::NoLeader, Subject::Node((*node).clone()), seen)
             .means("it stands outside the store, or lost its leader: what goes through it is not written")
-            .remedy("see that it is connected to the leader; then restart the store on it")
+            .remedy("see that it is connected to the leader; then restart it")
     }));
     found
 }
@@ -145,10 +180,8 @@ fn split_brain(store: &str, sides: &BTreeMap<&NodeName, Vec<&NodeName>>) -> Find
     );
     let mut finding = Finding::new(Code::SplitBrain, subject(smaller), seen);
     if is_tie {
-        finding = finding.remedy(
-            "save the data directories of both sides first, and decide which one stays; see that the network holds; then stop the nodes of the other and \
-             start them again, one at a time and more than 6 s between any two of these steps",
-        );
+        let decide = "decide which side counts as the smaller one, because both are equally large";
+        finding = finding.remedy(format!("{decide}; then {}", Code::SplitBrain.remedy()));
     }
     for (leader, side) in sides {
         finding = finding.evidence(&format!("side of {leader}"), shown(side));
@@ -276,7 +309,7 @@ mod tests {
                 .map(|finding| finding.code)
                 .collect::<Vec<_>>()
         };
-        assert_eq!(codes(29), []);
+        assert_eq!(codes(29), [Code::StoreStarting]);
         assert_eq!(codes(30), [Code::SplitBrain]);
     }
 }
