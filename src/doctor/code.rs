@@ -637,12 +637,13 @@ codes! {
     NoQuorum = "no-quorum", ExEsdb, Fault {
         title: "A store has lost its majority",
         means: "nothing can be written: an append waits until more than half of the members run the store again",
-        remedy: "start the members that are named here, 6 s apart, and stop no other node: it \
+        remedy: "start the members that are named here, 3 s apart, and stop no other node: it \
             would delete its replica. Then wait until `beamlink validate NODE --replicas N \
             --wait 120` succeeds, where N is the number of members",
         more: "The members are those that ra knows (`ra_leaderboard:lookup_members/1`), whether they run or not. A member counts as \
             running if it answers and `khepri_cluster:get_store_ids/0` names the store there. ExESDB's own `quick_health_check` \
-            says `healthy` without a majority, too. An append that timed out may be stored once the majority is back.",
+            says `healthy` without a majority, too. An append that timed out may be stored once the majority is back. \
+            Do not pause longer between the starts: see docs/EXESDB.md, section 6.",
     }
     MemberDown = "member-down", ExEsdb, Fault {
         title: "A member of a store is down",
@@ -669,13 +670,14 @@ codes! {
     NoLeader = "no-leader", ExEsdb, Fault {
         title: "A store has no leader",
         means: "nothing can be written: a majority of its members is down, or an election does not end",
-        remedy: "start members until a majority is up, 6 s apart, and stop no other node",
+        remedy: "start members until a majority is up, 3 s apart, and stop no other node",
         more: "`ra_leaderboard:lookup_leader/1` returns `undefined` on every node.",
     }
     SwarmSilent = "swarm-silent", ExEsdb, Fault {
         title: "Swarm's tracker does not answer",
         means: "workers cannot be found or started, because the tracker waits for a peer",
-        remedy: "look for a node that hangs, or that does not answer Swarm's questions; then restart the tracker",
+        remedy: "look for a node that hangs, or that does not answer Swarm's questions, and restart it. \
+            If there is none, restart this node",
         more: "Swarm 3.4 asks each new node for its applications, without a time limit. One node that does not answer stops all \
             trackers.",
     }
@@ -696,6 +698,18 @@ codes! {
         more: "ExESDB starts with a store of its own, and joins that of the others after \
             EX_ESDB_TIMEOUT (10 s). From 30 s after the start of the node, the same state is \
             a fault.",
+    }
+    ClusterMonitorCrashes = "cluster-monitor-crashes", ExEsdb, Hint {
+        title: "Nodes that come and go can erase the store of ExESDB",
+        means: "four such events within 6 s make ExESDB restart and delete its replica, on all \
+            these nodes at once. Guests and real nodes count alike",
+        remedy: "add `config :phoenix_pubsub, name: :ex_esdb_system` to the configuration of \
+            each node. On a running node: `beamlink rpc NODE \
+            'Application.put_env(:phoenix_pubsub, :name, :ex_esdb_system)'`",
+        more: "`ExESDBGater.ClusterMonitor` broadcasts each `nodeup` and `nodedown` on a PubSub \
+            that does not exist, and crashes. Its supervisor allows three restarts. The command \
+            needs no restart, and lasts until the next one. docs/SAFETY.md says how beamlink \
+            limits its guests on such a cluster.",
     }
     CertificateExpires = "certificate-expires-soon", Nodes, Hint {
         title: "A certificate expires within 30 days",

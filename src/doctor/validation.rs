@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::code::Code;
 use super::finding::Finding;
-use super::findings::{of_mnesia, of_stores as store_findings, of_swarm};
+use super::findings::{is_starting, of_mnesia, of_stores as store_findings, of_swarm};
 use super::survey::{Examined, Services};
 use crate::NodeName;
 
@@ -203,7 +203,8 @@ pub fn leader_check(members: &[&Examined]) -> Check {
 }
 
 /// Checks that there is a store, and that each store has `expected` members which all run it and
-/// all know each other as members.
+/// all know each other as members. An ExESDB node must also have run for 30 s: after a crash it is
+/// a member at once, but deletes its replica and joins again some seconds later.
 pub fn replicas_check(members: &[&Examined], expected: usize) -> Check {
     let mut views: BTreeMap<&str, BTreeMap<&NodeName, &[NodeName]>> = BTreeMap::new();
     for node in members {
@@ -236,6 +237,14 @@ pub fn replicas_check(members: &[&Examined], expected: usize) -> Check {
                 ));
             }
         }
+    }
+    if faults.is_empty() {
+        let may_rejoin = |node: &&&Examined| {
+            let runs = |name| node.facts.as_ref().is_some_and(|facts| facts.runs(name));
+            is_starting(node) && runs("ex_esdb") && runs("ex_esdb_gater")
+        };
+        let new = members.iter().filter(may_rejoin);
+        faults.extend(new.map(|node| format!("{} started less than 30 s ago", node.node)));
     }
     Check::new("replicas", &faults, format!("{expected} of {expected}"))
 }
@@ -413,6 +422,11 @@ mod tests {
         assert_eq!(seen(&booting), "reg_gh runs on 1 nodes, not on 2");
         let joining = [with("a", "a b"), with("b", "b")];
         assert_eq!(seen(&joining), "reg_gh: b@h knows the members [b@h]");
+        let mut crashed = [with("a", "a b"), with("b", "a b")];
+        let facts = crashed[1].facts.as_mut().unwrap();
+        facts.applications = vec!["ex_esdb".to_owned(), "ex_esdb_gater".to_owned()];
+        facts.uptime = Some(std::time::Duration::from_secs(8));
+        assert_eq!(seen(&crashed), "b@h started less than 30 s ago");
         let one_down = [with("a", "a b c"), with("b", "a b c")];
         assert!(seen(&one_down).starts_with("reg_gh: a@h knows the members [a@h b@h c@h]"));
     }

@@ -209,6 +209,46 @@ fn a_part_that_is_cut_off_is_one_finding() {
 }
 
 #[test]
+fn the_defect_of_exesdb_is_a_hint_whose_command_fixes_it() {
+    on_cluster("the_defect_of_exesdb", |cluster| {
+        let options = cluster
+            .options("gateway", SPARE)
+            .env("FIXTURE_EXESDB", "on");
+        let node = BeamNode::start(options.env("FIXTURE_KHEPRI", "off")).unwrap();
+        let ask = || cluster.ask_about(&[node.name()], &["--only", "exesdb"]);
+        let expected = "cluster-monitor-crashes gateway@spare0";
+        let told = ask();
+        assert_eq!(shown(&told.json["findings"]), [expected]);
+        assert_eq!(told.status, Some(0));
+
+        let _guest = guest(&cluster);
+        let begin = Instant::now();
+        while !cluster
+            .doctor(&["zz_maint_guest@rust0"], &["--only", "exesdb"])
+            .status
+            .success()
+            || !on_page(&cluster).iter().any(|found| found == expected)
+        {
+            assert!(begin.elapsed() < LIMIT, "{:?}", on_page(&cluster));
+            std::thread::sleep(Duration::from_millis(500));
+        }
+
+        let command = told.json["findings"][0]["evidence"]["command"].as_str();
+        let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {}", command.unwrap());
+        let mut shell = cluster.hosts[GUEST].command("sh");
+        shell.args(["-c", &script, env!("CARGO_BIN_EXE_beamlink")]);
+        assert!(
+            shell
+                .env("RELEASE_COOKIE", COOKIE)
+                .status()
+                .unwrap()
+                .success()
+        );
+        assert_eq!(ask().findings(), Vec::<String>::new());
+    });
+}
+
+#[test]
 fn a_store_that_does_not_run_on_a_new_node_is_starting() {
     on_cluster("a_store_is_starting", |cluster| {
         let mut new = BeamNode::start(cluster.options("ex_esdb", SPARE)).unwrap();

@@ -3,6 +3,7 @@
 
 #[cfg(feature = "tls")]
 mod certificates;
+mod cluster_monitor;
 mod connections;
 mod consequences;
 mod cookies;
@@ -50,6 +51,7 @@ pub(super) use host_names::on_loopback;
 pub(super) use kubernetes::findings as of_kubernetes;
 pub(super) use mnesia::findings as of_mnesia;
 pub(super) use names::differs_from_releases;
+pub(super) use quorum::is_starting;
 pub(super) use reckon::findings as of_reckon;
 pub(super) use secrets::{open_files, weak_secrets};
 pub(super) use stores::findings as of_stores;
@@ -96,6 +98,7 @@ fn all(survey: &Survey) -> Vec<Finding> {
     found.extend(mnesia::findings(nodes, &survey.services));
     found.extend(stores::findings(nodes));
     found.extend(swarm::findings(nodes, &survey.services));
+    found.extend(cluster_monitor::finding(nodes, &survey.services));
     found.extend(libraries::findings(nodes, &survey.services));
     found.extend(hidden::findings(nodes));
     found.extend(join_settings::finding(survey));

@@ -19,7 +19,7 @@ pub(super) type View<'a> = (&'a NodeName, &'a Store);
 const STARTING: Duration = Duration::from_secs(30);
 
 /// Returns whether a node has started a moment ago, so that its stores and its Swarm cannot be judged yet.
-pub(super) fn is_starting(node: &Examined) -> bool {
+pub(in crate::doctor) fn is_starting(node: &Examined) -> bool {
     let uptime = node.facts.as_ref().and_then(|facts| facts.uptime);
     uptime.is_some_and(|uptime| uptime < STARTING)
 }

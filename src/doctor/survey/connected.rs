@@ -72,6 +72,7 @@ struct Identity {
     facts: Facts,
     /// The answer takes the peer some work.
     swarm: Option<Swarm>,
+    has_exesdb_defect: bool,
     /// The number of streams in each store.
     streams: BTreeMap<String, u64>,
     at: Instant,
@@ -132,6 +133,7 @@ async fn ask(
             creation: info.creation,
             facts: identity(peer).await,
             swarm: None,
+            has_exesdb_defect: false,
             streams: BTreeMap::new(),
             at: Instant::now(),
         },
@@ -151,7 +153,16 @@ async fn ask(
         }
     };
     let services = Services::ask_again(peer, &known.facts);
-    let (stores, swarm, mut services) = tokio::join!(stores, swarm, services);
+    let defect = async {
+        if is_new {
+            peer.has_exesdb_defect(&known.facts).await
+        } else {
+            known.has_exesdb_defect
+        }
+    };
+    let (stores, swarm, defect, mut services) = tokio::join!(stores, swarm, defect, services);
+    known.has_exesdb_defect = defect;
+    services.has_exesdb_defect = defect;
     if let Some(stores) = &stores
         && is_new
         && known.facts.runs("ex_esdb")

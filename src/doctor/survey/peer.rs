@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use super::facts::Facts;
 use super::terms::{ok, text};
 use crate::NodeName;
+use crate::cluster::exesdb;
 use crate::node::{Observer, Visitor};
 use crate::otp::erpc::{self, Request, Rpc, RpcError};
 use crate::runtime::Runtime;
@@ -64,6 +66,15 @@ impl<'a> Peer<'a> {
         Rpc::new(self.runtime, Ok(request))
             .timeout(self.limit)
             .await
+    }
+
+    /// Returns whether it runs ExESDB's `ClusterMonitor` with the defect; false without an answer.
+    pub(super) async fn has_exesdb_defect(self, facts: &Facts) -> bool {
+        if !facts.runs("ex_esdb") && !facts.runs("ex_esdb_gater") {
+            return false;
+        }
+        let answer = exesdb::has_defect(self.runtime, self.node);
+        matches!(tokio::time::timeout(self.limit, answer).await, Ok(Ok(true)))
     }
 
     /// Returns a number of `erlang:system_info/1`.

@@ -20,6 +20,8 @@ pub struct Services {
     pub streams: BTreeMap<String, u64>,
     /// Swarm, if it runs there.
     pub(in crate::doctor) swarm: Option<Swarm>,
+    /// Whether ExESDB's `ClusterMonitor` crashes there at each `nodeup` and `nodedown`.
+    pub(in crate::doctor) has_exesdb_defect: bool,
     /// Libraries that give work to guests. Only a visit asks for them: a running node warns of them itself.
     pub(in crate::doctor) libraries: Vec<Library>,
     /// How it uses TLS, if it does. Only a visit asks for it.
@@ -36,9 +38,11 @@ impl Services {
                 None
             }
         };
-        let (mnesia, swarm, libraries, tls) = tokio::join!(
+        let defect = async { with_stores && peer.has_exesdb_defect(facts).await };
+        let (mnesia, swarm, has_exesdb_defect, libraries, tls) = tokio::join!(
             Mnesia::ask(peer, facts),
             swarm,
+            defect,
             libraries::ask(peer, facts),
             TlsUse::ask(peer, facts),
         );
@@ -46,6 +50,7 @@ impl Services {
             mnesia,
             streams: BTreeMap::new(),
             swarm,
+            has_exesdb_defect,
             libraries,
             tls,
         }
