@@ -1,6 +1,13 @@
 #!/usr/bin/env bash
-# Ends the stack that start-cluster-multicast.sh started, and removes its containers, and its network where it made that. The data
-# stays, unless --volumes is given.
+# Stops the stack that start-cluster-multicast.sh started, and removes its containers and its own
+# network.
+#
+# An ExESDB node deletes its replica when it stops. So this script first exports the events and
+# snapshots, and the next start imports them. If the export fails, it stops nothing.
+#
+#   --volumes   delete the data: export nothing, and remove the volumes and all earlier exports
+#
+# Variable: EX_ESDB_EXPORTS, the directory of the exports (~/.local/state/beamlink/ex-esdb-exports).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/stack.bash
@@ -15,11 +22,17 @@ for argument; do
 done
 
 need_docker
+if [ "$volumes" = no ] && [ -n "$(running_nodes)" ]; then
+    # A node outside the store would export its own empty one.
+    { wait_for_members 5 && export_stores; } || fail 1 "Nothing was stopped: the events are not \
+exported, and a node deletes its replica when it stops.
+Run start-cluster-multicast.sh to start missing nodes, and try again. --volumes deletes the data."
+fi
 mapfile -t all < <(containers | tac)
 if [ ${#all[@]} -gt 0 ]; then
     # All at once: nodes that go one after the other make those that are left restart their stores.
     docker stop "${all[@]}" >/dev/null
-    # Volumes without a name too; those with one are the data.
+    # Volumes without a name too; a named one may hold the replica of a killed node.
     docker rm --force --volumes "${all[@]}" >/dev/null
     say "Removed: ${all[*]}"
 fi
@@ -35,4 +48,7 @@ fi
 if [ "$volumes" = yes ]; then
     mapfile -t kept < <(docker volume ls --quiet --filter "label=$own_label")
     [ ${#kept[@]} -eq 0 ] || say "Removed: volumes $(docker volume rm "${kept[@]}" | tr '\n' ' ')"
+    for file in "$exports"/{pending,restored}/*.export{,.part}; do
+        [ ! -e "$file" ] || { rm "$file" && say "Removed: export $file"; }
+    done
 fi

@@ -3,9 +3,9 @@
 
 use std::path::Path;
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
 
 use interop::{Docker, Missing, skip};
+use tempfile::TempDir;
 
 const START: &str = "start-cluster-multicast.sh";
 const VALIDATE: &str = "validate-cluster.sh";
@@ -15,17 +15,24 @@ const STOP: &str = "stop-cluster.sh";
 const LIST: &str = r#"Enum.each(Enum.sort(Node.list()), &IO.puts/1)"#;
 
 /// The stack in a Docker of its own.
-struct Stack(Docker);
+struct Stack {
+    docker: Docker,
+    exports: TempDir,
+}
 
 impl Stack {
     fn new() -> Result<Stack, Missing> {
-        Docker::start().map(Stack)
+        Ok(Stack {
+            docker: Docker::start()?,
+            exports: tempfile::tempdir().unwrap(),
+        })
     }
 
     /// A program whose containers are looked at oftener than an operator needs.
     fn command(&self, program: impl AsRef<Path>) -> Command {
-        let mut command = self.0.command(program);
+        let mut command = self.docker.command(program);
         command.env("EX_ESDB_HEALTH_INTERVAL", "2s");
+        command.env("EX_ESDB_EXPORTS", self.exports.path());
         command
     }
 
@@ -39,7 +46,7 @@ impl Stack {
     }
 
     fn docker(&self, arguments: &[&str]) -> Ran {
-        let output = self.0.docker(arguments);
+        let output = self.docker.docker(arguments);
         Ran::new(&format!("docker {}", arguments.join(" ")), &output)
     }
 
@@ -58,6 +65,19 @@ impl Stack {
         said.lines().map(str::to_owned).collect()
     }
 
+    /// Runs `beamlink events` in the container of the first node.
+    fn events(&self, arguments: &[&str]) -> String {
+        let events = ["exec", "ex-esdb0", "/beamlink", "events"];
+        let node = ["--node", "ex_esdb"];
+        self.docker(&[&events, arguments, &node].concat())
+            .succeeds()
+    }
+
+    /// Counts the exports in `pending` or `restored`.
+    fn exports(&self, state: &str) -> usize {
+        std::fs::read_dir(self.exports.path().join(state)).map_or(0, Iterator::count)
+    }
+
     fn containers(&self) -> Vec<String> {
         let said = self.docker(&["ps", "--quiet", "--no-trunc"]).succeeds();
         let mut ids: Vec<String> = said.lines().map(str::to_owned).collect();
@@ -68,14 +88,6 @@ impl Stack {
     fn inspect(&self, what: &str, format: &str) -> String {
         let said = self.docker(&["inspect", "--format", format, what]);
         said.succeeds().trim().to_owned()
-    }
-
-    fn wait_healthy(&self, container: &str, limit: Duration) {
-        let begin = Instant::now();
-        while self.inspect(container, "{{.State.Health.Status}}") != "healthy" {
-            assert!(begin.elapsed() < limit, "{container} is not healthy");
-            std::thread::sleep(Duration::from_millis(200));
-        }
     }
 }
 
@@ -156,10 +168,18 @@ fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     the_commands_of_the_guide_work(&stack);
     the_image_is_small_and_unprivileged(&stack);
 
+    for data in ["1", "2", "3"] {
+        stack.events(&["append", "order-7", "placed", data]);
+    }
+    let read = || stack.events(&["read", "order-7", "--json"]);
+    let events = read();
+    assert_eq!(events.lines().count(), 3, "{events}");
+
     // Again, and nothing is started anew.
     let before = stack.containers();
     stack.script(START, &["--gater", "--no-images"]).succeeds();
     assert_eq!(stack.containers(), before);
+    assert_eq!(stack.exports("restored"), 0);
 
     stack
         .script(START, &["--nodes", "7", "--no-images"])
@@ -177,8 +197,12 @@ fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     );
     assert_eq!(said.matches("ex_esdb@node3").count(), 1, "{said}");
 
-    stack.docker(&["start", "ex-esdb3"]).succeeds();
-    stack.wait_healthy("ex-esdb3", Duration::from_secs(120));
+    let running = stack.containers();
+    let refused = stack.script(STOP, &[]).fails(1);
+    assert!(refused.contains("Nothing was stopped"), "{refused}");
+    assert_eq!(stack.containers(), running);
+
+    stack.script(START, &["--no-images"]).succeeds();
     stack.script(VALIDATE, &["--wait", "60"]).succeeds();
     assert_eq!(stack.listed("ex-esdb3", &nine[3]), others(&nine, &nine[3]));
 
@@ -191,6 +215,31 @@ fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
         others(&seven, &seven[4])
     );
 
+    assert_eq!(read(), events);
+
+    stack.script(STOP, &[]).succeeds();
+    assert_eq!(stack.containers(), Vec::<String>::new());
+    assert_eq!(stack.exports("pending"), 1);
+    let two = ["--nodes", "2", "--no-images", "--no-gater", "--no-beamlink"];
+    stack.script(START, &two).succeeds();
+    assert_eq!(read(), events);
+    assert_eq!(stack.exports("pending"), 0);
+
+    // Another interval of the health check makes compose replace both nodes.
+    let before = stack.containers();
+    let start = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("scripts")
+        .join(START);
+    let mut replace = stack.command(start);
+    replace.args(two).env("EX_ESDB_HEALTH_INTERVAL", "1s");
+    let said = Ran::of(START, &mut replace).succeeds();
+    assert!(stack.containers().iter().all(|id| !before.contains(id)));
+    assert!(
+        said.contains("stored nothing"),
+        "the replicas were lost: {said}"
+    );
+    assert_eq!(read(), events);
+
     // Somebody else may have a compose project of the same name.
     let project = "com.docker.compose.project=ex-esdb";
     let theirs = ["volume", "create", "--label", project, "theirs"];
@@ -199,6 +248,7 @@ fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     assert_eq!(stack.containers(), Vec::<String>::new());
     let left = stack.docker(&["volume", "ls", "--quiet"]).succeeds();
     assert_eq!(left.trim(), "theirs");
+    assert_eq!(stack.exports("restored"), 0);
     let networks = || {
         let networks = stack.docker(&["network", "ls", "--format", "{{.Name}}"]);
         networks.succeeds()
@@ -235,7 +285,9 @@ fn the_image_is_small_and_unprivileged(stack: &Stack) {
         .inspect("beamlink:latest", "{{.Size}}")
         .parse()
         .unwrap();
-    assert!(size < 18_000_000, "{size} bytes");
+    // A binary that was handed in may be a debug build.
+    let is_ours = std::env::var_os("BEAMLINK_BINARY").is_none();
+    assert!(!is_ours || size < 18_000_000, "{size} bytes");
     let config = stack.inspect(
         "beamlink:latest",
         "{{.Config.User}} {{.Config.Healthcheck.Test}}",

@@ -7,7 +7,7 @@
 # where `app` is the headless service of the BEAM nodes. Give their pods the label `beam-cluster: app`, too: the network policy at
 # the end lets in nobody else.
 #
-# One replica, always: two nodes of one name cannot be in a cluster, and two guests that start together make ExESDB restart.
+# One replica, always: two nodes of one name cannot be in a cluster.
 
 # The only right is to list the addresses behind services.
 apiVersion: v1

@@ -25,6 +25,7 @@ defmodule Fixture do
     Fixture.Log.install()
     {:ok, _} = Supervisor.start_link(children(), strategy: :one_for_one, max_restarts: 1_000)
     start_gossip(Fixture.Settings.gossip())
+    if System.get_env("FIXTURE_REPLICA") == "on", do: Fixture.Replica.start()
     send(parent, {:started, self()})
     Fixture.Control.loop()
   end

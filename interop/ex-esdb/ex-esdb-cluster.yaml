@@ -4,6 +4,9 @@
 #   ../../scripts/images
 #   docker network create --driver bridge --subnet 172.20.0.0/16 ex-esdb-net
 #   docker-compose -f ex-esdb-cluster.yaml --profile cluster up -d
+#
+# A node deletes its replica when it stops, so `docker-compose stop`, `restart` and `down` erase the
+# store, and `up` may after a change. Use the scripts, which export it first.
 
 x-node: &node
   # scripts/images makes it: EX_ESDB_IMAGE, or the fixture that stands in for it, and /beamlink.
@@ -23,10 +26,12 @@ x-node: &node
   cpus: 1.0
   # The release's own check boots a second BEAM, which takes more than the rest of an idle node.
   healthcheck: &health
-    # True of the fixture, and of a release with ExESDB once all of its applications have started, not only the first of them.
-    test: ["CMD", "/beamlink", "rpc", "ex_esdb", "${EX_ESDB_READY:-true = is_pid(Process.whereis(:fixture)) or
-      (elem(:init.get_status(), 1) == :started and
-      Enum.any?(Application.started_applications(), &(elem(&1, 0) in [:ex_esdb, :reg_gh, :ex_esdb_gater])))}"]
+    # A node starts with a store of its own, and is healthy once it has joined that of the others.
+    # Only node0 may be alone, until it sees another node.
+    test: ["CMD", "/beamlink", "rpc", "ex_esdb", "${EX_ESDB_READY:-[store | _] =
+      :khepri_cluster.get_store_ids(); true = length(:ra_leaderboard.lookup_members(store)) > 1 or
+      (node() == :ex_esdb@node0 and
+      not Enum.any?(Node.list(), &String.starts_with?(to_string(&1), ~s(ex_esdb@))))}"]
     interval: "${EX_ESDB_HEALTH_INTERVAL:-5s}"
     timeout: 5s
     retries: 5

@@ -18,7 +18,7 @@ services:
     mem_limit: 256m
     cpus: 0.5
     healthcheck:
-      # As in ex-esdb-cluster.yaml.
+      # True of the fixture, and of a release once all of its applications have started.
       test: ["CMD", "/beamlink", "rpc", "ex_esdb_gater", "${EX_ESDB_GATER_READY:-true = is_pid(Process.whereis(:fixture)) or
         (elem(:init.get_status(), 1) == :started and
         Enum.any?(Application.started_applications(), &(elem(&1, 0) in [:ex_esdb, :reg_gh, :ex_esdb_gater])))}"]
