@@ -306,8 +306,21 @@ impl Sources<'_> {
 
     /// Returns the connections between visible nodes that are connected to us, and between us and every node that should be.
     fn edges(&self) -> Vec<Edge> {
-        let mut up: Vec<&NodeName> = self.up().collect();
-        up.sort();
+        let mut up: BTreeSet<&NodeName> = self.up().collect();
+        if self.observer.runtime().is_hidden() {
+            // All our connections are hidden, so the answers of the peers say who is visible.
+            let is_visible = |name: &&NodeName| {
+                let mut answers = self.facts.iter();
+                answers.any(|(node, facts)| node == name || facts.nodes.contains(name))
+            };
+            up.extend(
+                self.usage
+                    .iter()
+                    .map(|peer| &peer.info.name)
+                    .filter(is_visible),
+            );
+        }
+        let up = Vec::from_iter(up);
         let own = self.observer.name();
         let lists = |one: &NodeName, other: &NodeName| {
             let facts = self.facts.get(one);

@@ -15,8 +15,8 @@ const PORT: u16 = 4000;
 /// A node that started less than 30 s ago may still be starting its stores.
 const STARTED: &str = "elem(:erlang.statistics(:wall_clock), 0) > 31_000";
 
-/// A visible guest with a page.
-fn guest(cluster: &Cluster) -> Beamlink {
+/// A guest with a page.
+fn guest(cluster: &Cluster, arguments: &[&str]) -> Beamlink {
     let port = PORT.to_string();
     let options = BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink"))
         .on(&cluster.hosts[GUEST])
@@ -25,7 +25,8 @@ fn guest(cluster: &Cluster) -> Beamlink {
         .env("EX_ESDB_CLUSTER_SECRET", SECRET)
         .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255")
         .args(&["--broadcast-only", "--name", "zz_maint_guest@rust0"])
-        .args(&["--http", &port]);
+        .args(&["--http", &port])
+        .args(arguments);
     Beamlink::start(options)
 }
 
@@ -121,7 +122,7 @@ fn other_settings(cluster: &Cluster) {
 
 /// Starts the guest, and lets ra name all five nodes from now on, whether they run or not.
 fn with_store(cluster: &mut Cluster) -> Beamlink {
-    let guest = guest(cluster);
+    let guest = guest(cluster, &[]);
     let members: Vec<String> = (0..NODES)
         .map(|at| format!(":{}", Cluster::name(at)))
         .collect();
@@ -221,13 +222,14 @@ fn the_defect_of_exesdb_is_a_hint_whose_command_fixes_it() {
         assert_eq!(shown(&told.json["findings"]), [expected]);
         assert_eq!(told.status, Some(0));
 
-        let _guest = guest(&cluster);
+        // A guest beyond the limit is hidden, and its page must have the finding, too.
+        let _guest = guest(&cluster, &["--hidden"]);
         let begin = Instant::now();
         while !cluster
             .doctor(&["zz_maint_guest@rust0"], &["--only", "exesdb"])
             .status
             .success()
-            || !on_page(&cluster).iter().any(|found| found == expected)
+            || on_page(&cluster) != [expected]
         {
             assert!(begin.elapsed() < LIMIT, "{:?}", on_page(&cluster));
             std::thread::sleep(Duration::from_millis(500));

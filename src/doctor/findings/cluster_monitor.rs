@@ -1,6 +1,6 @@
 //! ExESDB nodes whose `ClusterMonitor` crashes at each `nodeup` and `nodedown`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::majority::{answered, subject};
 use crate::NodeName;
@@ -8,6 +8,7 @@ use crate::cluster::exesdb::{FIX, fix_command};
 use crate::doctor::code::Code;
 use crate::doctor::finding::Finding;
 use crate::doctor::survey::{Examined, Services};
+use crate::name::is_of_guest;
 
 /// Returns one finding for all nodes with the defect.
 pub(super) fn finding(
@@ -20,11 +21,16 @@ pub(super) fn finding(
     };
     let affected: Vec<&Examined> = all.iter().filter(has_defect).collect();
     let command = fix_command(&affected.first()?.node);
-    let guests = answered(all).filter(|(guest, facts)| {
-        let is_visible = affected.iter().any(|node| node.lists(guest));
-        is_visible && facts.machine.as_deref() == Some("beamlink")
-    });
-    let guests: Vec<&str> = guests.map(|(guest, _)| guest.as_str()).collect();
+    let is_guest = |name: &&NodeName| {
+        let mut others =
+            answered(all).filter(|(_, facts)| facts.machine.as_deref() == Some("beamlink"));
+        is_of_guest(name.name()) || others.any(|(other, _)| other == *name)
+    };
+    let listed = affected
+        .iter()
+        .flat_map(|node| node.listed().unwrap_or_default());
+    let guests: BTreeSet<&str> = listed.filter(is_guest).map(NodeName::as_str).collect();
+    let guests = Vec::from_iter(guests);
     let mut seen = "ExESDB's ClusterMonitor crashes at each nodeup and nodedown".to_owned();
     let mut remedy = format!(
         "add `{FIX}` to the configuration of each of these nodes. To fix a running node until \

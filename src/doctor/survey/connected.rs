@@ -17,6 +17,7 @@ use super::swarm::Swarm;
 use crate::NodeName;
 use crate::cluster::{NodeState, Overview};
 use crate::doctor::heartbeats::Table;
+use crate::name::is_of_guest;
 use crate::node::Observer;
 use crate::runtime::PeerInfo;
 
@@ -87,14 +88,17 @@ impl ConnectedPeers {
         }
     }
 
-    /// Asks all visible peers at the same time. It must be called inside a tokio runtime.
+    /// Asks all visible peers at the same time; a hidden node asks those that are not guests.
+    /// It must be called inside a tokio runtime.
     pub async fn ask(&mut self) -> PeerAnswers {
         let peers = self.observer.runtime().peers().into_iter();
-        let asked = peers.filter(|peer| !peer.hidden).map(|info| {
-            let known = self.known.remove(&info.name);
-            let known = known.filter(|known| known.is_valid(&info));
-            ask(&self.observer, info, known)
-        });
+        let asked = peers
+            .filter(|peer| is_member(&self.observer, peer))
+            .map(|info| {
+                let known = self.known.remove(&info.name);
+                let known = known.filter(|known| known.is_valid(&info));
+                ask(&self.observer, info, known)
+            });
         let answers = join_all(asked.collect::<Vec<_>>()).await;
         self.known.clear();
         let mut all = PeerAnswers::default();
@@ -106,6 +110,12 @@ impl ConnectedPeers {
         }
         all
     }
+}
+
+/// Returns whether a peer is asked. To a hidden node every peer is hidden, so the name decides.
+fn is_member(observer: &Observer, peer: &PeerInfo) -> bool {
+    let is_guest = peer.name.is_visitor() || is_of_guest(peer.name.name());
+    !peer.hidden || (observer.runtime().is_hidden() && !is_guest)
 }
 
 impl Identity {
@@ -209,7 +219,8 @@ impl Survey {
             let answer = answers.nodes.iter().find(|answer| answer.node == info.name);
             answer.cloned().unwrap_or_else(|| Examined::connected(info))
         };
-        let mut nodes: Vec<Examined> = visible.clone().map(answer).collect();
+        let members = peers.iter().filter(|peer| is_member(observer, peer));
+        let mut nodes: Vec<Examined> = members.map(answer).collect();
         nodes.push(Examined {
             node: observer.name().clone(),
             reach: Reach::default(),

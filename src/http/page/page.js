@@ -130,8 +130,9 @@ function findings(all) {
   }));
 }
 
-// For a hidden node all others are hidden.
-const counts = (view, node) => !node.hidden || view.nodes.some(node => node.own && node.hidden);
+// For a hidden node all others are hidden, and only the visible ones have edges.
+const counts = (view, node) => !node.hidden || node.own
+  || view.edges.some(edge => edge.from === node.name || edge.to === node.name);
 
 function figures(view) {
   const own = view.nodes.find(node => node.own);
