@@ -630,7 +630,8 @@ codes! {
             `beamlink validate NODE --replicas N --wait 120` succeeds for the N nodes that \
             run, and go on with the next. Then import the export of the smaller side",
         more: "Each member is asked for the members (`ra_leaderboard:lookup_members/1`) and the leader \
-            (`ra_leaderboard:lookup_leader/1`). Nodes that name the same leader are one side. A node that stops \
+            (`ra_leaderboard:lookup_leader/1`). Nodes that name the same leader are one side. \
+            A node that stops \
             deletes its replica, and one that starts joins the store of any node that it sees. \
             The import reports streams that have different events on the two sides.",
     }
@@ -642,7 +643,8 @@ codes! {
             --wait 120` succeeds, where N is the number of members",
         more: "The members are those that ra knows (`ra_leaderboard:lookup_members/1`), whether they run or not. A member counts as \
             running if it answers and `khepri_cluster:get_store_ids/0` names the store there. ExESDB's own `quick_health_check` \
-            says `healthy` without a majority, too. An append that timed out may be stored once the majority is back. \
+            says `healthy` without a majority, too. An append that timed out may be stored \
+            once the majority is back. \
             Do not pause longer between the starts: see docs/EXESDB.md, section 6.",
     }
     MemberDown = "member-down", ExEsdb, Fault {
@@ -658,8 +660,8 @@ codes! {
         title: "A store does not run on one of its members",
         means: "the node is up, and its store has stopped: it counts as a member that is down",
         remedy: "read the log of the node for the reason, then restart the node",
-        more: "`khepri_cluster:get_store_ids/0` returns the stores that run on a node. A node that started less than 30 s \
-            ago is reported as `store-starting`.",
+        more: "`khepri_cluster:get_store_ids/0` returns the stores that run on a node. A node \
+            that started less than 30 s ago is reported as `store-starting`.",
     }
     MembersDiffer = "members-differ", ExEsdb, Fault {
         title: "Nodes disagree about the members of a store",
@@ -676,8 +678,8 @@ codes! {
     SwarmSilent = "swarm-silent", ExEsdb, Fault {
         title: "Swarm's tracker does not answer",
         means: "workers cannot be found or started, because the tracker waits for a peer",
-        remedy: "look for a node that hangs, or that does not answer Swarm's questions, and restart it. \
-            If there is none, restart this node",
+        remedy: "look for a node that hangs, or that does not answer Swarm's questions, and \
+            restart it. If there is none, restart this node",
         more: "Swarm 3.4 asks each new node for its applications, without a time limit. One node that does not answer stops all \
             trackers.",
     }
@@ -902,7 +904,8 @@ pub fn troubleshooting() -> String {
         `beamlink doctor [NODE…]` looks for all of this in seconds, and names the machine. Each heading is the code of a finding, \
         the likeliest root of trouble first; `beamlink explain CODE` shows the same text. This file is generated \
         from `src/doctor/code.rs`: `beamlink explain --all`.\n\n\
-        **An ExESDB node deletes its replica when it stops.** Where a remedy says to restart one, follow\n\
+        **An ExESDB node deletes its replica when it stops.** Where a remedy says to \
+        restart one, follow\n\
         [EXESDB.md](EXESDB.md#6-restarts): export first, and wait until it is a member again.\n\n"
         .to_owned();
     for code in Code::ALL {

@@ -15,7 +15,8 @@ use super::reckon::is_of_reckon_db;
 use super::{Codec, Gossip, MAX_PACKET, Verdict};
 use crate::lock::Lock;
 
-/// The most datagrams that [`GossipSocket::try_next`] passes over, so that a flood of them does not hold up its caller.
+/// The most datagrams that [`GossipSocket::try_next`] passes over, so that a flood of them does
+/// not hold up its caller.
 const PASSED_OVER: usize = 64;
 
 /// A datagram that came in.

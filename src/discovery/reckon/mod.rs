@@ -58,8 +58,8 @@ pub struct Reckon {
 }
 
 impl Reckon {
-    /// Listens at ReckonDB's default address, 239.255.0.1:45892, for the nodes that have this secret
-    /// (`RECKON_DB_CLUSTER_SECRET`).
+    /// Listens at ReckonDB's default address, 239.255.0.1:45892, for the nodes that have this
+    /// secret (`RECKON_DB_CLUSTER_SECRET`).
     pub fn new(secret: GossipSecret) -> Reckon {
         Reckon {
             secret,

@@ -44,7 +44,7 @@ pub(in crate::doctor) fn findings(all: &[Examined]) -> Vec<Finding> {
     found
 }
 
-/// Finds nodes that have just started, and do not run their store yet or have not joined the others.
+/// Finds nodes that have just started, and have not joined the store of the others yet.
 fn starting(all: &[Examined], views: &BTreeMap<&str, Vec<View<'_>>>) -> Option<Finding> {
     let is_pending = |node: &&Examined| {
         let (Some(facts), Some(stores)) = (&node.facts, &node.stores) else {
