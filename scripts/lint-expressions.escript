@@ -1,0 +1,19 @@
+#!/usr/bin/env escript
+%% Runs erl_lint on a file of expressions, such as those that beamlink lets a peer evaluate.
+%% Unbound variables are its arguments. Any other error or warning fails.
+
+-spec main([string()]) -> no_return().
+main([File]) ->
+    {ok, Source} = file:read_file(File),
+    {ok, Tokens, _} = erl_scan:string(unicode:characters_to_list(Source)),
+    {ok, Expressions} = erl_parse:parse_exprs(Tokens),
+    Arguments = [{Name, argument} || {_, _, {unbound_var, Name}} <- problems(Expressions, [])],
+    Problems = problems(Expressions, lists:usort(Arguments)),
+    [io:format("~ts:~w: ~ts~n", [File, Line, Module:format_error(Problem)])
+     || {Line, Module, Problem} <- Problems],
+    halt(min(length(Problems), 1)).
+
+-spec problems([erl_parse:abstract_expr()], [{atom(), term()}]) -> [erl_lint:error_info()].
+problems(Expressions, Bindings) ->
+    [_ | ByKind] = tuple_to_list(erl_lint:exprs(Expressions, Bindings)),
+    [Problem || {_File, Problems} <- lists:append(ByKind), Problem <- Problems].
