@@ -2,7 +2,7 @@
 
 use crate::NodeNameError;
 #[cfg(feature = "eventstore")]
-use crate::eventstore::{AppendError, PayloadError, StoreError};
+use crate::eventstore::{AppendError, BackupError, PayloadError, StoreError};
 use crate::node::{ParentError, StartError};
 use crate::otp::erpc::RpcError;
 use crate::otp::eval::EvalError;
@@ -93,6 +93,10 @@ pub enum Error {
     #[cfg(feature = "eventstore")]
     #[error(transparent)]
     Append(#[from] AppendError),
+    /// An export or an import was not completed.
+    #[cfg(feature = "eventstore")]
+    #[error(transparent)]
+    Backup(#[from] BackupError),
     /// The data of an event was not converted.
     #[cfg(feature = "eventstore")]
     #[error(transparent)]
@@ -169,4 +173,4 @@ exit_from!(
     DecodeError,
 );
 #[cfg(feature = "eventstore")]
-exit_from!(StoreError, AppendError, PayloadError);
+exit_from!(StoreError, AppendError, BackupError, PayloadError);
