@@ -222,7 +222,7 @@ async fn tell_of_silence(node: &Node) {
     // The one that the network brings back to us does not count.
     let is_silent = heard.total() == heard.of(VerdictKind::OwnEcho);
     let strategies = observer.strategies().await.unwrap_or_default();
-    if is_silent && !strategies.is_empty() && node.nodes().is_empty() {
+    if is_silent && !strategies.is_empty() && *observer.count().borrow() == 0 {
         let names: Vec<String> = strategies.into_iter().map(|by| by.name).collect();
         tracing::warn!(
             "no node was found by {} in {} s: `beamlink doctor` finds out why",
