@@ -72,7 +72,7 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    // It is far larger than the others.
+    // The boxed ones are far larger than the others.
     Join(Box<JoinArgs>),
     Ping(PingArgs),
     Rpc(RpcArgs),
@@ -85,7 +85,7 @@ enum Command {
     Pubsub(PubsubArgs),
     Publish(PublishArgs),
     Groups(GroupsArgs),
-    Events(EventsArgs),
+    Events(Box<EventsArgs>),
     Nodes(NodesArgs),
     Names(NamesArgs),
     Gossip(GossipArgs),
@@ -139,7 +139,7 @@ pub(crate) fn run() -> ExitCode {
         Command::Pubsub(args) => visit::run(args),
         Command::Publish(args) => visit::run(args),
         Command::Groups(args) => visit::run(args),
-        Command::Events(args) => events::run(args),
+        Command::Events(args) => events::run(*args),
         Command::Nodes(args) => visit::run(args),
         Command::Names(args) => names::run(&args),
         Command::Gossip(args) => gossip::run(&args),

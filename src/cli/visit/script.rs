@@ -6,6 +6,7 @@ use std::time::Duration;
 use beamlink::NodeName;
 use beamlink::node::Visitor;
 use beamlink::otp::erpc::{self, Request, RpcError};
+use beamlink::otp::script;
 use beamlink::runtime::{Process, Received, Runtime, SpawnOptions};
 use beamlink::term::{Atom, Pid, Term};
 use tokio::sync::{mpsc, oneshot};
@@ -36,31 +37,20 @@ impl Script {
 
     /// Lets `peer` evaluate the script within `limit`, and returns the value of its last expression.
     pub(crate) async fn run(
-        mut self,
+        self,
         runtime: &Runtime,
         peer: &NodeName,
         group_leader: Option<&Pid>,
         limit: Duration,
     ) -> Result<Term, RpcError> {
-        // The answers are `{ok, Tokens, Line}`, `{ok, Expressions}` and `{value, Value, Bindings}`.
-        let call = async |module, function, arguments, limit| {
-            let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-            let mut request = Request::new(peer, &module, &function, arguments).timeout(limit);
-            if let Some(leader) = group_leader {
-                request = request.group_leader(leader);
-            }
-            let answer = erpc::call(runtime, request).await?;
-            let second = answer.as_tuple().and_then(|parts| parts.get(1));
-            Ok(second.cloned().unwrap_or_else(Term::nil))
-        };
-        let source = Term::charlist(self.source);
-        let tokens = call("erl_scan", "string", vec![source], PARSE_LIMIT).await?;
-        let expressions = call("erl_parse", "parse_exprs", vec![tokens], PARSE_LIMIT).await?;
-        // `erl_eval` takes the bindings as an `orddict`.
-        self.variables.sort_by_key(|(name, _)| *name);
-        let binding = |(name, value)| Term::tuple([Term::atom(name), value]);
-        let bindings = Term::list(self.variables.into_iter().map(binding));
-        call("erl_eval", "exprs", vec![expressions, bindings], limit).await
+        let expressions = script::parse(runtime, peer, self.source, PARSE_LIMIT).await?;
+        let arguments = vec![expressions, script::bindings(self.variables)];
+        let (module, function) = (Atom::from_static("erl_eval"), Atom::from_static("exprs"));
+        let mut request = Request::new(peer, &module, &function, arguments).timeout(limit);
+        if let Some(leader) = group_leader {
+            request = request.group_leader(leader);
+        }
+        Ok(script::value(&erpc::call(runtime, request).await?))
     }
 }
 
