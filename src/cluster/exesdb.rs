@@ -148,7 +148,9 @@ impl<'a> Gateways<'a> {
         };
         let guest = Term::Atom(guest.atom().clone());
         let bindings = script::bindings([("Action", Term::atom(action)), ("Guest", guest)]);
-        let arguments = vec![self.script.clone(), bindings];
+        // Unlike `exprs/2`, `exprs/4` does not lint the script each time.
+        let none = Term::atom("none");
+        let arguments = vec![self.script.clone(), bindings, none.clone(), none];
         let evaluate = ("erl_eval", "exprs");
         let answers = multicall(self.runtime, self.peer, nodes, evaluate, arguments).await?;
         let mut budgets = Vec::new();
