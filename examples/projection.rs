@@ -63,6 +63,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
                     projection.balances[&event.stream]
                 );
             }
+            // The store has lost events that the balances include.
             Err(error @ StoreError::Shrunk { .. }) => return Err(error.to_string().into()),
             Err(error) => eprintln!("{error}"),
         }

@@ -91,7 +91,8 @@ impl EventStore {
         self.real.is_some()
     }
 
-    fn named(&self, name: &str) -> BeamOptions<'static> {
+    /// Returns the options for another node with the same OTP, cookie and EPMD.
+    pub fn named(&self, name: &str) -> BeamOptions<'static> {
         BeamOptions {
             name: format!("{name}@localhost"),
             ..self.options.clone()

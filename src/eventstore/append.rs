@@ -1,41 +1,44 @@
 //! Appends events, and finds out what happened to a request that was not answered.
 
-use std::time::Duration;
-
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::error::{AppendError, StoreError};
 use super::event::NewEvent;
-use super::exesdb::AT_ONCE;
+use super::exesdb::Replica;
 use super::plan::{Expected, Plan, Step};
-use super::records::{Reply, check_stream};
+use super::records::check_stream;
 use super::store::{Store, persist};
-use super::turns::{Turn, Unanswered};
-use crate::NodeName;
 
-/// The worker serves nobody else while it writes the events of one append.
+/// The store applies nothing else while it writes the events of one append.
 const MOST_EVENTS: usize = 1000;
-/// An append stops after so many failed requests. They may be what crashes the worker, whose supervisor tolerates three crashes.
-const MOST_FAILURES: usize = 2;
-/// How long a stream waits for a former leader to finish an append. A BEAM drops a silent peer after 75 s at most.
-const LONGEST_WAIT: Duration = Duration::from_secs(90);
+/// The size at which an append is split. A Ra command travels to the followers as one message, and
+/// their heartbeats wait behind it.
+const MOST_BYTES: usize = 8 << 20;
 
 type Outcome = Result<u64, AppendError>;
 
 impl Store {
     /// Appends 1 to 1,000 events to `stream`, and returns the version of the last one.
     ///
-    /// If the worker or its node fails, the client looks for the ids of the events and sends the missing ones again, with the exact
-    /// version. An append with an exact version also succeeds if the same events are in that place already, so the caller can repeat
-    /// it. The outcome is unknown if the future is dropped.
+    /// The store checks the version and writes the events in one step, unless they are larger than
+    /// 8 MiB together. If no answer comes, the client looks for the ids of the events and sends the
+    /// missing ones again, with the exact version. An append with an exact version also succeeds
+    /// if the same events are in that place already, so the caller can repeat it.
+    ///
+    /// The outcome is unknown if the future is dropped. If this `Store` or a clone repeats an
+    /// append of unknown outcome, it returns [`AppendError::Unknown`] until it finds out.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::{AppendError, Expected, NewEvent, Store};
     /// # async fn example(store: Store, event: NewEvent) -> Result<(), AppendError> {
-    /// let version = match store.append("order-7", Expected::Any, [event.clone()]).await {
-    ///     Err(AppendError::Unknown { retry, .. }) => store.append("order-7", retry, [event]).await?,
-    ///     result => result?,
+    /// let mut expected = Expected::Any;
+    /// let version = loop {
+    ///     match store.append("order-7", expected, [event.clone()]).await {
+    ///         Err(AppendError::Unknown { retry, .. }) => expected = retry,
+    ///         result => break result?,
+    ///     }
+    ///     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     /// };
     /// # Ok(())
     /// # }
@@ -51,23 +54,24 @@ impl Store {
     ) -> Result<u64, AppendError> {
         let (events, shared, begin) = (events.as_ref(), &self.shared, Instant::now());
         check_stream(&shared.locator.store, stream).map_err(AppendError::NotStored)?;
-        if !(1..=MOST_EVENTS).contains(&events.len()) {
+        let Some(first) = events.first().filter(|_| events.len() <= MOST_EVENTS) else {
             return Err(AppendError::Count(events.len()));
-        }
-        let too_late = StoreError::Timeout(self.timeout);
-        let Ok(turn) = timeout(self.timeout, shared.turns.take(stream)).await else {
-            return Err(AppendError::NotStored(too_late));
         };
-        let append = Mutex::new(Append {
+        let turn = timeout(self.timeout, shared.turns.take(stream)).await;
+        let ids = events.iter().map(|event| &*event.id).collect();
+        let append = Append {
             store: self,
             stream,
+            id: &first.id,
             expected,
             events,
-            plan: Plan::new(expected, events.iter().map(|event| &*event.id).collect()),
-            turn,
-            abandoned: None,
-            failures: Vec::new(),
-        });
+            plan: Plan::new(expected, ids, shared.turns.pending(stream, &first.id)),
+        };
+        let too_late = StoreError::Timeout(self.timeout);
+        let Ok(_turn) = turn else {
+            return append.give_up(too_late);
+        };
+        let append = Mutex::new(append);
         let left = self.timeout.saturating_sub(begin.elapsed());
         let attempt = || async { append.lock().await.attempt().await };
         let outcome = persist(&shared.locator.link, left, attempt).await;
@@ -83,104 +87,103 @@ impl Store {
 struct Append<'a> {
     store: &'a Store,
     stream: &'a str,
+    /// The id of the first event, by which a repeated append is recognized.
+    id: &'a str,
     expected: Expected,
     events: &'a [NewEvent],
     plan: Plan<'a>,
-    turn: Turn,
-    /// A node that never confirmed the end of a request. It is probably down, but it may only be cut off.
-    abandoned: Option<NodeName>,
-    /// Why requests of this append were not answered.
-    failures: Vec<StoreError>,
 }
 
 impl Append<'_> {
     fn give_up(&self, cause: StoreError) -> Outcome {
-        Err(match self.plan.retry() {
-            Some(retry) => AppendError::Unknown { retry, cause },
+        Err(match self.plan.pending() {
+            Some(first) => AppendError::Unknown {
+                retry: first.checked_sub(1).into(),
+                cause,
+            },
             None => AppendError::NotStored(cause),
         })
     }
 
     /// Returns the outcome, or an error after which another attempt makes sense.
     async fn attempt(&mut self) -> Result<Outcome, StoreError> {
-        self.await_unanswered().await?;
-        let shared = &self.store.shared;
+        let (shared, stream) = (&self.store.shared, self.stream);
         let _permit = shared.appends.acquire().await;
-        loop {
+        let outcome = loop {
             let leader = self.store.leader().await?;
-            let length = leader.length(self.stream).await?;
-            let found = leader.events(self.stream, self.plan.place(length)).await?;
-            let found: Vec<&str> = found.iter().map(|event| &*event.id).collect();
-            let (at, events) = match self.plan.next(length, &found, self.abandoned.is_none()) {
-                Step::Send { at, skip } => (at, &self.events[skip..]),
-                Step::Done(version) => return Ok(Ok(version)),
-                Step::Partial(stored) => return Ok(Err(AppendError::Partial { stored })),
+            let length = leader.length(stream).await?;
+            let place: Vec<_> = self.plan.place(length).map(|at| (stream, at)).collect();
+            let found = leader.ids(&place).await?;
+            let found: Vec<&str> = found.iter().map_while(Option::as_deref).collect();
+            match self.plan.next(length, &found) {
+                Step::Send { at, skip } => {
+                    // This is noted first, because the future may be dropped while it waits.
+                    let first = self.plan.pending();
+                    shared.turns.set_pending(stream, self.id, first);
+                    if let Some(version) = self.send(&leader, at, skip).await? {
+                        break Ok(version);
+                    }
+                }
+                Step::Done(version) => break Ok(version),
+                Step::Partial(stored) => break Err(AppendError::Partial { stored }),
                 Step::WrongVersion => {
                     let (expected, current) = (self.expected, length.checked_sub(1));
-                    return Ok(Err(AppendError::WrongVersion { expected, current }));
-                }
-                Step::Unknown => {
-                    let node = self.abandoned.take().unwrap_or(leader.node);
-                    let cause = StoreError::failed(
-                        &node,
-                        "it was lost with the request, and other events were stored in its place",
-                    );
-                    return Ok(self.give_up(cause));
-                }
-            };
-            if let Some(last) = self.failures.get(MOST_FAILURES - 1) {
-                return Ok(self.give_up(last.clone()));
-            }
-            let worker = shared.locator.worker(&leader).await?;
-            // Both are noted first, because this future may be dropped while it waits.
-            self.plan.sending();
-            *self.turn = Some(Unanswered {
-                node: leader.node.clone(),
-                awaited_since: None,
-            });
-            let reply = leader.append(&worker, self.stream, at, events).await;
-            let reply = reply.inspect_err(|error| {
-                shared.locator.forget_worker();
-                self.failures.push(error.clone());
-            })?;
-            *self.turn = None;
-            match reply {
-                Reply::Stored => return Ok(Ok(at + events.len() as u64 - 1)),
-                Reply::WrongVersion => self.plan.refused(),
-                Reply::NoWorker => {
-                    self.plan.refused();
-                    shared.locator.forget_worker();
-                    return Err(StoreError::NoWorker(leader.node));
+                    break Err(AppendError::WrongVersion { expected, current });
                 }
             }
+        };
+        if self.plan.pending().is_some() {
+            shared.turns.set_pending(stream, self.id, None);
         }
+        Ok(outcome)
     }
 
-    /// Waits until the last request for this stream has ended. ExESDB checks the version and writes in two steps, so a request that
-    /// is under way on a former leader would overwrite what the new leader writes.
-    async fn await_unanswered(&mut self) -> Result<(), StoreError> {
-        let Some(Unanswered {
-            node,
-            awaited_since,
-        }) = &mut *self.turn
-        else {
-            return Ok(());
-        };
-        let locator = &self.store.shared.locator;
-        let leader = self.store.leader().await?;
-        let is_gone = *node != leader.node
-            && (awaited_since.get_or_insert_with(Instant::now).elapsed() > LONGEST_WAIT
-                || !locator.link.lists(&leader.node, node, AT_ONCE).await?);
-        if is_gone {
-            self.abandoned = Some(node.clone());
-        } else {
-            let drained = locator.replica(node, leader.limit).drain(self.stream).await;
-            drained.map_err(|error| match error {
-                StoreError::NoWorker(_) => error,
-                _ => StoreError::Unfinished(node.clone()),
-            })?;
+    /// Writes all events but the first `skip` from the version `at` on. Returns the version of the
+    /// last one, or `None` if the stream has another length. Even then they may be stored: khepri
+    /// repeats a command whose leader went down, and reports the result of the repetition.
+    async fn send(
+        &self,
+        leader: &Replica,
+        mut at: u64,
+        skip: usize,
+    ) -> Result<Option<u64>, StoreError> {
+        let mut left = self.events.get(skip..).unwrap_or_default();
+        while !left.is_empty() {
+            let (events, rest) = left.split_at(fitting(left));
+            if !leader.append(self.stream, at, events).await? {
+                return Ok(None);
+            }
+            (at, left) = (at + events.len() as u64, rest);
         }
-        *self.turn = None;
-        Ok(())
+        Ok(at.checked_sub(1))
+    }
+}
+
+/// Returns how many of the first events go into one Ra command. The first one always does.
+fn fitting(events: &[NewEvent]) -> usize {
+    if events.len() < 2 {
+        return events.len();
+    }
+    let mut size = 0;
+    let fitting = events.iter().take_while(|event| {
+        for payload in [&event.data, &event.metadata] {
+            size += payload.term.to_external().map_or(0, |bytes| bytes.len());
+        }
+        size <= MOST_BYTES
+    });
+    fitting.count().max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_large_appends_are_split() {
+        for (mebibytes, count) in [(&[0, 3, 4][..], 3), (&[3, 3, 3], 2), (&[9, 0], 1)] {
+            let event = |size: &usize| NewEvent::new("t", &"x".repeat(size << 20)).unwrap();
+            let events: Vec<_> = mebibytes.iter().map(event).collect();
+            assert_eq!(fitting(&events), count);
+        }
     }
 }

@@ -21,6 +21,9 @@ pub enum StoreError {
         /// The stores that exist.
         known: Vec<String>,
     },
+    /// The store of this name belongs to ReckonDB.
+    #[error("ReckonDB is not supported: the store {0:?} belongs to it, not to ExESDB 0.11")]
+    Unsupported(String),
     /// Half of the members or more do not run the store, or do not answer.
     #[error("no quorum: {running} of {members} members run the store and answer; start the others")]
     NoQuorum {
@@ -32,10 +35,10 @@ pub enum StoreError {
     /// No majority of the members confirms one leader, for example during an election.
     #[error("no majority of the members confirms a leader; run `beamlink doctor` if this lasts")]
     NoLeader,
-    /// This node of the store has no gateway worker.
+    /// This node of the store has no gateway worker, which snapshots and Elixir clients need.
     #[error("{0} has no gateway worker; run `beamlink doctor` if this lasts")]
     NoWorker(NodeName),
-    /// This node may still be writing an earlier append to the stream. That append could overwrite a new one.
+    /// No longer returned: an earlier append cannot overwrite a new one, so nothing waits for it.
     #[error("{0} has not finished an append to this stream; try again later")]
     Unfinished(NodeName),
     /// The time limit of [`Store::with_timeout`](super::Store::with_timeout) has passed.
@@ -49,7 +52,7 @@ pub enum StoreError {
         /// What happened, for people.
         reason: String,
     },
-    /// A name is empty, or so long that the gateway worker would crash. Nothing was sent.
+    /// A name is empty, or so long that it would crash the gateway worker. Nothing was sent.
     #[error("the name has {length} characters: this store takes 1 to {most}")]
     Name {
         /// Its length in characters.
@@ -57,10 +60,9 @@ pub enum StoreError {
         /// The greatest length that works.
         most: usize,
     },
-    /// A stream has fewer events than a subscription has seen.
-    #[error(
-        "the stream {stream:?} has {length} events, but the position is {position}: the store was reset, or the position belongs to another store"
-    )]
+    /// A stream has lost events that a subscription has passed. It has fewer events than the
+    /// position, or the event before the position has another id now.
+    #[error("the stream {stream:?} {}", loss(*.length, *.position))]
     Shrunk {
         /// The stream.
         stream: String,
@@ -71,9 +73,20 @@ pub enum StoreError {
     },
 }
 
+fn loss(length: u64, position: u64) -> String {
+    const CAUSES: &str = "the store was reset, or the position belongs to another store";
+    match position.checked_sub(1).filter(|last| *last < length) {
+        None => format!("has {length} events, but the position is {position}: {CAUSES}"),
+        Some(last) => format!(
+            "has another event at version {last} than the position remembers: \
+             a writer has overwritten it, {CAUSES}"
+        ),
+    }
+}
+
 impl StoreError {
     pub(super) fn failed(node: &NodeName, reason: impl ToString) -> StoreError {
-        // The exit reason of a worker can contain all events of a request.
+        // The exit reason of a process can contain all events of a request.
         let reason = reason.to_string().chars().take(300).collect();
         let node = node.clone();
         StoreError::Failed { node, reason }
@@ -92,13 +105,14 @@ pub enum AppendError {
         /// The version of the stream; `None` if it has no events.
         current: Option<u64>,
     },
-    /// The store did not take the request, for example for lack of a quorum or a worker. Nothing was stored.
+    /// The store did not take the request, for example for lack of a quorum. Nothing was stored.
     #[error("not stored: {0}")]
     NotStored(StoreError),
     /// The number of events is not between 1 and 1,000. Nothing was stored.
     #[error("not stored: an append takes 1 to 1000 events, not {0}")]
     Count(usize),
-    /// The request was sent and not answered. All events, the first ones, or none may be stored, now or later.
+    /// This request, or an earlier one for the same events, was sent and not answered.
+    /// All events, the first ones, or none may be stored, now or later.
     #[error(
         "outcome unknown, the events may be stored now or later ({cause}); append them again with the same ids, and expect {retry}"
     )]
@@ -108,7 +122,8 @@ pub enum AppendError {
         /// What kept the client from finding out.
         cause: StoreError,
     },
-    /// The store was interrupted after the first events, and another client has appended behind them. The rest was not stored.
+    /// The first events are stored, and another client has appended after them. The rest was not
+    /// stored. An earlier append has stored the first ones, or they are larger than 8 MiB.
     #[error(
         "only the first {stored} events are stored, and other events follow them; read the stream and decide again"
     )]

@@ -1,7 +1,8 @@
 //! The requests to ExESDB 0.11, and to khepri and ra, in which it keeps its data.
 //!
 //! Reads do not use the gateway worker. It reports a failed read as an empty stream, drops events that it cannot fetch, and leaves
-//! a process with a global name behind for each stream that was read.
+//! a process with a global name behind for each stream that was read. Appends do not use it either: it waits for one commit at a
+//! time, and its writer checks the version and then overwrites whatever has been stored since.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -11,7 +12,7 @@ use super::error::StoreError;
 use super::event::{Event, NewEvent};
 use super::health::View;
 use super::link::{Function, Link, Variables, millis, tagged};
-use super::records::{Reply, as_map, event, map, new_event, reply, utf8};
+use super::records::{as_map, event, map, new_event, utf8};
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
 use crate::term::{Atom, Export, Pid, Term};
@@ -19,18 +20,26 @@ use crate::term::{Atom, Export, Pid, Term};
 /// The time limit for an answer that a healthy node gives at once.
 pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
 
+const APPEND: &str = include_str!("append.erl");
+const CONFIRM: &str = include_str!("confirm.erl");
+const IDS: &str = include_str!("ids.erl");
 const STORES: &str = include_str!("stores.erl");
 const WORKERS: &str = include_str!("workers.erl");
 const PUSH: &str = include_str!("push.erl");
 
 const STORE_IDS: Function = ("khepri_cluster", "get_store_ids");
 
+/// A node that seems to run a store.
+pub(super) struct Host {
+    pub(super) store: Atom,
+    pub(super) node: NodeName,
+    /// It is `false` for ReckonDB, which also keeps its stores in khepri.
+    pub(super) is_exesdb: bool,
+}
+
 /// Returns the stores that `peer` knows, each with the nodes that seem to run it. The request contains no name of a store, because
 /// the node would keep the atom of a misspelt one forever.
-pub(super) async fn stores(
-    link: &Link,
-    peer: &NodeName,
-) -> Result<Vec<(Atom, NodeName)>, StoreError> {
+pub(super) async fn stores(link: &Link, peer: &NodeName) -> Result<Vec<Host>, StoreError> {
     let answer = match link.evaluate_direct(peer, STORES, AT_ONCE).await {
         Ok(answer) => answer,
         // The peer is not a BEAM.
@@ -39,7 +48,11 @@ pub(super) async fn stores(
     };
     let stores = answer.as_list().unwrap_or_default().iter();
     let stores = stores.filter_map(|store| match store.as_tuple()? {
-        [Term::Atom(id), node] => Some((id.clone(), node.as_atom()?.parse().ok()?)),
+        [Term::Atom(id), node, product] => Some(Host {
+            store: id.clone(),
+            node: node.as_atom()?.parse().ok()?,
+            is_exesdb: product.as_atom() == Some("ex_esdb"),
+        }),
         _ => None,
     });
     Ok(stores.collect())
@@ -82,7 +95,8 @@ impl Replica {
     ) -> Result<Term, StoreError> {
         variables.extend([("Store", self.id()), ("Timeout", millis(self.limit))]);
         let Replica { link, node, .. } = self;
-        link.evaluate(node, script, variables, self.limit).await
+        // Without the box, the futures of callers nest deeper than the compiler allows.
+        Box::pin(link.evaluate(node, script, variables, self.limit)).await
     }
 
     /// Returns a clone with another time limit.
@@ -116,8 +130,8 @@ impl Replica {
         }))
     }
 
-    /// Returns the gateway worker of this node. All clients choose the same one if there are several.
-    pub(super) async fn worker(&self) -> Result<Pid, StoreError> {
+    /// Returns the gateway worker of this node.
+    async fn worker(&self) -> Result<Pid, StoreError> {
         let answer = self.within(AT_ONCE).evaluate(WORKERS, vec![]).await?;
         let workers = answer.as_list().unwrap_or_default().iter();
         let workers = workers.filter_map(|worker| match worker {
@@ -128,18 +142,13 @@ impl Replica {
         worker.ok_or_else(|| StoreError::NoWorker(self.node.clone()))
     }
 
-    /// Checks that a majority follows this node now, and that the node has applied all acknowledged writes. A new leader that has
-    /// not would give a version to a second event.
-    pub(super) async fn confirm_leader(&self) -> Result<(), StoreError> {
-        let server = Term::tuple([self.id(), Term::Atom(self.node.atom().clone())]);
-        let arguments = vec![
-            server.clone(),
-            export(("erlang", "is_tuple"), 1),
-            millis(AT_ONCE),
-        ];
-        let answer = self.ask(("ra", "consistent_query"), arguments).await?;
-        match tagged(&answer, "ok") {
-            Some([_, leader]) if *leader == server => Ok(()),
+    /// Checks that a majority follows this node now, and that the node has applied all acknowledged
+    /// writes. The store must have kept most of its `members`: a node that was restarted leads a
+    /// store of its own, and deletes that store when it joins the others.
+    pub(super) async fn confirm_leader(&self, members: usize) -> Result<(), StoreError> {
+        let answer = self.within(AT_ONCE).evaluate(CONFIRM, vec![]).await?;
+        match answer.as_int().map(usize::try_from) {
+            Some(Ok(count)) if count > members / 2 => Ok(()),
             _ => Err(StoreError::NoLeader),
         }
     }
@@ -213,13 +222,7 @@ impl Replica {
             return Ok(Vec::new());
         }
         let repeated = |term: Term| Term::list(versions.clone().map(|_| term.clone()));
-        let path = |version| {
-            Term::list([
-                Term::atom("streams"),
-                stream.into(),
-                format!("{version:06}").into(),
-            ])
-        };
+        let path = |version| event_path(stream, version);
         // One query for each event lets the writes of others pass between them.
         let arguments = vec![
             export(("khepri", "get"), 3),
@@ -239,52 +242,45 @@ impl Replica {
         events.collect()
     }
 
-    /// Appends events if the stream has exactly `length` events. After an error they may be stored.
+    /// Returns the id of the event at each stream and version; `None` where there is no event.
+    pub(super) async fn ids(
+        &self,
+        places: &[(&str, u64)],
+    ) -> Result<Vec<Option<String>>, StoreError> {
+        if places.is_empty() {
+            return Ok(Vec::new());
+        }
+        let paths = places.iter().map(|&(stream, at)| event_path(stream, at));
+        let variables = vec![("Paths", Term::list(paths))];
+        let answer = self.evaluate(IDS, variables).await?;
+        let records = answer.as_list().filter(|list| list.len() == places.len());
+        let records = records.ok_or_else(|| self.unexpected(&answer))?;
+        let ids = places.iter().zip(records);
+        let ids = ids.map(|(&(stream, at), record)| Some(event(stream, at, record)?.id));
+        Ok(ids.collect())
+    }
+
+    /// Appends events if the stream has exactly `length` events, and returns whether it had. After
+    /// an error they may be stored, now or later.
     pub(super) async fn append(
         &self,
-        worker: &Pid,
         stream: &str,
         length: u64,
         events: &[NewEvent],
-    ) -> Result<Reply, StoreError> {
-        let version = Term::integer((i128::from(length) - 1).into());
-        let events = Term::list(events.iter().map(new_event));
-        let request = [
-            Term::atom("append_events"),
-            self.id(),
-            stream.into(),
-            version,
-            events,
+    ) -> Result<bool, StoreError> {
+        let events = events.iter().zip(length..).map(|(event, at)| {
+            Term::tuple([Term::integer(at.into()), event_key(at), new_event(event)])
+        });
+        let variables = vec![
+            ("Stream", stream.into()),
+            ("Length", Term::integer(length.into())),
+            ("Events", Term::list(events)),
         ];
-        self.write(worker, Term::tuple(request)).await
-    }
-
-    /// Waits until this node has finished all earlier appends to `stream`. An append of no events queues behind them, both at the
-    /// worker and at the writer of the stream, which goes on if the worker is killed.
-    pub(super) async fn drain(&self, stream: &str) -> Result<(), StoreError> {
-        let request = [
-            Term::atom("append_events"),
-            self.id(),
-            stream.into(),
-            Term::nil(),
-        ];
-        match self
-            .write(&self.worker().await?, Term::tuple(request))
-            .await?
-        {
-            Reply::Stored | Reply::WrongVersion => Ok(()),
-            Reply::NoWorker => Err(StoreError::NoWorker(self.node.clone())),
-        }
-    }
-
-    async fn write(&self, worker: &Pid, request: Term) -> Result<Reply, StoreError> {
-        match self
-            .link
-            .call(&self.node, worker, request, self.limit)
-            .await?
-        {
-            Some(answer) => reply(&answer).ok_or_else(|| self.unexpected(&answer)),
-            None => Ok(Reply::NoWorker),
+        let answer = self.evaluate(APPEND, variables).await?;
+        match answer.as_atom() {
+            Some("stored") => Ok(true),
+            Some("wrong_version") => Ok(false),
+            _ => Err(self.unexpected(&answer)),
         }
     }
 
@@ -345,6 +341,14 @@ impl Replica {
             .await
             .map(drop)
     }
+}
+
+fn event_key(version: u64) -> Term {
+    format!("{version:06}").into()
+}
+
+fn event_path(stream: &str, version: u64) -> Term {
+    Term::list([Term::atom("streams"), stream.into(), event_key(version)])
 }
 
 fn snapshot_path([source, stream]: [&str; 2], version: Term) -> Term {

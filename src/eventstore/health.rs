@@ -72,7 +72,7 @@ impl Health {
         })
     }
 
-    /// Checks that the store can take appends.
+    /// Checks that the store can take appends and snapshots.
     ///
     /// # Errors
     /// Returns [`StoreError::NoQuorum`], [`StoreError::NoLeader`] or [`StoreError::NoWorker`].

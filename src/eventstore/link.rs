@@ -1,6 +1,7 @@
 //! Reaches any node of the cluster: directly if it is connected, and otherwise through a node that is.
 
 use std::collections::HashMap;
+use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -9,9 +10,8 @@ use crate::NodeName;
 use crate::dist::Flags;
 use crate::lock::Lock;
 use crate::otp::erpc::{self, Request, RpcError};
-use crate::otp::gen_server::{self, CallError};
 use crate::runtime::Runtime;
-use crate::term::{Atom, Pid, Term};
+use crate::term::{Atom, Term};
 
 /// A module and one of its functions.
 pub(super) type Function = (&'static str, &'static str);
@@ -22,13 +22,22 @@ pub(super) type Variables = Vec<(&'static str, Term)>;
 /// Unlike `exprs/2`, `expr/5` neither runs the linter nor sends the bindings back.
 const EVALUATE: Function = ("erl_eval", "expr");
 
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub(super) struct Link {
     runtime: Runtime,
     /// The peers that know the store, and so can pass requests on to its members.
     relays: Arc<Mutex<Vec<NodeName>>>,
     /// The syntax tree of each script that a node has parsed, by its source.
     scripts: Arc<Mutex<HashMap<&'static str, Term>>>,
+}
+
+impl fmt::Debug for Link {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Link")
+            .field("runtime", &self.runtime)
+            .field("relays", &self.relays)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Link {
@@ -84,17 +93,6 @@ impl Link {
         let (module, function) = (Atom::from_static(module), Atom::from_static(function));
         let request = Request::new(node, &module, &function, arguments);
         erpc::call(&self.runtime, request.timeout(limit)).await
-    }
-
-    /// Returns whether `node` is `other`, or is connected to it.
-    pub(super) async fn lists(
-        &self,
-        node: &NodeName,
-        other: &NodeName,
-        limit: Duration,
-    ) -> Result<bool, StoreError> {
-        let nodes = self.rpc(node, ("erlang", "nodes"), vec![], limit).await?;
-        Ok(node == other || NodeName::all_in(&nodes).contains(other))
     }
 
     /// Calls `server`, a process on `node`, from `relay`.
@@ -191,32 +189,6 @@ impl Link {
         let block = Term::tuple([Term::atom("block"), Term::Int(0), term]);
         let mut scripts = self.scripts.lock().unpoisoned();
         Ok(scripts.entry(script).or_insert(block).clone())
-    }
-
-    /// Calls a GenServer on any node. Returns `None` if it had ended before, and so did not get the request.
-    pub(super) async fn call(
-        &self,
-        node: &NodeName,
-        server: &Pid,
-        request: Term,
-        limit: Duration,
-    ) -> Result<Option<Term>, StoreError> {
-        let Some(relay) = self.relay(node) else {
-            return match gen_server::call(&self.runtime, server.into(), &request, limit).await {
-                Ok(answer) => answer
-                    .term()
-                    .map(Some)
-                    .map_err(|error| StoreError::failed(node, error)),
-                Err(CallError::NoProcess(_)) => Ok(None),
-                Err(error) => Err(StoreError::failed(node, error)),
-            };
-        };
-        let server = Term::Pid(server.clone());
-        match self.relayed(&relay, node, server, request, limit).await {
-            Ok(answer) => Ok(Some(answer)),
-            Err(RpcError::Exit(reason)) if tagged(&reason, "noproc").is_some() => Ok(None),
-            Err(error) => Err(StoreError::failed(node, error)),
-        }
     }
 }
 

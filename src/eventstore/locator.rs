@@ -1,4 +1,4 @@
-//! Finds the members of a store, its leader and the leader's worker, and remembers them.
+//! Finds the members of a store and its leader, and remembers them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -13,7 +13,7 @@ use super::health::{Health, View};
 use super::link::Link;
 use crate::NodeName;
 use crate::lock::Lock;
-use crate::term::{Atom, Pid};
+use crate::term::Atom;
 
 /// The pause before a failed request is repeated, and the shortest time between two searches for the leader.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
@@ -25,6 +25,8 @@ pub(super) struct Sighting {
     peers: BTreeSet<NodeName>,
     /// The nodes that seem to run it.
     nodes: BTreeSet<NodeName>,
+    /// It is `false` if only ReckonDB runs a store of this name.
+    pub(super) is_exesdb: bool,
 }
 
 /// Asks all peers for their stores. Fails if it finds none while a peer does not answer.
@@ -35,10 +37,11 @@ pub(super) async fn discover(link: &Link) -> Result<BTreeMap<Atom, Sighting>, St
     let mut stores = BTreeMap::<Atom, Sighting>::new();
     for (peer, answer) in peers.iter().zip(answers) {
         failure = failure.or(answer.as_ref().err().cloned());
-        for (store, node) in answer.unwrap_or_default() {
-            let sighting = stores.entry(store).or_default();
+        for host in answer.unwrap_or_default() {
+            let sighting = stores.entry(host.store).or_default();
             sighting.peers.insert(peer.clone());
-            sighting.nodes.insert(node);
+            sighting.nodes.insert(host.node);
+            sighting.is_exesdb |= host.is_exesdb;
         }
     }
     failure
@@ -59,7 +62,6 @@ pub(super) struct Locator {
 struct Known {
     members: BTreeSet<NodeName>,
     leader: Option<NodeName>,
-    worker: Option<Pid>,
 }
 
 impl Locator {
@@ -130,10 +132,11 @@ impl Locator {
         let known = self.known.lock().unpoisoned().leader.clone();
         let node = match known {
             Some(node) => node,
-            None => self.find_leader().await?,
+            None => Box::pin(self.find_leader()).await?,
         };
         let leader = self.replica(&node, limit);
-        if let Err(error) = leader.confirm_leader().await {
+        let members = self.known.lock().unpoisoned().members.len();
+        if let Err(error) = leader.confirm_leader(members).await {
             self.known
                 .lock()
                 .unpoisoned()
@@ -163,19 +166,5 @@ impl Locator {
             return Err(StoreError::NotConnected);
         }
         health.led_by().cloned()
-    }
-
-    pub(super) async fn worker(&self, leader: &Replica) -> Result<Pid, StoreError> {
-        let known = self.known.lock().unpoisoned().worker.clone();
-        if let Some(worker) = known.filter(|worker| worker.node == *leader.node.atom()) {
-            return Ok(worker);
-        }
-        let worker = leader.worker().await?;
-        self.known.lock().unpoisoned().worker = Some(worker.clone());
-        Ok(worker)
-    }
-
-    pub(super) fn forget_worker(&self) {
-        self.known.lock().unpoisoned().worker = None;
     }
 }

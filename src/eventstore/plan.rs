@@ -56,8 +56,6 @@ pub(super) enum Step {
     WrongVersion,
     /// This number of events is stored, and another event follows them.
     Partial(usize),
-    /// Other events are in their place, but an unanswered request may still overwrite them.
-    Unknown,
 }
 
 /// The state of one append.
@@ -67,22 +65,24 @@ pub(super) struct Plan<'a> {
     ids: Vec<&'a str>,
     /// The version of the first event, once it is fixed.
     first: Option<u64>,
-    /// The number of requests for this place that may have stored something.
-    unanswered: u32,
+    /// Whether a request for this place was sent.
+    is_sent: bool,
 }
 
 impl<'a> Plan<'a> {
-    pub(super) fn new(expected: Expected, ids: Vec<&'a str>) -> Plan<'a> {
+    /// `pending` is the version for which an earlier call has sent the first event, if the outcome
+    /// of that call is unknown.
+    pub(super) fn new(expected: Expected, ids: Vec<&'a str>, pending: Option<u64>) -> Plan<'a> {
         let first = match expected {
             Expected::NoStream => Some(0),
             Expected::Version(version) => Some(version.saturating_add(1)),
-            Expected::Any | Expected::Exists => None,
+            Expected::Any | Expected::Exists => pending,
         };
         Plan {
             expected,
             ids,
             first,
-            unanswered: 0,
+            is_sent: pending.is_some() && pending == first,
         }
     }
 
@@ -96,8 +96,9 @@ impl<'a> Plan<'a> {
         first..first.saturating_add(self.ids.len() as u64).min(length)
     }
 
-    /// Decides by the ids that were `found` at [`Plan::place`]. `all_finished` says that no unanswered request can still write.
-    pub(super) fn next(&mut self, length: u64, found: &[&str], all_finished: bool) -> Step {
+    /// Decides by the ids that were `found` at [`Plan::place`]. A request cannot write any more
+    /// once another event has its version, so nothing has to wait for an unanswered one.
+    pub(super) fn next(&mut self, length: u64, found: &[&str]) -> Step {
         let first = self.first.unwrap_or(length);
         let pairs = self.ids.iter().zip(found);
         let stored = pairs.take_while(|(own, found)| own == found).count();
@@ -106,13 +107,9 @@ impl<'a> Plan<'a> {
             return Step::Done(at.saturating_sub(1));
         }
         if at != length {
-            if self.unanswered > 0 && !all_finished {
-                return Step::Unknown;
-            }
             if stored > 0 {
                 return Step::Partial(stored);
             }
-            self.unanswered = 0;
             if self.is_exact() {
                 return Step::WrongVersion;
             }
@@ -120,30 +117,16 @@ impl<'a> Plan<'a> {
         if self.expected == Expected::Exists && length == 0 {
             return Step::WrongVersion;
         }
-        self.first = Some(length - stored as u64);
+        (self.first, self.is_sent) = (Some(length - stored as u64), true);
         Step::Send {
             at: length,
             skip: stored,
         }
     }
 
-    /// Notes that a request is about to be sent.
-    pub(super) fn sending(&mut self) {
-        self.unanswered += 1;
-    }
-
-    /// Notes that the last request has certainly stored nothing.
-    pub(super) fn refused(&mut self) {
-        self.unanswered = self.unanswered.saturating_sub(1);
-        if self.unanswered == 0 && !self.is_exact() {
-            self.first = None;
-        }
-    }
-
-    /// Returns the version with which the append can be repeated, if a request may have stored something.
-    pub(super) fn retry(&self) -> Option<Expected> {
-        let first = self.first.filter(|_| self.unanswered > 0)?;
-        Some(first.checked_sub(1).into())
+    /// Returns the version of the first event, if a request may have stored it or may still do so.
+    pub(super) fn pending(&self) -> Option<u64> {
+        self.first.filter(|_| self.is_sent)
     }
 }
 
@@ -156,8 +139,9 @@ mod tests {
 
     const IDS: [&str; 3] = ["a", "b", "c"];
 
-    /// Runs an append against a store that loses, delays and interrupts requests, while another client appends. Returns the last
-    /// step, and the stream after all delayed requests have arrived.
+    /// Runs an append against a store that loses, delays and interrupts requests, while another client appends.
+    /// The caller sometimes gives up and repeats it. Returns the last step, and the stream after all
+    /// delayed requests have arrived.
     fn run(plan: &mut Plan<'_>, random: &mut StdRng) -> (Step, Vec<&'static str>) {
         let write = |stream: &mut Vec<_>, (at, ids): (u64, &[&'static str])| {
             let fits = stream.len() as u64 == at;
@@ -169,7 +153,7 @@ mod tests {
         let last = loop {
             let length = stream.len() as u64;
             let found: Vec<_> = plan.place(length).map(|at| stream[at as usize]).collect();
-            let step = plan.next(length, &found, delayed.is_empty());
+            let step = plan.next(length, &found);
             let Step::Send { at, skip } = step else {
                 break step;
             };
@@ -179,14 +163,16 @@ mod tests {
                 3 => _ = delayed.pop().map(|request| write(&mut stream, request)),
                 _ => {}
             }
-            plan.sending();
             match random.random_range(0..3) {
                 0 => delayed.push((at, &IDS[skip..])),
                 1 => _ = write(&mut stream, (at, &IDS[skip..random.random_range(skip..=3)])),
                 _ if write(&mut stream, (at, &IDS[skip..])) => {
                     break Step::Done(stream.len() as u64 - 1);
                 }
-                _ => plan.refused(),
+                _ => {}
+            }
+            if random.random_ratio(1, 4) {
+                *plan = Plan::new(plan.expected, IDS.to_vec(), plan.pending());
             }
         };
         for request in delayed {
@@ -206,7 +192,7 @@ mod tests {
                 Expected::Version(0),
             ];
             let expected = all[seed as usize % 4];
-            let mut plan = Plan::new(expected, IDS.to_vec());
+            let mut plan = Plan::new(expected, IDS.to_vec(), None);
             let (step, stream) = run(&mut plan, &mut StdRng::seed_from_u64(seed));
             outcomes.insert(std::mem::discriminant(&step));
             let count = stream.iter().filter(|id| **id != "other").count();
@@ -225,18 +211,16 @@ mod tests {
                 Step::Done(last) => assert_eq!((count, last), (3, first as u64 + 2), "{seed}"),
                 Step::Partial(stored) => assert_eq!(stored, count, "{seed}"),
                 Step::WrongVersion => panic!("{seed}: {stream:?}"),
-                Step::Send { .. } | Step::Unknown => {
-                    assert_eq!(plan.retry(), Some(before), "{seed}")
-                }
+                Step::Send { .. } => assert_eq!(plan.pending(), Some(first as u64), "{seed}"),
             }
         }
-        assert_eq!(outcomes.len(), 5);
+        assert_eq!(outcomes.len(), 4);
     }
 
     #[test]
     fn the_greatest_version_is_wrong() {
-        let mut plan = Plan::new(Expected::Version(u64::MAX), IDS.to_vec());
+        let mut plan = Plan::new(Expected::Version(u64::MAX), IDS.to_vec(), None);
         assert!(plan.place(2).is_empty());
-        assert_eq!(plan.next(2, &[], true), Step::WrongVersion);
+        assert_eq!(plan.next(2, &[]), Step::WrongVersion);
     }
 }

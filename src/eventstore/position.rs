@@ -2,9 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::event::Event;
+
+/// Begins each key of a serialized position that is not the name of a stream.
+const RESERVED: &str = "$beamlink:";
+/// Begins the key for the digest of the event before the position, in version 1 of the format.
+const LAST: &str = "$beamlink:1:last:";
+/// Begins the key for a stream whose own name begins with [`RESERVED`].
+const NEXT: &str = "$beamlink:1:next:";
 
 /// The events that a subscription delivers.
 ///
@@ -52,6 +60,11 @@ impl Selection {
 
 /// The version that comes next in each stream. ExESDB has no order across streams, so a position grows with their number.
 ///
+/// A position from a subscription or from [`Store::end`](super::Store::end) also has a digest of
+/// the id of the last event in each stream, by which a subscription notices a store that was reset.
+/// `==` compares only the versions. In every serde format a position is a map from strings to
+/// integers; `docs/EVENTSTORE.md` describes it.
+///
 /// ```
 /// use beamlink::eventstore::Position;
 ///
@@ -59,9 +72,12 @@ impl Selection {
 /// assert_eq!((position.next("order-7"), position.next("order-8")), (3, 0));
 /// assert_eq!(serde_json::to_string(&position).unwrap(), r#"{"order-7":3}"#);
 /// ```
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct Position(pub(super) BTreeMap<String, u64>);
+#[derive(Debug, Clone, Default)]
+pub struct Position {
+    next: BTreeMap<String, u64>,
+    /// The digest of the event before `next`, if it is known.
+    last: BTreeMap<String, u64>,
+}
 
 impl Position {
     /// Returns the position before the first event of every stream.
@@ -69,15 +85,142 @@ impl Position {
         Position::default()
     }
 
-    /// Lets `stream` continue with the event of this version.
+    /// Lets `stream` continue with the event of this version, whichever event is before it.
     #[must_use]
     pub fn with(mut self, stream: &str, next: u64) -> Position {
-        self.0.insert(stream.to_owned(), next);
+        self.set(stream, next, None);
         self
     }
 
     /// Returns the version with which `stream` continues.
     pub fn next(&self, stream: &str) -> u64 {
-        self.0.get(stream).copied().unwrap_or(0)
+        self.next.get(stream).copied().unwrap_or(0)
+    }
+
+    /// Lets `stream` continue with the version `next`, after the event whose id is `last`.
+    pub(super) fn set(&mut self, stream: &str, next: u64, last: Option<&str>) {
+        self.next.insert(stream.to_owned(), next);
+        match last {
+            Some(id) => self.last.insert(stream.to_owned(), digest(id)),
+            None => self.last.remove(stream),
+        };
+    }
+
+    pub(super) fn streams(&self) -> impl Iterator<Item = &String> {
+        self.next.keys()
+    }
+
+    /// Returns whether the event before the position is known.
+    pub(super) fn knows_last(&self, stream: &str) -> bool {
+        self.next(stream) > 0 && self.last.contains_key(stream)
+    }
+
+    /// Returns whether `event` is the one that was before the position in its stream.
+    pub(super) fn follows(&self, event: &Event) -> bool {
+        self.last.get(&event.stream) == Some(&digest(&event.id))
+    }
+}
+
+/// Returns the low 48 bits of FNV-1a. Formats whose numbers are floats keep that many.
+fn digest(id: &str) -> u64 {
+    let step = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+    id.bytes().fold(0xcbf2_9ce4_8422_2325, step) & 0xffff_ffff_ffff
+}
+
+impl PartialEq for Position {
+    fn eq(&self, other: &Position) -> bool {
+        self.next == other.next
+    }
+}
+
+impl Eq for Position {}
+
+// A format that does not describe itself can load a position of an earlier release only if the type
+// stays a map of integers. So the digests are further entries of that map.
+impl Serialize for Position {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let next = self.next.iter().map(|(stream, next)| {
+            let prefix = if stream.starts_with(RESERVED) {
+                NEXT
+            } else {
+                ""
+            };
+            (format!("{prefix}{stream}"), next)
+        });
+        let last = self.last.iter();
+        let last = last.map(|(stream, digest)| (format!("{LAST}{stream}"), digest));
+        serializer.collect_map(next.chain(last))
+    }
+}
+
+impl<'de> Deserialize<'de> for Position {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Position, D::Error> {
+        let mut position = Position::start();
+        for (key, number) in BTreeMap::<String, u64>::deserialize(deserializer)? {
+            if let Some(stream) = key.strip_prefix(LAST) {
+                position.last.insert(stream.to_owned(), number);
+            } else if let Some(stream) = key.strip_prefix(NEXT) {
+                position.next.insert(stream.to_owned(), number);
+            } else if key.starts_with(RESERVED) {
+                return Err(D::Error::custom(format_args!(
+                    "the position has the unknown key {key:?}: a newer beamlink has saved it"
+                )));
+            } else {
+                position.next.insert(key, number);
+            }
+        }
+        Ok(position)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::rngs::StdRng;
+    use rand::{RngExt as _, SeedableRng as _};
+
+    use super::*;
+    use crate::term::{from_term, to_term};
+
+    #[test]
+    fn the_format_stays() {
+        let mut position: Position = serde_json::from_str(r#"{"order-7":3}"#).unwrap();
+        assert_eq!(position.next("order-7"), 3);
+        assert!(!position.knows_last("order-7"));
+        // FNV-1a of "a" is 0xaf63_dc4c_8601_ec8c.
+        position.set("order-7", 3, Some("a"));
+        let json = r#"{"order-7":3,"$beamlink:1:last:order-7":242221223898252}"#;
+        assert_eq!(serde_json::to_string(&position).unwrap(), json);
+        assert_eq!(position, Position::start().with("order-7", 3));
+        assert!(!position.with("order-7", 3).knows_last("order-7"));
+        let newer = serde_json::from_str::<Position>(r#"{"$beamlink:2:x":1}"#).unwrap_err();
+        assert!(newer.to_string().contains("newer beamlink"), "{newer}");
+    }
+
+    #[test]
+    fn every_position_is_a_map_of_integers_and_comes_back() {
+        let mut random = StdRng::seed_from_u64(1);
+        for _ in 0..500 {
+            let mut position = Position::start();
+            for _ in 0..random.random_range(0..6) {
+                let mut part = || ["", "a", RESERVED, LAST, NEXT][random.random_range(0..5)];
+                let (stream, id) = ([part(), part()].concat(), part());
+                let last = random.random_bool(0.5).then_some(id);
+                position.set(&stream, random.random_range(0..9), last);
+            }
+            let json = serde_json::to_string(&position).unwrap();
+            let flat: BTreeMap<String, u64> = serde_json::from_str(&json).unwrap();
+            assert_eq!(flat.len(), position.next.len() + position.last.len());
+            let term = to_term(&position).unwrap();
+            let loaded: [Position; 2] = [
+                serde_json::from_str(&json).unwrap(),
+                from_term(&term).unwrap(),
+            ];
+            for loaded in loaded {
+                assert_eq!(
+                    (&loaded.next, &loaded.last),
+                    (&position.next, &position.last)
+                );
+            }
+        }
     }
 }

@@ -18,8 +18,8 @@ use crate::runtime::Runtime;
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// Longer times are cut to this one, so that no deadline is past the end of the clock.
 const LONGEST: Duration = Duration::from_secs(24 * 3600);
-/// How many appends may wait at the worker. The requests of all other clients queue behind them.
-const CONCURRENT_APPENDS: usize = 8;
+/// How many writes may be under way. The requests of all other clients queue behind them.
+const CONCURRENT_APPENDS: usize = 32;
 
 /// A node of this program, through which a [`Store`] is reached.
 pub trait LocalNode {
@@ -60,7 +60,9 @@ impl Store {
     /// a visitor reaches them through its peer. Waits for up to 15 s until a peer knows any store.
     ///
     /// # Errors
-    /// Returns [`StoreError::NotConnected`] or [`StoreError::NoStore`], and [`StoreError::Failed`] if a peer does not answer.
+    /// Returns [`StoreError::NotConnected`] or [`StoreError::NoStore`],
+    /// [`StoreError::Unsupported`] for a store of ReckonDB, and [`StoreError::Failed`] if a peer
+    /// does not answer.
     pub async fn open(node: &impl LocalNode, name: &str) -> Result<Store, StoreError> {
         let link = Link::new(node.runtime());
         let no_store = |known| StoreError::NoStore {
@@ -74,7 +76,8 @@ impl Store {
             }
         });
         let stores = stores.await?;
-        let Some(store) = stores.keys().find(|store| store.as_str() == name) else {
+        let Some((store, sighting)) = stores.iter().find(|(store, _)| store.as_str() == name)
+        else {
             return Err(no_store(
                 stores
                     .keys()
@@ -82,6 +85,9 @@ impl Store {
                     .collect(),
             ));
         };
+        if !sighting.is_exesdb {
+            return Err(StoreError::Unsupported(name.to_owned()));
+        }
         let shared = Arc::new(Shared {
             locator: Locator::new(link, store.clone()),
             turns: Turns::default(),

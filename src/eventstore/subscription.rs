@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::error::StoreError;
 use super::event::Event;
+use super::exesdb::Replica;
 use super::locator::PAUSE;
 use super::position::{Position, Selection};
 use super::read::PAGE;
@@ -19,6 +20,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const REST: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(10));
 /// A process that waits for a push ends after this time, even if the poll interval is longer.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
+/// The number of streams whose last id one request asks for.
+const IDS_AT_ONCE: usize = 1000;
 
 impl Store {
     /// Follows the selected events from a position. The store keeps no record of the subscription.
@@ -46,7 +49,20 @@ impl Store {
     pub async fn end(&self, selection: &Selection) -> Result<Position, StoreError> {
         let stream = selection.stream.as_deref();
         let lengths = self.on_leader(|leader| async move { leader.lengths(stream).await });
-        lengths.await.map(Position)
+        let lengths = lengths.await?;
+        let mut position = Position::start();
+        let mut places = Vec::new();
+        for (stream, length) in &lengths {
+            position.set(stream, *length, None);
+            places.extend(length.checked_sub(1).map(|last| (stream.as_str(), last)));
+        }
+        for places in places.chunks(IDS_AT_ONCE) {
+            let ids = self.on_leader(|leader| async move { leader.ids(places).await });
+            for (&(stream, last), id) in places.iter().zip(ids.await?) {
+                position.set(stream, last + 1, id.as_deref());
+            }
+        }
+        Ok(position)
     }
 }
 
@@ -98,26 +114,28 @@ impl Subscription {
     }
 
     /// Returns whether the subscription has delivered each selected event that the store had when
-    /// it last looked. It is `false` before the first look and after an error.
+    /// it last looked. It is `false` before the first look, after an error, and while a stream
+    /// lacks events that the position has passed.
     ///
     /// Only [`Subscription::next`] looks, and skips events of other types. So ask after a call of
     /// it has returned or has been dropped, for example by a timeout.
     pub fn is_caught_up(&self) -> bool {
         let is_wanted = |event| self.selection.accepts(event);
-        self.has_scanned && self.behind.is_empty() && !self.page.iter().any(is_wanted)
+        let is_read = self.has_scanned && self.behind.is_empty() && self.shrunk.is_empty();
+        is_read && !self.page.iter().any(is_wanted)
     }
 
     /// Waits for the next event. No event is lost if the future is dropped, so it can be used in `tokio::select!`.
     ///
     /// # Errors
     /// Fails if no leader answers in time, and once with [`StoreError::Shrunk`] for each stream that has lost events. The next call
-    /// continues from the same position.
+    /// continues from the same position. It delivers nothing of such a stream until
+    /// the lost events are back.
     pub async fn next(&mut self) -> Result<Event, StoreError> {
         loop {
             if let Some(event) = self.page.pop_front() {
-                self.position
-                    .0
-                    .insert(event.stream.clone(), event.version + 1);
+                let next = event.version + 1;
+                self.position.set(&event.stream, next, Some(&event.id));
                 if self.selection.accepts(&event) {
                     return Ok(event);
                 }
@@ -139,8 +157,25 @@ impl Subscription {
     /// Reads a page of the first stream that is behind, and then lets the other streams have their turn.
     async fn read(&mut self, stream: String, length: u64) -> Result<(), StoreError> {
         let position = self.position.next(&stream);
-        if length < position {
-            self.behind.pop_front();
+        // The event before the position shows whether this is still the same stream.
+        let start = position - u64::from(self.position.knows_last(&stream));
+        let size = if self.shrunk.contains(&stream) {
+            0
+        } else {
+            PAGE
+        };
+        let (name, end) = (&stream, position.saturating_add(size).min(length));
+        let page = if length < position {
+            Ok(Vec::new())
+        } else {
+            let read = |leader: Replica| async move { leader.events(name, start..end).await };
+            self.store.on_leader(read).await
+        };
+        // After an error, the next scan finds the stream again.
+        self.behind.pop_front();
+        let mut page = VecDeque::from(page?);
+        let last = (start < position).then(|| page.pop_front()).flatten();
+        if length < position || last.is_some_and(|event| !self.position.follows(&event)) {
             if self.shrunk.insert(stream.clone()) {
                 return Err(StoreError::Shrunk {
                     stream,
@@ -150,14 +185,7 @@ impl Subscription {
             }
             return Ok(());
         }
-        let (name, end) = (&stream, position.saturating_add(PAGE).min(length));
-        let page = self
-            .store
-            .on_leader(|leader| async move { leader.events(name, position..end).await });
-        let page = page.await;
-        // After an error, the next scan finds the stream again.
-        self.behind.pop_front();
-        self.page = page?.into();
+        self.page = page;
         self.shrunk.remove(&stream);
         if end < length {
             self.behind.push_back((stream, length));
@@ -187,12 +215,14 @@ impl Subscription {
         // The leader writes nothing while it lists streams, so scans should take only a twentieth of its time.
         self.rest_until = Instant::now() + (taken * 20).clamp(REST.0, REST.1);
         (self.is_due, self.has_scanned) = (false, true);
-        for seen in self.position.0.keys() {
+        for seen in self.position.streams() {
             if stream.is_none_or(|stream| stream == seen) && !lengths.contains_key(seen) {
                 lengths.insert(seen.clone(), 0);
             }
         }
-        lengths.retain(|stream, length| *length != self.position.next(stream));
+        lengths.retain(|stream, length| {
+            *length != self.position.next(stream) || self.shrunk.contains(stream)
+        });
         self.behind = lengths.into_iter().collect();
         Ok(())
     }

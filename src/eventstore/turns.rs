@@ -1,45 +1,68 @@
-//! Lets one task at a time append to a stream, and remembers a request that was not answered.
+//! Lets one task at a time append to a stream, and remembers appends whose outcome is unknown.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::{Mutex as Queue, OwnedMutexGuard};
-use tokio::time::Instant;
 
-use crate::NodeName;
 use crate::lock::Lock;
 
-/// An append that a node may still be writing.
-#[derive(Debug)]
-pub(super) struct Unanswered {
-    pub(super) node: NodeName,
-    /// When a task first waited for it although another node was the leader.
-    pub(super) awaited_since: Option<Instant>,
-}
-
-/// The right to append to a stream. Its content outlives a task that is cancelled.
-pub(super) type Turn = OwnedMutexGuard<Option<Unanswered>>;
+/// How many appends of unknown outcome are remembered.
+const MOST_PENDING: usize = 10_000;
 
 #[derive(Debug, Default)]
-pub(super) struct Turns(Mutex<HashMap<String, Arc<Queue<Option<Unanswered>>>>>);
+pub(super) struct Turns {
+    queues: Mutex<HashMap<String, Arc<Queue<()>>>>,
+    /// The oldest comes first.
+    pending: Mutex<VecDeque<Pending>>,
+}
+
+/// An append that was sent, and may be stored now or later.
+#[derive(Debug)]
+struct Pending {
+    stream: String,
+    /// The id of its first event.
+    id: String,
+    /// The version that this event was given.
+    version: u64,
+}
 
 impl Turns {
     /// Waits until the tasks that asked earlier for this stream are done.
-    pub(super) async fn take(&self, stream: &str) -> Turn {
+    pub(super) async fn take(&self, stream: &str) -> OwnedMutexGuard<()> {
         self.queue(stream).lock_owned().await
     }
 
-    fn queue(&self, stream: &str) -> Arc<Queue<Option<Unanswered>>> {
-        let mut streams = self.0.lock().unpoisoned();
+    fn queue(&self, stream: &str) -> Arc<Queue<()>> {
+        let mut streams = self.queues.lock().unpoisoned();
         // Idle streams are removed only when the table is full, so that an append takes constant time on average.
         if streams.len() == streams.capacity() {
-            streams.retain(|_, queue| {
-                Arc::strong_count(queue) > 1 || queue.try_lock().is_ok_and(|turn| turn.is_some())
-            });
+            streams.retain(|_, queue| Arc::strong_count(queue) > 1);
             let busy = streams.len();
             streams.reserve(busy);
         }
         streams.entry(stream.to_owned()).or_default().clone()
+    }
+
+    /// Returns the version for which the event `id` was sent, if the outcome is unknown.
+    pub(super) fn pending(&self, stream: &str, id: &str) -> Option<u64> {
+        let all = self.pending.lock().unpoisoned();
+        let found = all.iter().find(|one| one.id == id && one.stream == stream);
+        found.map(|one| one.version)
+    }
+
+    /// Notes the version for which the event `id` is sent, or with `None` that the outcome is known.
+    pub(super) fn set_pending(&self, stream: &str, id: &str, version: Option<u64>) {
+        let mut all = self.pending.lock().unpoisoned();
+        all.retain(|one| one.id != id || one.stream != stream);
+        all.extend(version.map(|version| Pending {
+            stream: stream.to_owned(),
+            id: id.to_owned(),
+            version,
+        }));
+        if all.len() > MOST_PENDING {
+            all.pop_front();
+        }
     }
 }
 
@@ -51,15 +74,26 @@ mod tests {
     async fn only_idle_streams_are_forgotten() {
         let turns = Turns::default();
         let _held = turns.take("held").await;
-        *turns.take("unanswered").await = Some(Unanswered {
-            node: "a@host".parse().unwrap(),
-            awaited_since: None,
-        });
         for number in 0..1000 {
             turns.take(&number.to_string()).await;
         }
-        assert!(turns.0.lock().unwrap().len() < 20);
+        assert!(turns.queues.lock().unwrap().len() < 20);
         assert!(turns.queue("held").try_lock().is_err());
-        assert!(turns.take("unanswered").await.is_some());
+    }
+
+    #[test]
+    fn the_oldest_pending_append_is_forgotten_first() {
+        let turns = Turns::default();
+        let full = (0..MOST_PENDING).map(|number| Pending {
+            stream: "s".to_owned(),
+            id: number.to_string(),
+            version: 7,
+        });
+        turns.pending.lock().unwrap().extend(full);
+        turns.set_pending("other", "1", Some(8));
+        turns.set_pending("s", "2", None);
+        let versions = ["0", "1", "2"].map(|id| turns.pending("s", id));
+        assert_eq!(versions, [None, Some(7), None]);
+        assert_eq!(turns.pending("other", "1"), Some(8));
     }
 }

@@ -1,4 +1,5 @@
-//! 10,000 events from 20 tasks in 50 streams, while workers and the leader's node are killed.
+//! 10,000 events from 20 tasks in 50 streams, while the leadership moves, and while
+//! workers, the processes that write and the leader's node are killed.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -59,9 +60,21 @@ fn chaos(ground: &mut Ground) {
         for events in moments {
             let leader = leader_at(ground, events);
             ground.ask(leader, "Process.exit(worker(), :kill)");
+            ground.wait(leader, "kill_requests() > 0");
         }
     };
-    kill_workers(ground, [1000, 2000, 3000]);
+    kill_workers(ground, [500, 1000, 1500]);
+    for events in [2000, 2300, 2600, 2900] {
+        let leader = leader_at(ground, events);
+        ground.wait((leader + 1) % 3, "take_over()");
+    }
+    let leader = leader_at(ground, 3200);
+    ground.ask(leader, "Process.exit(log(), :kill)");
+    // The stand-in would lose its data with this process.
+    if ground.cluster.is_real() {
+        let leader = leader_at(ground, 3600);
+        ground.ask(leader, "Process.exit(Process.whereis(:reg_gh), :kill)");
+    }
     let leader = leader_at(ground, 4000);
     ground.cluster.members.remove(leader).kill9();
 
@@ -101,8 +114,8 @@ fn chaos(ground: &mut Ground) {
     eprintln!(
         "{acknowledged} acknowledged, {stored} stored and delivered, in {taken:.1?}; the slowest append took {slowest:.1?}"
     );
-    // Each of the seven faults can fail one append of each task, with three events at most.
-    assert!(acknowledged >= EVENTS - 7 * TASKS * 3);
+    // A majority runs at all times, so the client finds out every outcome.
+    assert_eq!((acknowledged, stored), (EVENTS, EVENTS));
 }
 
 fn count(streams: &Streams) -> usize {
@@ -115,10 +128,10 @@ async fn write(store: Store, task: usize, progress: Arc<AtomicUsize>) -> Vec<App
     let mut appends = Vec::new();
     while left.len() > 0 {
         let ids: Vec<_> = left.by_ref().take(random.random_range(1..=3)).collect();
-        let (stream, begin) = (
-            format!("s{}", random.random_range(0..STREAMS)),
-            Instant::now(),
-        );
+        // One stream gets four times as many events, so that the clients often race for it.
+        let number = random.random_range(0..STREAMS + 3);
+        let number = if number < STREAMS { number } else { 0 };
+        let (stream, begin) = (format!("s{number}"), Instant::now());
         let result = store
             .append(&stream, Expected::Any, events(&ids.join(" ")))
             .await;
@@ -166,7 +179,10 @@ fn check(appends: &[Appended], stored: &Streams) -> usize {
             .filter(|id| ids.contains(id))
             .cloned()
             .collect();
-        assert!(ids.starts_with(&found), "{ids:?} are stored as {found:?}");
+        assert!(
+            found.is_empty() || found == *ids,
+            "{ids:?} are stored as {found:?}"
+        );
         match result {
             Ok(version) => {
                 assert!(
@@ -176,7 +192,6 @@ fn check(appends: &[Appended], stored: &Streams) -> usize {
                 assert!(versions.insert(stream, version) < Some(version));
                 acknowledged += ids.len();
             }
-            Err(AppendError::Partial { stored }) => assert_eq!(found.len(), *stored),
             Err(error) => assert!(
                 error.may_be_stored() || found.is_empty(),
                 "{ids:?}: {error}"

@@ -7,9 +7,10 @@ use beamlink::eventstore::{
     AppendError, NewEvent, Pages, Payload, Position, Selection, Store, StoreError,
 };
 use futures_util::TryStreamExt as _;
+use interop::BeamNode;
 use serde::{Deserialize, Serialize};
 
-use crate::ground::{Ground, on_ground};
+use crate::ground::{Ground, events, eventually, on_ground, start};
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Measured {
@@ -28,8 +29,12 @@ fn a_healthy_store() {
             harmful_requests_are_refused,
             subscriptions_need_no_pushes,
             a_push_is_only_a_hint,
+            a_stream_that_was_reset_and_has_grown_is_reported,
+            large_appends_are_complete,
+            reckon_db_is_refused,
             the_store_has_the_faults_that_the_client_avoids,
             crate::commands::the_page_gets_the_number_of_streams,
+            a_leader_that_has_left_gets_no_appends,
         ],
     );
 }
@@ -84,6 +89,8 @@ fn elixir_and_rust_read_each_other(ground: &mut Ground) {
     let seen = ground.ask(leader, r#"Enum.map(read("both"), & &1.data)"#);
     assert_eq!(seen, r#"[%{degrees: 21}, "{\"degrees\":21}"]"#);
     ground.ask(leader, r#"append("both", <<255>>)"#);
+    let shapes = r#"read("both") |> Enum.uniq_by(&shape/1) |> length()"#;
+    assert_eq!(ground.ask(leader, shapes), "1");
     let read = ground.run(ground.store.read("both").all()).unwrap();
     assert_eq!(NewEvent::from(read[1].clone()), events[1]);
     assert_eq!(read[2].id, "<<255>>");
@@ -184,10 +191,100 @@ fn a_push_is_only_a_hint(ground: &mut Ground) {
         assert_eq!(ground.run(events.next()).unwrap().id, id);
         assert_eq!(events.is_caught_up(), id == "a");
     }
-    ground.wait(leader, &format!("{listeners} != []"));
+    // A late push of these events ends the listener, and only `next` starts another one.
+    eventually(|| {
+        let wait = Duration::from_millis(100);
+        let next = ground.run(async { tokio::time::timeout(wait, events.next()).await });
+        assert!(next.is_err(), "{next:?}");
+        (ground.ask(leader, listeners) != "[]").then_some(())
+    });
     ground.ask(leader, r#"append("pushed", "b"); push("never stored")"#);
     let next = ground.run(async { tokio::time::timeout(interval / 2, events.next()).await });
     assert_eq!(next.unwrap().unwrap().id, "b");
+}
+
+fn a_stream_that_was_reset_and_has_grown_is_reported(ground: &mut Ground) {
+    let selection = Selection::stream("reset");
+    // Deleting a stream would crash the real khepri once ExESDB has registered its triggers.
+    let overwrite = |ground: &mut Ground, ids: &str| {
+        let leader = ground.leader();
+        ground.ask(leader, &format!(r#"overwrite("reset", ~w({ids}))"#));
+    };
+    let resume = |ground: &Ground, json: &str| {
+        let position = serde_json::from_str(json).unwrap();
+        ground.store.subscribe(selection.clone(), position)
+    };
+    let shrunk = Err(StoreError::Shrunk {
+        stream: "reset".to_owned(),
+        length: 5,
+        position: 3,
+    });
+    ground.append("reset", NoStream, "a b c").unwrap();
+    let mut running = resume(ground, r#"{"reset":2}"#);
+    assert_eq!(ground.run(running.next()).unwrap().id, "c");
+    let end = ground.run(ground.store.end(&selection)).unwrap();
+    let saved = [running.position(), &end].map(|at| serde_json::to_string(at).unwrap());
+
+    overwrite(ground, "v w x");
+    ground.append("reset", Any, "y z").unwrap();
+    for json in &saved {
+        assert_eq!(ground.run(resume(ground, json).next()), shrunk);
+    }
+    let mut accepted = ground
+        .store
+        .subscribe(selection.clone(), end.with("reset", 3));
+    assert_eq!(ground.run(accepted.next()).unwrap().id, "y");
+
+    assert_eq!(ground.run(running.next()), shrunk);
+    let wait = Duration::from_millis(700);
+    let held = ground.run(async { tokio::time::timeout(wait, running.next()).await });
+    assert!(held.is_err() && !running.is_caught_up(), "{held:?}");
+
+    // An import restores the same ids.
+    overwrite(ground, "a b c d e");
+    assert_eq!(ground.run(running.next()).unwrap().id, "d");
+    assert_eq!(
+        ground.run(resume(ground, &saved[0]).next()).unwrap().id,
+        "d"
+    );
+}
+
+fn large_appends_are_complete(ground: &mut Ground) {
+    let large = NewEvent::new("large", &"x".repeat(3 << 20)).unwrap();
+    let mut sent = events("a b c");
+    for event in &mut sent {
+        event.data = large.data.clone();
+    }
+    let store = &ground.store;
+    assert_eq!(ground.run(store.append("large", NoStream, &sent)), Ok(2));
+    let read = ground.run(store.read("large").all()).unwrap();
+    assert!(read.into_iter().map(NewEvent::from).eq(sent));
+    let ids: Vec<String> = (0..1000).map(|number| number.to_string()).collect();
+    assert_eq!(ground.append("many", NoStream, &ids.join(" ")), Ok(999));
+    assert_eq!(ground.ids("many"), ids.join(" "));
+}
+
+fn reckon_db_is_refused(ground: &mut Ground) {
+    let options = ground.cluster.named("reckon");
+    let mut reckon = BeamNode::start(options).unwrap();
+    reckon.value("Fixture.EventStore.start_reckon_db()");
+    let error = ground.run(async {
+        let node = start("reckon", ground.epmd.port(), reckon.name()).await;
+        Store::open(&node, "reg_gh").await.unwrap_err().to_string()
+    });
+    assert!(error.contains("ReckonDB is not supported"), "{error}");
+}
+
+/// A member leaves at SIGTERM. After its start it leads a store of its own, and deletes that store
+/// when it joins the others.
+fn a_leader_that_has_left_gets_no_appends(ground: &mut Ground) {
+    ground.append("left", Any, "a").unwrap();
+    let leader = ground.leader();
+    ground.ask(leader, ":khepri_cluster.reset(:reg_gh)");
+    ground.wait(leader, "leader?()");
+    assert_eq!(ground.append("left", Any, "b"), Ok(1));
+    let stored = r#"match?({:ok, _}, :khepri.get(:reg_gh, [:streams, "left", "000001"]))"#;
+    ground.wait((leader + 1) % 3, stored);
 }
 
 /// On the real ExESDB, this shows that the stand-in has the right faults.

@@ -3,21 +3,20 @@
 use std::time::Duration;
 
 use beamlink::eventstore::Expected::{Any, Version};
-use beamlink::eventstore::{AppendError, StoreError};
+use beamlink::eventstore::{AppendError, Store, StoreError};
 use interop::BeamNode;
 use tokio::task::JoinHandle;
 
-use crate::ground::{Ground, events, eventually, on_ground};
+use crate::ground::{Ground, LIMIT, events, eventually, on_ground};
 
 #[test]
 fn a_failing_store() {
     on_ground(
         "a_failing_store",
         &[
-            a_request_that_died_with_the_worker_is_sent_again,
-            a_request_that_outlives_the_worker_is_stored_once,
-            an_unknown_outcome_can_be_repeated,
-            a_former_leader_finishes_first,
+            a_request_whose_process_is_killed_is_stored_once,
+            an_unknown_outcome_stays_unknown_until_it_is_known,
+            two_requests_for_one_version_do_not_overwrite_each_other,
             nothing_is_sent_without_a_quorum,
             lost_connections_are_made_again,
             the_leader_dies_with_a_request,
@@ -28,16 +27,29 @@ fn a_failing_store() {
 
 type Appending = JoinHandle<Result<u64, AppendError>>;
 
-/// Appends `a`, suspends a process of the leader, and begins an append of `b` and `c` that waits there.
-fn hold(ground: &mut Ground, stream: &'static str, process: &str) -> (usize, Appending) {
+/// Suspends or resumes the write-ahead logs of all members.
+fn logs(ground: &mut Ground, action: &str) {
+    for member in 0..ground.cluster.members.len() {
+        ground.ask(member, &format!(":sys.{action}(log())"));
+    }
+}
+
+/// Begins an append, and waits until its events are at the suspended log of the leader.
+fn begin(ground: &mut Ground, store: Store, stream: &'static str, ids: &'static str) -> Appending {
+    let (leader, events) = (ground.leader(), events(ids));
+    let held = format!("holds?(log(), {:?})", events[0].id);
+    let append = async move { store.append(stream, Any, events).await };
+    let append = ground.tokio.spawn(append);
+    ground.wait(leader, &held);
+    append
+}
+
+/// Appends `a`, suspends the logs, and begins an append of `held` and `c`.
+fn hold(ground: &mut Ground, stream: &'static str) -> (usize, Appending) {
     ground.append(stream, Any, "a").unwrap();
-    let (leader, store) = (ground.leader(), ground.store.clone());
-    ground.ask(leader, &format!(":sys.suspend({process})"));
-    let append = ground
-        .tokio
-        .spawn(async move { store.append(stream, Any, events("b c")).await });
-    ground.wait(leader, &format!("called?({process})"));
-    (leader, append)
+    logs(ground, "suspend");
+    let append = begin(ground, ground.store.clone(), stream, "held c");
+    (ground.leader(), append)
 }
 
 /// Appends `x` with a short time limit until the error is the `wanted` one. On a loaded machine the time may be up earlier.
@@ -58,55 +70,51 @@ fn fail(ground: &Ground, stream: &str, wanted: impl Fn(&AppendError) -> bool) {
     });
 }
 
-fn a_request_that_died_with_the_worker_is_sent_again(ground: &mut Ground) {
-    let (leader, append) = hold(ground, "died", "worker()");
-    ground.ask(leader, "Process.exit(worker(), :kill)");
+fn a_request_whose_process_is_killed_is_stored_once(ground: &mut Ground) {
+    let (leader, append) = hold(ground, "lives");
+    assert_ne!(ground.ask(leader, "kill_requests()"), "0");
+    logs(ground, "resume");
     assert_eq!(ground.run(append).unwrap(), Ok(2));
-    assert_eq!(ground.ids("died"), "a b c");
+    assert_eq!(ground.ids("lives"), "a held c");
 }
 
-fn a_request_that_outlives_the_worker_is_stored_once(ground: &mut Ground) {
-    let (leader, append) = hold(ground, "lives", r#"writer("lives")"#);
-    ground.ask(
-        leader,
-        r#"Process.exit(worker(), :kill); :sys.resume(writer("lives"))"#,
-    );
-    assert_eq!(ground.run(append).unwrap(), Ok(2));
-    assert_eq!(ground.ids("lives"), "a b c");
-}
-
-fn an_unknown_outcome_can_be_repeated(ground: &mut Ground) {
+fn an_unknown_outcome_stays_unknown_until_it_is_known(ground: &mut Ground) {
+    let retry = Version(0);
+    let is_unknown = |error: &AppendError| match error {
+        AppendError::Unknown { retry: given, .. } => *given == retry,
+        _ => false,
+    };
+    let repeat = |ground: &Ground, millis, expected| {
+        let store = ground.store.with_timeout(Duration::from_millis(millis));
+        let append = ground.run(async { store.append("late", expected, events("x")).await });
+        append.unwrap_err()
+    };
     ground.append("late", Any, "a").unwrap();
-    let leader = ground.leader();
-    ground.ask(leader, ":sys.suspend(worker())");
-    fail(ground, "late", |error| {
-        matches!(
-            error,
-            AppendError::Unknown {
-                retry: Version(0),
-                ..
-            }
-        )
-    });
+    logs(ground, "suspend");
+    fail(ground, "late", is_unknown);
+    // Without any time, the repeated append sends nothing itself.
+    for (millis, expected) in [(500, retry), (0, retry), (0, Any)] {
+        let error = repeat(ground, millis, expected);
+        assert!(is_unknown(&error), "{millis} ms, {expected}: {error}");
+    }
     assert_eq!(ground.run(ground.store.version("late")), Ok(Some(0)));
-    ground.ask(leader, ":sys.resume(worker())");
-    assert_eq!(ground.ids("late"), "a x");
-    assert_eq!(ground.append("late", Version(0), "x"), Ok(1));
-    assert_eq!(ground.ids("late"), "a x");
+    logs(ground, "resume");
+    assert_eq!(ground.append("late", Any, "y"), Ok(2));
+    assert_eq!(ground.append("late", Any, "x"), Ok(1));
+    assert_eq!(ground.append("late", retry, "x"), Ok(1));
+    assert_eq!(ground.ids("late"), "a x y");
+    assert!(!repeat(ground, 0, Any).may_be_stored());
 }
 
-fn a_former_leader_finishes_first(ground: &mut Ground) {
-    let (former, append) = hold(ground, "moved", "worker()");
-    append.abort();
-    ground.wait((former + 1) % 3, "take_over()");
-    // This succeeds only through the new leader, because the worker of the former one is suspended.
-    assert_eq!(ground.append("unaffected", Any, "a"), Ok(0));
-    fail(ground, "moved", |error| {
-        matches!(error, AppendError::NotStored(StoreError::Unfinished(_)))
-    });
-    ground.ask(former, ":sys.resume(worker())");
-    assert_eq!(ground.append("moved", Any, "d"), Ok(3));
-    assert_eq!(ground.ids("moved"), "a b c d");
+fn two_requests_for_one_version_do_not_overwrite_each_other(ground: &mut Ground) {
+    let other = ground.run(Store::open(&ground.node, "reg_gh")).unwrap();
+    let (_, first) = hold(ground, "raced");
+    // The third event would fit after the two of the first request.
+    let second = begin(ground, other.with_timeout(LIMIT), "raced", "second e f");
+    logs(ground, "resume");
+    assert_eq!(ground.run(first).unwrap(), Ok(2));
+    assert_eq!(ground.run(second).unwrap(), Ok(5));
+    assert_eq!(ground.ids("raced"), "a held c second e f");
 }
 
 fn nothing_is_sent_without_a_quorum(ground: &mut Ground) {
@@ -127,10 +135,11 @@ fn lost_connections_are_made_again(ground: &mut Ground) {
 }
 
 fn the_leader_dies_with_a_request(ground: &mut Ground) {
-    let (leader, append) = hold(ground, "killed", "worker()");
+    let (leader, append) = hold(ground, "killed");
     ground.cluster.members.remove(leader).kill9();
+    logs(ground, "resume");
     assert_eq!(ground.run(append).unwrap(), Ok(2));
-    assert_eq!(ground.ids("killed"), "a b c");
+    assert_eq!(ground.ids("killed"), "a held c");
 
     let leader = ground.leader();
     ground.cluster.members.remove(1 - leader).kill9();

@@ -84,8 +84,8 @@ fn imported(expression: &str) -> String {
     format!("import Fixture.EventStore, warn: false; {expression}")
 }
 
-/// Starts a hidden node that is given one peer, and opens the store.
-pub(crate) async fn open(name: &str, epmd_port: u16, peer: &str) -> (Node, Store) {
+/// Starts a hidden node that is given one peer.
+pub(crate) async fn start(name: &str, epmd_port: u16, peer: &str) -> Node {
     let builder = Node::builder(&format!("remsh_{name}@localhost"))
         .cookie(Cookie::new(COOKIE))
         .epmd(EpmdMode::External)
@@ -93,7 +93,12 @@ pub(crate) async fn open(name: &str, epmd_port: u16, peer: &str) -> (Node, Store
         .dist_address([127, 0, 0, 1].into())
         .peer(peer.parse().unwrap())
         .hidden(true);
-    let node = builder.start().await.unwrap();
+    builder.start().await.unwrap()
+}
+
+/// Starts such a node, and opens the store.
+pub(crate) async fn open(name: &str, epmd_port: u16, peer: &str) -> (Node, Store) {
+    let node = start(name, epmd_port, peer).await;
     // The store has to wait for the connection, although the node is named as visitors are.
     let store = Store::open(&node, "reg_gh").await.unwrap();
     (node, store.with_timeout(LIMIT))

@@ -48,24 +48,21 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
         );
     }
     // The speed of the stand-in says little about that of ExESDB, so its rows have no target.
-    let (kind, targets) = if store.is_real() {
-        ("ExESDB", vec![Target::at_least(1.0).times([ELIXIR])])
+    let kind = if store.is_real() {
+        "ExESDB"
     } else {
-        ("stand-in", Vec::new())
+        "stand-in"
     };
     let rows = [
-        ("appends by 1 task", single),
-        (&*format!("appends by {TASKS} tasks"), many),
-        ("reads in pages of 200", reads),
+        ("appends by 1 task", single, 1.0),
+        (&*format!("appends by {TASKS} tasks"), many, 1.5),
+        ("reads in pages of 200", reads, 1.0),
     ]
-    .map(|(what, cells)| {
-        Row::new(
-            "eventstore",
-            format!("{what}, {kind}"),
-            "events/s",
-            cells,
-            targets.clone(),
-        )
+    .map(|(what, cells, ratio)| {
+        let target = Target::at_least(ratio).times([ELIXIR]);
+        let targets = store.is_real().then_some(target).into_iter().collect();
+        let name = format!("{what}, {kind}");
+        Row::new("eventstore", name, "events/s", cells, targets)
     });
     Ok(Vec::from(rows).into())
 }
