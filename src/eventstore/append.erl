@@ -1,5 +1,5 @@
 %% Appends `Events`, a list of `{Version, Key, NewEvent}`, if `Stream` has exactly `Length` events.
-%% Returns `stored`, `wrong_version` or an error.
+%% Returns `{stored, NumberOfMembers}`, `wrong_version` or an error.
 %%
 %% The check and all writes are one Ra command, so they are atomic, and no event is overwritten.
 %% The transaction consists of exported functions: khepri would compile any other fun, and would
@@ -36,7 +36,7 @@ Results =
             end
     end,
 case [Result || Result <- Results, Result =/= ok] of
-    [] -> stored;
+    [] -> {stored, length(ra_leaderboard:lookup_members(Store))};
     [{error, {khepri, _, #{node_path := [streams, Stream]}}} | _] -> wrong_version;
     [Failed | _] -> Failed
 end.

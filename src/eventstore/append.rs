@@ -59,25 +59,27 @@ impl Store {
         };
         let turn = timeout(self.timeout, shared.turns.take(stream)).await;
         let ids = events.iter().map(|event| &*event.id).collect();
-        let append = Append {
+        let mut append = Append {
             store: self,
             stream,
             id: &first.id,
             expected,
             events,
             plan: Plan::new(expected, ids, shared.turns.pending(stream, &first.id)),
+            last_length: None,
         };
         let too_late = StoreError::Timeout(self.timeout);
-        let Ok(_turn) = turn else {
+        let Ok(mut turn) = turn else {
             return append.give_up(too_late);
         };
+        append.last_length = turn.take();
         let append = Mutex::new(append);
         let left = self.timeout.saturating_sub(begin.elapsed());
         let attempt = || async { append.lock().await.attempt().await };
         let outcome = persist(&shared.locator.link, left, attempt).await;
         shared.appended.send_replace(());
         match outcome {
-            Ok(outcome) => outcome,
+            Ok(outcome) => outcome.inspect(|version| *turn = version.checked_add(1)),
             Err(StoreError::Timeout(_)) => append.into_inner().give_up(too_late),
             Err(cause) => append.into_inner().give_up(cause),
         }
@@ -92,6 +94,8 @@ struct Append<'a> {
     expected: Expected,
     events: &'a [NewEvent],
     plan: Plan<'a>,
+    /// The stream had at least so many events after the last append.
+    last_length: Option<u64>,
 }
 
 impl Append<'_> {
@@ -109,6 +113,10 @@ impl Append<'_> {
     async fn attempt(&mut self) -> Result<Outcome, StoreError> {
         let (shared, stream) = (&self.store.shared, self.stream);
         let _permit = shared.appends.acquire().await;
+        if let Some(version) = self.send_at_once().await? {
+            shared.turns.set_pending(stream, self.id, None);
+            return Ok(Ok(version));
+        }
         let outcome = loop {
             let leader = self.store.leader().await?;
             let length = leader.length(stream).await?;
@@ -117,9 +125,6 @@ impl Append<'_> {
             let found: Vec<&str> = found.iter().map_while(Option::as_deref).collect();
             match self.plan.next(length, &found) {
                 Step::Send { at, skip } => {
-                    // This is noted first, because the future may be dropped while it waits.
-                    let first = self.plan.pending();
-                    shared.turns.set_pending(stream, self.id, first);
                     if let Some(version) = self.send(&leader, at, skip).await? {
                         break Ok(version);
                     }
@@ -138,6 +143,25 @@ impl Append<'_> {
         Ok(outcome)
     }
 
+    /// Tries the first request without asking for a confirmation, if the leader had one a moment
+    /// ago. The store checks the version itself, so an outdated length can only make it refuse.
+    async fn send_at_once(&mut self) -> Result<Option<u64>, StoreError> {
+        let locator = &self.store.shared.locator;
+        let leader = locator.recent_leader(self.store.timeout / 2);
+        let Some(leader) = leader.filter(|_| self.plan.pending().is_none()) else {
+            return Ok(None);
+        };
+        let is_expected = |length: &u64| self.expected == length.checked_sub(1).into();
+        let length = match self.last_length.filter(is_expected) {
+            Some(length) => length,
+            None => leader.length(self.stream).await?,
+        };
+        match self.plan.next(length, &[]) {
+            Step::Send { at, skip } => self.send(&leader, at, skip).await,
+            _ => Ok(None),
+        }
+    }
+
     /// Writes all events but the first `skip` from the version `at` on. Returns the version of the
     /// last one, or `None` if the stream has another length. Even then they may be stored: khepri
     /// repeats a command whose leader went down, and reports the result of the repetition.
@@ -147,6 +171,9 @@ impl Append<'_> {
         mut at: u64,
         skip: usize,
     ) -> Result<Option<u64>, StoreError> {
+        // This is noted first, because the future may be dropped while it waits.
+        let turns = &self.store.shared.turns;
+        turns.set_pending(self.stream, self.id, self.plan.pending());
         let mut left = self.events.get(skip..).unwrap_or_default();
         while !left.is_empty() {
             let (events, rest) = left.split_at(fitting(left));

@@ -1,8 +1,9 @@
 //! The requests to ExESDB 0.11, and to khepri and ra, in which it keeps its data.
 //!
 //! Reads do not use the gateway worker. It reports a failed read as an empty stream, drops events that it cannot fetch, and leaves
-//! a process with a global name behind for each stream that was read. Appends do not use it either: it waits for one commit at a
-//! time, and its writer checks the version and then overwrites whatever has been stored since.
+//! a process with a global name behind for each stream that was read. Appends do not use it
+//! either: it waits for one commit at a time, and its writer checks the version and then overwrites
+//! whatever has been stored since.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -66,6 +67,8 @@ pub(super) struct Replica {
     pub(super) node: NodeName,
     /// The time limit for a read or a write.
     pub(super) limit: Duration,
+    /// The number of members that the client knows.
+    pub(super) members: usize,
 }
 
 impl Replica {
@@ -143,12 +146,16 @@ impl Replica {
     }
 
     /// Checks that a majority follows this node now, and that the node has applied all acknowledged
-    /// writes. The store must have kept most of its `members`: a node that was restarted leads a
-    /// store of its own, and deletes that store when it joins the others.
-    pub(super) async fn confirm_leader(&self, members: usize) -> Result<(), StoreError> {
-        let answer = self.within(AT_ONCE).evaluate(CONFIRM, vec![]).await?;
-        match answer.as_int().map(usize::try_from) {
-            Some(Ok(count)) if count > members / 2 => Ok(()),
+    /// writes.
+    pub(super) async fn confirm_leader(&self) -> Result<(), StoreError> {
+        self.check_members(&self.within(AT_ONCE).evaluate(CONFIRM, vec![]).await?)
+    }
+
+    /// Checks that the store on this node has most of the known members. A node that was restarted
+    /// leads a store of its own, and deletes that store when it joins the others.
+    fn check_members(&self, count: &Term) -> Result<(), StoreError> {
+        match count.as_int().map(usize::try_from) {
+            Some(Ok(count)) if count > self.members / 2 => Ok(()),
             _ => Err(StoreError::NoLeader),
         }
     }
@@ -277,9 +284,9 @@ impl Replica {
             ("Events", Term::list(events)),
         ];
         let answer = self.evaluate(APPEND, variables).await?;
-        match answer.as_atom() {
-            Some("stored") => Ok(true),
-            Some("wrong_version") => Ok(false),
+        match tagged(&answer, "stored") {
+            Some([members]) => self.check_members(members).map(|()| true),
+            None if answer.as_atom() == Some("wrong_version") => Ok(false),
             _ => Err(self.unexpected(&answer)),
         }
     }

@@ -18,6 +18,9 @@ use crate::term::Atom;
 /// The pause before a failed request is repeated, and the shortest time between two searches for the leader.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 
+/// How long after a confirmation an append may go to the leader without another one.
+const RECENT: Duration = Duration::from_millis(100);
+
 /// Where a store was seen.
 #[derive(Debug, Default)]
 pub(super) struct Sighting {
@@ -62,6 +65,8 @@ pub(super) struct Locator {
 struct Known {
     members: BTreeSet<NodeName>,
     leader: Option<NodeName>,
+    /// The leader that was confirmed last, and when.
+    confirmed: Option<(NodeName, Instant)>,
 }
 
 impl Locator {
@@ -80,6 +85,7 @@ impl Locator {
             store: self.store.clone(),
             node: node.clone(),
             limit,
+            members: self.known.lock().unpoisoned().members.len(),
         }
     }
 
@@ -114,7 +120,9 @@ impl Locator {
             .iter()
             .map(|member| member.node.clone())
             .collect();
-        known.leader.clone_from(&health.leader);
+        if known.leader != health.leader {
+            (known.leader, known.confirmed) = (health.leader.clone(), None);
+        }
         health
     }
 
@@ -135,22 +143,25 @@ impl Locator {
             None => Box::pin(self.find_leader()).await?,
         };
         let leader = self.replica(&node, limit);
-        let members = self.known.lock().unpoisoned().members.len();
-        if let Err(error) = leader.confirm_leader(members).await {
-            self.known
-                .lock()
-                .unpoisoned()
-                .leader
-                .take_if(|known| *known == node);
-            return Err(error);
+        let confirmed = leader.confirm_leader().await;
+        let mut known = self.known.lock().unpoisoned();
+        if confirmed.is_err() {
+            known.leader.take_if(|known| *known == node);
         }
-        Ok(leader)
+        known.confirmed = confirmed.is_ok().then(|| (node, Instant::now()));
+        confirmed.map(|()| leader)
+    }
+
+    /// Returns the leader if it was confirmed a moment ago. What it reads may be out of date.
+    pub(super) fn recent_leader(&self, limit: Duration) -> Option<Replica> {
+        let (node, at) = self.known.lock().unpoisoned().confirmed.clone()?;
+        (at.elapsed() < RECENT).then(|| self.replica(&node, limit))
     }
 
     /// Returns the node that was the leader last, without a request.
     pub(super) fn last_leader(&self) -> Option<Replica> {
-        let known = self.known.lock().unpoisoned();
-        Some(self.replica(known.leader.as_ref()?, AT_ONCE))
+        let node = self.known.lock().unpoisoned().leader.clone()?;
+        Some(self.replica(&node, AT_ONCE))
     }
 
     async fn find_leader(&self) -> Result<NodeName, StoreError> {

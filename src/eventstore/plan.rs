@@ -139,9 +139,9 @@ mod tests {
 
     const IDS: [&str; 3] = ["a", "b", "c"];
 
-    /// Runs an append against a store that loses, delays and interrupts requests, while another client appends.
-    /// The caller sometimes gives up and repeats it. Returns the last step, and the stream after all
-    /// delayed requests have arrived.
+    /// Runs an append against a store that loses, delays and interrupts requests, while another
+    /// client appends. The caller sometimes gives up and repeats it. Returns the last step, and the
+    /// stream after all delayed requests have arrived.
     fn run(plan: &mut Plan<'_>, random: &mut StdRng) -> (Step, Vec<&'static str>) {
         let write = |stream: &mut Vec<_>, (at, ids): (u64, &[&'static str])| {
             let fits = stream.len() as u64 == at;

@@ -10,9 +10,13 @@ use crate::lock::Lock;
 /// How many appends of unknown outcome are remembered.
 const MOST_PENDING: usize = 10_000;
 
+/// The right to append to a stream. It holds the length of the stream after the last append, if
+/// that one succeeded.
+pub(super) type Turn = OwnedMutexGuard<Option<u64>>;
+
 #[derive(Debug, Default)]
 pub(super) struct Turns {
-    queues: Mutex<HashMap<String, Arc<Queue<()>>>>,
+    queues: Mutex<HashMap<String, Arc<Queue<Option<u64>>>>>,
     /// The oldest comes first.
     pending: Mutex<VecDeque<Pending>>,
 }
@@ -29,11 +33,11 @@ struct Pending {
 
 impl Turns {
     /// Waits until the tasks that asked earlier for this stream are done.
-    pub(super) async fn take(&self, stream: &str) -> OwnedMutexGuard<()> {
+    pub(super) async fn take(&self, stream: &str) -> Turn {
         self.queue(stream).lock_owned().await
     }
 
-    fn queue(&self, stream: &str) -> Arc<Queue<()>> {
+    fn queue(&self, stream: &str) -> Arc<Queue<Option<u64>>> {
         let mut streams = self.queues.lock().unpoisoned();
         // Idle streams are removed only when the table is full, so that an append takes constant time on average.
         if streams.len() == streams.capacity() {
@@ -51,7 +55,7 @@ impl Turns {
         found.map(|one| one.version)
     }
 
-    /// Notes the version for which the event `id` is sent, or with `None` that the outcome is known.
+    /// Notes the version for which the event `id` is sent. `None` says that the outcome is known.
     pub(super) fn set_pending(&self, stream: &str, id: &str, version: Option<u64>) {
         let mut all = self.pending.lock().unpoisoned();
         all.retain(|one| one.id != id || one.stream != stream);

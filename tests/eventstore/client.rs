@@ -280,8 +280,7 @@ fn reckon_db_is_refused(ground: &mut Ground) {
 fn a_leader_that_has_left_gets_no_appends(ground: &mut Ground) {
     ground.append("left", Any, "a").unwrap();
     let leader = ground.leader();
-    ground.ask(leader, ":khepri_cluster.reset(:reg_gh)");
-    ground.wait(leader, "leader?()");
+    ground.ask(leader, "run_alone()");
     assert_eq!(ground.append("left", Any, "b"), Ok(1));
     let stored = r#"match?({:ok, _}, :khepri.get(:reg_gh, [:streams, "left", "000001"]))"#;
     ground.wait((leader + 1) % 3, stored);

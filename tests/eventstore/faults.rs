@@ -121,6 +121,8 @@ fn nothing_is_sent_without_a_quorum(ground: &mut Ground) {
     let leader = ground.leader();
     let followers = [1, 2].map(|step| &ground.cluster.members[(leader + step) % 3]);
     followers.into_iter().for_each(BeamNode::freeze);
+    // The client relies on the last confirmation of the leader for 100 ms.
+    std::thread::sleep(Duration::from_millis(100));
     fail(ground, "frozen", |error| !error.may_be_stored());
     followers.into_iter().for_each(BeamNode::thaw);
     assert_eq!(ground.append("frozen", Any, "a"), Ok(0));
