@@ -42,6 +42,7 @@ fn a_store_is_exported_and_imported() {
             copies::tail_continues_from_its_position,
             copies::tail_says_that_it_has_not_caught_up,
             search::settings_come_from_files,
+            copies::an_unknown_outcome_prints_the_pending_lines,
         ],
     );
 }

@@ -91,3 +91,31 @@ pub(crate) fn tail_continues_from_its_position(ground: &mut Ground) {
     assert!(output(start(ground, &tail(1), ""), 2).contains("not a position"));
     assert_eq!(fs::read_to_string(&file).unwrap(), "precious");
 }
+
+pub(crate) fn an_unknown_outcome_prints_the_pending_lines(ground: &mut Ground) {
+    let logs = |ground: &mut Ground, action: &str| {
+        for member in 0..ground.cluster.members.len() {
+            ground.ask(member, &format!(":sys.{action}(log())"));
+        }
+    };
+    logs(ground, "suspend");
+    let mut seconds = 1;
+    // On a loaded machine the time may be up before anything is sent.
+    let (words, pending) = eventually(|| {
+        seconds += 1;
+        let words = format!("append pending-{seconds} --expect none");
+        let lines = "{\"type\":\"a\"}\n{\"type\":\"b\"}\n";
+        let append = start(ground, &format!("{words} --timeout {seconds}"), lines);
+        let append = append.wait_with_output().unwrap();
+        let pending = String::from_utf8(append.stdout).unwrap();
+        (append.status.code() == Some(16) && !pending.is_empty()).then_some((words, pending))
+    });
+    logs(ground, "resume");
+    output(start(ground, &words, &pending), 0);
+    let ids = pending.lines().map(|line| {
+        let line: Value = serde_json::from_str(line).unwrap();
+        line["id"].as_str().unwrap().to_owned()
+    });
+    let ids = ids.collect::<Vec<_>>().join(" ");
+    assert_eq!(ground.ids(&format!("pending-{seconds}")), ids);
+}
