@@ -10,6 +10,7 @@ use crate::NodeName;
 use crate::dist::Flags;
 use crate::lock::Lock;
 use crate::otp::erpc::{self, Request, RpcError};
+use crate::otp::script;
 use crate::runtime::Runtime;
 use crate::term::{Atom, Term};
 
@@ -180,12 +181,7 @@ impl Link {
         if let Some(block) = self.scripts.lock().unpoisoned().get(script) {
             return Ok(block.clone());
         }
-        let mut term = Term::charlist(script);
-        for function in [("erl_scan", "string"), ("erl_parse", "parse_exprs")] {
-            let answer = self.direct(node, function, vec![term], limit).await?;
-            let result = tagged(&answer, "ok").and_then(<[Term]>::first).cloned();
-            term = result.ok_or(RpcError::Exit(answer))?;
-        }
+        let term = script::parse(&self.runtime, node, script, limit).await?;
         let block = Term::tuple([Term::atom("block"), Term::Int(0), term]);
         let mut scripts = self.scripts.lock().unpoisoned();
         Ok(scripts.entry(script).or_insert(block).clone())
@@ -193,11 +189,8 @@ impl Link {
 }
 
 /// Returns the arguments of [`EVALUATE`].
-fn evaluation(block: Term, mut variables: Variables) -> Vec<Term> {
-    // `erl_eval` takes the bindings as an `orddict`.
-    variables.sort_by_key(|(name, _)| *name);
-    let binding = |(name, value)| Term::tuple([Term::atom(name), value]);
-    let bindings = Term::list(variables.into_iter().map(binding));
+fn evaluation(block: Term, variables: Variables) -> Vec<Term> {
+    let bindings = script::bindings(variables);
     let options = ["none", "none", "value"].map(Term::atom);
     [block, bindings].into_iter().chain(options).collect()
 }

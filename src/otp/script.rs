@@ -10,7 +10,7 @@ use crate::term::{Atom, Term};
 /// Lets `peer` parse `source`, and returns the first argument of `erl_eval:exprs/2`.
 ///
 /// # Errors
-/// Fails if one of the two calls fails, or takes longer than `limit`.
+/// Fails for a syntax error, and if one of the two calls fails or takes longer than `limit`.
 pub async fn parse(
     runtime: &Runtime,
     peer: &NodeName,
@@ -21,7 +21,11 @@ pub async fn parse(
     for (module, function) in [("erl_scan", "string"), ("erl_parse", "parse_exprs")] {
         let (module, function) = (Atom::from_static(module), Atom::from_static(function));
         let request = Request::new(peer, &module, &function, vec![term]).timeout(limit);
-        term = value(&erpc::call(runtime, request).await?);
+        let answer = erpc::call(runtime, request).await?;
+        term = match answer.as_tuple() {
+            Some([tag, result, ..]) if tag.as_atom() == Some("ok") => result.clone(),
+            _ => return Err(RpcError::Exit(answer)),
+        };
     }
     Ok(term)
 }
@@ -35,7 +39,7 @@ pub fn bindings(variables: impl IntoIterator<Item = (&'static str, Term)>) -> Te
     Term::list(variables.into_iter().map(binding))
 }
 
-/// Returns the value in `{ok, Tokens, Line}`, `{ok, Expressions}` or `{value, Value, Bindings}`.
+/// Returns the value in the result of `erl_eval:exprs/2`, `{value, Value, Bindings}`.
 pub fn value(answer: &Term) -> Term {
     let second = answer.as_tuple().and_then(|parts| parts.get(1));
     second.cloned().unwrap_or_else(Term::nil)

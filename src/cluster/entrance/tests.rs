@@ -67,7 +67,8 @@ impl SpawnService for Arc<Answers> {
             "monotonic_time" => Term::from(0),
             "convert_time_unit" => Term::from(1),
             "whereis" => pid,
-            "lib_dir" | "string" | "parse_exprs" => Term::nil(),
+            "lib_dir" => Term::nil(),
+            "string" | "parse_exprs" => Term::tuple([Term::atom("ok"), Term::nil()]),
             "exprs" => {
                 let is_taken = self.is_taken.load(Ordering::SeqCst);
                 if !is_taken && arguments[3].to_erlang().to_string().contains("claim") {
