@@ -1,4 +1,4 @@
-//! The terms of ExESDB 0.11: events, snapshots, replies, and the names that it can take. It does no I/O.
+//! The terms of ExESDB 0.11: events, snapshots, and the names that it can take. It does no I/O.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -7,18 +7,8 @@ use super::event::{Event, NewEvent, Original, Payload};
 use super::link::tagged;
 use crate::term::{Atom, Map, Term};
 
-/// The answer of a worker to an append.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Reply {
-    /// The events are stored.
-    Stored,
-    /// Nothing is stored, because the stream has another version.
-    WrongVersion,
-    /// Nothing is stored, because the worker had ended.
-    NoWorker,
-}
-
-/// Checks the name of a stream. The worker makes an atom of it, and crashes if that is too long.
+/// Checks the name of a stream. ExESDB's writer makes an atom of it, so Elixir code could not
+/// append to a stream with a longer one.
 pub(super) fn check_stream(store: &Atom, stream: &str) -> Result<(), StoreError> {
     check_name(
         &format!("streams_writer_worker_{}_", store.as_str()),
@@ -55,17 +45,6 @@ pub(super) fn snapshot_state(record: Term) -> Payload {
     state
         .filter(|state| snapshot_record(state) == record)
         .unwrap_or_else(|| record.into())
-}
-
-pub(super) fn reply(answer: &Term) -> Option<Reply> {
-    const WRONG: &str = "wrong_expected_version";
-    if let Some([Term::Int(_)]) = tagged(answer, "ok") {
-        return Some(Reply::Stored);
-    }
-    // The worker adds the current version. The writer, which checks again, does not.
-    let reason = tagged(answer, "error")?.first()?;
-    (reason.as_atom() == Some(WRONG) || tagged(reason, WRONG).is_some())
-        .then_some(Reply::WrongVersion)
 }
 
 pub(super) fn new_event(event: &NewEvent) -> Term {
@@ -125,25 +104,4 @@ pub(super) fn as_map(term: &Term) -> Option<&Map> {
 
 pub(super) fn utf8(term: &Term) -> Option<&str> {
     std::str::from_utf8(term.as_binary()?).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_wrong_version_proves_that_nothing_is_stored() {
-        for (answer, expected) in [
-            ("{ok, 3}", Some(Reply::Stored)),
-            ("{error, wrong_expected_version}", Some(Reply::WrongVersion)),
-            (
-                "{error, {wrong_expected_version, 3}}",
-                Some(Reply::WrongVersion),
-            ),
-            ("{error, timeout}", None),
-            ("ok", None),
-        ] {
-            assert_eq!(reply(&Term::parse_erlang(answer).unwrap()), expected);
-        }
-    }
 }
