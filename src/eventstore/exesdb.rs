@@ -22,6 +22,7 @@ use crate::term::{Atom, Export, Pid, Term};
 pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
 
 const APPEND: &str = include_str!("append.erl");
+const APPEND_ONE: &str = include_str!("append_one.erl");
 const CONFIRM: &str = include_str!("confirm.erl");
 const IDS: &str = include_str!("ids.erl");
 const STORES: &str = include_str!("stores.erl");
@@ -275,18 +276,28 @@ impl Replica {
         length: u64,
         events: &[NewEvent],
     ) -> Result<bool, StoreError> {
-        let events = events.iter().zip(length..).map(|(event, at)| {
-            Term::tuple([Term::integer(at.into()), event_key(at), new_event(event)])
-        });
-        let variables = vec![
+        let mut variables = vec![
             ("Stream", stream.into()),
-            ("Length", Term::integer(length.into())),
-            ("Events", Term::list(events)),
+            ("Path", next_event_path(stream, length)),
         ];
-        let answer = self.evaluate(APPEND, variables).await?;
-        match tagged(&answer, "stored") {
-            Some([members]) => self.check_members(members).map(|()| true),
-            None if answer.as_atom() == Some("wrong_version") => Ok(false),
+        let answer = if let [event] = events {
+            let version = Term::integer(length.into());
+            variables.extend([("Event", new_event(event)), ("Version", version)]);
+            self.evaluate(APPEND_ONE, variables).await?
+        } else {
+            let events = events.iter().zip(length..).map(|(event, at)| {
+                Term::tuple([Term::integer(at.into()), event_key(at), new_event(event)])
+            });
+            variables.push(("Events", Term::list(events)));
+            self.evaluate(APPEND, variables).await?
+        };
+        let stream = Term::list([Term::atom("streams"), stream.into()]);
+        match answer.as_tuple() {
+            Some([result, members]) if result.as_atom() == Some("ok") => {
+                self.check_members(members).map(|()| true)
+            }
+            Some([result, _]) if failed_at(result) == Some(&stream) => Ok(false),
+            Some([result, _]) => Err(self.unexpected(result)),
             _ => Err(self.unexpected(&answer)),
         }
     }
@@ -356,6 +367,27 @@ fn event_key(version: u64) -> Term {
 
 fn event_path(stream: &str, version: u64) -> Term {
     Term::list([Term::atom("streams"), stream.into(), event_key(version)])
+}
+
+/// Returns the path of a new event. khepri writes there only if the stream has `length` events.
+fn next_event_path(stream: &str, length: u64) -> Term {
+    let condition = |name, value| Term::tuple([Term::atom(name), value]);
+    let missing = condition("if_node_exists", Term::atom("false"));
+    let mut fits = condition("if_child_list_length", Term::integer(length.into()));
+    if length == 0 {
+        fits = condition("if_any", Term::list([fits, missing.clone()]));
+    }
+    Term::list([
+        Term::atom("streams"),
+        condition("if_all", Term::list([stream.into(), fits])),
+        condition("if_all", Term::list([event_key(length), missing])),
+    ])
+}
+
+/// Returns the path whose condition was not met, from `{error, {khepri, Reason, Details}}`.
+fn failed_at(result: &Term) -> Option<&Term> {
+    let details = tagged(tagged(result, "error")?.first()?, "khepri")?.last()?;
+    as_map(details)?.get_atom("node_path")
 }
 
 fn snapshot_path([source, stream]: [&str; 2], version: Term) -> Term {

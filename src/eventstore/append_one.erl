@@ -1,0 +1,8 @@
+%% Stores `Event` at `Path`, whose conditions check the version, and answers as `append.erl` does.
+%% Most appends have one event, and each term of a script costs time in each request. A transaction
+%% would also cost a second Ra command, by which khepri finds duplicates.
+Now = 'Elixir.DateTime':utc_now(),
+Micros = 'Elixir.DateTime':to_unix(Now, microsecond),
+Record = 'Elixir.ExESDB.StreamsHelper':to_event_record(Event, Stream, Version, Now, Micros),
+Result = khepri:put(Store, Path, Record, #{timeout => Timeout}),
+{Result, length(ra_leaderboard:lookup_members(Store))}.
