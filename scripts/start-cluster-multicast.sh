@@ -90,8 +90,8 @@ up() {
 # Prints the nodes that compose would replace, because their image or their settings have changed.
 changed_nodes() {
     local label='{{index .Config.Labels "com.docker.compose.config-hash"}}' image hashes hash at
-    image=$(docker image inspect --format '{{.Id}}' ex-esdb-node)
-    hashes=$(compose_output "${files[@]}" --profile cluster config --hash '*' 2>/dev/null)
+    image=$(docker image inspect --format '{{.Id}}' ex-esdb-node) || return
+    hashes=$(compose_output "${files[@]}" --profile cluster config --hash '*') || return
     for ((at = 0; at < there && at < nodes; at++)); do
         hash=$(sed -n "s/^ex-esdb$at //p" <<<"$hashes")
         [ "$(docker inspect --format "{{.Image}} $label" "ex-esdb$at")" = "$image $hash" ] ||
@@ -123,6 +123,11 @@ docker network inspect "$network" >/dev/null 2>&1 || make_network --subnet 172.2
 say "Network: $network $(docker network inspect --format '{{range .IPAM.Config}}{{.Subnet}}{{end}}' "$network")"
 
 say "Nodes:"
+# The guest's arrival would be one more event while several nodes come back.
+if ((there - $(running_nodes | wc -l) > 1)) && is_running beamlink; then
+    docker stop beamlink >/dev/null
+    say "  beamlink  stopped while the nodes start"
+fi
 # Without a majority no node becomes healthy, so those that are down start without waiting for that.
 for ((at = 0; at < there; at++)); do
     is_running "ex-esdb$at" && continue
@@ -133,7 +138,12 @@ for ((at = 0; at < there; at++)); do
     wait $!
 done
 changed=()
-((there == 0)) || mapfile -t changed < <(changed_nodes)
+if ((there > 0)); then
+    list=$(changed_nodes) || fail 1 "Docker does not say which nodes have changed; none was stopped."
+    [ -z "$list" ] || mapfile -t changed <<<"$list"
+elif ! compgen -G "$exports/pending/*.export" >/dev/null; then
+    say "  no export to restore in $exports/pending"
+fi
 # A single node may join the empty store of a new one, and give up its own.
 if ((${#changed[@]} > 0 || there > nodes || (there == 1 && nodes > 1))); then
     need_members

@@ -22,13 +22,14 @@ for argument; do
 done
 
 need_docker
-if [ "$volumes" = no ] && [ -n "$(running_nodes)" ]; then
+mapfile -t all < <(containers | tac)
+# Nodes that are paused or were killed hold replicas, too.
+if [ "$volumes" = no ] && [[ " ${all[*]-}" == *" ex-esdb"[0-9]* ]]; then
     # A node outside the store would export its own empty one.
-    { wait_for_members 5 && export_stores; } || fail 1 "Nothing was stopped: the events are not \
-exported, and a node deletes its replica when it stops.
+    { [ -n "$(running_nodes)" ] && wait_for_members 5 && export_stores; } || fail 1 "Nothing was \
+stopped: the events are not exported, and a node deletes its replica when it stops.
 Run start-cluster-multicast.sh to start missing nodes, and try again. --volumes deletes the data."
 fi
-mapfile -t all < <(containers | tac)
 if [ ${#all[@]} -gt 0 ]; then
     # All at once: nodes that go one after the other make those that are left restart their stores.
     docker stop "${all[@]}" >/dev/null

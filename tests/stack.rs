@@ -225,6 +225,14 @@ fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     assert_eq!(read(), events);
     assert_eq!(stack.exports("pending"), 0);
 
+    // Paused nodes hold their replicas, and would delete them when they are stopped.
+    stack.docker(&["pause", "ex-esdb0", "ex-esdb1"]).succeeds();
+    let refused = stack.script(STOP, &[]).fails(1);
+    assert!(refused.contains("Nothing was stopped"), "{refused}");
+    stack
+        .docker(&["unpause", "ex-esdb0", "ex-esdb1"])
+        .succeeds();
+
     // Another interval of the health check makes compose replace both nodes.
     let before = stack.containers();
     let start = Path::new(env!("CARGO_MANIFEST_DIR"))

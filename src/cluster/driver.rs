@@ -170,23 +170,23 @@ impl Driver {
             self.update_presence();
             let counted = self.strangers.next_due().map(Instant::from_std);
             tokio::select! {
-                           Some(event) = peers.recv() => self.peer_event(event),
-                           Some(outcome) = self.work.join_next() => {
-                               if let Ok(outcome) = outcome {
-                                   self.outcome(outcome);
-                               }
-                           }
-                           reports = self.discovering.next() => self.discovered(reports),
-                           () = until(wakeup) => {}
-                           () = until(counted) => self.tell_counted(),
-                           _ = mesh.tick() => {
-            self.ask_someone();
-            self.ask_for_room();
+                Some(event) = peers.recv() => self.peer_event(event),
+                Some(outcome) = self.work.join_next() => {
+                    if let Ok(outcome) = outcome {
+                        self.outcome(outcome);
+                    }
+                }
+                reports = self.discovering.next() => self.discovered(reports),
+                () = until(wakeup) => {}
+                () = until(counted) => self.tell_counted(),
+                _ = mesh.tick() => {
+                    self.ask_someone();
+                    self.ask_while_hidden();
+                }
+                Some(request) = self.requests.recv() => self.answer(request),
+                Ok(()) = self.epmd.changed() => self.registration(),
+                step = self.entering.next() => self.enter(step),
             }
-                           Some(request) = self.requests.recv() => self.answer(request),
-                           Ok(()) = self.epmd.changed() => self.registration(),
-                           step = self.entering.next() => self.enter(step),
-                       }
         }
     }
 }

@@ -135,7 +135,7 @@ impl fmt::Display for Event {
                 f,
                 "ExESDB on {node} deletes its replica if four nodes come or go within 6 s, because \
                  its ClusterMonitor crashes each time; add `{}` to its configuration, and until \
-                 it restarts apply that by: {}",
+                 it restarts apply that, with the same cookie or --env-file, by: {}",
                 exesdb::FIX,
                 exesdb::fix_command(node)
             ),

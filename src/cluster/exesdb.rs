@@ -92,6 +92,8 @@ pub(super) struct Gateways<'a> {
     peer: &'a NodeName,
     script: Term,
     pub(super) nodes: Vec<NodeName>,
+    /// Whether another node did not answer, and may be one of them.
+    pub(super) is_incomplete: bool,
 }
 
 impl<'a> Gateways<'a> {
@@ -109,10 +111,11 @@ impl<'a> Gateways<'a> {
             ask(("erlang", "whereis"), Term::atom(MONITOR)),
             ask(("code", "lib_dir"), Term::atom("ex_esdb_gater")),
         )?;
-        let mut found = Vec::new();
+        let (mut found, mut is_incomplete) = (Vec::new(), false);
         for ((node, monitor), directory) in nodes.into_iter().zip(monitors).zip(directories) {
             match (monitor, directory) {
                 (Answer::Timeout, _) if node == *peer => return Err(RpcError::Timeout(LIMIT)),
+                (Answer::Timeout, _) => is_incomplete = true,
                 (Answer::Value(Term::Pid(_)), _) => found.push(node),
                 // The code server of a booting node may be busy.
                 (Answer::Value(_), Answer::Timeout) => found.push(node),
@@ -128,6 +131,7 @@ impl<'a> Gateways<'a> {
             peer,
             script: script::parse(runtime, peer, BUDGET, LIMIT).await?,
             nodes: found,
+            is_incomplete,
         }))
     }
 

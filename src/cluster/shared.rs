@@ -14,6 +14,7 @@ use super::{Direction, Event, Outage, Overview, RefusalKind, Request};
 use crate::NodeName;
 use crate::discovery::{StrategyView, Traffic};
 use crate::lock::Lock;
+use crate::name::is_of_guest;
 use crate::runtime::PeerAddress;
 
 /// Events that a slow user may fall behind.
@@ -36,6 +37,8 @@ struct Members {
     up: BTreeSet<(NodeName, bool)>,
     /// Whether this node is hidden: then all others are so for it.
     hidden: bool,
+    /// Whether it is hidden only because of the limit of guests.
+    is_beyond_limit: bool,
     /// `None` once the driver has ended.
     events: Option<broadcast::Sender<Event>>,
     /// Keeps the events from before the first call of `events`, because a refusal is reported only once.
@@ -49,6 +52,7 @@ impl Shared {
         let members = Members {
             up: BTreeSet::new(),
             hidden,
+            is_beyond_limit: false,
             events: Some(events),
             unheard: Some(unheard),
         };
@@ -138,11 +142,14 @@ impl Shared {
             Event::Down { node, hidden, .. } => {
                 members.up.remove(&(node.clone(), *hidden));
             }
-            Event::Hidden { .. } => members.hidden = true,
-            Event::Visible => members.hidden = false,
+            Event::Hidden { .. } => members.is_beyond_limit = true,
+            Event::Visible => members.is_beyond_limit = false,
             _ => {}
         }
-        let counts = |(_, hidden): &&(NodeName, bool)| members.hidden || !hidden;
+        let counts = |(node, hidden): &&(NodeName, bool)| {
+            let is_member = || !node.is_visitor() && !is_of_guest(node.name());
+            !hidden || members.hidden || members.is_beyond_limit && is_member()
+        };
         let count = members.up.iter().filter(counts).count();
         self.count.send_replace(count);
         if let Some(events) = &members.events {
@@ -238,6 +245,20 @@ mod tests {
             shared.tell(up(true));
             assert_eq!(*shared.count().borrow(), expected);
         }
+    }
+
+    #[test]
+    fn beyond_the_limit_of_guests_only_members_count() {
+        let (shared, _words) = Shared::new(false);
+        shared.tell(Event::Hidden { guest: None });
+        for node in ["a@h", "zz_maint_b@h", "remsh0@h"] {
+            shared.tell(Event::Up {
+                node: node.parse().unwrap(),
+                hidden: true,
+                direction: Direction::Inbound,
+            });
+        }
+        assert_eq!(*shared.count().borrow(), 1);
     }
 
     #[tokio::test]

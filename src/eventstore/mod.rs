@@ -13,8 +13,8 @@
 //! # }
 //! ```
 //!
-//! Writes go through the gateway worker on the node of the store's leader. Reads ask the database on that node, so they do not
-//! occupy the worker. No public type contains a request or a record of ExESDB: only `exesdb.rs` and `records.rs` know them.
+//! Reads and appends use khepri on the node of the store's leader. Only snapshots are written by
+//! the gateway worker. No public type contains a request or a record of ExESDB.
 
 mod append;
 mod backup;

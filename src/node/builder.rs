@@ -348,9 +348,14 @@ impl NodeBuilder {
         }
         let entrance = self.entrance(&runtime, last_life.as_ref());
         let gate = entrance.clone();
-        runtime.admit_beams_if(move || {
+        let epmd_address = PeerAddress::Epmd(self.epmd_port);
+        let address = self.peer_port.map_or(epmd_address, PeerAddress::Port);
+        let named = self.peers.clone();
+        runtime.admit_beams_if(move |peer| {
+            let port = named.iter().find(|(node, _)| *node == peer);
+            let port = port.and_then(|(_, port)| port.map(PeerAddress::Port));
             let gate = gate.clone();
-            Box::pin(async move { gate.admits().await })
+            Box::pin(async move { gate.admits(&peer, port.unwrap_or(address)).await })
         });
         let (alive, ended) = watch::channel(());
         listener.serve(runtime.clone(), ended.clone());
@@ -388,12 +393,11 @@ impl NodeBuilder {
         }
         let on_demand = self.connects_on_demand;
         runtime.connect_by(Demand::new(&shared, &entrance, &ended, on_demand, dials));
-        let epmd_address = PeerAddress::Epmd(self.epmd_port);
         let handle = NodeHandle {
             runtime,
             shared,
             entrance,
-            address: self.peer_port.map_or(epmd_address, PeerAddress::Port),
+            address,
             ended: ended.clone(),
         };
         let node = Node {

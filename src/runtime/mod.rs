@@ -89,7 +89,8 @@ pub enum PeerEvent {
 }
 
 /// Decides whether a BEAM that dials us may be connected as a visible node.
-type Admits = dyn Fn() -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync;
+type Admits = dyn Fn(NodeName) -> Admission + Send + Sync;
+type Admission = Pin<Box<dyn Future<Output = bool> + Send>>;
 
 /// Whether [`Runtime::stop`] was called.
 type Stopped = bool;
@@ -301,17 +302,17 @@ impl Runtime {
     /// Sets the function that decides whether a BEAM which dials us is connected as a visible node. Only the first call counts.
     pub(crate) fn admit_beams_if(
         &self,
-        admits: impl Fn() -> Pin<Box<dyn Future<Output = bool> + Send>> + Send + Sync + 'static,
+        admits: impl Fn(NodeName) -> Admission + Send + Sync + 'static,
     ) {
         let _ = self.0.admits.set(Box::new(admits));
     }
 
     /// Returns whether a node with these flags may connect. Only visible BEAMs need permission: they may have stores that a guest
     /// harms if it comes and goes. Only BEAMs offer an atom cache.
-    async fn admits(&self, flags: Flags) -> bool {
+    async fn admits(&self, peer: &NodeName, flags: Flags) -> bool {
         let is_visible_beam = flags.contains(Flags::PUBLISHED | Flags::DIST_HDR_ATOM_CACHE);
         match self.0.admits.get() {
-            Some(admits) if is_visible_beam => admits().await,
+            Some(admits) if is_visible_beam => admits(peer.clone()).await,
             _ => true,
         }
     }

@@ -75,7 +75,9 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
         let (mut nodes, before) = stores(&ground);
         let first = guest(&ground, 0);
         expect(&mut nodes, 1, 0);
-        let second = guest(&ground, 1);
+        // It is given one node, and has to learn of the others although it is hidden.
+        let options = ["--no-gossip", "--peer", nodes[0].name(), "--name", &name(1)];
+        let second = ready(ground.beamlink(0).args(&options));
         expect(&mut nodes, 1, 1);
 
         // The nodes drop the first guest, which still regards itself as the visible one.

@@ -18,7 +18,7 @@ use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::visit::{Answer, Failure, words};
 
-/// The most events of one request. Other clients of the worker wait while they are written.
+/// The most events of one request. The store applies nothing else while it writes them.
 const BATCH: usize = 20;
 
 #[derive(clap::Args)]

@@ -158,15 +158,17 @@ impl Driver {
         }
     }
 
-    /// Lets a hidden node ask one BEAM whether there is room for it now.
-    pub(super) fn ask_for_room(&mut self) {
-        let (entrance, runtime) = (self.entering.entrance.clone(), self.runtime.clone());
-        if !entrance.waits_for_room() {
+    /// Lets a node beyond the limit of guests ask one BEAM which nodes it lists, as a visible node
+    /// does, and whether there is room now.
+    pub(super) fn ask_while_hidden(&mut self) {
+        if self.entering.followed != Standing::Hidden {
             return;
         }
+        let (entrance, runtime) = (self.entering.entrance.clone(), self.runtime.clone());
         let mut peers = runtime.peers();
         peers.retain(|peer| self.surveys.runs_exesdb(&peer.name).is_some());
         if let Some(peer) = peers.choose(&mut rand::rng()).cloned() {
+            self.ask(peer.name.clone());
             self.work.spawn(async move {
                 entrance.ask_for_room(&runtime, &peer.name).await;
                 Outcome::Entrance

@@ -61,6 +61,10 @@ pub(super) async fn ask(
     let own = guest.name();
     let budgets = gateways.ask(&gateways.nodes, Action::Look).await?;
     let mut result = verdict(&budgets, own, at_limit);
+    // A frozen node handles all events that it has missed within a moment.
+    if gateways.is_incomplete && !budgets.is_empty() && result == Verdict::Enter {
+        result = Verdict::Wait;
+    }
     // A node that has just started knows nothing of a guest that is visible to the other nodes.
     if is_alone && !budgets.is_empty() {
         let uptime = erpc::uptime(runtime, peer, LIMIT).await;

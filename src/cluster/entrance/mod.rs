@@ -92,6 +92,8 @@ pub(crate) struct Entrance {
     visible_guest: Mutex<Option<NodeName>>,
     /// Held by the one task that asks for our turn: another would take it for that of another guest.
     turn: tokio::sync::Mutex<()>,
+    /// Held by the one task that asks a BEAM which has dialled us.
+    dialled: tokio::sync::Mutex<()>,
     scout: watch::Sender<Option<Arc<Scout>>>,
     door: Mutex<Access>,
 }
@@ -124,6 +126,7 @@ impl Entrance {
             opened_at: Mutex::new(Instant::now()),
             visible_guest: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
+            dialled: tokio::sync::Mutex::default(),
             scout: watch::Sender::new(None),
             door: Mutex::new(Access::NoneSince(Instant::now())),
         }
@@ -164,8 +167,9 @@ impl Entrance {
         let _ = standing.wait_for(|standing| standing.is_decided()).await;
     }
 
-    /// Whether a BEAM that dials us may connect. It waits for the answer of the first peer.
-    pub(crate) async fn admits(&self) -> bool {
+    /// Whether the BEAM `peer`, which dials us, may connect. It waits for the answer of the first
+    /// peer. If there is none, the scout tries to ask `peer` itself, at `address`.
+    pub(crate) async fn admits(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) -> bool {
         let mut standing = self.standing.subscribe();
         let answered = standing.wait_for(|standing| *standing != Standing::Closed);
         let patience = if self.settings.seeks {
@@ -175,8 +179,22 @@ impl Entrance {
         };
         let _ = tokio::time::timeout_at(patience, answered).await;
         self.check_place().await;
-        self.situation()
-            .admits(Instant::now() >= self.settings.free_at)
+        let admits = || {
+            let is_free = Instant::now() >= self.settings.free_at;
+            self.situation().admits(is_free)
+        };
+        if self.is_open() || !self.settings.seeks || !admits() {
+            return admits();
+        }
+        // Anybody can dial us under any name, so the scout follows only one of them at a time.
+        let mut asked = std::pin::pin!(async {
+            let _one = self.dialled.lock().await;
+            if !self.refusals.contains(peer) {
+                self.ask_heard(peer, address).await;
+            }
+        });
+        let _ = tokio::time::timeout(FIRST_ANSWER, &mut asked).await;
+        admits()
     }
 
     fn situation(&self) -> Situation {
@@ -429,8 +447,8 @@ impl Entrance {
     fn tell_wait(&self) {
         if !self.is_reported.swap(true, Ordering::Relaxed) {
             tracing::info!(
-                "a node came or went a moment ago: waiting about 10 s, so that ExESDB stays within \
-                 its restart limit"
+                "waiting, so that ExESDB stays within its restart limit: a node came or went in \
+                 the last 10 s, or does not answer"
             );
         }
     }
@@ -479,7 +497,7 @@ impl Entrance {
     }
 
     /// Returns whether this node is hidden, and wants to become visible when there is room.
-    pub(super) fn waits_for_room(&self) -> bool {
+    fn waits_for_room(&self) -> bool {
         self.settings.at_limit != AtGuestLimit::Hide && *self.standing.borrow() == Standing::Hidden
     }
 

@@ -57,6 +57,10 @@ impl Refusals {
         }
     }
 
+    pub(super) fn contains(&self, peer: &NodeName) -> bool {
+        self.lock().contains_key(peer)
+    }
+
     pub(super) fn take(&self, peer: &NodeName) -> Option<Refusal> {
         self.lock().remove(peer)
     }

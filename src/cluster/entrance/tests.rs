@@ -256,20 +256,34 @@ async fn the_scout_is_registered_with_the_next_epmd_too() {
 async fn a_beam_that_comes_first_is_refused_while_it_may_remember_us() {
     let own = runtime("guest@localhost", COOKIE);
     let free_at = Instant::now() + Duration::from_secs(10);
-    let entrance = Entrance::new(
-        &own,
-        EntranceSettings {
-            free_at,
-            ..settings()
-        },
-    );
-    assert!(!entrance.admits().await);
+    let restarted = EntranceSettings {
+        free_at,
+        ..settings()
+    };
+    let entrance = Arc::new(Entrance::new(&own, restarted));
+    let beam = "beam@localhost".parse().unwrap();
+    let admits =
+        async |entrance: &Arc<Entrance>| entrance.admits(&beam, PeerAddress::Unknown).await;
+    assert!(!admits(&entrance).await);
     tokio::time::sleep_until(free_at).await;
-    assert!(entrance.admits().await);
+    assert!(admits(&entrance).await);
     let seeks_nobody = EntranceSettings {
         free_at: free_at + Duration::from_secs(10),
         seeks: false,
         ..settings()
     };
-    assert!(Entrance::new(&own, seeks_nobody).admits().await);
+    assert!(admits(&Arc::new(Entrance::new(&own, seeks_nobody))).await);
+}
+
+/// As when the network comes back for guests with a fixed port, whose heartbeats name them by now.
+#[tokio::test]
+async fn a_beam_that_dials_a_node_which_could_ask_nobody_is_asked_first() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.entrance.show();
+    let admits = || ground.entrance.admits(ground.beam.name(), ground.at);
+    ground.answers.is_taken.store(true, Ordering::SeqCst);
+    assert!(!admits().await);
+    ground.answers.is_taken.store(false, Ordering::SeqCst);
+    ground.permit().await.unwrap();
+    assert!(admits().await);
 }

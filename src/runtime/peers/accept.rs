@@ -222,7 +222,7 @@ async fn accept<'a>(
         let replies = match machine.receive(&message)? {
             AcceptProgress::Decide(hello) => {
                 // This node may become hidden or visible while the peer waits.
-                if !runtime.admits(hello.flags).await || offered != runtime.flags() {
+                if !runtime.admits(&hello.name, hello.flags).await || offered != runtime.flags() {
                     return Err(HandshakeError::NotAllowed);
                 }
                 machine.set_cookie(runtime.cookie_for(&hello.name));
