@@ -13,10 +13,14 @@ Records =
      || {Version, Key, Event} <- Events],
 %% A failed put does not abort the transaction. So the path of each further event leads through the
 %% event before it, which must be the one of this request, and back up to the stream (`$^`).
-Unique = [event_id, created_epoch],
+%% Any other id than a binary could be taken for a part of the pattern.
+Unique = fun
+    (#{event_id := Id} = Record) when is_binary(Id) -> maps:with([event_id, created_epoch], Record);
+    (Record) -> maps:with([created_epoch], Record)
+end,
 Further =
     [[streams, Stream,
-      {if_all, [Before, {if_data_matches, maps:with(Unique, Own), [], undefined}]},
+      {if_all, [Before, {if_data_matches, Unique(Own), [], undefined}]},
       $^,
       {if_all, [Key, {if_node_exists, false}]}]
      || {{Before, Own}, {Key, _}} <- lists:zip(lists:droplast(Records), tl(Records))],

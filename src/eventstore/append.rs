@@ -4,7 +4,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::error::{AppendError, StoreError};
-use super::event::NewEvent;
+use super::event::{Event, NewEvent};
 use super::exesdb::Replica;
 use super::plan::{Expected, Plan, Step};
 use super::records::check_stream;
@@ -120,9 +120,10 @@ impl Append<'_> {
         let outcome = loop {
             let leader = self.store.leader().await?;
             let length = leader.length(stream).await?;
-            let place: Vec<_> = self.plan.place(length).map(|at| (stream, at)).collect();
-            let found = leader.ids(&place).await?;
-            let found: Vec<&str> = found.iter().map_while(Option::as_deref).collect();
+            let found = leader.events(stream, self.plan.place(length)).await?;
+            let pairs = found.iter().zip(self.events);
+            let own = pairs.take_while(|(found, own)| is_same(found, own));
+            let found: Vec<&str> = own.map(|(_, own)| &*own.id).collect();
             match self.plan.next(length, &found) {
                 Step::Send { at, skip } => {
                     if let Some(version) = self.send(&leader, at, skip).await? {
@@ -184,6 +185,12 @@ impl Append<'_> {
         }
         Ok(at.checked_sub(1))
     }
+}
+
+/// The store does not keep ids unique, and Elixir code may leave them out. So the id alone could
+/// make an event of another writer pass for ours.
+fn is_same(found: &Event, own: &NewEvent) -> bool {
+    found.id == own.id && found.event_type == own.event_type && found.data.term == own.data.term
 }
 
 /// Returns how many of the first events go into one Ra command. The first one always does.

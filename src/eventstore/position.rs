@@ -106,6 +106,20 @@ impl Position {
         };
     }
 
+    /// Moves past `event`, and returns what undoes that.
+    pub(super) fn advance(&mut self, event: &Event) -> Step {
+        let stream = event.stream.clone();
+        let (next, last) = (self.next(&stream), self.last.get(&stream).copied());
+        self.set(&stream, event.version + 1, Some(&event.id));
+        Step { stream, next, last }
+    }
+
+    pub(super) fn undo(&mut self, step: &Step) {
+        self.set(&step.stream, step.next, None);
+        self.last
+            .extend(step.last.map(|last| (step.stream.clone(), last)));
+    }
+
     pub(super) fn streams(&self) -> impl Iterator<Item = &String> {
         self.next.keys()
     }
@@ -119,6 +133,14 @@ impl Position {
     pub(super) fn follows(&self, event: &Event) -> bool {
         self.last.get(&event.stream) == Some(&digest(&event.id))
     }
+}
+
+/// Where a stream was before one of its events.
+#[derive(Debug)]
+pub(super) struct Step {
+    stream: String,
+    next: u64,
+    last: Option<u64>,
 }
 
 /// Returns the low 48 bits of FNV-1a. Formats whose numbers are floats keep that many.

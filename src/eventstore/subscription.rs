@@ -11,7 +11,7 @@ use super::error::StoreError;
 use super::event::Event;
 use super::exesdb::Replica;
 use super::locator::PAUSE;
-use super::position::{Position, Selection};
+use super::position::{Position, Selection, Step};
 use super::read::PAGE;
 use super::store::Store;
 
@@ -30,6 +30,7 @@ impl Store {
             store: self.clone(),
             selection,
             position: from,
+            last_step: None,
             interval: POLL_INTERVAL,
             page: VecDeque::new(),
             behind: VecDeque::new(),
@@ -84,6 +85,7 @@ pub struct Subscription {
     store: Store,
     selection: Selection,
     position: Position,
+    last_step: Option<Step>,
     interval: Duration,
     /// Events that are read and not yet delivered.
     page: VecDeque<Event>,
@@ -113,6 +115,16 @@ impl Subscription {
         &self.position
     }
 
+    /// Returns the position before the event that [`Subscription::next`] has just returned. Store
+    /// this one if you have to stop before that event is handled.
+    pub fn previous_position(&self) -> Position {
+        let mut position = self.position.clone();
+        if let Some(step) = &self.last_step {
+            position.undo(step);
+        }
+        position
+    }
+
     /// Returns whether the subscription has delivered each selected event that the store had when
     /// it last looked. It is `false` before the first look, after an error, and while a stream
     /// lacks events that the position has passed.
@@ -134,8 +146,7 @@ impl Subscription {
     pub async fn next(&mut self) -> Result<Event, StoreError> {
         loop {
             if let Some(event) = self.page.pop_front() {
-                let next = event.version + 1;
-                self.position.set(&event.stream, next, Some(&event.id));
+                self.last_step = Some(self.position.advance(&event));
                 if self.selection.accepts(&event) {
                     return Ok(event);
                 }

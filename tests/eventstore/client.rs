@@ -24,6 +24,7 @@ fn a_healthy_store() {
         &[
             versions_are_checked,
             pages_go_both_ways,
+            an_id_alone_proves_nothing,
             elixir_and_rust_read_each_other,
             snapshots_are_kept,
             harmful_requests_are_refused,
@@ -64,6 +65,26 @@ fn versions_are_checked(ground: &mut Ground) {
         ground.run(ground.store.streams()),
         Ok([(stream.to_owned(), 4)].into())
     );
+}
+
+fn an_id_alone_proves_nothing(ground: &mut Ground) {
+    let append = |data: u32| {
+        let mut event = NewEvent::new("counted", &data).unwrap();
+        event.id = "1".to_owned();
+        ground.run(ground.store.append("same-ids", NoStream, [event]))
+    };
+    assert_eq!((append(1), append(1)), (Ok(0), Ok(0)));
+    assert!(matches!(append(2), Err(AppendError::WrongVersion { .. })));
+
+    // A reader that stops before it has handled an event still knows the one before it.
+    ground.append("same-ids", Any, "next").unwrap();
+    let selection = Selection::stream("same-ids");
+    let mut reader = ground.store.subscribe(selection, Position::start());
+    ground.run(reader.next()).unwrap();
+    let saved = serde_json::to_string(reader.position()).unwrap();
+    ground.run(reader.next()).unwrap();
+    let previous = serde_json::to_string(&reader.previous_position());
+    assert_eq!(previous.unwrap(), saved);
 }
 
 fn pages_go_both_ways(ground: &mut Ground) {

@@ -2,7 +2,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::io::{self, BufReader, IsTerminal as _, Seek as _, SeekFrom};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use beamlink::eventstore::{AppendError, Expected, NewEvent, Payload, Store, StoreError};
 use beamlink::node::Visitor;
@@ -16,6 +16,7 @@ use super::line;
 use crate::cli::console;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
+use crate::cli::signals::Signals;
 use crate::cli::visit::{Answer, Failure, words};
 
 /// The most events of one request. The store applies nothing else while it writes them.
@@ -50,9 +51,14 @@ pub(super) struct Append {
     /// The number of events that were in their place already, in a repeated copy.
     #[arg(skip)]
     skipped: Cell<u64>,
-    /// The events of the request that is under way, and the number of their last line.
+    /// The events of the request that is under way, and the number of the last line that was sent.
     #[arg(skip)]
     pending: RefCell<(Vec<NewEvent>, u64)>,
+    #[arg(skip = Instant::now())]
+    begun: Instant,
+    /// The value of `--timeout`.
+    #[arg(skip)]
+    limit: Cell<Option<Duration>>,
     #[arg(skip)]
     as_json: Cell<bool>,
 }
@@ -117,14 +123,22 @@ impl Action for Append {
     }
 
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
-        let message = format!(
-            "outcome unknown, events may be stored now or later: not done within {limit:?}; read the stream before you append again"
-        );
-        Err(self.unknown(message))
+        Err(self.interrupted(&format!("not done within {limit:?}")))
     }
 
     async fn run(&self, store: Store, _: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         self.as_json.set(settings.json);
+        self.limit.set(settings.timeout);
+        let mut signals = Signals::new().map_err(|error| Failure::new(Exit::NotStarted, error))?;
+        tokio::select! {
+            answer = self.append_all(&store) => answer,
+            signal = signals.next() => Err(self.interrupted(&format!("stopped by {signal}"))),
+        }
+    }
+}
+
+impl Append {
+    async fn append_all(&self, store: &Store) -> Result<Answer, Failure> {
         // An append with an exact version succeeds if the same events are in that place already.
         let existing = match self.expect {
             Expected::NoStream | Expected::Version(_) => store.version(&self.stream).await,
@@ -134,9 +148,9 @@ impl Action for Append {
         let version = match &self.event {
             Some(event) => {
                 let events = vec![(0, event.clone())];
-                Some(self.append(&store, self.expect, events, existing).await?)
+                Some(self.append(store, self.expect, events, existing).await?)
             }
-            None => self.append_stdin(&store, existing).await?,
+            None => self.append_stdin(store, existing).await?,
         };
         let (stream, done) = (&self.stream, self.done());
         let text = match version.max(version.and(existing)) {
@@ -148,9 +162,7 @@ impl Action for Append {
             json!({"stream": stream, "stored": stored, "skipped": skipped, "version": version});
         Ok(Answer::new(text, value))
     }
-}
 
-impl Append {
     /// Appends the lines as they arrive, and returns the version of the last one.
     async fn append_stdin(
         &self,
@@ -192,9 +204,15 @@ impl Append {
         let last_line = lines.last().map_or(0, |(number, _)| *number);
         let events: Vec<NewEvent> = lines.into_iter().map(|(_, event)| event).collect();
         self.pending.replace((events.clone(), last_line));
+        // The store gives up before the command does, because its error names the version.
+        let left = self
+            .limit
+            .get()
+            .map(|it| it.saturating_sub(self.begun.elapsed()));
+        let store = left.map_or_else(|| store.clone(), |left| store.with_timeout(left * 3 / 4));
         let version = store.append(&self.stream, expected, &events).await;
         let version = version.map_err(|error| self.refused(error))?;
-        self.pending.take();
+        self.pending.replace((Vec::new(), last_line));
         let count = events.len() as u64;
         let stored = existing.map_or(count, |last| version.saturating_sub(last).min(count));
         self.stored.update(|all| all + stored);
@@ -208,6 +226,24 @@ impl Append {
             AppendError::NotStored(StoreError::Name { .. }) => Failure::usage(error),
             _ => self.failure(Exit::Remote, &error.to_string()),
         }
+    }
+
+    fn interrupted(&self, cause: &str) -> Failure {
+        let (is_pending, last_line) = {
+            let (events, last_line) = &*self.pending.borrow();
+            (!events.is_empty(), *last_line)
+        };
+        let message = match last_line {
+            _ if is_pending => {
+                return self.unknown(format!(
+                    "outcome unknown, events may be stored now or later: {cause}; read the stream \
+                     before you append again"
+                ));
+            }
+            0 => format!("{cause}; nothing was sent"),
+            line => format!("{cause}; nothing after line {line} of stdin was sent"),
+        };
+        self.failure(Exit::Timeout, &message)
     }
 
     /// Prints the events whose outcome is unknown. Their ids may exist nowhere else.

@@ -59,10 +59,13 @@ struct Reader {
 impl Reader {
     /// Returns the position after the last printed event.
     fn position(&self) -> Position {
-        let position = self.events.position().clone();
-        match &self.unprinted {
-            Some((stream, version)) => position.with(stream, *version),
-            None => position,
+        let Some((stream, version)) = &self.unprinted else {
+            return self.events.position().clone();
+        };
+        match self.events.previous_position() {
+            position if position.next(stream) == *version => position,
+            // The subscription was replaced after Ctrl+Z.
+            position => position.with(stream, *version),
         }
     }
 
