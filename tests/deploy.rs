@@ -415,10 +415,20 @@ IO.inspect([nothing | applications] ++ [healthy.()])
 #[test]
 fn the_stack_s_health_check_knows_the_fixture_and_exesdb() {
     let services = [
-        ("ex-esdb-cluster.yaml", "ex-esdb0"),
-        ("ex-esdb-gater.yaml", "ex-esdb-gater"),
+        (
+            "ex-esdb-cluster.yaml",
+            "ex-esdb0",
+            include_str!("health_states.exs"),
+            "[false, false, true]",
+        ),
+        (
+            "ex-esdb-gater.yaml",
+            "ex-esdb-gater",
+            STATES,
+            "[false, true, true, true, true]",
+        ),
     ];
-    for (file, service) in services {
+    for (file, service, states, expected) in services {
         let yaml =
             &YamlLoader::load_from_str(&text(&format!("interop/ex-esdb/{file}"))).unwrap()[0];
         let node = &yaml["services"][service];
@@ -428,13 +438,13 @@ fn the_stack_s_health_check_knows_the_fixture_and_exesdb() {
         let check = check.unwrap().last().unwrap().as_str().unwrap();
         // `${VARIABLE:-the default}`
         let check = check.split_once(":-").unwrap().1.strip_suffix('}').unwrap();
-        let arguments = ["-e", STATES, "--", check];
+        let arguments = ["-e", states, "--", check];
         match Command::new("elixir").args(arguments).output() {
             Ok(output) => {
                 let said = String::from_utf8_lossy(&output.stdout);
                 // Above it stands what the applications logged.
                 let last = said.lines().last();
-                assert_eq!(last, Some("[false, true, true, true, true]"), "{output:?}");
+                assert_eq!(last, Some(expected), "{output:?}");
             }
             Err(error) => skip("the health check", &Missing(format!("elixir: {error}"))),
         }

@@ -165,7 +165,7 @@ async fn ask(
     let services = Services::ask_again(peer, &known.facts);
     let defect = async {
         if is_new {
-            peer.has_exesdb_defect(&known.facts).await
+            known.facts.runs_exesdb() && peer.has_exesdb_defect().await
         } else {
             known.has_exesdb_defect
         }

@@ -110,6 +110,11 @@ impl Facts {
             .any(|name| self.runs(name))
     }
 
+    /// Returns whether it runs ExESDB or its gateway.
+    pub(super) fn runs_exesdb(&self) -> bool {
+        self.runs("ex_esdb") || self.runs("ex_esdb_gater")
+    }
+
     /// Returns whether that application runs there.
     pub fn runs(&self, application: &str) -> bool {
         self.applications.iter().any(|known| known == application)

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::facts::Facts;
 use super::terms::{ok, text};
 use crate::NodeName;
 use crate::cluster::exesdb;
@@ -69,10 +68,7 @@ impl<'a> Peer<'a> {
     }
 
     /// Returns whether it runs ExESDB's `ClusterMonitor` with the defect; false without an answer.
-    pub(super) async fn has_exesdb_defect(self, facts: &Facts) -> bool {
-        if !facts.runs("ex_esdb") && !facts.runs("ex_esdb_gater") {
-            return false;
-        }
+    pub(super) async fn has_exesdb_defect(self) -> bool {
         let answer = exesdb::has_defect(self.runtime, self.node);
         matches!(tokio::time::timeout(self.limit, answer).await, Ok(Ok(true)))
     }

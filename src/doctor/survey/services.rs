@@ -38,7 +38,7 @@ impl Services {
                 None
             }
         };
-        let defect = async { with_stores && peer.has_exesdb_defect(facts).await };
+        let defect = async { with_stores && facts.runs_exesdb() && peer.has_exesdb_defect().await };
         let (mnesia, swarm, has_exesdb_defect, libraries, tls) = tokio::join!(
             Mnesia::ask(peer, facts),
             swarm,

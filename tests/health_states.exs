@@ -1,0 +1,24 @@
+# Prints whether a health check (the first argument) accepts a node of ExESDB: while it boots, with
+# a store of its own, and as a member of the store of the others.
+[check] = System.argv()
+
+defmodule :khepri_cluster do
+  def get_store_ids, do: Process.get(:stores)
+end
+
+defmodule :ra_leaderboard do
+  def lookup_members(:reg_gh), do: Process.get(:members)
+end
+
+healthy? = fn {stores, members} ->
+  Process.put(:stores, stores)
+  Process.put(:members, members)
+
+  try do
+    Code.eval_string(check) && true
+  rescue
+    MatchError -> false
+  end
+end
+
+IO.inspect(Enum.map([{[], []}, {[:reg_gh], [:own]}, {[:reg_gh], [:own, :other]}], healthy?))
