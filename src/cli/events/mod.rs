@@ -35,7 +35,7 @@ enum Subcommand {
     /// Print the events of a stream
     Read(With<read::Read>),
     /// Print new events until Ctrl+C
-    Tail(With<tail::Tail>),
+    Tail(Box<With<tail::Tail>>),
     /// List the streams and their versions
     Streams(With<overview::Streams>),
     /// Show the members and the leader; fail if the store cannot take appends
@@ -73,7 +73,7 @@ pub(crate) fn run(args: EventsArgs) -> Exit {
     match args.action {
         Subcommand::Append(args) => run_action(args),
         Subcommand::Read(args) => run_action(args),
-        Subcommand::Tail(args) => run_action(args),
+        Subcommand::Tail(args) => run_action(*args),
         Subcommand::Streams(args) => run_action(args),
         Subcommand::Health(args) => run_action(args),
         Subcommand::Export(args) => run_action(args),
