@@ -31,7 +31,7 @@ enum Subcommand {
     ///
     /// A line is {"type": …, "data": …}, with an optional "id" and "metadata", or a line of `events read --json`.
     /// Status 16 means that the outcome is unknown.
-    Append(With<append::Append>),
+    Append(Box<With<append::Append>>),
     /// Print the events of a stream
     Read(With<read::Read>),
     /// Print new events until Ctrl+C
@@ -71,7 +71,7 @@ struct With<A: clap::Args> {
 
 pub(crate) fn run(args: EventsArgs) -> Exit {
     match args.action {
-        Subcommand::Append(args) => run_action(args),
+        Subcommand::Append(args) => run_action(*args),
         Subcommand::Read(args) => run_action(args),
         Subcommand::Tail(args) => run_action(*args),
         Subcommand::Streams(args) => run_action(args),
