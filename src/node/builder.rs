@@ -283,11 +283,12 @@ impl NodeBuilder {
         let restart = last_life.map(|life| life.wait(guard));
         let restart = restart.filter(|wait| !wait.is_zero());
         let looks = self.gossip.is_some() || !self.strategies.is_empty();
+        let dials = !self.peers.is_empty() || self.parent.is_some();
         let settings = EntranceSettings {
             free_at: Instant::now() + restart.unwrap_or(guard).min(FOREVER),
             is_open: self.hidden || guard.is_zero(),
             // A node that is only dialled accepts BEAMs at once, unless it has just restarted.
-            seeks: looks || !self.peers.is_empty() || restart.is_some(),
+            seeks: looks || dials || restart.is_some(),
             at_limit: self.at_guest_limit,
             door: self.door(),
         };
