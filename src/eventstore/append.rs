@@ -181,6 +181,7 @@ impl Append<'_> {
             if !leader.append(self.stream, at, events).await? {
                 return Ok(None);
             }
+            self.store.shared.locator.renew(leader);
             (at, left) = (at + events.len() as u64, rest);
         }
         Ok(at.checked_sub(1))

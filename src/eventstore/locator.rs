@@ -158,6 +158,14 @@ impl Locator {
         (at.elapsed() < RECENT).then(|| self.replica(&node, limit))
     }
 
+    /// Notes that a majority has committed a write through `leader`, which also confirms it.
+    pub(super) fn renew(&self, leader: &Replica) {
+        let confirmed = &mut self.known.lock().unpoisoned().confirmed;
+        if let Some((_, at)) = confirmed.as_mut().filter(|(node, _)| *node == leader.node) {
+            *at = Instant::now();
+        }
+    }
+
     /// Returns the node that was the leader last, without a request.
     pub(super) fn last_leader(&self) -> Option<Replica> {
         let node = self.known.lock().unpoisoned().leader.clone()?;
