@@ -30,7 +30,8 @@ fn memory_of_a_burst_is_given_back() {
         let peak = resident();
         let begin = Instant::now();
         let mut now = peak;
-        while now > kept(before, peak) && begin.elapsed() < LONG_LIMIT {
+        // An unoptimized node on a slow machine needs 20 s to answer the calls alone.
+        while now > kept(before, peak) && begin.elapsed() < 3 * LONG_LIMIT {
             sleep(Duration::from_millis(500));
             now = resident();
         }
