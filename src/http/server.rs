@@ -130,6 +130,8 @@ async fn accept_all(listener: StdListener, view: View, limits: Limits) -> io::Er
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
+        // Lets a request that has arrived be read before later connections can take its slot.
+        tokio::task::yield_now().await;
     }
 }
 

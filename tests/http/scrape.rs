@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use interop::{Missing, Namespace};
 
-use crate::client::{PORT, connect, get};
+use crate::client::{Answer, PORT, answer, connect, get};
 use crate::ground::{
     ENCRYPTED, Ground, LIMIT, LONG_LIMIT, lists, logged_nothing, on_ground, ready,
 };
@@ -126,7 +126,7 @@ fn a_thousand_slow_clients_delay_neither_ticks_nor_scrapes() {
             let mut slowest = Duration::ZERO;
             for _ in 0..seconds() {
                 let begin = Instant::now();
-                assert_eq!(get(host, "/metrics").status, 200);
+                assert_eq!(scrape_at_once(host, &came).status, 200);
                 slowest = slowest.max(begin.elapsed());
                 std::thread::sleep(Duration::from_secs(1));
             }
@@ -148,6 +148,20 @@ fn a_thousand_slow_clients_delay_neither_ticks_nor_scrapes() {
         );
         logged_nothing(&mut nodes);
     });
+}
+
+/// Scrapes the metrics. If many clients came between connecting and asking, this thread was a slow
+/// client itself, which the server may drop, so it starts again.
+fn scrape_at_once(host: &Namespace, came: &AtomicU64) -> Answer {
+    loop {
+        let before = came.load(Ordering::Relaxed);
+        let mut stream = connect(host);
+        let sent = stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n");
+        if came.load(Ordering::Relaxed) - before < 64 {
+            sent.unwrap();
+            return answer(stream);
+        }
+    }
 }
 
 /// Clients that send a request byte by byte, or subscribe to all events and read none. A client that is disconnected
