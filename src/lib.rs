@@ -53,36 +53,20 @@
 //!
 #![doc = concat!("[The guide]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/LIBRARY.md")]
 #![doc = concat!("[whole programs]: ", env!("CARGO_PKG_REPOSITORY"), "/tree/HEAD/examples")]
-// The published crate has no unit tests: see build.rs in the repository.
-#![cfg_attr(test, cfg(workspace))]
 
-pub mod term;
-
-pub mod cluster;
-pub mod discovery;
-pub mod dist;
-pub mod doctor;
-#[cfg(feature = "tls")]
-mod encoding;
-pub mod epmd;
+#[doc(inline)]
+pub use beamlink_doctor as doctor;
 #[cfg(feature = "eventstore")]
-pub mod eventstore;
-pub mod gossip;
-mod lock;
-mod name;
-pub mod node;
-pub mod otp;
-mod proc_net;
-pub mod runtime;
-mod secret;
-mod tally;
-pub mod throttle;
-mod timer;
-pub mod tls;
-
-pub use name::{NodeName, NodeNameError};
-pub use node::{Error, Node};
-pub use secret::{Cookie, GossipSecret};
+#[doc(inline)]
+pub use beamlink_node::eventstore;
+#[doc(inline)]
+pub use beamlink_node::{Error, Node, cluster, discovery, node, otp, runtime};
+#[doc(inline)]
+pub use beamlink_term as term;
+#[doc(inline)]
+pub use beamlink_wire::{
+    Cookie, GossipSecret, NodeName, NodeNameError, dist, epmd, gossip, throttle, tls,
+};
 
 /// Compiles the examples of the README and of the pages that have some.
 #[cfg(doctest)]

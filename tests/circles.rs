@@ -14,14 +14,25 @@ type Module = Vec<String>;
 
 #[test]
 fn no_modules_of_one_folder_import_each_other_in_a_circle() {
-    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut sources = Sources::default();
-    for path in rust_files(&src) {
-        let inside = path.strip_prefix(&src).unwrap();
-        sources.add(module_of(inside), &fs::read_to_string(&path).unwrap());
+    let mut circles = BTreeSet::new();
+    for package in [
+        ".",
+        "crates/term",
+        "crates/wire",
+        "crates/node",
+        "crates/doctor",
+    ] {
+        let src = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join(package)
+            .join("src");
+        let mut sources = Sources::default();
+        for path in rust_files(&src) {
+            let inside = path.strip_prefix(&src).unwrap();
+            sources.add(module_of(inside), &fs::read_to_string(&path).unwrap());
+        }
+        assert!(sources.0.len() > 20, "{} files", sources.0.len());
+        circles.extend(sources.circles());
     }
-    assert!(sources.0.len() > 100, "{} files", sources.0.len());
-    let circles = sources.circles();
     let known: BTreeSet<String> = KNOWN
         .iter()
         .map(|(folder, modules)| shown(folder, modules))

@@ -17,10 +17,6 @@ const LIMIT: Duration = Duration::from_secs(60);
 const JOIN: &str =
     "join --cookie clique --multicast-if 127.0.0.1 --multicast-addr 233.252.1.32 --name";
 
-// Without this, all unit tests would be left out silently.
-#[cfg(not(workspace))]
-compile_error!("build.rs must set cfg(workspace)");
-
 struct Release {
     docker: Docker,
     folder: tempfile::TempDir,

@@ -1,7 +1,5 @@
 #![no_main]
 
-use beamlink::term;
-
 #[path = "../../tests/corpus/private.rs"]
 mod private;
 

@@ -1,7 +1,5 @@
 #![no_main]
 
-use beamlink::term;
-
 #[path = "../../tests/corpus/export.rs"]
 mod export;
 

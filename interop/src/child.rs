@@ -6,7 +6,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::lock::Lock;
+use beamlink_wire::lock::Lock;
 
 /// Prefixes of the environment variables that beamlink, the fixture or a BEAM reads.
 const CONFIGURES: [&str; 9] = [

@@ -3,6 +3,7 @@
 //! Tests ask real nodes over their stdin and stdout, never through beamlink's own protocol code. Each program that is started here
 //! is ended by its process id, at the latest when its value is dropped.
 
+mod api_server;
 mod beam;
 mod beamlink;
 mod certificates;
@@ -14,8 +15,6 @@ mod fixture;
 mod foreign;
 mod impairment;
 mod link;
-#[path = "../../src/lock.rs"]
-mod lock;
 mod net;
 mod otp;
 mod ports;
@@ -24,6 +23,7 @@ mod scenario;
 mod scenarios;
 mod skip;
 
+pub use api_server::{ApiServer, ApiState, SERVICE_LABEL};
 pub use beam::{AskError, BeamNode, BeamOptions};
 pub use beamlink::{Beamlink, BeamlinkOptions};
 pub use certificates::{Certificate, Certificates};

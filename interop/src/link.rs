@@ -15,9 +15,9 @@ use nix::sys::time::TimeSpec;
 use tappers::{Interface, Tap};
 
 use crate::impairment::{Impairment, Lane};
-use crate::lock::Lock;
 use crate::net::{Mac, Namespace, inside, ip};
 use crate::skip::Missing;
+use beamlink_wire::lock::Lock;
 
 /// How many frames are forwarded in one direction before the other one has its turn.
 const TURN: usize = 64;

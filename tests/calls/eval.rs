@@ -81,20 +81,20 @@ fn a_beam_evaluates_what_we_send_it() {
         // The forms that we send are what the parser makes of their source.
         for (source, forms) in [
             (
-                include_str!("../../src/otp/eval/elixir.erl"),
-                include_bytes!("../../src/otp/eval/elixir.etf").as_slice(),
+                include_str!("../../crates/node/src/otp/eval/elixir.erl"),
+                include_bytes!("../../crates/node/src/otp/eval/elixir.etf").as_slice(),
             ),
             (
-                include_str!("../../src/otp/erpc/attended/run.erl"),
-                include_bytes!("../../src/otp/erpc/attended/run.etf").as_slice(),
+                include_str!("../../crates/node/src/otp/erpc/attended/run.erl"),
+                include_bytes!("../../crates/node/src/otp/erpc/attended/run.etf").as_slice(),
             ),
             (
-                include_str!("../../src/otp/erpc/attended/watch.erl"),
-                include_bytes!("../../src/otp/erpc/attended/watch.etf").as_slice(),
+                include_str!("../../crates/node/src/otp/erpc/attended/watch.erl"),
+                include_bytes!("../../crates/node/src/otp/erpc/attended/watch.etf").as_slice(),
             ),
             (
-                include_str!("../../src/doctor/survey/tls/options.erl"),
-                include_bytes!("../../src/doctor/survey/tls/options.etf").as_slice(),
+                include_str!("../../crates/doctor/src/survey/tls/options.erl"),
+                include_bytes!("../../crates/doctor/src/survey/tls/options.etf").as_slice(),
             ),
         ] {
             let parsed = format!(

@@ -1,11 +1,6 @@
-//! Checks the reader of exports. The crate that includes this file must have `beamlink::term` at
-//! its root, as `crate::term`.
+//! Checks the reader of exports.
 
-#[path = "../../src/eventstore/backup/format.rs"]
-#[allow(dead_code, unreachable_pub, reason = "the library uses the rest")]
-mod format;
-
-use format::{Encoder, Reader, Record};
+use beamlink::eventstore::backup::format::{Encoder, Reader, Record};
 
 /// The size of the signature and the version.
 const HEADER: usize = 23;

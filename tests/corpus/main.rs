@@ -3,8 +3,6 @@
 use std::fs;
 use std::path::Path;
 
-use beamlink::term;
-
 mod checks;
 mod export;
 mod private;

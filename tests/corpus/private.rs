@@ -1,12 +1,10 @@
-//! Checks of code that does not belong to the public interface. Its files are included here, so the crate that includes this
-//! one must have `beamlink::term` at its root, as `crate::term`.
+//! Checks of parsers that do not belong to the public interface.
 #![allow(dead_code, reason = "each target runs one of them")]
 
 #[path = "../../src/cli/settings/env_file.rs"]
 mod env_file;
-#[path = "../../src/otp/eval/plain.rs"]
-mod plain;
 
+use beamlink::otp::eval::plain;
 use beamlink::term::Term;
 
 /// Every variable and every fault of an environment file has its line.

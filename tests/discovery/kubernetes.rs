@@ -1,15 +1,13 @@
 //! Kubernetes. The API server is our own, and answers as a real one does.
 
-mod server;
-
 use std::future::Future;
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
 use beamlink::discovery::{Kubernetes, StrategyView};
 use beamlink::{Cookie, Node};
+use interop::{ApiServer, SERVICE_LABEL};
 use interop::{BeamNode, BeamOptions, Bridge, Epmd, Missing, Namespace, Otp, skip};
-use server::{LABEL, Server};
 use tokio::runtime::Runtime;
 
 const COOKIE: &str = "clique";
@@ -76,7 +74,7 @@ fn has_problem(view: &StrategyView, problem: &str) -> bool {
 }
 
 struct Ground {
-    server: Server,
+    server: ApiServer,
     _folder: tempfile::TempDir,
     hosts: Vec<Namespace>,
     _bridge: Bridge,
@@ -89,7 +87,7 @@ impl Ground {
         let (bridge, hosts) = Bridge::new(&[MASTER, "n1", "n2", "n3", "n4", "guest"])?;
         let folder = tempfile::tempdir().unwrap();
         let listener = hosts[0].inside(|| TcpListener::bind("0.0.0.0:443").unwrap())?;
-        let server = Server::start(listener, hosts[0].address(), folder.path())?;
+        let server = ApiServer::start(listener, hosts[0].address(), folder.path())?;
         Ok(Ground {
             server,
             _folder: folder,
@@ -114,7 +112,7 @@ impl Ground {
     fn discover(&self, node: &mut BeamNode) {
         let account = self.server.account("app", "token-of-app", &["endpoints"]);
         let started = node.value(&format!(
-            "Fixture.Kubernetes.start(mode: :ip, kubernetes_node_basename: \"app\", kubernetes_selector: {LABEL:?}, \
+            "Fixture.Kubernetes.start(mode: :ip, kubernetes_node_basename: \"app\", kubernetes_selector: {SERVICE_LABEL:?}, \
              kubernetes_service_account_path: {account:?}, polling_interval: 1000)"
         ));
         println!("{} finds nodes by {started}", node.name());
@@ -150,7 +148,7 @@ fn follows(ground: &Ground) {
 
     // Without any right there are no nodes, and the problem says which right is missing.
     let account = server.account("guest", "first", &[]);
-    let strategy = Kubernetes::new(LABEL)
+    let strategy = Kubernetes::new(SERVICE_LABEL)
         .service_account(&account)
         .server(ground.hosts[0].address(), 443)
         .every(Duration::from_secs(1));

@@ -11,9 +11,6 @@
 //! | `CODE` | a name for the version of the code, for which complete runs without harm are counted |
 //! | `SCALE_FILE` | a file with the output of the simulation, which is added to both files |
 
-#[path = "../../../src/lock.rs"]
-mod lock;
-
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
 use std::path::Path;
@@ -22,8 +19,8 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use beamlink_wire::lock::Lock;
 use interop::{Comparison, Guest, Missing, Otp, Outcome, Scenario, scenarios};
-use lock::Lock;
 
 /// Each column: its name, and the releases of its nodes.
 const COLUMNS: [(&str, &[&str]); 4] = [
@@ -43,7 +40,7 @@ const GIVEN_UP: &str = "## Runs that were given up and repeated";
 const HARM: &str = "## Harm";
 const SCALE: &str = "## Simulation for scale";
 const SIMULATED: &str = "The state machines of gossip, handshake, connection table and membership run in virtual time among simulated BEAMs \
-    (`src/cluster/tests/scale/`). A guest has at most 8 dials under way (`MembershipConfig::dials`).";
+    (`crates/node/src/cluster/tests/scale/`). A guest has at most 8 dials under way (`MembershipConfig::dials`).";
 const EXPLAINED: &str = "`scripts/conformance` injects faults into clusters of real Elixir nodes: crashes, restarts, frozen nodes, partitions, lost packets, \
     wrong settings, forged heartbeats. Each scenario of `interop/src/scenarios/` runs on hosts of its own, with beamlink and at the same time without it, on each OTP \
     release. It takes about 15 minutes, and writes all figures to `target/conformance.md`.

@@ -1,16 +1,16 @@
 //! Compares the public items of the library with `released.txt`, those of the last release. Called by `scripts/check-api`,
-//! which has rustdoc describe the library in a JSON file.
+//! which has rustdoc describe the library and the crates that it re-exports in JSON files.
 //!
 //! A released program stops to compile if an item is gone or has another signature, if an enum that it matches completely
 //! gets a variant, and if a struct that it builds from all its fields gets one more.
+
+mod merge;
 
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::path::Path;
 use std::process::ExitCode;
 use std::{env, fs};
-
-use serde_json::Value;
 
 /// Traits that the compiler implements by itself, and on which no program of a user relies.
 const LEFT_OUT: &[&str] = &[
@@ -25,14 +25,16 @@ const LEFT_OUT: &[&str] = &[
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let list = Path::new(env!("CARGO_MANIFEST_DIR")).join("released.txt");
-    let (json, is_release) = match &arguments[..] {
-        [json] => (json, false),
-        [json, flag] if flag == "--write" => (json, true),
-        _ => return failed("usage: released-api RUSTDOC.json [--write]"),
+    let (files, is_release) = match &arguments[..] {
+        [flag, files @ ..] if flag == "--write" => (files, true),
+        files => (files, false),
     };
-    let items = match items(json) {
+    if files.is_empty() {
+        return failed("usage: released-api [--write] LIBRARY.json [RE-EXPORTED.json...]");
+    }
+    let items = match items(files) {
         Ok(items) => items,
-        Err(error) => return failed(&format!("{json}: {error}")),
+        Err(error) => return failed(&format!("{}: {error}", files.join(", "))),
     };
     if is_release {
         let text: String = items.iter().map(|item| format!("{item}\n")).collect();
@@ -61,10 +63,17 @@ fn failed(message: &str) -> ExitCode {
 /// Marks a struct that programs can build from all its fields.
 const BUILT_WHOLE: &str = "built whole: ";
 
-/// The public items of the crate that `json` describes, each with its signature.
-fn items(json: &str) -> Result<BTreeSet<String>, Box<dyn Error>> {
+/// The public items of the crate that the first file describes, each with its signature.
+fn items(files: &[String]) -> Result<BTreeSet<String>, Box<dyn Error>> {
+    let mut crates = Vec::new();
+    for file in files {
+        crates.push(serde_json::from_slice(&fs::read(file)?)?);
+    }
+    let descriptions = merge::merge(&crates);
+    let json = tempfile::NamedTempFile::new()?;
+    fs::write(&json, descriptions.to_string())?;
     let described = |without_derived: bool| {
-        public_api::Builder::from_rustdoc_json(json)
+        public_api::Builder::from_rustdoc_json(json.path())
             .omit_blanket_impls(true)
             .omit_auto_trait_impls(without_derived)
             .omit_auto_derived_impls(without_derived)
@@ -72,7 +81,6 @@ fn items(json: &str) -> Result<BTreeSet<String>, Box<dyn Error>> {
     };
     let written = described(true)?;
     let all = described(false)?;
-    let descriptions: Value = serde_json::from_str(&fs::read_to_string(json)?)?;
     let structs = written.items().filter_map(|item| {
         let description = &descriptions["index"][item.id().0.to_string()];
         let fields = &description["inner"]["struct"]["kind"]["plain"];

@@ -81,16 +81,8 @@ fn with_cookie() -> Machine {
     Machine::new().env("BEAMLINK_COOKIE", "monster")
 }
 
-/// Returns a file with a certificate and its key.
-fn pem() -> Option<String> {
-    let made = interop::Certificates::new().and_then(|ca| {
-        let own = ca.host("node7")?;
-        let files = [own.certfile, own.keyfile].map(|path| std::fs::read_to_string(path).unwrap());
-        Ok(files.concat())
-    });
-    made.map_err(|missing| interop::skip("certificates", &missing))
-        .ok()
-}
+/// A certificate and its key.
+const PEM: &str = include_str!("tests/own.pem");
 
 fn error(result: Result<Settings, SettingsError>) -> String {
     result.map(|_| ()).unwrap_err().to_string()
@@ -177,9 +169,6 @@ fn each_source_outranks_the_next() {
 
 #[test]
 fn every_variable_of_a_row_is_read_and_the_rows_are_consistent() {
-    let Some(pem) = pem() else {
-        return;
-    };
     let sample = |setting: &table::Setting| match (setting.shape, setting.expects) {
         (Shape::Switch, _) => "false",
         (_, "an IPv4 address such as 172.20.255.255" | "an IP address") => "10.1.2.3",
@@ -212,7 +201,7 @@ fn every_variable_of_a_row_is_read_and_the_rows_are_consistent() {
             let machine = Machine::new()
                 .file("file", "cookie = '77'")
                 .file("optfile", "[].")
-                .file("pem", &pem);
+                .file("pem", PEM);
             let value = match sample(setting) {
                 file @ ("file" | "optfile" | "pem") => machine.path(file).into_os_string(),
                 text => text.into(),

@@ -4,12 +4,12 @@ use super::*;
 
 /// A machine with a certificate for this host and its key in `own.pem`, which names itself as its authority, and a file with
 /// the options of a node.
-fn with_certificate() -> Option<Machine> {
-    let machine = with_cookie().file("own.pem", &pem()?);
+fn with_certificate() -> Machine {
+    let machine = with_cookie().file("own.pem", PEM);
     let own = machine.path("own.pem");
     let role = format!("{{certfile, {own:?}}}, {{verify, verify_none}}");
     let options = format!("[{{server, [{role}]}}, {{client, [{role}, {{depth, 2}}]}}].");
-    Some(machine.file("ssl.conf", &options))
+    machine.file("ssl.conf", &options)
 }
 
 fn row(settings: &Settings, key: &str) -> String {
@@ -19,9 +19,7 @@ fn row(settings: &Settings, key: &str) -> String {
 
 #[test]
 fn tls_is_used_as_the_beam_of_this_host_uses_it() {
-    let Some(machine) = with_certificate() else {
-        return;
-    };
+    let machine = with_certificate();
     assert!(machine.join("").unwrap().tls.is_none());
     let optfile = machine.path("ssl.conf").display().to_string();
     let flags = format!("-proto_dist inet_tls -ssl_dist_optfile {optfile}");
@@ -78,9 +76,7 @@ fn tls_is_used_as_the_beam_of_this_host_uses_it() {
 
 #[test]
 fn flags_say_how_certificates_are_verified() {
-    let Some(machine) = with_certificate() else {
-        return;
-    };
+    let machine = with_certificate();
     let warnings = |flags: &str| {
         let settings = machine.join(flags).unwrap();
         let tls = settings.tls.unwrap();

@@ -1,0 +1,219 @@
+//! Leaves out findings that another one explains, so that one cause gives one finding.
+
+use std::collections::BTreeMap;
+
+use super::majority::subject;
+use crate::NodeName;
+use crate::code::Code;
+use crate::finding::{Finding, Subject};
+
+/// What is seen of a node that is down, or that the network separates from us.
+const UNREACHED: &[Code] = &[
+    Code::HostUnresolved,
+    Code::HostSilent,
+    Code::EpmdDown,
+    Code::EpmdSilent,
+    Code::NodeUnknown,
+    Code::StalePort,
+    Code::PortFiltered,
+    Code::PortClosed,
+];
+
+/// What is seen of a node that runs, and that we cannot ask.
+const RUNS: &[Code] = &[
+    Code::NameForm,
+    Code::SameNameTwice,
+    Code::HostResolvesElsewhere,
+    Code::NodeFrozen,
+    Code::TlsOnly,
+    Code::PlainOnly,
+    Code::CertificateTooNew,
+    Code::CertificateExpired,
+    Code::CertificateAuthority,
+    Code::CertificateHost,
+    Code::CertificateWithoutSan,
+    Code::CertificateUsage,
+    Code::CertificateMissing,
+    Code::TlsVersions,
+    Code::TlsCiphers,
+    Code::CookieMismatch,
+    Code::FlagsRejected,
+    Code::NotAllowed,
+    Code::HandshakeFailed,
+    Code::RpcFailed,
+];
+
+pub(super) fn without_consequences(mut found: Vec<Finding>) -> Vec<Finding> {
+    // Heartbeats are lost because they go elsewhere.
+    let elsewhere = [Code::NoBroadcast, Code::AddressDiffers, Code::PortDiffers];
+    let known = subjects(&found, &elsewhere);
+    found
+        .retain(|finding| finding.code != Code::GossipBlocked || !known.contains(&finding.subject));
+    // The node runs, and the reason why nobody is connected to it is known.
+    let known = subjects(&found, RUNS);
+    found.retain(|finding| finding.code != Code::MemberDown || !known.contains(&finding.subject));
+    found = of_pairs(found, Code::CookieMismatch);
+    found = explained(
+        found,
+        Code::CookieMismatch,
+        &[Code::Partitioned, Code::MissingEdge],
+    );
+    found = explained(found, Code::NameForm, &[Code::Partitioned]);
+    let of_partition = [
+        UNREACHED,
+        &[Code::RpcFailed, Code::MemberDown, Code::NoQuorum],
+    ]
+    .concat();
+    found = explained(found, Code::Partitioned, &of_partition);
+    found = explained(found, Code::NoQuorum, UNREACHED);
+    explained(found, Code::MemberDown, UNREACHED)
+}
+
+/// Puts findings about pairs of nodes together, if the same nodes are in most of them: two nodes that differ from three others make
+/// six pairs.
+fn of_pairs(found: Vec<Finding>, code: Code) -> Vec<Finding> {
+    let pair = |finding: &Finding| match &finding.subject {
+        Subject::Nodes(nodes) if finding.code == code => Some(nodes.clone()),
+        _ => None,
+    };
+    let mut counts: BTreeMap<NodeName, usize> = BTreeMap::new();
+    for node in found.iter().filter_map(pair).flatten() {
+        *counts.entry(node).or_default() += 1;
+    }
+    let most = counts.values().max().copied().unwrap_or_default();
+    if most < 2 {
+        return found;
+    }
+    let odd = counts.into_iter().filter(|(_, count)| *count == most);
+    let odd: Vec<NodeName> = odd.map(|(node, _)| node).collect();
+    let is_odd = |finding: &Finding| {
+        let pair = pair(finding).unwrap_or_default();
+        pair.iter().any(|node| odd.contains(node))
+    };
+    let (pairs, mut left): (Vec<Finding>, Vec<Finding>) = found.into_iter().partition(is_odd);
+    let seen = format!("{} pairs of nodes are affected", pairs.len());
+    let mut one = Finding::new(code, subject(odd.clone()), seen);
+    for pair in pairs {
+        one = one
+            .means(pair.means)
+            .remedy(pair.remedy)
+            .evidence("pair", pair.seen);
+    }
+    left.push(one);
+    left
+}
+
+fn subjects(found: &[Finding], codes: &[Code]) -> Vec<Subject> {
+    let wanted = found.iter().filter(|finding| codes.contains(&finding.code));
+    wanted.map(|finding| finding.subject.clone()).collect()
+}
+
+/// Turns findings with these codes into evidence of a finding with the code `cause`, if it is about the same nodes.
+fn explained(found: Vec<Finding>, cause: Code, consequences: &[Code]) -> Vec<Finding> {
+    let (mut causes, others): (Vec<Finding>, Vec<Finding>) =
+        found.into_iter().partition(|finding| finding.code == cause);
+    let mut left = Vec::new();
+    for finding in others {
+        let about = nodes(&finding);
+        let explains = |cause: &&mut Finding| {
+            let known = nodes(cause);
+            !about.is_empty() && about.iter().all(|node| known.contains(node))
+        };
+        let is_consequence = consequences.contains(&finding.code);
+        match causes.iter_mut().find(explains).filter(|_| is_consequence) {
+            Some(cause) => {
+                let seen = format!("{}: {}", finding.code, finding.seen);
+                cause.evidence.push(("explains".to_owned(), seen));
+            }
+            None => left.push(finding),
+        }
+    }
+    left.extend(causes);
+    left
+}
+
+/// Returns the names of the nodes that a finding is about. If it is about a host, these are the nodes there that were looked for.
+fn nodes(finding: &Finding) -> Vec<String> {
+    match &finding.subject {
+        Subject::Node(node) => vec![node.to_string()],
+        Subject::Nodes(nodes) => nodes.iter().map(ToString::to_string).collect(),
+        Subject::Host(_) => {
+            let nodes = finding.evidence.iter().filter(|(name, _)| name == "node");
+            nodes.map(|(_, node)| node.clone()).collect()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn finding(code: Code, nodes: &str) -> Finding {
+        let nodes = nodes
+            .chars()
+            .map(|char| format!("{char}@h").parse().unwrap());
+        Finding::new(code, subject(nodes.collect()), "seen")
+    }
+
+    fn left(found: &[(Code, &str)]) -> Vec<String> {
+        let found = found.iter().map(|(code, nodes)| finding(*code, nodes));
+        let left = without_consequences(found.collect());
+        let shown = |finding: &Finding| format!("{} {}", finding.code, finding.subject);
+        left.iter().map(shown).collect()
+    }
+
+    #[test]
+    fn a_partition_explains_why_its_nodes_are_not_reached() {
+        let found = [
+            (Code::Partitioned, "de"),
+            (Code::EpmdDown, "d"),
+            (Code::PortFiltered, "e"),
+            (Code::MemberDown, "d"),
+            (Code::EpmdDown, "f"),
+        ];
+        assert_eq!(left(&found), ["epmd-down f@h", "partitioned d@h, e@h"]);
+        let all = without_consequences(vec![
+            finding(Code::Partitioned, "de"),
+            finding(Code::NoQuorum, "de"),
+        ]);
+        let expected = ("explains".to_owned(), "no-quorum: seen".to_owned());
+        assert_eq!(all[0].evidence, [expected]);
+    }
+
+    #[test]
+    fn a_member_that_is_down_is_one_finding() {
+        let down = [(Code::MemberDown, "d"), (Code::NodeUnknown, "d")];
+        assert_eq!(left(&down), ["member-down d@h"]);
+        let refuses = [(Code::MemberDown, "d"), (Code::CookieMismatch, "d")];
+        assert_eq!(left(&refuses), ["cookie-mismatch d@h"]);
+        let many = [
+            (Code::NoQuorum, "cd"),
+            (Code::NodeUnknown, "d"),
+            (Code::EpmdDown, "c"),
+        ];
+        assert_eq!(left(&many), ["no-quorum c@h, d@h"]);
+    }
+
+    #[test]
+    fn pairs_with_the_same_nodes_are_one_finding() {
+        let pairs = ["ad", "ae", "bd", "be", "cd", "ce"].map(|pair| (Code::CookieMismatch, pair));
+        let found = [&pairs[..], &[(Code::Partitioned, "de")]].concat();
+        assert_eq!(left(&found), ["cookie-mismatch d@h, e@h"]);
+        let one = [(Code::CookieMismatch, "ab"), (Code::MissingEdge, "ab")];
+        assert_eq!(left(&one), ["cookie-mismatch a@h, b@h"]);
+    }
+
+    #[test]
+    fn a_host_without_epmd_is_explained_if_all_its_nodes_are() {
+        let host = |nodes: &[&str]| {
+            let finding = Finding::new(Code::EpmdDown, Subject::Host("h".to_owned()), "seen");
+            nodes
+                .iter()
+                .fold(finding, |finding, node| finding.evidence("node", node))
+        };
+        for (nodes, left) in [(&["d@h"][..], 1), (&["d@h", "x@h"], 2), (&[], 2)] {
+            let found = vec![finding(Code::MemberDown, "d"), host(nodes)];
+            assert_eq!(without_consequences(found).len(), left, "{nodes:?}");
+        }
+    }
+}

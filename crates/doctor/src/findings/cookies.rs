@@ -1,0 +1,114 @@
+//! Cookies that differ, and cookie files that OTP refuses.
+
+use crate::NodeName;
+use crate::code::Code;
+use crate::finding::{Finding, Subject};
+use crate::survey::{CookieSource, Examined};
+
+pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
+    let mut found = between_nodes(all);
+    found.extend(all.iter().filter_map(|node| {
+        let file = node.facts.as_ref()?.cookie_file.as_ref()?;
+        open_file(file, Subject::Node(node.node.clone()))
+    }));
+    found
+}
+
+/// A handshake failed because the cookies differ.
+pub(super) fn refused(node: &NodeName, seen: String) -> Finding {
+    Finding::new(Code::CookieMismatch, Subject::Node(node.clone()), seen)
+}
+
+/// Replaces the refusals of all nodes by one finding about our own cookie. That is right if no node accepts it, even if there
+/// is only one node.
+pub(super) fn blame_own(found: Vec<Finding>) -> Vec<Finding> {
+    let (refusals, mut found): (Vec<Finding>, Vec<Finding>) = found
+        .into_iter()
+        .partition(|finding| finding.code == Code::CookieMismatch);
+    let seen = match refusals.as_slice() {
+        [] => return found,
+        [finding] => format!("{} refuses the cookie of this command", finding.subject),
+        many => format!("all {} nodes refuse the cookie of this command", many.len()),
+    };
+    let nodes: Vec<String> = refusals.iter().map(|one| one.subject.to_string()).collect();
+    let here = Subject::Host("here".to_owned());
+    let finding = Finding::new(Code::CookieMismatch, here, seen)
+        .means("it is the cookie here that differs from theirs, or each of them has another")
+        .remedy(
+            "give this command their cookie (--cookie-file, RELEASE_COOKIE). A release without RELEASE_COOKIE has the one in \
+             its releases/COOKIE",
+        );
+    found.push(finding.evidence("nodes", nodes.join(" ")));
+    found
+}
+
+/// Compares cookies pair by pair: two nodes connect if each uses for the other the cookie that the other uses for it.
+fn between_nodes(all: &[Examined]) -> Vec<Finding> {
+    let for_other = |one: &Examined, other: &NodeName| {
+        let view = one.others.iter().find(|view| view.node == *other);
+        view.and_then(|view| view.cookie.clone())
+    };
+    let mut found = Vec::new();
+    for (at, one) in all.iter().enumerate() {
+        for other in &all[at + 1..] {
+            let (Some(theirs), Some(ours)) =
+                (for_other(one, &other.node), for_other(other, &one.node))
+            else {
+                continue;
+            };
+            if theirs != ours {
+                let nodes = vec![one.node.clone(), other.node.clone()];
+                let seen = format!(
+                    "{} has the cookie {theirs} for {}, which has {ours} for it",
+                    one.node, other.node
+                );
+                found.push(
+                    Finding::new(Code::CookieMismatch, Subject::Nodes(nodes), seen)
+                        .means("these two cannot connect to each other, though others can to both")
+                        .remedy("see what calls Node.set_cookie/2 on them"),
+                );
+            }
+        }
+    }
+    found
+}
+
+/// Finds a file that OTP refuses, because its group or others can read it.
+fn open_file(file: &CookieSource, subject: Subject) -> Option<Finding> {
+    let mode = file.mode.filter(|mode| mode & 0o077 != 0)?;
+    let seen = format!("the mode of {} is {mode:04o}", file.place);
+    let finding = Finding::new(Code::CookieFileMode, subject, seen);
+    let finding = finding.remedy(format!("chmod 400 {}", file.place));
+    Some(finding.evidence("mode", format!("{mode:04o}")))
+}
+
+/// Returns what is wrong with the cookie files of this host. OTP reads only the first one.
+pub(super) fn of_host(sources: &[CookieSource], host: &Subject) -> Option<Finding> {
+    let file = sources.iter().find(|source| source.mode.is_some())?;
+    open_file(file, host.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Cookie;
+
+    #[test]
+    fn only_the_file_that_otp_would_read_counts() {
+        let source = |place: &str, mode| CookieSource {
+            place: place.to_owned(),
+            cookie: Some(Cookie::new("monster")),
+            mode,
+        };
+        let host = Subject::Host("h".to_owned());
+        let env = source("env RELEASE_COOKIE", None);
+        let [closed, open] = [0o400, 0o644].map(|mode| source("/root/.erlang.cookie", Some(mode)));
+        assert_eq!(
+            of_host(&[env.clone(), closed.clone(), open.clone()], &host),
+            None
+        );
+        let finding = of_host(&[env, open, closed], &host).unwrap();
+        assert_eq!(finding.code, Code::CookieFileMode);
+        assert!(finding.seen.contains("0644") && finding.remedy.contains("chmod 400 /root"));
+    }
+}

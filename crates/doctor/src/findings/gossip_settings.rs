@@ -1,0 +1,269 @@
+//! Gossip settings that should be the same on all nodes, according to the nodes and to the heartbeats that arrive.
+
+use super::majority::{Split, answered, differing, each};
+use crate::NodeName;
+use crate::code::Code;
+use crate::finding::{Finding, Subject};
+use crate::heartbeats::{Key, Reason, Table};
+use crate::survey::{Environment, Examined, Facts, Origin, Strategy, Survey};
+
+pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
+    let mut found = other_secrets(survey);
+    found.extend(plain(survey));
+    found.extend(differences(&survey.nodes));
+    found.extend(not_gossiping(&survey.nodes));
+    found
+}
+
+/// Finds heartbeats that cannot be decrypted, except for those of nodes that said how they gossip, and of other clusters.
+fn other_secrets(survey: &Survey) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for row in survey.heartbeats.unreadable() {
+        let (Reason::OtherSecret | Reason::NoSecret) = row.reason else {
+            continue;
+        };
+        if explained(survey).any(|node| node.is_at(row.source)) {
+            continue;
+        }
+        let seen = format!(
+            "{} heartbeats from {} of {} bytes: {}",
+            row.times.count, row.source, row.length, row.reason
+        );
+        let mut silent = survey.nodes.iter().filter(|node| node.facts.is_none());
+        let subject = match silent.find(|node| node.reach.address == Some(row.source)) {
+            Some(node) => Subject::Node(node.node.clone()),
+            None => Subject::address(row.source),
+        };
+        let finding = Finding::new(Code::SecretDiffers, subject, seen);
+        found.push(if row.reason == Reason::NoSecret {
+            finding
+                .means(
+                    "this command has no secret, so that it cannot tell whose heartbeats these are",
+                )
+                .remedy("give it the secret of the cluster (--secret-file, EX_ESDB_CLUSTER_SECRET)")
+        } else if survey.is_from_inside && survey.has_peer() {
+            finding
+                .hint()
+                .means("a node there has another gossip secret, or belongs to another cluster")
+                .remedy("ask `beamlink doctor` which it is")
+        } else {
+            finding
+        });
+    }
+    found
+}
+
+/// Finds plain heartbeats where we have a secret, or where most heartbeats are encrypted.
+fn plain(survey: &Survey) -> Vec<Finding> {
+    let (plain, seen) = if survey.is_from_inside {
+        let seen = "its heartbeats are plain, and this node has a gossip secret";
+        (plain_senders(&survey.heartbeats), seen)
+    } else {
+        let rows = survey.heartbeats.nodes().iter();
+        let keys = rows.map(|row| (row.node.clone(), row.key)).collect();
+        let Some(Split::Odd(Key::Secret(_), odd)) = Split::of(keys) else {
+            return Vec::new();
+        };
+        let plain = odd.into_iter().filter(|(_, key)| *key == Key::Plain);
+        let seen = "its heartbeats are not encrypted, those of most others are";
+        (plain.map(|(node, _)| node).collect(), seen)
+    };
+    let is_explained = |node: &NodeName| explained(survey).any(|known| known.node == *node);
+    let plain = plain.into_iter().filter(|node| !is_explained(node));
+    plain
+        .map(|node| Finding::new(Code::PlainHeartbeats, Subject::Node(node), seen))
+        .collect()
+}
+
+fn plain_senders(heartbeats: &Table) -> Vec<NodeName> {
+    let plain = heartbeats
+        .nodes()
+        .iter()
+        .filter(|row| row.key == Key::Plain);
+    plain.map(|row| row.node.clone()).collect()
+}
+
+/// Returns the nodes whose heartbeats need no finding of their own.
+fn explained(survey: &Survey) -> impl Iterator<Item = &Examined> {
+    let asked = survey.nodes.iter().filter(|node| {
+        let facts = node.facts.as_ref();
+        facts.is_some_and(|facts| facts.gossips.is_some())
+    });
+    asked.chain(&survey.other_clusters)
+}
+
+fn differences(all: &[Examined]) -> Vec<Finding> {
+    let of = |value: fn(&Strategy) -> Option<String>| {
+        each(all, |facts| facts.gossip.as_ref().map(value))
+    };
+    let shown = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
+    let mut secrets = of(|strategy| strategy.secret.as_ref().map(ToString::to_string));
+    // Releases of ExESDB differ in what they use if the variable is not set.
+    secrets.retain(|(node, secret)| secret.is_some() || has_setting(all, node, |_| false));
+    let mut found = differing(
+        secrets,
+        |secret| match secret {
+            Some(_) => Code::SecretDiffers,
+            None => Code::PlainHeartbeats,
+        },
+        "gossip secret",
+        shown,
+    );
+    let mut addresses = of(|strategy| Some(strategy.multicast_addr.to_string()));
+    addresses.retain(|(node, _)| has_setting(all, node, Environment::sets_address));
+    found.extend(differing(
+        addresses,
+        |_| Code::AddressDiffers,
+        "gossip address",
+        shown,
+    ));
+    let mut ports = of(|strategy| Some(strategy.port.to_string()));
+    ports.retain(|(node, _)| has_setting(all, node, Environment::sets_port));
+    found.extend(differing(
+        ports,
+        |_| Code::PortDiffers,
+        "gossip port",
+        shown,
+    ));
+    found
+        .into_iter()
+        .map(|finding| with_origin(finding, all))
+        .collect()
+}
+
+/// Returns whether `node` itself has this setting. Otherwise it is only our guess for a variable that it does not have.
+fn has_setting(all: &[Examined], node: &NodeName, sets: fn(&Environment) -> bool) -> bool {
+    let facts = answered(all).find(|(name, _)| *name == node);
+    facts.is_some_and(|(_, facts)| {
+        let gossip = facts.gossip.as_ref();
+        let is_running = gossip.is_some_and(|gossip| gossip.origin != Origin::Environment);
+        is_running || sets(&facts.environment)
+    })
+}
+
+/// Adds where the settings of the node were found, and what its environment says.
+fn with_origin(mut finding: Finding, all: &[Examined]) -> Finding {
+    let Subject::Node(node) = &finding.subject else {
+        return finding;
+    };
+    let Some((_, facts)) = answered(all).find(|(name, _)| *name == node) else {
+        return finding;
+    };
+    if let Some(gossip) = &facts.gossip {
+        finding = finding.evidence("settings read in", gossip.origin);
+    }
+    for (name, value) in facts.environment.shown() {
+        finding = finding.evidence(&format!("its environment has {name}"), value);
+    }
+    finding
+}
+
+/// Finds nodes that do not gossip while others do, if they are configured to, hold a store, or are connected to no node that
+/// gossips.
+fn not_gossiping(all: &[Examined]) -> Vec<Finding> {
+    let others: Vec<&NodeName> = answered(all)
+        .filter(|(_, facts)| facts.gossips == Some(true))
+        .map(|(node, _)| node)
+        .collect();
+    if others.is_empty() {
+        return Vec::new();
+    }
+    let count = match others.len() {
+        1 => "1 other node".to_owned(),
+        count => format!("{count} other nodes"),
+    };
+    let finding = |(node, facts): (&NodeName, &Facts)| {
+        if !facts.is_beam() || facts.hidden || facts.gossips != Some(false) {
+            return None;
+        }
+        let seen = match &facts.gossip {
+            Some(gossip) => format!(
+                "it has settings for libcluster's Gossip (in {}) and no process that gossips; {count} have one",
+                gossip.origin
+            ),
+            None if facts.runs_a_store()
+                || !facts.nodes.iter().any(|node| others.contains(&node)) =>
+            {
+                format!("no process of it gossips; on {count} one does")
+            }
+            None => return None,
+        };
+        Some(Finding::new(
+            Code::NotGossiping,
+            Subject::Node(node.clone()),
+            seen,
+        ))
+    };
+    answered(all).filter_map(finding).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Instant;
+
+    use super::*;
+    use crate::GossipSecret;
+    use crate::gossip::Codec;
+    use crate::heartbeats::{Candidate, Candidates};
+    use crate::severity::Severity;
+    use crate::survey::Reach;
+
+    #[test]
+    fn a_node_cannot_distinguish_another_cluster_from_another_secret() {
+        let candidates = Candidates::new([Candidate {
+            label: "own".to_owned(),
+            secret: GossipSecret::new("own"),
+        }]);
+        let theirs = GossipSecret::new("theirs");
+        let packet = Codec::new(&"a@h".parse().unwrap(), Some(&theirs)).encode([9; 16]);
+        let mut survey = Survey {
+            is_from_inside: true,
+            ..Survey::default()
+        };
+        let (from, to) = (
+            ([172, 20, 0, 2], 45_892).into(),
+            ([239, 255, 0, 1].into(), 45_892),
+        );
+        let heartbeats = &mut survey.heartbeats;
+        heartbeats.note(&candidates, from, to, &packet, Instant::now());
+        assert_eq!(findings(&survey)[0].severity, Severity::Fault);
+        survey.nodes.push(Examined {
+            node: "b@h".parse().unwrap(),
+            reach: Reach {
+                address: Some([172, 20, 0, 3].into()),
+                ..Reach::default()
+            },
+            facts: None,
+            stores: None,
+            others: Vec::new(),
+        });
+        assert_eq!(findings(&survey)[0].severity, Severity::Hint);
+    }
+
+    #[test]
+    fn a_command_without_a_secret_is_told_to_have_one() {
+        let packet = |secret: &str| {
+            let secret = GossipSecret::new(secret);
+            Codec::new(&"a@h".parse().unwrap(), Some(&secret)).encode([9; 16])
+        };
+        let own = Candidate {
+            label: "own".to_owned(),
+            secret: GossipSecret::new("own"),
+        };
+        for (candidates, remedy) in [
+            (vec![], "give it the secret of the cluster"),
+            (vec![own], "give it the secret of the others"),
+        ] {
+            let mut survey = Survey::default();
+            let to = ([239, 255, 0, 1].into(), 45_892);
+            let from = ([172, 20, 0, 2], 45_892).into();
+            let candidates = Candidates::new(candidates);
+            let heartbeats = &mut survey.heartbeats;
+            heartbeats.note(&candidates, from, to, &packet("theirs"), Instant::now());
+            let found = findings(&survey);
+            assert_eq!(found[0].code, Code::SecretDiffers);
+            assert_eq!(found[0].subject.to_string(), "host 172.20.0.2");
+            assert!(found[0].remedy.starts_with(remedy), "{}", found[0]);
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! Host names that lead nowhere, or to another host.
+
+use std::net::IpAddr;
+
+use crate::NodeName;
+use crate::code::Code;
+use crate::dist::HandshakeError;
+use crate::finding::{Finding, Subject};
+use crate::survey::host;
+use crate::survey::{Examined, Obstacle};
+
+/// Finds nodes that resolve the host of another one to an address that cannot be right.
+pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for one in all {
+        for view in &one.others {
+            let Some(other) = all.iter().find(|other| other.node == view.node) else {
+                continue;
+            };
+            let (own, Some(there)) = (other.own_addresses(), view.address) else {
+                continue;
+            };
+            let same_host = one.shares_host_with(other);
+            let mut connected = one.facts.iter().flat_map(|facts| &facts.connections);
+            let is_connected = connected.any(|(node, ip)| *node == other.node && *ip == there);
+            let is_right = if there.is_loopback() {
+                same_host
+            } else {
+                other.is_at(there)
+            };
+            if own.is_empty() || is_right || is_connected {
+                continue;
+            }
+            let host = other.node.host();
+            let shown: Vec<String> = own
+                .iter()
+                .filter(|ip| !ip.is_loopback() && ip.is_ipv4())
+                .map(ToString::to_string)
+                .collect();
+            let seen = format!(
+                "on its host {host} is {there}; {} has {}",
+                other.node,
+                shown.join(", ")
+            );
+            let subject = Subject::Node(one.node.clone());
+            let finding = Finding::new(Code::HostResolvesElsewhere, subject, seen);
+            found.push(finding.evidence("name", host).evidence("there", there));
+        }
+    }
+    found
+}
+
+/// The host of a node has no address here.
+pub(super) fn unresolved(node: &NodeName, seen: String) -> Finding {
+    let host = Subject::Host(node.host().to_owned());
+    Finding::new(Code::HostUnresolved, host, seen)
+}
+
+/// Finds a node like `a@192`: it was started with a short name on a host that is called `192.168.0.1`. Resolvers take a number
+/// for an address, here 0.0.0.192.
+pub(super) fn number_for_host(node: &NodeName) -> Option<Finding> {
+    node.host().parse::<u32>().ok()?;
+    let (name, host) = (node.name(), node.host());
+    let seen = format!("the host in the name of {node} is a number, which no resolver can find");
+    let finding = unresolved(node, seen).means(format!(
+        "{host} is most likely the beginning of an IP address: a short name ends at the first dot of its host"
+    ));
+    Some(finding.remedy(format!(
+        "start it with a long name that has the whole address: --name {name}@ADDRESS (RELEASE_DISTRIBUTION=name, \
+         RELEASE_NODE={name}@ADDRESS)"
+    )))
+}
+
+/// Finds a node that was not reached at the address of its name, while its peers are connected to it at another one, or
+/// while another node answers at that address. `home` are the addresses of this host.
+pub(super) fn resolves_elsewhere(
+    node: &Examined,
+    all: &[Examined],
+    home: &[IpAddr],
+) -> Option<Finding> {
+    let here = node.reach.address?;
+    let host = node.node.host();
+    let seen = |there: &str| format!("on this host {host} is {here}; {there}");
+    let subject = Subject::Host(host.to_owned());
+    let known = node.addresses_by_peers(all);
+    // On its own host, a node may have another address than for the others: 127.0.1.1, or the address inside a container. It
+    // is a fault if the name of another host leads here.
+    let lives_here = !here.is_loopback() || known.iter().any(|(ip, _)| home.contains(ip));
+    if !(lives_here && node.is_reached_at(home))
+        && let Some((there, peers)) = known.first()
+        && !known.iter().any(|(address, _)| *address == here)
+    {
+        let seen = seen(&format!(
+            "its peers are connected to {} at {there}",
+            node.node
+        ));
+        let finding = Finding::new(Code::HostResolvesElsewhere, subject, seen);
+        return Some(
+            finding
+                .evidence("here", here)
+                .evidence("peers", peers)
+                .evidence("there", there),
+        );
+    }
+    let (_, Obstacle::Handshake(HandshakeError::WrongName { got, .. })) = node.stopped()? else {
+        return None;
+    };
+    let got_host = got.split_once('@')?.1;
+    let is_other_host = |other: &&Examined| {
+        other.node.host() == got_host && got_host != host && other.reach.address == Some(here)
+    };
+    all.iter().find(is_other_host)?;
+    let seen = seen(&format!("{got} answers there"));
+    Some(Finding::new(Code::HostResolvesElsewhere, subject, seen).evidence("here", here))
+}
+
+/// The configured name must lead to this host. Nobody needs to know its other names.
+pub(super) fn of_own_name(facts: &host::Facts, name: &NodeName) -> Option<Finding> {
+    let found = facts.name_resolves.as_ref()?;
+    if found.iter().any(|address| facts.is_here(address)) {
+        return None;
+    }
+    let seen = match found.as_slice() {
+        [] => format!("{} has no address on this host", name.host()),
+        [first, ..] => format!(
+            "{} leads to {first}, which is no address of this host",
+            name.host()
+        ),
+    };
+    let subject = Subject::Node(name.clone());
+    let finding = Finding::new(Code::OwnNameElsewhere, subject, seen);
+    Some(match number_for_host(name) {
+        Some(number) => finding.means(number.means).remedy(number.remedy),
+        None => finding,
+    })
+}
+
+/// Finds a name that leads every host to itself, if the node is to be found by others.
+pub(crate) fn on_loopback(name: &NodeName, gossips: bool) -> Option<Finding> {
+    let loopback = ["localhost", "127.0.0.1", "::1", "localhost.localdomain"];
+    if !gossips || !loopback.contains(&name.host()) {
+        return None;
+    }
+    let seen = "the host in its name is that of each host itself";
+    let subject = Subject::Node(name.clone());
+    Some(Finding::new(Code::LoopbackName, subject, seen))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_that_is_a_number_needs_a_long_name() {
+        let of = |text: &str| number_for_host(&text.parse().unwrap());
+        let finding = of("a@192").unwrap();
+        assert_eq!(finding.code, Code::HostUnresolved);
+        assert!(finding.remedy.contains("--name a@ADDRESS"), "{finding}");
+        for name in ["a@node0", "a@192.168.0.1", "a@192x"] {
+            assert_eq!(of(name), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_name_on_loopback_is_for_no_other_host() {
+        let of = |text: &str, gossips| {
+            on_loopback(&text.parse().unwrap(), gossips).map(|found| found.code)
+        };
+        assert_eq!(of("a@localhost", true), Some(Code::LoopbackName));
+        assert_eq!(of("a@localhost", false), None);
+        assert_eq!(of("a@node0", true), None);
+    }
+}

@@ -1,0 +1,166 @@
+//! Gossip settings under which a node that joins from this host would hear none of the members that the doctor hears. The doctor
+//! listens on all usual addresses, and learns the secrets of the nodes that it visits. `join` does neither.
+
+use crate::code::Code;
+use crate::finding::{Finding, Subject};
+use crate::gossip::{EXESDB_GROUP, Gossip};
+use crate::heartbeats::{Destination, HeardNode};
+use crate::survey::{Strategy, Survey};
+
+/// Returns `None` if `join` would hear a member, because that one leads it to the others.
+pub(super) fn finding(survey: &Survey) -> Option<Finding> {
+    let settings = survey.settings.as_ref()?;
+    let member = |row: &HeardNode| {
+        let mut nodes = survey.nodes.iter();
+        let node = nodes.find(|node| node.node == row.node)?;
+        let facts = node.facts.as_ref().filter(|facts| facts.is_beam())?;
+        Some(Missing::of(settings, facts.gossip.as_ref()?, row))
+    };
+    let rows = survey.heartbeats.nodes().iter();
+    let missing: Vec<Missing> = rows.filter_map(member).collect();
+    let first = missing.first()?;
+    if missing.contains(&Missing::default()) {
+        return None;
+    }
+    let (reasons, remedies) = first.reasons_and_remedies();
+    let seen = format!(
+        "`beamlink join` with these settings would hear none of the {} members that are heard here: {}",
+        missing.len(),
+        reasons.join(", and ")
+    );
+    let here = Subject::Host(survey.host_name.clone());
+    let remedy = format!("start it with {}", remedies.join(" and "));
+    Some(Finding::new(Code::JoinHearsNobody, here, seen).remedy(remedy))
+}
+
+/// What keeps `join` from hearing a member.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Missing {
+    /// Where the member sends its heartbeats, if `join` would not listen there.
+    address: Option<Destination>,
+    /// The secret of the member, if `join` would not know it.
+    secret: Option<Secret>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Secret {
+    /// The member has none, and so its heartbeats are ignored.
+    None,
+    /// Its fingerprint.
+    Other(String),
+}
+
+impl Missing {
+    fn of(settings: &Gossip, member: &Strategy, row: &HeardNode) -> Missing {
+        let is_heard = row.to.iter().any(|to| hears(settings, *to));
+        let secret = match &member.secret {
+            Some(secret) if settings.secrets().any(|known| known == secret) => None,
+            Some(secret) => Some(Secret::Other(secret.to_string())),
+            None => settings.secrets().next().map(|_| Secret::None),
+        };
+        Missing {
+            address: row.to.first().copied().filter(|_| !is_heard),
+            secret,
+        }
+    }
+
+    /// Returns each reason, and for each what `join` must be started with.
+    fn reasons_and_remedies(&self) -> (Vec<String>, Vec<String>) {
+        let address = self.address.map(|(address, port)| {
+            (
+                format!("they gossip at {address}:{port}, where it does not listen"),
+                format!("--multicast-addr {address} --gossip-port {port} (EX_ESDB_GOSSIP_MULTICAST_ADDR, EX_ESDB_CLUSTER_PORT)"),
+            )
+        });
+        let secret = self.secret.as_ref().map(|secret| match secret {
+            Secret::None => (
+                "they have no gossip secret, and it has one".to_owned(),
+                "no secret (EX_ESDB_CLUSTER_SECRET unset)".to_owned(),
+            ),
+            Secret::Other(theirs) => (
+                format!("their gossip secret is {theirs}, which it does not have"),
+                "the secret of the cluster (--secret-file, EX_ESDB_CLUSTER_SECRET)".to_owned(),
+            ),
+        });
+        address.into_iter().chain(secret).unzip()
+    }
+}
+
+/// Returns whether the socket of `join` receives what is sent to `to`. A socket for all addresses of a host also receives broadcasts.
+fn hears(settings: &Gossip, (address, port): Destination) -> bool {
+    let own = settings.multicast_addr;
+    let is_broadcast = !address.is_multicast() && settings.if_addr.is_unspecified();
+    // Where ExESDB is configured and no address is, `join` listens at both defaults.
+    let is_default = own == EXESDB_GROUP && address == Gossip::default().multicast_addr;
+    port == settings.port && (address == own || is_broadcast || is_default)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{IpAddr, Ipv4Addr};
+    use std::time::Instant;
+
+    use super::*;
+    use crate::GossipSecret;
+    use crate::gossip::Codec;
+    use crate::heartbeats::Candidates;
+    use crate::survey::{Examined, Facts, Origin, Reach};
+
+    const GROUP: Ipv4Addr = Ipv4Addr::new(239, 1, 2, 3);
+
+    /// What is found if a member gossips at [`GROUP`] under this secret.
+    fn found(settings: Gossip, secret: Option<&str>) -> Option<String> {
+        let name = "a@h".parse().unwrap();
+        let mut survey = Survey {
+            settings: Some(settings),
+            nodes: vec![Examined {
+                node: "a@h".parse().unwrap(),
+                reach: Reach::default(),
+                facts: Some(Facts {
+                    machine: Some("BEAM".to_owned()),
+                    gossip: Some(Strategy {
+                        origin: Origin::Process,
+                        secret: secret.map(GossipSecret::new),
+                        port: 45_892,
+                        multicast_addr: IpAddr::V4(GROUP),
+                        if_addr: [0; 4].into(),
+                        broadcast_only: false,
+                        socket: None,
+                    }),
+                    ..Facts::default()
+                }),
+                stores: None,
+                others: Vec::new(),
+            }],
+            ..Survey::default()
+        };
+        let packet = Codec::new(&name, None).encode([0; 16]);
+        let from = ([10, 0, 0, 1], 45_892).into();
+        let none = Candidates::new([]);
+        survey
+            .heartbeats
+            .note(&none, from, (GROUP, 45_892), &packet, Instant::now());
+        finding(&survey).map(|finding| format!("{}; {}", finding.seen, finding.remedy))
+    }
+
+    #[test]
+    fn the_address_or_the_secret_that_is_missing_is_named() {
+        let there = || Gossip::default().multicast_addr(GROUP);
+        assert_eq!(found(there(), None), None);
+        let secret = GossipSecret::new("theirs");
+        assert_eq!(found(there().secret(secret.clone()), Some("theirs")), None);
+        let address = found(Gossip::default(), None).unwrap();
+        assert!(
+            address.contains("--multicast-addr 239.1.2.3") && !address.contains("secret"),
+            "{address}"
+        );
+        let unknown = found(there(), Some("theirs")).unwrap();
+        assert!(
+            unknown.contains(&secret.to_string()) && unknown.contains("--secret-file"),
+            "{unknown}"
+        );
+        assert!(!unknown.contains("theirs,"), "{unknown}");
+        let plain = found(there().secret(secret), None).unwrap();
+        assert!(plain.contains("they have no gossip secret"), "{plain}");
+    }
+}

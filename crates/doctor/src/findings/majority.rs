@@ -1,0 +1,125 @@
+//! Finds the value that most nodes have, and the nodes that differ.
+
+use std::collections::BTreeMap;
+
+use crate::NodeName;
+use crate::code::Code;
+use crate::finding::{Finding, Subject};
+use crate::survey::{Examined, Facts};
+
+/// Values that should be equal and are not.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Split<T> {
+    /// The value of the majority, and the nodes that differ.
+    Odd(T, Vec<(NodeName, T)>),
+    /// No value has a majority.
+    Tied(Vec<(NodeName, T)>),
+}
+
+impl<T: Ord + Clone> Split<T> {
+    /// Returns `None` if all values are equal.
+    pub(super) fn of(values: Vec<(NodeName, T)>) -> Option<Split<T>> {
+        let mut counts: BTreeMap<&T, usize> = BTreeMap::new();
+        for (_, value) in &values {
+            *counts.entry(value).or_default() += 1;
+        }
+        if counts.len() < 2 {
+            return None;
+        }
+        let most = counts.values().max().copied()?;
+        let mut common = counts.iter().filter(|(_, count)| **count == most);
+        match (common.next(), common.next()) {
+            (Some((common, _)), None) => {
+                let common = (*common).clone();
+                let odd = values.into_iter().filter(|(_, value)| *value != common);
+                Some(Split::Odd(common.clone(), odd.collect()))
+            }
+            _ => Some(Split::Tied(values)),
+        }
+    }
+}
+
+/// Returns the subject of a finding about these nodes.
+pub(super) fn subject(mut nodes: Vec<NodeName>) -> Subject {
+    if nodes.len() == 1 {
+        Subject::Node(nodes.remove(0))
+    } else {
+        Subject::Nodes(nodes)
+    }
+}
+
+/// Returns the nodes that answered.
+pub(super) fn answered(all: &[Examined]) -> impl Iterator<Item = (&NodeName, &Facts)> {
+    all.iter()
+        .filter_map(|node| Some((&node.node, node.facts.as_ref()?)))
+}
+
+/// Returns a value of each node that has one.
+pub(super) fn each<'a, T>(
+    all: &'a [Examined],
+    value: impl Fn(&'a Facts) -> Option<T>,
+) -> Vec<(NodeName, T)> {
+    let values = answered(all).filter_map(|(node, facts)| Some((node.clone(), value(facts)?)));
+    values.collect()
+}
+
+/// Returns a finding for each node that differs from the majority, or one for all nodes if there is no majority.
+pub(super) fn differing<T: Ord + Clone>(
+    values: Vec<(NodeName, T)>,
+    code: impl Fn(&T) -> Code,
+    what: &str,
+    show: impl Fn(&T) -> String,
+) -> Vec<Finding> {
+    let evidence = |mut finding: Finding| {
+        for (node, value) in &values {
+            finding = finding.evidence(node.as_str(), show(value));
+        }
+        finding
+    };
+    match Split::of(values.clone()) {
+        None => Vec::new(),
+        Some(Split::Odd(common, odd)) => {
+            let finding = |(node, value): (NodeName, T)| {
+                let (own, common) = (show(&value), show(&common));
+                let seen = format!("its {what} is {own}, that of most others {common}");
+                evidence(Finding::new(code(&value), Subject::Node(node), seen))
+            };
+            odd.into_iter().map(finding).collect()
+        }
+        Some(Split::Tied(values)) => {
+            let nodes = values.iter().map(|(node, _)| node.clone()).collect();
+            let mut different: Vec<&T> = values.iter().map(|(_, value)| value).collect();
+            different.sort();
+            different.dedup();
+            let seen = format!(
+                "{} nodes have {} different values of {what}, none of them that of most",
+                values.len(),
+                different.len()
+            );
+            // The likeliest cause of trouble.
+            let code = values.iter().map(|(_, value)| code(value)).min();
+            let finding = code.map(|code| Finding::new(code, Subject::Nodes(nodes), seen));
+            finding.map(evidence).into_iter().collect()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn split(values: &[u8]) -> Option<Split<u8>> {
+        let name = |at| format!("n{at}@h").parse().unwrap();
+        let values = values.iter().enumerate();
+        Split::of(values.map(|(at, value)| (name(at), *value)).collect())
+    }
+
+    #[test]
+    fn the_odd_ones_out() {
+        assert_eq!(split(&[1, 1, 1]), None);
+        assert_eq!(split(&[]), None);
+        let odd = vec![("n1@h".parse().unwrap(), 2)];
+        assert_eq!(split(&[1, 2, 1]), Some(Split::Odd(1, odd)));
+        assert!(matches!(split(&[1, 2]), Some(Split::Tied(all)) if all.len() == 2));
+    }
+}

@@ -1,0 +1,229 @@
+//! Detects what is wrong, from the answers of a survey alone. Each [`Code`](super::Code) is detected in one file of this
+//! folder: search for its name in `code.rs`.
+
+#[cfg(feature = "tls")]
+mod certificates;
+mod cluster_monitor;
+mod connections;
+mod consequences;
+mod cookies;
+mod datagrams;
+#[cfg(feature = "dns")]
+mod dns;
+mod gossip_address;
+mod gossip_settings;
+mod heartbeats;
+mod hidden;
+mod host;
+mod host_names;
+mod join_settings;
+mod kernel_settings;
+#[cfg(feature = "kubernetes")]
+mod kubernetes;
+mod libraries;
+mod limits;
+mod majority;
+mod mnesia;
+mod names;
+mod other_cluster;
+mod quorum;
+mod reach;
+mod reckon;
+mod restarts;
+mod secrets;
+mod stores;
+mod swarm;
+mod tls;
+#[cfg(feature = "tls")]
+mod tls_options;
+
+use super::code::Section;
+use super::finding::{Finding, ranked};
+use super::survey::Survey;
+
+pub(super) use datagrams::findings as of_datagrams;
+#[cfg(feature = "dns")]
+pub(super) use dns::findings as of_dns;
+pub(super) use gossip_address::findings as of_gossip_address;
+pub(super) use host::findings as of_host;
+pub(super) use host_names::on_loopback;
+#[cfg(feature = "kubernetes")]
+pub(super) use kubernetes::findings as of_kubernetes;
+pub(super) use mnesia::findings as of_mnesia;
+pub(super) use names::differs_from_releases;
+pub(super) use quorum::is_starting;
+pub(super) use reckon::findings as of_reckon;
+pub(super) use secrets::{open_files, weak_secrets};
+pub(super) use stores::findings as of_stores;
+pub(super) use swarm::findings as of_swarm;
+
+/// Returns what is wrong with a cluster, the likeliest cause first.
+pub fn findings(survey: &Survey) -> Vec<Finding> {
+    of_sections(survey, |_| true)
+}
+
+/// The same for some sections only. A finding is not left out because of one that nobody wants to see.
+pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) -> Vec<Finding> {
+    let mut found = all(survey);
+    found.retain(|finding| is_wanted(finding.code.section()));
+    let mut found = consequences::without_consequences(found);
+    restarts::add_precautions(&mut found, &survey.nodes);
+    ranked(found)
+}
+
+/// Returns everything that is detected, in any order.
+fn all(survey: &Survey) -> Vec<Finding> {
+    let nodes = &survey.nodes;
+    let mut found = heartbeats::findings(&survey.traffic, &survey.host_name);
+    found.extend(datagrams::findings(
+        &survey.heartbeats,
+        &survey.not_listening,
+        &survey.host_name,
+    ));
+    found.extend(other_cluster::finding(&survey.other_clusters));
+    found.extend(reach::findings(survey));
+    found.extend(tls::mixed(nodes));
+    #[cfg(feature = "tls")]
+    {
+        found.extend(certificates::findings(survey));
+        found.extend(tls_options::findings(survey));
+    }
+    found.extend(host_names::findings(nodes));
+    found.extend(names::findings(survey));
+    found.extend(cookies::findings(nodes));
+    found.extend(gossip_settings::findings(survey));
+    found.extend(nodes.iter().filter_map(gossip_address::no_broadcast));
+    found.extend(kernel_settings::findings(nodes));
+    found.extend(connections::findings(survey));
+    found.extend(mnesia::findings(nodes, &survey.services));
+    found.extend(stores::findings(nodes));
+    found.extend(swarm::findings(nodes, &survey.services));
+    found.extend(cluster_monitor::finding(nodes, &survey.services));
+    found.extend(libraries::findings(nodes, &survey.services));
+    found.extend(hidden::findings(nodes));
+    found.extend(join_settings::finding(survey));
+    found.extend(nodes.iter().flat_map(limits::findings));
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::code::Code;
+    use crate::survey::{Examined, Facts, Interface, Other, Reach};
+
+    /// A node that was reached at `reached`, on a host with these addresses.
+    fn node(name: &str, reached: [u8; 4], own: &[[u8; 4]]) -> Examined {
+        let interface = Interface {
+            name: "eth0".to_owned(),
+            flags: Vec::new(),
+            addresses: own.iter().map(|ip| std::net::IpAddr::from(*ip)).collect(),
+            netmasks: Vec::new(),
+            broadcasts: Vec::new(),
+        };
+        Examined {
+            node: name.parse().unwrap(),
+            reach: Reach {
+                address: Some(reached.into()),
+                ..Reach::default()
+            },
+            facts: Some(Facts {
+                interfaces: vec![interface],
+                ..Facts::default()
+            }),
+            stores: None,
+            others: Vec::new(),
+        }
+    }
+
+    /// What is wrong with the names of two nodes.
+    fn codes(one: &Examined, other: &Examined) -> Vec<&'static str> {
+        let nodes = vec![one.clone(), other.clone()];
+        let mut found = host_names::findings(&nodes);
+        found.extend(names::findings(&Survey {
+            nodes,
+            ..Survey::default()
+        }));
+        found.iter().map(|finding| finding.code.name()).collect()
+    }
+
+    /// `one` resolves the host of `other` to an address, and is connected to it there.
+    fn sees(one: &mut Examined, other: &Examined, there: [u8; 4]) {
+        let facts = one.facts.as_mut().unwrap();
+        facts.connections = vec![(other.node.clone(), there.into())];
+        one.others = vec![Other {
+            node: other.node.clone(),
+            address: Some(there.into()),
+            cookie: None,
+        }];
+    }
+
+    #[test]
+    fn a_published_port_is_no_second_node() {
+        const PUBLISHED: [u8; 4] = [10, 0, 0, 5];
+        let container = node("a@one", PUBLISHED, &[[172, 17, 0, 2]]);
+        let mut peer = node("b@two", [10, 0, 0, 6], &[[10, 0, 0, 6]]);
+        sees(&mut peer, &container, PUBLISHED);
+        assert_eq!(codes(&container, &peer), [""; 0]);
+        peer.facts.as_mut().unwrap().connections.clear();
+        assert_eq!(codes(&container, &peer), [""; 0]);
+        sees(&mut peer, &container, [10, 0, 0, 7]);
+        assert_eq!(codes(&container, &peer), ["same-name-twice"]);
+    }
+
+    #[test]
+    fn docker0_makes_two_hosts_no_single_one() {
+        const DOCKER0: [u8; 4] = [172, 17, 0, 1];
+        const LOOPBACK: [u8; 4] = [127, 0, 0, 1];
+        let on = |name, reached, own| node(name, reached, &[LOOPBACK, own, DOCKER0]);
+        let (first, second) = ([10, 0, 0, 5], [10, 0, 0, 6]);
+        let other = on("b@two", second, second);
+        for (reached, own, is_same) in [
+            (first, first, false),
+            (LOOPBACK, first, false),
+            (second, second, true),
+            (LOOPBACK, second, true),
+        ] {
+            let mut one = on("a@one", reached, own);
+            assert_eq!(one.shares_host_with(&other), is_same, "{reached:?}");
+            // It would dial itself.
+            sees(&mut one, &other, LOOPBACK);
+            one.facts.as_mut().unwrap().connections.clear();
+            let found = host_names::findings(&[one, other.clone()]);
+            assert_eq!(found.is_empty(), is_same, "{reached:?}");
+        }
+        let here = [first.into(), DOCKER0.into()];
+        assert!(!other.is_reached_at(&here));
+        assert!(on("b@two", LOOPBACK, first).is_reached_at(&here));
+    }
+
+    /// A reader who searches for a code finds one file that detects it.
+    #[test]
+    fn each_code_is_detected_in_one_file() {
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/findings");
+        let mut files = Vec::new();
+        for entry in std::fs::read_dir(folder).unwrap() {
+            let path = entry.unwrap().path();
+            if path.is_dir() {
+                continue;
+            }
+            let text = std::fs::read_to_string(&path).unwrap();
+            let code = text.split("#[cfg(test)]").next().unwrap_or_default();
+            // These only compare, order and complete them.
+            let others = ["mod.rs", "consequences.rs", "restarts.rs"];
+            if !others.iter().any(|name| path.ends_with(name)) {
+                files.push((path, code.to_owned()));
+            }
+        }
+        for code in Code::ALL {
+            let name = format!("Code::{code:?}");
+            let names = |text: &str| {
+                let mut places = text.match_indices(&name);
+                places.any(|(at, _)| !text[at + name.len()..].starts_with(char::is_alphanumeric))
+            };
+            let places = files.iter().filter(|(_, text)| names(text));
+            let places: Vec<_> = places.map(|(path, _)| path).collect();
+            assert_eq!(places.len(), 1, "{code}: {places:?}");
+        }
+    }
+}

@@ -1,0 +1,437 @@
+//! What keeps us from reaching a node: its host, its EPMD, its port, or the node itself.
+
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr};
+
+use super::{cookies, host_names, names, tls};
+use crate::NodeName;
+use crate::cluster::RefusalKind;
+use crate::code::Code;
+use crate::dist::HandshakeError;
+use crate::epmd::{AskError, LookupError};
+use crate::finding::{Finding, Subject};
+use crate::survey::{Examined, Obstacle, Refused, Stage, Survey};
+use crate::tls::TlsError;
+
+pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
+    let nodes = &survey.nodes;
+    let stopped = |node| of_visit(node, nodes, &survey.own_addresses);
+    let mut found: Vec<Finding> = nodes.iter().filter_map(stopped).collect();
+    found.extend(survey.refused.iter().filter_map(of_refusal));
+    if !survey.has_peer() {
+        found = cookies::blame_own(found);
+    }
+    one_for_a_host(found)
+}
+
+/// Finds out why a visit came to nothing.
+fn of_visit(node: &Examined, all: &[Examined], home: &[IpAddr]) -> Option<Finding> {
+    let (stage, obstacle) = node.stopped()?;
+    if let Some(finding) = host_names::number_for_host(&node.node) {
+        return Some(with_stages(finding, node));
+    }
+    if let Some(finding) = host_names::resolves_elsewhere(node, all, home) {
+        return Some(finding);
+    }
+    let (name, at) = (&node.node, place(node));
+    if stage == Stage::Epmd
+        && let Some(port) = peer_port(all)
+    {
+        return Some(with_stages(needs_no_epmd(name, port), node));
+    }
+    let subject = Subject::Node(name.clone());
+    let finding = match obstacle {
+        Obstacle::Handshake(error) if tls::is_found_elsewhere(error) => return None,
+        Obstacle::Unresolved(error) => {
+            let seen = format!("the host of {name} is not resolved here: {error}");
+            host_names::unresolved(name, seen)
+        }
+        Obstacle::Epmd(error) => of_lookup(name, error, home),
+        Obstacle::Tcp(_) if stage == Stage::Epmd => epmd_on_loopback(name, &at),
+        Obstacle::Tcp(None) => {
+            let seen = format!("nothing came back from {at} when we connected");
+            Finding::new(Code::PortFiltered, subject, seen)
+        }
+        Obstacle::Tcp(Some(kind)) => {
+            let given = node.reach.given_port;
+            let source = if given { "" } else { ", which EPMD returned" };
+            let seen = format!("no connection to {at}{source}: {kind}");
+            Finding::new(of_tcp(*kind, given), subject, seen)
+        }
+        Obstacle::Handshake(error) => match of_handshake(error) {
+            Some(code) => {
+                let seen = format!("the handshake at {at} failed: {error}");
+                Finding::new(code, subject, seen)
+            }
+            None => cookies::refused(name, format!("it refuses our cookie at {at}")),
+        },
+        Obstacle::Silent => {
+            let seen = format!("connected at {at}, and no answer to a {}", stage.name());
+            Finding::new(Code::RpcFailed, subject, seen)
+        }
+    };
+    Some(with_stages(finding, node))
+}
+
+/// Returns the port at which the nodes dial each other, if they use no EPMD.
+fn peer_port(all: &[Examined]) -> Option<u16> {
+    let mut answers = all.iter().filter_map(|node| node.facts.as_ref());
+    answers.find_map(|facts| facts.environment.peer_port())
+}
+
+/// The nodes of the cluster listen on `port`, and only the doctor has asked EPMD.
+fn needs_no_epmd(name: &NodeName, port: u16) -> Finding {
+    let seen = format!("no EPMD returns the port of {name}");
+    Finding::new(Code::EpmdDown, Subject::Host(name.host().to_owned()), seen)
+        .means(format!(
+            "that is fine: all nodes of this cluster listen on port {port}, and need no EPMD. But {name} was not examined"
+        ))
+        .remedy(format!("name it with its port: {name}={port}"))
+        .hint()
+}
+
+/// EPMD did not return the port of a node.
+fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr]) -> Finding {
+    let host = Subject::Host(name.host().to_owned());
+    let error = match error {
+        LookupError::Ask(error) => error,
+        LookupError::UnknownName { epmd, .. } => {
+            let seen = format!("the EPMD at {epmd} knows no node {:?}", name.name());
+            return Finding::new(Code::NodeUnknown, Subject::Node(name.clone()), seen);
+        }
+        error => {
+            let subject = Subject::Node(name.clone());
+            return Finding::new(Code::NodeUnknown, subject, error.to_string());
+        }
+    };
+    let finding = Finding::new(of_epmd(error), host, error.to_string());
+    let without_epmd =
+        format!("If the cluster uses no EPMD, give the port: {name}=PORT, or ERL_DIST_PORT");
+    match (finding.code, error) {
+        (Code::EpmdDown, AskError::Unreachable { epmd, .. }) => {
+            let start = "start it on that host: epmd -daemon (or beamlink epmd)";
+            // Of this host we know that nothing listens there.
+            if epmd.ip().is_loopback() || home.contains(&epmd.ip()) {
+                return finding.remedy(format!("{start}. {without_epmd}"));
+            }
+            finding
+                .means(
+                    "no EPMD runs on that host, or it listens on loopback only. Other hosts cannot look up the ports of its \
+                     nodes, so no new connection is made",
+                )
+                .remedy(format!(
+                    "{start}. If it runs (`ss -ltn` there shows 127.0.0.1:{}), {LISTEN_EVERYWHERE}. {without_epmd}",
+                    epmd.port()
+                ))
+        }
+        (Code::EpmdSilent, _) => {
+            let remedy = format!("{}. {without_epmd}", finding.remedy);
+            finding.remedy(remedy)
+        }
+        _ => finding,
+    }
+}
+
+/// What keeps EPMD on loopback, and how to change that.
+const LISTEN_EVERYWHERE: &str = "start it without ERL_EPMD_ADDRESS and -address; if systemd starts it, correct ListenStream \
+    (systemctl edit epmd.socket)";
+
+/// The EPMD of this host does not listen at the address to which the name of the host leads.
+fn epmd_on_loopback(name: &NodeName, address: &str) -> Finding {
+    let seen = format!("its EPMD runs and listens on loopback only, not at {address}");
+    Finding::new(Code::EpmdDown, Subject::Host(name.host().to_owned()), seen)
+        .means(
+            "ERL_EPMD_ADDRESS or systemd's epmd.socket keeps EPMD on loopback: nodes of other hosts cannot look up those of \
+             this host",
+        )
+        .remedy(LISTEN_EVERYWHERE)
+}
+
+fn place(node: &Examined) -> String {
+    match (node.reach.address, node.reach.port) {
+        (Some(ip), Some(port)) => SocketAddr::new(ip, port).to_string(),
+        (Some(ip), None) => ip.to_string(),
+        (None, _) => "an unknown address".to_owned(),
+    }
+}
+
+/// Adds the stages that succeeded as evidence.
+fn with_stages(mut finding: Finding, node: &Examined) -> Finding {
+    finding = finding.evidence("node", &node.node);
+    if let Some(address) = node.reach.address {
+        finding = finding.evidence("address", address);
+    }
+    for (stage, took) in &node.reach.passed {
+        let millis = took.as_secs_f64() * 1000.0;
+        finding = finding.evidence(stage.name(), format!("{millis:.1} ms"));
+    }
+    finding
+}
+
+fn of_epmd(error: &AskError) -> Code {
+    match error {
+        AskError::Unreachable {
+            kind: ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable,
+            ..
+        } => Code::HostSilent,
+        AskError::Silent { .. } => Code::EpmdSilent,
+        AskError::Unreachable { .. } | AskError::Closed { .. } | AskError::Malformed { .. } => {
+            Code::EpmdDown
+        }
+    }
+}
+
+fn of_tcp(kind: ErrorKind, given_port: bool) -> Code {
+    match (kind, given_port) {
+        (ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable, true) => Code::HostSilent,
+        // EPMD has just answered there, so this is the answer of a firewall.
+        (ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable, false) => Code::PortFiltered,
+        (_, true) => Code::PortClosed,
+        (_, false) => Code::StalePort,
+    }
+}
+
+/// Returns `None` if the cookies differ.
+fn of_handshake(error: &HandshakeError) -> Option<Code> {
+    Some(match error {
+        HandshakeError::CookieDiffers | HandshakeError::CookieRefused => return None,
+        HandshakeError::FlagsMissing(_) => Code::FlagsRejected,
+        HandshakeError::NotAllowed => Code::NotAllowed,
+        HandshakeError::WrongName { .. } => Code::StalePort,
+        HandshakeError::Garbage(_) => Code::NotErlang,
+        HandshakeError::Silent { .. } | HandshakeError::NoTls(TlsError::Silent(_)) => {
+            Code::NodeFrozen
+        }
+        HandshakeError::NoTls(error) => tls::code_of(error).unwrap_or(Code::HandshakeFailed),
+        _ => Code::HandshakeFailed,
+    })
+}
+
+/// Finds out why a running node has no connection. It remembers less of an attempt than a visit does, so some causes cannot
+/// be distinguished.
+fn of_refusal(refused: &Refused) -> Option<Finding> {
+    let node = &refused.node;
+    if let Some(finding) = host_names::number_for_host(node) {
+        return Some(with_age(finding, refused));
+    }
+    let seen = format!("no connection: {}", refused.refusal);
+    let code = match refused.refusal.kind {
+        RefusalKind::Cookie => return Some(with_age(cookies::refused(node, seen), refused)),
+        RefusalKind::NameForm => return Some(with_age(names::other_form(node, seen), refused)),
+        RefusalKind::NameTaken => {
+            return Some(with_age(names::own_name_taken(node, seen), refused));
+        }
+        RefusalKind::Unresolvable => {
+            return Some(with_age(host_names::unresolved(node, seen), refused));
+        }
+        RefusalKind::EpmdUnreachable => Code::EpmdDown,
+        RefusalKind::NameUnknown => Code::NodeUnknown,
+        RefusalKind::PortClosed => Code::PortClosed,
+        RefusalKind::Silent => Code::PortFiltered,
+        RefusalKind::Flags => Code::FlagsRejected,
+        RefusalKind::NotAllowed => Code::NotAllowed,
+        RefusalKind::Garbage => Code::NotErlang,
+        RefusalKind::Tls => tls::code_in(&refused.refusal.detail).unwrap_or(Code::HandshakeFailed),
+        // Not a fault: there is another connection.
+        RefusalKind::AlreadyConnected => return None,
+        _ => Code::HandshakeFailed,
+    };
+    let finding = Finding::new(code, Subject::Node(node.clone()), seen);
+    let causes = match code {
+        Code::EpmdDown => Some("its host is off or away, or no EPMD answers there"),
+        Code::PortFiltered => Some("it hangs, or a firewall drops what is sent to its port"),
+        Code::NotErlang => Some("another node or program has its port, or it wants TLS"),
+        _ => None,
+    };
+    let finding = match causes {
+        Some(causes) => {
+            let remedy = format!("ask `beamlink doctor {node}` which it is");
+            finding.means(causes).remedy(remedy)
+        }
+        None => finding,
+    };
+    Some(with_age(finding, refused))
+}
+
+fn with_age(finding: Finding, refused: &Refused) -> Finding {
+    finding.evidence("seconds ago", refused.ago.as_secs())
+}
+
+/// Reports a fault of a host once, however many nodes it has.
+fn one_for_a_host(found: Vec<Finding>) -> Vec<Finding> {
+    let mut kept: Vec<Finding> = Vec::new();
+    for finding in found {
+        let is_same = |known: &&mut Finding| {
+            matches!(finding.subject, Subject::Host(_))
+                && (known.code, &known.subject) == (finding.code, &finding.subject)
+        };
+        match kept.iter_mut().find(is_same) {
+            Some(known) => {
+                let nodes = finding.evidence.into_iter();
+                known
+                    .evidence
+                    .extend(nodes.filter(|(name, _)| name == "node"));
+            }
+            None => kept.push(finding),
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::Refusal;
+    use crate::severity::Severity;
+    use crate::survey::{Environment, Facts, Reach};
+
+    /// A node that was reached, and what came of the handshake.
+    fn node(name: &str, handshake: Result<(), HandshakeError>) -> Examined {
+        let mut passed = vec![(Stage::Tcp, std::time::Duration::ZERO)];
+        passed.extend(
+            handshake
+                .is_ok()
+                .then_some((Stage::Handshake, std::time::Duration::ZERO)),
+        );
+        let stopped = handshake.err().map(Obstacle::Handshake);
+        Examined {
+            node: format!("{name}@h").parse().unwrap(),
+            reach: Reach {
+                address: Some([10, 0, 0, 1].into()),
+                port: Some(9_000),
+                passed,
+                stopped: stopped.map(|obstacle| (Stage::Handshake, obstacle)),
+                ..Reach::default()
+            },
+            facts: None,
+            stores: None,
+            others: Vec::new(),
+        }
+    }
+
+    fn found(all: &[Examined]) -> Vec<String> {
+        shown(&Survey {
+            nodes: all.to_vec(),
+            ..Survey::default()
+        })
+    }
+
+    fn shown(survey: &Survey) -> Vec<String> {
+        let shown = |finding: &Finding| {
+            let severity = finding.severity;
+            format!(
+                "{severity:?} {} {}: {}",
+                finding.code, finding.subject, finding.seen
+            )
+        };
+        findings(survey).iter().map(shown).collect()
+    }
+
+    #[test]
+    fn what_all_refuse_is_our_own_fault() {
+        let refuses = |name| node(name, Err(HandshakeError::CookieRefused));
+        assert_eq!(
+            found(&[refuses("a")]),
+            ["Fault cookie-mismatch host here: a@h refuses the cookie of this command"]
+        );
+        assert_eq!(
+            found(&[refuses("a"), refuses("b")]),
+            ["Fault cookie-mismatch host here: all 2 nodes refuse the cookie of this command"]
+        );
+        let one = found(&[refuses("a"), node("b", Ok(()))]);
+        assert!(one[0].starts_with("Fault cookie-mismatch a@h: "), "{one:?}");
+    }
+
+    #[test]
+    fn a_running_node_remembers_why_it_has_no_connection() {
+        let refused = |name: &str, kind| Refused {
+            node: format!("{name}@h").parse().unwrap(),
+            refusal: Refusal {
+                kind,
+                address: None,
+                detail: String::new(),
+            },
+            ago: std::time::Duration::from_secs(3),
+        };
+        let cookie = refused("a", RefusalKind::Cookie);
+        let mut survey = Survey {
+            refused: vec![cookie, refused("b", RefusalKind::AlreadyConnected)],
+            ..Survey::default()
+        };
+        let own = "Fault cookie-mismatch host here: a@h refuses the cookie of this command";
+        assert_eq!(shown(&survey), [own]);
+        survey.nodes = vec![node("c", Ok(()))];
+        let found = shown(&survey);
+        assert!(
+            found[0].starts_with("Fault cookie-mismatch a@h: "),
+            "{found:?}"
+        );
+        survey.refused = vec![refused("a", RefusalKind::EpmdUnreachable)];
+        let finding = &findings(&survey)[0];
+        assert_eq!(finding.code, Code::EpmdDown);
+        assert_eq!(finding.remedy, "ask `beamlink doctor a@h` which it is");
+        assert_eq!(
+            finding.evidence,
+            [("seconds ago".to_owned(), "3".to_owned())]
+        );
+    }
+
+    /// A node whose port was not found, because EPMD refused the connection.
+    fn without_port(name: &str, obstacle: Obstacle) -> Examined {
+        let mut node = node(name, Ok(()));
+        node.reach.passed.clear();
+        node.reach.stopped = Some((Stage::Epmd, obstacle));
+        node
+    }
+
+    fn refused_by_epmd() -> Obstacle {
+        Obstacle::Epmd(LookupError::Ask(AskError::Unreachable {
+            epmd: ([10, 0, 0, 1], 4369).into(),
+            kind: ErrorKind::ConnectionRefused,
+        }))
+    }
+
+    fn first(survey: &Survey) -> Finding {
+        findings(survey).remove(0)
+    }
+
+    #[test]
+    fn the_cause_of_a_silent_epmd_depends_on_where_we_are() {
+        let mut survey = Survey {
+            nodes: vec![without_port("a", refused_by_epmd())],
+            ..Survey::default()
+        };
+        let elsewhere = first(&survey);
+        assert!(elsewhere.means.contains("listens on loopback only"));
+        assert!(elsewhere.remedy.contains("a@h=PORT"), "{elsewhere}");
+        survey.own_addresses = vec![[10, 0, 0, 1].into()];
+        let here = first(&survey);
+        assert!(!here.to_string().contains("loopback"), "{here}");
+        let on_loopback = Obstacle::Tcp(Some(ErrorKind::ConnectionRefused));
+        survey.nodes = vec![without_port("a", on_loopback)];
+        let known = first(&survey);
+        assert_eq!(
+            (known.code, known.severity),
+            (Code::EpmdDown, Severity::Fault)
+        );
+        assert!(known.seen.contains("listens on loopback only"), "{known}");
+    }
+
+    #[test]
+    fn a_cluster_without_epmd_has_no_fault() {
+        let mut answers = node("a", Ok(()));
+        answers.facts = Some(Facts {
+            environment: Environment::of_flags(None, Some(6789)),
+            ..Facts::default()
+        });
+        let found = first(&Survey {
+            nodes: vec![answers, without_port("b", refused_by_epmd())],
+            ..Survey::default()
+        });
+        assert_eq!(
+            (found.code, found.severity),
+            (Code::EpmdDown, Severity::Hint)
+        );
+        assert!(found.remedy.ends_with("b@h=6789"), "{found}");
+    }
+}

@@ -1,0 +1,166 @@
+//! Finds out which cookie the nodes have that refuse ours, and says so in the findings.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::CookieSource;
+use super::guess::{Guess, dash, guesses, place_in_use, unknown_means};
+use crate::code::Code;
+use crate::dist::HandshakeError;
+use crate::finding::{Finding, Subject};
+use crate::node::Visitor;
+use crate::survey::{Examined, Obstacle};
+use crate::tls::Tls;
+use crate::{Cookie, NodeName};
+
+/// The time limit for a connection, and for each step of its handshake. The node answered a moment ago.
+const LIMIT: Duration = Duration::from_secs(2);
+/// The highest number of handshakes. The node logs a line for each that fails.
+const MOST: usize = 12;
+
+/// Says in the findings about nodes that refuse `own`, our cookie, from which of these places it comes.
+pub fn name_cookie(findings: &mut [Finding], own: &Cookie, places: &[CookieSource]) {
+    explain(findings, own, places, &[]);
+}
+
+/// Does the same, and tries other cookies at these nodes: those of `places`, and what common mistakes make of `own`. The
+/// findings then say which one fits, never its value. `nodes` are those of the same [`Report`](crate::Report).
+///
+/// A node logs a line for each handshake with a cookie that it does not have.
+///
+/// [`Report::try_cookies`](crate::Report::try_cookies) does this for nodes that use TLS, too.
+///
+/// # Panics
+/// Outside a Tokio runtime with I/O and time.
+pub async fn try_cookies(
+    findings: &mut [Finding],
+    nodes: &[Examined],
+    own: &Cookie,
+    places: &[CookieSource],
+) {
+    try_cookies_over(None, findings, nodes, own, places).await;
+}
+
+/// Does the same over TLS, if there is `tls`.
+pub(crate) async fn try_cookies_over(
+    tls: Option<&Tls>,
+    findings: &mut [Finding],
+    nodes: &[Examined],
+    own: &Cookie,
+    places: &[CookieSource],
+) {
+    let refusing = nodes.iter().filter(|node| {
+        let mut findings = findings.iter();
+        refuses_cookie(node) && findings.any(|finding| is_about(finding, &node.node))
+    });
+    let mut guesses = guesses(own, places);
+    let mut fitting = Vec::new();
+    let mut left = MOST;
+    for node in refusing {
+        for at in 0..guesses.len().min(left) {
+            left -= 1;
+            if accepts(node, &guesses[at].cookie, tls).await {
+                fitting.push((node.node.clone(), guesses[at].clone()));
+                // The next node probably has the same one.
+                guesses[..=at].rotate_right(1);
+                break;
+            }
+        }
+    }
+    explain(findings, own, places, &fitting);
+}
+
+fn refuses_cookie(node: &Examined) -> bool {
+    use HandshakeError::{CookieDiffers, CookieRefused};
+    let stopped = node.stopped();
+    stopped.is_some_and(|(_, obstacle)| {
+        matches!(obstacle, Obstacle::Handshake(CookieDiffers | CookieRefused))
+    })
+}
+
+/// Returns whether the finding says that `node` refuses our cookie.
+fn is_about(finding: &Finding, node: &NodeName) -> bool {
+    finding.code == Code::CookieMismatch
+        && match &finding.subject {
+            Subject::Node(subject) => subject == node,
+            // No node accepts it.
+            Subject::Host(_) => true,
+            Subject::Nodes(_) => false,
+        }
+}
+
+async fn accepts(node: &Examined, cookie: &Cookie, tls: Option<&Tls>) -> bool {
+    let (Some(ip), Some(port)) = (node.reach.address, node.reach.port) else {
+        return false;
+    };
+    let address = SocketAddr::new(ip, port);
+    let Ok(Ok(stream)) = timeout(LIMIT, TcpStream::connect(address)).await else {
+        return false;
+    };
+    let visit = Visitor::to(&node.node, cookie.clone()).setup_time(LIMIT);
+    visit.maybe_tls(tls).over(stream, address).await.is_ok()
+}
+
+/// Writes into the findings where our cookie comes from, and for the nodes in `fitting` which one they have.
+fn explain(
+    findings: &mut [Finding],
+    own: &Cookie,
+    places: &[CookieSource],
+    fitting: &[(NodeName, Guess)],
+) {
+    let Some(place) = place_in_use(own, places) else {
+        return;
+    };
+    for finding in findings {
+        let is_ours = match &finding.subject {
+            _ if finding.code != Code::CookieMismatch => continue,
+            Subject::Host(_) => true,
+            Subject::Node(_) => false,
+            Subject::Nodes(_) => continue,
+        };
+        let mut fitting = fitting.iter();
+        match fitting.find(|(node, _)| is_about(finding, node)) {
+            Some((node, guess)) => {
+                finding.means = guess.means(node, place);
+                finding.remedy = guess.remedy(is_ours);
+            }
+            None => finding.means = unknown_means(place, is_ours),
+        }
+        finding.means.push_str(dash(own));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_finding_names_the_source_of_our_cookie() {
+        let own = Cookie::new("-monster");
+        let places = [CookieSource {
+            place: "/run/secrets/cookie".to_owned(),
+            cookie: Some(own.clone()),
+            mode: None,
+        }];
+        let node: NodeName = "a@h".parse().unwrap();
+        let here = Subject::Host("here".to_owned());
+        let mut findings = [here, Subject::Node(node.clone())]
+            .map(|subject| Finding::new(Code::CookieMismatch, subject, "seen"));
+        let pair = Subject::Nodes(vec![node.clone(), node]);
+        let others = [
+            Finding::new(Code::CookieMismatch, pair, "seen"),
+            Finding::new(Code::NodeFrozen, Subject::Host("h".to_owned()), "seen"),
+        ];
+        name_cookie(&mut findings, &own, &places);
+        for finding in &findings {
+            assert!(finding.means.contains("/run/secrets/cookie"), "{finding}");
+            assert!(finding.means.contains("begins with '-'"), "{finding}");
+        }
+        let mut same = others.clone();
+        name_cookie(&mut same, &own, &places);
+        assert_eq!(same, others);
+    }
+}

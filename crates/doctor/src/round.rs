@@ -1,0 +1,309 @@
+//! One round of the doctor: all nodes are examined at the same time, while it listens for heartbeats.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use super::code::{Code, Section};
+use super::finding::{Finding, Subject, ranked};
+use super::findings::of_sections;
+use super::heartbeats::{Candidates, HeardNode, Key, LeftOut, Reason, Table, Unreadable};
+use super::host;
+use super::sources::{SourceAnswers, Sources};
+use super::survey::{Examined, Matrix, ReckonAnswers, Scope, Services, Visits};
+use crate::gossip::Gossip;
+use crate::tls::Tls;
+use crate::{Cookie, NodeName};
+
+/// The nodes to examine, and the settings for it.
+#[derive(Debug, Clone)]
+pub struct Doctor {
+    /// The nodes to begin with, each with its port if EPMD shall not be asked. If there are none, the doctor begins with the
+    /// nodes whose heartbeats arrive and those that the EPMD of this host lists.
+    pub nodes: Vec<(NodeName, Option<u16>)>,
+    /// The configured name of the node on this host, if there is one.
+    pub name: Option<NodeName>,
+    /// The cluster's cookie.
+    pub cookie: Cookie,
+    /// The port of EPMD on all hosts.
+    pub epmd_port: u16,
+    /// The gossip settings of this host.
+    pub gossip: Gossip,
+    /// Where nodes of this host may take their cookie from, in the order in which OTP looks.
+    pub cookies: Vec<host::CookieSource>,
+    /// The sections to run. If `nodes`, `whole` and `exesdb` are all off, only the given nodes are contacted.
+    pub sections: Vec<Section>,
+    /// How long to listen for heartbeats; see [`Doctor::LISTEN`].
+    pub listen: Duration,
+}
+
+/// The result of a round.
+#[derive(Debug)]
+pub struct Report {
+    /// The facts about this host, if they were wanted.
+    pub host: Option<host::Facts>,
+    /// All nodes, by name.
+    pub nodes: Vec<Examined>,
+    /// What the nodes that answered say about the distributed systems on them.
+    pub services: BTreeMap<NodeName, Services>,
+    /// Which node lists which.
+    pub matrix: Matrix,
+    /// The heartbeats that arrived.
+    pub heard: Table,
+    /// The groups that were not listened to, because nodes of this host would have received their heartbeats too.
+    pub left_out: LeftOut,
+    /// The secrets that were known at the end.
+    candidates: Candidates,
+    /// The findings, the likeliest cause first.
+    pub findings: Vec<Finding>,
+    /// What each of the [`Sources`] has answered, as text.
+    pub sources: Vec<String>,
+    /// How long it took.
+    pub took: Duration,
+    /// Set if the nodes use TLS.
+    tls: Option<Tls>,
+}
+
+impl Report {
+    /// Tries other cookies at the nodes that refuse `own`, our cookie, and writes into the findings which one fits. See
+    /// [`host::try_cookies`].
+    ///
+    /// # Panics
+    /// Outside a Tokio runtime with I/O and time.
+    pub async fn try_cookies(&mut self, own: &Cookie, places: &[host::CookieSource]) {
+        let (tls, findings) = (self.tls.as_ref(), &mut self.findings);
+        host::try_cookies_over(tls, findings, &self.nodes, own, places).await;
+    }
+
+    /// Returns how many nodes answered.
+    pub fn answered(&self) -> usize {
+        let answered = self.nodes.iter().filter(|node| node.facts.is_some());
+        answered.count()
+    }
+
+    /// Returns the fingerprint of the secret under which a node gossips; `None` if it uses none.
+    pub fn secret_of(&self, heard: &HeardNode) -> Option<String> {
+        match heard.key {
+            Key::Plain => None,
+            Key::Secret(at) => {
+                let candidate = self.candidates.all().get(at)?;
+                Some(candidate.secret.to_string())
+            }
+        }
+    }
+}
+
+impl Doctor {
+    /// The default listening time: a heartbeat arrives from all but 4 in 1,000 nodes, and the whole round ends within 5 s.
+    /// libcluster sends a heartbeat every 1 to 5,000 ms, at random. A node that sent none in this time is not reported for
+    /// that. After 5.2 s a heartbeat has arrived from every node, unless it was lost.
+    pub const LISTEN: Duration = Duration::from_millis(4_700);
+
+    /// Returns whether nodes are contacted that were not given.
+    fn asks_nodes(&self) -> bool {
+        [Section::Nodes, Section::Whole, Section::ExEsdb]
+            .into_iter()
+            .any(|section| self.wants(section))
+    }
+
+    fn wants(&self, section: Section) -> bool {
+        self.sections.contains(&section)
+    }
+
+    /// Runs one round. It must be called inside a tokio runtime.
+    pub async fn round(&self) -> Report {
+        self.round_over(&Sources::default()).await
+    }
+
+    async fn round_over(&self, sources: &Sources) -> Report {
+        let begun = Instant::now();
+        let (host, mut report) = tokio::join!(self.this_host(), self.all_nodes(begun, sources));
+        if let Some((facts, mut findings)) = host {
+            if nobody_gossips(&report.nodes, &report.heard) {
+                findings.retain(|finding| !OF_GOSSIP.contains(&finding.code));
+            }
+            // The settings may be those of a node on another host. Then the node answers at its own host.
+            let answers = |name: &NodeName| {
+                let mut nodes = report.nodes.iter();
+                nodes.any(|node| node.node == *name && node.facts.is_some())
+            };
+            if self.name.as_ref().is_some_and(answers) {
+                findings.retain(|finding| finding.code != Code::OwnNameElsewhere);
+            }
+            report.findings = without_known(report.findings, &findings, &facts, &report.nodes);
+            report.host = Some(facts);
+            report.findings.extend(findings);
+        }
+        report
+            .findings
+            .retain(|finding| self.wants(finding.code.section()));
+        report.findings = ranked(report.findings);
+        report.took = begun.elapsed();
+        report
+    }
+
+    /// The same for a cluster whose nodes find each other by these sources, or use TLS. The sources are examined, too. If no nodes
+    /// were given, the doctor begins with those that the sources list.
+    pub async fn round_with(&self, sources: &Sources) -> Report {
+        let mut doctor = self.clone();
+        if sources.of_reckon().is_some() {
+            doctor.listen = doctor.listen.max(ReckonAnswers::LISTEN);
+        }
+        if doctor.nodes.is_empty() && self.asks_nodes() {
+            let nodes = sources.nodes(self.epmd_port).await;
+            doctor.nodes = nodes.into_iter().map(|node| (node, None)).collect();
+        }
+        let examine = async {
+            if self.wants(Section::Discovery) {
+                sources
+                    .examine(&self.cookie, self.epmd_port, doctor.listen)
+                    .await
+            } else {
+                SourceAnswers::default()
+            }
+        };
+        let (mut report, answers) = tokio::join!(doctor.round_over(sources), examine);
+        report.sources = answers.texts;
+        report.findings.extend(answers.findings);
+        report.findings = ranked(report.findings);
+        report
+    }
+
+    async fn this_host(&self) -> Option<(host::Facts, Vec<Finding>)> {
+        if !self.wants(Section::Host) {
+            return None;
+        }
+        let question = host::Question {
+            gossip: Some(&self.gossip),
+            name: self.name.as_ref(),
+            cookies: &self.cookies,
+            epmd_port: self.epmd_port,
+        };
+        Some(host::look(&question).await)
+    }
+
+    /// Examines everything except this host.
+    async fn all_nodes(&self, begun: Instant, sources: &Sources) -> Report {
+        let tls = sources.over_tls();
+        let scope = Scope {
+            nodes: self.nodes.clone(),
+            cookie: self.cookie.clone(),
+            epmd_port: self.epmd_port,
+            tls: tls.cloned(),
+            gossip: self.gossip.clone(),
+            reckon: sources.of_reckon().cloned(),
+            listen: self.wants(Section::Discovery).then_some(self.listen),
+            follows: self.asks_nodes(),
+            stores: self.wants(Section::ExEsdb),
+            pairs: self.wants(Section::Whole),
+        };
+        let (survey, recording, candidates) = Visits::survey(scope, begun).await;
+        let findings = of_sections(&survey, |section| self.wants(section));
+        let matrix = Matrix::of(&survey.nodes);
+        let mut nodes = survey.nodes;
+        nodes.extend(survey.other_clusters);
+        nodes.sort_by(|one, other| one.node.cmp(&other.node));
+        Report {
+            host: None,
+            nodes,
+            services: survey.services,
+            matrix,
+            heard: survey.heartbeats,
+            left_out: recording
+                .map_or_else(LeftOut::default, |recording| recording.left_out().clone()),
+            candidates,
+            findings,
+            sources: Vec::new(),
+            took: begun.elapsed(),
+            tls: tls.cloned(),
+        }
+    }
+}
+
+/// Findings about this host that matter only if somebody gossips.
+const OF_GOSSIP: [Code; 4] = [
+    Code::MulticastJoin,
+    Code::GossipPortTaken,
+    Code::GossipNoRoute,
+    Code::OwnEchoLost,
+];
+
+/// Returns whether the cluster works without gossip: nodes answered, none of them gossips or is configured to, and no
+/// heartbeat arrived.
+fn nobody_gossips(nodes: &[Examined], heard: &Table) -> bool {
+    let mut answered = nodes
+        .iter()
+        .filter_map(|node| node.facts.as_ref())
+        .peekable();
+    let is_encrypted =
+        |row: &Unreadable| matches!(row.reason, Reason::OtherSecret | Reason::NoSecret);
+    answered.peek().is_some()
+        && answered.all(|facts| facts.gossips == Some(false) && facts.gossip.is_none())
+        && heard.nodes().is_empty()
+        && !heard.unreadable().iter().any(is_encrypted)
+}
+
+/// Leaves out what was already found on this host. A node that runs here has the same cookie file.
+fn without_known(
+    mut findings: Vec<Finding>,
+    known: &[Finding],
+    here: &host::Facts,
+    nodes: &[Examined],
+) -> Vec<Finding> {
+    let is_here = |subject: &Subject| {
+        let mut same = nodes
+            .iter()
+            .filter(|node| Subject::Node(node.node.clone()) == *subject);
+        same.any(|node| {
+            node.reach
+                .address
+                .is_some_and(|address| here.is_here(&address))
+        })
+    };
+    findings.retain(|finding| {
+        let same = |known: &Finding| (known.code, &known.seen) == (finding.code, &finding.seen);
+        !known.iter().any(same) || !is_here(&finding.subject)
+    });
+    findings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gossip::Codec;
+    use crate::survey::{Facts, Reach};
+
+    fn node(facts: Option<Facts>) -> Examined {
+        Examined {
+            node: "a@h".parse().unwrap(),
+            reach: Reach::default(),
+            facts,
+            stores: None,
+            others: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_cluster_without_gossip_needs_none_of_its_host() {
+        let answers = |gossips| {
+            node(Some(Facts {
+                gossips,
+                ..Facts::default()
+            }))
+        };
+        let silent = Table::default();
+        assert!(nobody_gossips(&[answers(Some(false)), node(None)], &silent));
+        assert!(!nobody_gossips(
+            &[answers(Some(false)), answers(Some(true))],
+            &silent
+        ));
+        assert!(!nobody_gossips(&[answers(None)], &silent), "it did not say");
+        assert!(!nobody_gossips(&[node(None)], &silent), "nobody answered");
+        let mut heard = Table::default();
+        let to = ([239, 255, 0, 1].into(), 45_892);
+        let from = ([172, 20, 0, 2], 45_892).into();
+        let secret = crate::GossipSecret::new("theirs");
+        let packet = Codec::new(&"b@h".parse().unwrap(), Some(&secret)).encode([9; 16]);
+        heard.note(&Candidates::new([]), from, to, &packet, Instant::now());
+        assert!(!nobody_gossips(&[answers(Some(false))], &heard));
+    }
+}

@@ -1,0 +1,142 @@
+//! The sources by which the nodes of a cluster find each other, besides libcluster's Gossip, and how they connect.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::finding::Finding;
+use super::findings::of_reckon;
+use super::survey::ReckonAnswers;
+use crate::tls::Tls;
+use crate::{Cookie, NodeName};
+use beamlink_node::discovery::{Reckon, Strategy, Wanted, first_lists};
+
+/// How long the sources may take to list the nodes with which the doctor begins.
+const FIRST_LIST: Duration = Duration::from_secs(3);
+
+/// The sources by which the nodes of a cluster find each other, and how they connect, for
+/// [`Doctor::round_with`](super::Doctor::round_with).
+///
+/// ```no_run
+/// # async fn example(doctor: beamlink::doctor::Doctor) {
+/// use beamlink::discovery::Dns;
+/// use beamlink::doctor::Sources;
+///
+/// let sources = Sources::default().dns(Dns::new("app.internal"));
+/// for finding in doctor.round_with(&sources).await.findings {
+///     println!("{finding}");
+/// }
+/// # }
+/// ```
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct Sources {
+    strategies: Vec<Wanted>,
+    #[cfg(feature = "dns")]
+    dns: Vec<beamlink_node::discovery::Dns>,
+    #[cfg(feature = "kubernetes")]
+    kubernetes: Vec<beamlink_node::discovery::Kubernetes>,
+    reckon: Option<Reckon>,
+    tls: Option<Tls>,
+}
+
+/// What the sources have answered.
+#[derive(Debug, Default)]
+pub(super) struct SourceAnswers {
+    pub(super) texts: Vec<String>,
+    pub(super) findings: Vec<Finding>,
+}
+
+impl Sources {
+    /// A strategy whose nodes are examined. The strategy itself is not.
+    pub fn strategy(mut self, strategy: impl Strategy + Clone + Sync) -> Sources {
+        self.strategies.push(Wanted::new(strategy));
+        self
+    }
+
+    /// A DNS name that has the address of each node.
+    #[cfg(feature = "dns")]
+    pub fn dns(mut self, dns: beamlink_node::discovery::Dns) -> Sources {
+        self.dns.push(dns.clone());
+        self.strategy(dns)
+    }
+
+    /// The API of Kubernetes.
+    #[cfg(feature = "kubernetes")]
+    pub fn kubernetes(mut self, kubernetes: beamlink_node::discovery::Kubernetes) -> Sources {
+        self.kubernetes.push(kubernetes.clone());
+        self.strategy(kubernetes)
+    }
+
+    /// The gossip of ReckonDB. The nodes that are heard are examined, and the doctor sends nothing.
+    pub fn reckon(mut self, reckon: Reckon) -> Sources {
+        self.reckon = Some(reckon);
+        self
+    }
+
+    /// The nodes connect over TLS (`-proto_dist inet_tls`), and the doctor does, too.
+    pub fn tls(mut self, tls: Tls) -> Sources {
+        self.tls = Some(tls);
+        self
+    }
+
+    pub(super) fn of_reckon(&self) -> Option<&Reckon> {
+        self.reckon.as_ref()
+    }
+
+    pub(super) fn over_tls(&self) -> Option<&Tls> {
+        self.tls.as_ref()
+    }
+
+    /// Returns the nodes that the strategies list.
+    pub(super) async fn nodes(&self, epmd_port: u16) -> BTreeSet<NodeName> {
+        // No node has this name, so none is left out.
+        match NodeName::new("beamlink_doctor@localhost") {
+            Ok(own) => first_lists(&self.strategies, &own, epmd_port, FIRST_LIST).await,
+            Err(_) => BTreeSet::new(),
+        }
+    }
+
+    /// Examines the sources. Listens for gossip for `listen`.
+    pub(super) async fn examine(
+        &self,
+        cookie: &Cookie,
+        epmd_port: u16,
+        listen: Duration,
+    ) -> SourceAnswers {
+        let reckon = async {
+            match &self.reckon {
+                Some(reckon) => {
+                    let answers = ReckonAnswers::ask(Some(reckon), listen).await;
+                    let here = hostname::get().unwrap_or_default();
+                    of_reckon(&answers, &here.to_string_lossy())
+                }
+                None => Vec::new(),
+            }
+        };
+        let (mut answers, findings) = tokio::join!(self.examine_lists(cookie, epmd_port), reckon);
+        answers.findings.extend(findings);
+        answers
+    }
+
+    async fn examine_lists(&self, cookie: &Cookie, epmd_port: u16) -> SourceAnswers {
+        #[allow(unused_mut, reason = "without features there is nothing to examine")]
+        let mut answers = SourceAnswers::default();
+        #[cfg(feature = "dns")]
+        for dns in &self.dns {
+            let answer =
+                super::survey::DnsAnswers::ask(dns, cookie, epmd_port, self.over_tls()).await;
+            answers.texts.push(answer.to_string());
+            answers.findings.extend(super::findings::of_dns(&answer));
+        }
+        #[cfg(feature = "kubernetes")]
+        for kubernetes in &self.kubernetes {
+            let answer = super::survey::KubernetesAnswers::ask(kubernetes, epmd_port).await;
+            answers.texts.push(answer.to_string());
+            answers
+                .findings
+                .extend(super::findings::of_kubernetes(&answer));
+        }
+        let _ = (cookie, epmd_port);
+        answers
+    }
+}

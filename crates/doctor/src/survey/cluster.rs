@@ -1,0 +1,65 @@
+//! The answers of all nodes of a cluster.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::node::Examined;
+use super::services::Services;
+use super::traffic::NodeTraffic;
+use crate::NodeName;
+use crate::cluster::Refusal;
+use crate::gossip::Gossip;
+use crate::heartbeats::{ListenError, Table};
+
+/// Everything that is known about a cluster at one moment. [`findings`](crate::findings) derives from it what is
+/// wrong.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Survey {
+    /// The nodes that belong to the cluster, by name, each with its answers.
+    pub nodes: Vec<Examined>,
+    /// What the nodes that answered say about the distributed systems on them.
+    pub services: BTreeMap<NodeName, Services>,
+    /// Connections that the surveying node tried to make and does not have. A visit has an
+    /// [`Obstacle`](super::Obstacle) instead.
+    pub refused: Vec<Refused>,
+    /// Nodes of other clusters on the same network.
+    pub(crate) other_clusters: Vec<Examined>,
+    /// The gossip settings of this host, if we listened for heartbeats.
+    pub(crate) settings: Option<Gossip>,
+    /// The name of the host from which we look.
+    pub(crate) host_name: String,
+    /// Its addresses.
+    pub(crate) own_addresses: Vec<IpAddr>,
+    /// The heartbeats and other datagrams that arrived.
+    pub(crate) heartbeats: Table,
+    /// Whether a running node made it. Such a node does not visit the senders of heartbeats that it ignores: those under
+    /// another secret, and plain ones if it has a secret.
+    pub(crate) is_from_inside: bool,
+    /// The addresses on which we could not listen for heartbeats.
+    pub(crate) not_listening: Vec<ListenError>,
+    /// What the gossip sockets of the nodes sent and received while we listened.
+    pub(crate) traffic: Vec<NodeTraffic>,
+}
+
+impl Survey {
+    /// Returns whether any node accepts our cookie.
+    pub(crate) fn has_peer(&self) -> bool {
+        let mut nodes = self.nodes.iter();
+        // The surveying node itself has no address here.
+        nodes.any(|node| node.is_connected() && node.reach.address.is_some())
+    }
+}
+
+/// A connection that was not made.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Refused {
+    /// The other node.
+    pub node: NodeName,
+    /// The reason.
+    pub refusal: Refusal,
+    /// How long ago it was tried.
+    pub ago: Duration,
+}

@@ -1,0 +1,99 @@
+//! The matrix that says which node lists which.
+
+use std::collections::HashMap;
+
+use super::facts::Facts;
+use super::node::Examined;
+use crate::NodeName;
+
+/// Which of the nodes that answered lists which.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Matrix {
+    /// The nodes that returned their list. Hidden nodes are left out, because nobody lists them.
+    pub nodes: Vec<NodeName>,
+    /// The row and column of each node.
+    places: HashMap<NodeName, usize>,
+    /// Each row says which nodes one node lists.
+    rows: Vec<Vec<bool>>,
+}
+
+impl Matrix {
+    /// Makes the matrix of all nodes that answered.
+    pub(crate) fn of(all: &[Examined]) -> Matrix {
+        Matrix::of_those(all, |_| true)
+    }
+
+    /// The same with only some of the nodes.
+    pub(crate) fn of_those(all: &[Examined], is_wanted: fn(&Facts) -> bool) -> Matrix {
+        Matrix::of_lists(all.iter().filter_map(|node| {
+            let facts = node.facts.as_ref()?;
+            (!facts.hidden && is_wanted(facts)).then_some((&node.node, &facts.nodes))
+        }))
+    }
+
+    /// Makes the matrix of these nodes, each with those that it lists.
+    pub(crate) fn of_lists<'a>(
+        lists: impl Iterator<Item = (&'a NodeName, &'a Vec<NodeName>)>,
+    ) -> Matrix {
+        let (nodes, lists): (Vec<&NodeName>, Vec<&Vec<NodeName>>) = lists.unzip();
+        let nodes: Vec<NodeName> = nodes.into_iter().cloned().collect();
+        let places: HashMap<NodeName, usize> = nodes.iter().cloned().zip(0..).collect();
+        let row = |listed: &Vec<NodeName>| {
+            let mut row = vec![false; nodes.len()];
+            for place in listed.iter().filter_map(|node| places.get(node)) {
+                row[*place] = true;
+            }
+            row
+        };
+        let rows = lists.into_iter().map(row).collect();
+        Matrix {
+            nodes,
+            places,
+            rows,
+        }
+    }
+
+    /// Returns whether `one` lists `other`.
+    pub fn lists(&self, one: &NodeName, other: &NodeName) -> bool {
+        let places = (self.places.get(one), self.places.get(other));
+        matches!(places, (Some(one), Some(other)) if self.rows[*one][*other])
+    }
+
+    fn are_connected(&self, one: usize, other: usize) -> bool {
+        self.rows[one][other] && self.rows[other][one]
+    }
+
+    /// Returns the pairs that are not connected.
+    pub(crate) fn missing(&self) -> Vec<(&NodeName, &NodeName)> {
+        let pairs = (0..self.nodes.len())
+            .flat_map(|one| (one + 1..self.nodes.len()).map(move |other| (one, other)));
+        pairs
+            .filter(|(one, other)| !self.are_connected(*one, *other))
+            .map(|(one, other)| (&self.nodes[one], &self.nodes[other]))
+            .collect()
+    }
+
+    /// Returns the parts of the cluster that have no connection between each other, the largest first.
+    pub(crate) fn parts(&self) -> Vec<Vec<NodeName>> {
+        let mut is_seen = vec![false; self.nodes.len()];
+        let mut parts: Vec<Vec<NodeName>> = Vec::new();
+        for start in 0..self.nodes.len() {
+            let mut part = Vec::new();
+            let mut waiting = vec![start];
+            while let Some(node) = waiting.pop() {
+                if std::mem::replace(&mut is_seen[node], true) {
+                    continue;
+                }
+                part.push(self.nodes[node].clone());
+                let others = 0..self.nodes.len();
+                waiting.extend(
+                    others.filter(|other| !is_seen[*other] && self.are_connected(node, *other)),
+                );
+            }
+            part.sort();
+            parts.extend(Some(part).filter(|part| !part.is_empty()));
+        }
+        parts.sort_by_key(|part| std::cmp::Reverse(part.len()));
+        parts
+    }
+}

@@ -1,0 +1,59 @@
+//! The survey of a cluster: what is asked of a node, and the types of the answers. Findings are derived from it, and ask
+//! nothing themselves.
+//!
+//! - `visits.rs` asks every node over a hidden connection of its own, for `doctor` and `validate`;
+//! - `connected.rs` asks over the connections that a running node has, for its page, `/api/cluster` and `top`.
+//!
+//! Both ask by the same functions: `questions.rs`, `gossip.rs`, `stores.rs` and `services.rs`.
+
+mod belonging;
+mod cluster;
+mod connected;
+mod cookie_source;
+#[cfg(feature = "dns")]
+mod dns;
+mod environment;
+mod facts;
+mod gossip;
+pub(super) mod host;
+#[cfg(feature = "kubernetes")]
+mod kubernetes;
+mod libraries;
+mod matrix;
+mod mnesia;
+mod node;
+mod peer;
+mod questions;
+mod reach;
+mod reckon;
+mod services;
+mod stores;
+mod swarm;
+mod terms;
+mod tls;
+mod traffic;
+mod visits;
+
+pub use cluster::{Refused, Survey};
+pub use connected::{ConnectedPeers, PeerAnswers};
+pub use cookie_source::CookieSource;
+#[cfg(feature = "dns")]
+pub(crate) use dns::{DnsAnswers, DnsHost};
+pub use environment::Environment;
+pub use facts::{Facts, Interface, Limits};
+pub use gossip::{Origin, Strategy};
+pub use matrix::Matrix;
+pub use mnesia::Mnesia;
+pub use node::{Examined, Other};
+pub use reach::{Obstacle, Reach, Stage};
+pub use services::Services;
+pub use stores::{Store, Stores};
+
+#[cfg(feature = "kubernetes")]
+pub(super) use kubernetes::KubernetesAnswers;
+pub(super) use reckon::{ReckonAnswers, ReckonNode, Says};
+pub(super) use swarm::Swarm;
+#[cfg(feature = "tls")]
+pub(super) use tls::{TlsRole, TlsUse};
+pub(super) use traffic::{NodeTraffic, Traffic};
+pub(super) use visits::{Scope, Visits};

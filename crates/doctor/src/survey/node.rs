@@ -1,0 +1,99 @@
+//! The result of examining one node.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use super::facts::Facts;
+use super::reach::{Obstacle, Reach, Stage};
+use super::stores::Stores;
+use crate::{Cookie, NodeName};
+
+/// The result of examining one node.
+#[derive(Debug, Clone)]
+pub struct Examined {
+    /// The node.
+    pub node: NodeName,
+    /// How far the doctor got on the way to it.
+    pub reach: Reach,
+    /// What it said about itself, if it was reached.
+    pub facts: Option<Facts>,
+    /// What it said about the stores of ExESDB, if it has any.
+    pub stores: Option<Stores>,
+    /// What it said about the other nodes.
+    pub others: Vec<Other>,
+}
+
+/// What one node says about another.
+#[derive(Debug, Clone)]
+pub struct Other {
+    /// The other node.
+    pub node: NodeName,
+    /// The address to which it resolves the other's host.
+    pub address: Option<IpAddr>,
+    /// The cookie that it uses for the other.
+    pub cookie: Option<Cookie>,
+}
+
+impl Examined {
+    /// Returns the nodes that it lists, if it answered.
+    pub(crate) fn listed(&self) -> Option<&[NodeName]> {
+        self.facts.as_ref().map(|facts| facts.nodes.as_slice())
+    }
+
+    /// Returns whether it lists `node`.
+    pub(crate) fn lists(&self, node: &NodeName) -> bool {
+        self.listed().is_some_and(|listed| listed.contains(node))
+    }
+
+    /// Returns the addresses of its host, if it answered.
+    pub(crate) fn own_addresses(&self) -> Vec<IpAddr> {
+        let interfaces = self.facts.iter().flat_map(|facts| &facts.interfaces);
+        interfaces
+            .flat_map(|interface| interface.addresses.clone())
+            .collect()
+    }
+
+    /// Returns whether `ip` leads to it. That is an address of its host, or the one at which it was reached: behind NAT and
+    /// published container ports, the host does not know that one.
+    pub(crate) fn is_at(&self, ip: IpAddr) -> bool {
+        self.reach.address == Some(ip) || self.own_addresses().contains(&ip)
+    }
+
+    /// Returns whether it was reached at one of these addresses of a host, or at loopback. It is not enough if its host has
+    /// one of them: docker0 is 172.17.0.1 everywhere.
+    pub(crate) fn is_reached_at(&self, host: &[IpAddr]) -> bool {
+        let at = self.reach.address;
+        at.is_some_and(|ip| ip.is_loopback() || host.contains(&ip))
+    }
+
+    /// Returns whether both run on one host.
+    pub(crate) fn shares_host_with(&self, other: &Examined) -> bool {
+        self.is_reached_at(&other.own_addresses()) && other.is_reached_at(&self.own_addresses())
+    }
+
+    /// Returns whether the connection was made: both sides know the cookie.
+    pub(crate) fn is_connected(&self) -> bool {
+        let stopped = self.reach.stopped.as_ref();
+        stopped.is_none_or(|(stage, _)| *stage > Stage::Handshake)
+    }
+
+    /// Returns the addresses at which peers are connected to it, with the number of peers, the most frequent one first.
+    pub(crate) fn addresses_by_peers(&self, all: &[Examined]) -> Vec<(IpAddr, usize)> {
+        let mut counts: BTreeMap<IpAddr, usize> = BTreeMap::new();
+        let connections = all.iter().filter_map(|other| other.facts.as_ref());
+        for (peer, address) in connections.flat_map(|facts| &facts.connections) {
+            if *peer == self.node && !address.is_loopback() {
+                *counts.entry(*address).or_default() += 1;
+            }
+        }
+        let mut counts: Vec<(IpAddr, usize)> = counts.into_iter().collect();
+        counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        counts
+    }
+
+    /// Returns the stage that failed, and the reason.
+    pub(crate) fn stopped(&self) -> Option<(Stage, &Obstacle)> {
+        let (stage, obstacle) = self.reach.stopped.as_ref()?;
+        Some((*stage, obstacle))
+    }
+}

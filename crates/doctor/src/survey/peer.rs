@@ -1,0 +1,129 @@
+//! Asks one node by rpc.
+
+use std::time::Duration;
+
+use super::terms::{ok, text};
+use crate::NodeName;
+use crate::cluster::exesdb;
+use crate::node::{Observer, Visitor};
+use crate::otp::erpc::{self, Request, Rpc, RpcError};
+use crate::runtime::Runtime;
+use crate::term::{Atom, Export, Term};
+
+/// A node that is asked, and the runtime that is connected to it. Questions contain only atoms that OTP or the node itself
+/// has, so none is added there.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Peer<'a> {
+    runtime: &'a Runtime,
+    node: &'a NodeName,
+    /// The time limit for an answer that a healthy node gives at once.
+    limit: Duration,
+}
+
+impl<'a> Peer<'a> {
+    /// Asks over the connection of a visit.
+    pub(crate) fn visited(visitor: &'a Visitor) -> Peer<'a> {
+        Peer {
+            runtime: visitor.runtime(),
+            node: visitor.peer(),
+            limit: Duration::from_secs(4),
+        }
+    }
+
+    /// Asks over a connection that a running node has.
+    pub(super) fn connected(observer: &'a Observer, node: &'a NodeName) -> Peer<'a> {
+        Peer {
+            runtime: observer.runtime(),
+            node,
+            limit: Duration::from_secs(1),
+        }
+    }
+
+    /// Returns its name.
+    pub(super) fn node(self) -> &'a NodeName {
+        self.node
+    }
+
+    /// Returns the result of the function; `None` if it fails for any reason.
+    pub(super) async fn get(
+        self,
+        module: &'static str,
+        function: &'static str,
+        arguments: Vec<Term>,
+    ) -> Option<Term> {
+        self.call(module, function, arguments).await.ok()
+    }
+
+    pub(super) async fn call(
+        self,
+        module: &'static str,
+        function: &'static str,
+        arguments: Vec<Term>,
+    ) -> Result<Term, RpcError> {
+        let (module, function) = (Atom::from_static(module), Atom::from_static(function));
+        let request = Request::new(self.node, &module, &function, arguments);
+        Rpc::new(self.runtime, Ok(request))
+            .timeout(self.limit)
+            .await
+    }
+
+    /// Returns whether it runs ExESDB's `ClusterMonitor` with the defect; false without an answer.
+    pub(super) async fn has_exesdb_defect(self) -> bool {
+        let answer = exesdb::has_defect(self.runtime, self.node);
+        matches!(tokio::time::timeout(self.limit, answer).await, Ok(Ok(true)))
+    }
+
+    /// Returns a number of `erlang:system_info/1`.
+    pub(super) async fn system_info(self, item: &'static str) -> Option<i64> {
+        let info = self.get("erlang", "system_info", vec![Term::atom(item)]);
+        info.await?.as_int()
+    }
+
+    /// Returns how long the node has been up.
+    pub(super) async fn uptime(self) -> Option<Duration> {
+        if let Some(uptime) = erpc::uptime(self.runtime, self.node, self.limit).await {
+            return Some(uptime);
+        }
+        // beamlink has no monotonic clock for others.
+        let seconds = self.system_info("uptime").await?;
+        Some(Duration::from_secs(seconds.try_into().ok()?))
+    }
+
+    /// Returns a text of `erlang:system_info/1`.
+    pub(super) async fn system_text(self, item: &'static str) -> Option<String> {
+        let info = self.get("erlang", "system_info", vec![Term::atom(item)]);
+        text(&info.await?)
+    }
+
+    /// Returns a configuration parameter of the application kernel.
+    pub(super) async fn kernel(self, parameter: &'static str) -> Option<Term> {
+        let arguments = vec![Term::atom("kernel"), Term::atom(parameter)];
+        ok(self.get("application", "get_env", arguments).await?)
+    }
+
+    /// Returns the value of a flag with which the node was started.
+    pub(super) async fn flag(self, flag: &'static str) -> Option<String> {
+        let found = self.get("init", "get_argument", vec![Term::atom(flag)]);
+        let values = ok(found.await?)?;
+        // [["value"]]: the last one counts.
+        let last = values.as_list()?.last()?.as_list()?.last()?;
+        text(last)
+    }
+
+    /// Calls `lists:map(fun Module:Function/1, List)`, which asks for many values in one call.
+    pub(super) async fn map(
+        self,
+        (module, function): (&'static str, &'static str),
+        list: Vec<Term>,
+    ) -> Option<Vec<Term>> {
+        let fun = Term::Export(Box::new(Export {
+            module: Atom::from_static(module),
+            function: Atom::from_static(function),
+            arity: 1,
+        }));
+        let mapped = self
+            .get("lists", "map", vec![fun, Term::list(list)])
+            .await?;
+        mapped.as_list().map(<[Term]>::to_vec)
+    }
+}

@@ -1,0 +1,271 @@
+//! Everything that a node is asked about itself, apart from its gossip settings and its stores.
+
+use std::net::IpAddr;
+
+use futures_util::future::join_all;
+
+use super::cookie_source::CookieSource;
+use super::environment::Environment;
+use super::facts::{Facts, Interface, Limits};
+use super::gossip::{self, GossipProcess, Strategy};
+use super::node::Other;
+use super::peer::Peer;
+use super::terms::{address, cookie, field, ok, text};
+use crate::NodeName;
+use crate::otp::erpc::RpcError;
+use crate::term::Term;
+
+/// Returns the nodes that it lists: `Node.list()`.
+pub(super) async fn visible_nodes(peer: Peer<'_>) -> Result<Vec<NodeName>, RpcError> {
+    let visible = peer.call("erlang", "nodes", vec![Term::atom("visible")]);
+    let mut listed = NodeName::all_in(&visible.await?);
+    listed.sort();
+    Ok(listed)
+}
+
+/// Returns what hardly changes while a node runs: its runtime, its applications, and the settings of its kernel.
+pub(super) async fn identity(peer: Peer<'_>) -> Facts {
+    let (machine, otp, uptime, applications, ticktime, overlap, connect_all, connect_all_flag) = tokio::join!(
+        peer.system_text("machine"),
+        peer.system_text("otp_release"),
+        peer.uptime(),
+        applications(peer),
+        peer.get("net_kernel", "get_net_ticktime", vec![]),
+        peer.kernel("prevent_overlapping_partitions"),
+        peer.kernel("connect_all"),
+        peer.flag("connect_all"),
+    );
+    Facts {
+        machine,
+        otp,
+        uptime,
+        applications,
+        net_ticktime: ticktime.as_ref().and_then(seconds),
+        prevent_overlapping_partitions: overlap.as_ref().and_then(text),
+        connect_all: connect_all.as_ref().and_then(text).or(connect_all_flag),
+        ..Facts::default()
+    }
+}
+
+async fn applications(peer: Peer<'_>) -> Vec<String> {
+    let list = peer.get("application", "which_applications", vec![]).await;
+    let list = list.unwrap_or_else(Term::nil);
+    let name = |entry: &Term| Some(entry.as_tuple()?.first()?.as_atom()?.to_owned());
+    let entries = list.as_list().unwrap_or_default();
+    entries.iter().filter_map(name).collect()
+}
+
+/// Asks for everything at the same time.
+///
+/// # Errors
+/// The node does not answer the first question.
+pub(crate) async fn all_facts(peer: Peer<'_>) -> Result<Facts, RpcError> {
+    let nodes = visible_nodes(peer).await?;
+    let (identity, distribution, cookie_file, limits, interfaces) = tokio::join!(
+        identity(peer),
+        distribution(peer),
+        cookie_file(peer),
+        Limits::ask(peer),
+        interfaces(peer),
+    );
+    let elixir = async {
+        if !identity.runs("elixir") {
+            return None;
+        }
+        let arguments = vec![Term::atom("elixir"), Term::atom("vsn")];
+        text(&ok(peer.get("application", "get_key", arguments).await?)?)
+    };
+    let (elixir, environment, process) =
+        tokio::join!(elixir, Environment::ask(peer), gossip::process(peer));
+    let gossips = process
+        .as_ref()
+        .map(|process| !matches!(process, GossipProcess::None));
+    let gossip = match process {
+        Some(GossipProcess::Runs(strategy)) => Some(strategy),
+        Some(GossipProcess::Busy(socket)) => {
+            let configured = gossip::configured(peer, &environment).await;
+            configured.map(|strategy| Strategy {
+                socket: Some(socket),
+                ..strategy
+            })
+        }
+        _ if identity.runs("libcluster") => gossip::configured(peer, &environment).await,
+        _ => None,
+    };
+    Ok(Facts {
+        nodes,
+        connections: distribution.connections,
+        proto_dist: distribution.proto_dist,
+        hidden: distribution.hidden,
+        cookie: distribution.cookie,
+        elixir,
+        environment,
+        gossips,
+        gossip,
+        cookie_file,
+        limits,
+        interfaces,
+        ..identity
+    })
+}
+
+/// Returns its connections, and how it makes new ones.
+async fn distribution(peer: Peer<'_>) -> Facts {
+    let (connections, proto_dist, hidden, own_cookie) = tokio::join!(
+        peer.get("net_kernel", "nodes_info", vec![]),
+        peer.flag("proto_dist"),
+        peer.get("init", "get_argument", vec![Term::atom("hidden")]),
+        peer.get("erlang", "get_cookie", vec![]),
+    );
+    let connections = connections.and_then(ok);
+    Facts {
+        connections: connections.map(|list| peers(&list)).unwrap_or_default(),
+        proto_dist,
+        // The answer is `{ok, [[]]}`, or `error`.
+        hidden: hidden.and_then(ok).is_some(),
+        cookie: own_cookie.as_ref().and_then(cookie),
+        ..Facts::default()
+    }
+}
+
+/// Returns the cookie and the address that a node uses for each of the others.
+pub(crate) async fn views_of_others(peer: Peer<'_>, names: &[NodeName]) -> Vec<Other> {
+    let others = names.iter().filter(|name| *name != peer.node());
+    let views = others.map(|name| async {
+        let host = name.host().trim_matches(['[', ']']);
+        let arguments = vec![Term::charlist(host), Term::atom("inet")];
+        let node = Term::Atom(name.atom().clone());
+        let (resolved, theirs) = tokio::join!(
+            peer.get("inet", "getaddr", arguments),
+            peer.get("erlang", "get_cookie", vec![node]),
+        );
+        Other {
+            node: name.clone(),
+            address: resolved.and_then(ok).as_ref().and_then(address),
+            cookie: theirs.as_ref().and_then(cookie),
+        }
+    });
+    join_all(views).await
+}
+
+/// Reads `60` or `{ongoing_change_to, 60}`.
+fn seconds(term: &Term) -> Option<i64> {
+    let last = term.as_tuple().and_then(<[Term]>::last);
+    last.unwrap_or(term).as_int()
+}
+
+/// Reads `net_kernel:nodes_info/0`: `[{Node, [{address, {net_address, {Ip, Port}, Host, tcp, inet}}, …]}]`.
+fn peers(list: &Term) -> Vec<(NodeName, IpAddr)> {
+    let peer = |pair: &Term| {
+        let [name, info] = pair.as_tuple()? else {
+            return None;
+        };
+        let socket = field(info, "address")?.as_tuple()?.get(1)?;
+        let ip = socket.as_tuple()?.first()?;
+        Some((NodeName::new(name.as_atom()?).ok()?, address(ip)?))
+    };
+    let list = list.as_list().unwrap_or_default();
+    list.iter().filter_map(peer).collect()
+}
+
+/// Returns the file from which the node would read its cookie if it got none (`auth:init_cookie/0`).
+async fn cookie_file(peer: Peer<'_>) -> Option<CookieSource> {
+    let place = format!("{}/.erlang.cookie", peer.flag("home").await?);
+    let arguments = vec![Term::charlist(&place)];
+    let info = ok(peer.get("file", "read_file_info", arguments).await?)?;
+    // #file_info{size, type, access, atime, mtime, ctime, mode, …}. The bits above the mode hold the type of the file.
+    let mode = u32::try_from(info.as_tuple()?.get(7)?.as_int()?).ok()? & 0o7777;
+    Some(CookieSource {
+        place,
+        cookie: None,
+        mode: Some(mode),
+    })
+}
+
+impl Limits {
+    async fn ask(peer: Peer<'_>) -> Limits {
+        let number = |term: Option<Term>| term.and_then(|term| term.as_int());
+        let (atoms, atom_limit, processes, process_limit, ports, port_limit, schedulers) = tokio::join!(
+            peer.system_info("atom_count"),
+            peer.system_info("atom_limit"),
+            peer.system_info("process_count"),
+            peer.system_info("process_limit"),
+            peer.system_info("port_count"),
+            peer.system_info("port_limit"),
+            peer.system_info("schedulers_online"),
+        );
+        let (run_queue, memory) = tokio::join!(
+            peer.get("erlang", "statistics", vec![Term::atom("run_queue")]),
+            peer.get("erlang", "memory", vec![Term::atom("total")]),
+        );
+        Limits {
+            atoms,
+            atom_limit,
+            processes,
+            process_limit,
+            ports,
+            port_limit,
+            run_queue: number(run_queue),
+            schedulers,
+            memory: number(memory),
+        }
+    }
+}
+
+async fn interfaces(peer: Peer<'_>) -> Vec<Interface> {
+    let list = peer.get("inet", "getifaddrs", vec![]).await.and_then(ok);
+    let list = list.unwrap_or_else(Term::nil);
+    let entries = list.as_list().unwrap_or_default();
+    entries.iter().filter_map(interface).collect()
+}
+
+/// Reads `{"eth0", [{flags, [up, …]}, {addr, {…}}, {netmask, {…}}, {broadaddr, {…}}, {addr, …}, …]}`.
+fn interface(entry: &Term) -> Option<Interface> {
+    let [name, options] = entry.as_tuple()? else {
+        return None;
+    };
+    let flags = field(options, "flags").and_then(Term::as_list);
+    let all = |key| {
+        let pairs = options.as_list().unwrap_or_default().iter();
+        let found = pairs.filter_map(|pair| match pair.as_tuple()? {
+            [name, value] if name.as_atom() == Some(key) => address(value),
+            _ => None,
+        });
+        found.collect()
+    };
+    Some(Interface {
+        name: text(name)?,
+        flags: flags.unwrap_or_default().iter().filter_map(text).collect(),
+        addresses: all("addr"),
+        netmasks: all("netmask"),
+        broadcasts: all("broadaddr"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_inet_says_of_an_interface() {
+        let entry = "{\"eth0\",[{flags,[up,broadcast,running,multicast]},{addr,{172,20,0,3}},{netmask,{255,255,0,0}},\
+            {broadaddr,{172,20,255,255}},{addr,{65152,0,0,0,0,0,0,1}},{netmask,{65535,65535,65535,65535,0,0,0,0}},{hwaddr,[2,0]}]}";
+        let found = interface(&Term::parse_erlang(entry).unwrap()).unwrap();
+        assert_eq!(found.name, "eth0");
+        assert_eq!(found.addresses[0], IpAddr::from([172, 20, 0, 3]));
+        assert_eq!(found.netmasks[0], IpAddr::from([255, 255, 0, 0]));
+        assert_eq!(found.broadcasts, [IpAddr::from([172, 20, 255, 255])]);
+        assert!(found.flags.contains(&"broadcast".to_owned()));
+    }
+
+    #[test]
+    fn what_net_kernel_says_of_its_peers() {
+        let list = "[{'a@h',[{owner,x},{address,{net_address,{{172,20,0,4},40112},\"h\",tcp,inet}}]},{'b@h',[{address,undefined}]}]";
+        let found = peers(&Term::parse_erlang(list).unwrap());
+        assert_eq!(found, [("a@h".parse().unwrap(), [172, 20, 0, 4].into())]);
+        assert_eq!(
+            seconds(&Term::parse_erlang("{ongoing_change_to,8}").unwrap()),
+            Some(8)
+        );
+    }
+}

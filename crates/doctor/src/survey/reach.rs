@@ -1,0 +1,309 @@
+//! I/O: connects to one node in stages, to find out which one fails and how long each takes.
+
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use serde::Serialize;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::dist::{Flags, HandshakeError, Initiator};
+use crate::epmd::{self, AskError, LookupError};
+use crate::interfaces::own_addresses;
+use crate::node::Visitor;
+use crate::otp::gen_server;
+use crate::proc_net::{self, LISTEN, SocketLine};
+use crate::runtime::{DialError, Item, resolve};
+use crate::term::Term;
+use crate::tls::{Tls, TlsError};
+use crate::{Cookie, NodeName};
+
+/// The time limit of each stage.
+const STAGE_LIMIT: Duration = Duration::from_secs(4);
+
+/// A stage on the way to a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Stage {
+    /// From the host's name to its address.
+    Resolve,
+    /// From the node's name to its port.
+    Epmd,
+    /// A connection to that port.
+    Tcp,
+    /// From the connection to a node that trusts us.
+    Handshake,
+    /// A question to its `net_kernel`.
+    Ping,
+    /// A call.
+    Rpc,
+}
+
+impl Stage {
+    /// All of them, in their order.
+    pub const ALL: [Stage; 6] = [
+        Stage::Resolve,
+        Stage::Epmd,
+        Stage::Tcp,
+        Stage::Handshake,
+        Stage::Ping,
+        Stage::Rpc,
+    ];
+
+    /// Its name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Stage::Resolve => "resolve",
+            Stage::Epmd => "EPMD",
+            Stage::Tcp => "TCP",
+            Stage::Handshake => "handshake",
+            Stage::Ping => "ping",
+            Stage::Rpc => "rpc",
+        }
+    }
+}
+
+/// The reason why a stage failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Obstacle {
+    /// The host has no address: what the resolver said.
+    Unresolved(String),
+    /// EPMD did not return the port.
+    Epmd(LookupError),
+    /// No connection to the port, with the error of the system. `None` if nobody answered. At the stage
+    /// [`Epmd`](Stage::Epmd): the EPMD of this host listens on loopback alone.
+    Tcp(Option<ErrorKind>),
+    /// The handshake failed.
+    Handshake(HandshakeError),
+    /// It did not answer.
+    Silent,
+}
+
+/// How far the doctor got on the way to a node.
+#[derive(Debug, Clone, Default)]
+pub struct Reach {
+    /// The address of its host, once it is resolved.
+    pub address: Option<IpAddr>,
+    /// Its port, once it is known.
+    pub port: Option<u16>,
+    /// Whether its port was given, so that EPMD was not asked.
+    pub given_port: bool,
+    /// The stages that succeeded, and how long each took.
+    pub passed: Vec<(Stage, Duration)>,
+    /// The stage that failed, and the reason.
+    pub stopped: Option<(Stage, Obstacle)>,
+}
+
+/// Where to look for a node, and with which cookie.
+#[derive(Debug, Clone)]
+pub(crate) struct Way<'a> {
+    pub(crate) node: &'a NodeName,
+    pub(crate) port: Option<u16>,
+    pub(crate) epmd_port: u16,
+    pub(crate) cookie: &'a Cookie,
+    /// Set if the nodes use TLS.
+    pub(crate) tls: Option<&'a Tls>,
+}
+
+impl Way<'_> {
+    /// Runs the stages in order, up to an answer to a ping.
+    pub(crate) async fn walk(&self) -> (Reach, Option<Visitor>) {
+        let mut steps = Steps::new(self.port);
+        let visitor = self.steps(&mut steps).await;
+        (steps.reach, visitor)
+    }
+
+    async fn steps(&self, steps: &mut Steps) -> Option<Visitor> {
+        let asked = self.port.unwrap_or(self.epmd_port);
+        let resolved = resolve(self.node, asked, STAGE_LIMIT).await;
+        let resolved = resolved.map_err(|error| match error {
+            DialError::Unresolvable { error, .. } => Obstacle::Unresolved(error),
+            other => Obstacle::Unresolved(other.to_string()),
+        });
+        let addresses = steps.take(Stage::Resolve, resolved)?;
+        steps.reach.address = addresses.first().map(SocketAddr::ip);
+        let addresses = match self.port {
+            Some(_) => addresses,
+            None => {
+                let found = self.ask_epmd(&addresses).await;
+                vec![steps.take(Stage::Epmd, found)?]
+            }
+        };
+        steps.reach.port = addresses.first().map(SocketAddr::port);
+        let connected = connect(&addresses).await;
+        let (stream, address) = steps.take(Stage::Tcp, connected)?;
+        steps.reach.address = Some(address.ip());
+        let visit = Visitor::to(self.node, self.cookie.clone()).setup_time(STAGE_LIMIT);
+        let visit = visit.maybe_tls(self.tls);
+        let visited = visit.over(stream, address).await;
+        let visited = match visited {
+            Ok(visitor) => Ok(visitor),
+            Err(DialError::Handshake(failure)) => {
+                Err(Obstacle::Handshake(match failure.error {
+                    HandshakeError::NoTls(
+                        TlsError::Plain | TlsError::Silent(_) | TlsError::Closed,
+                    ) if self.is_plain(address).await => HandshakeError::NoTls(TlsError::Plain),
+                    // It is no Erlang node.
+                    HandshakeError::NoTls(TlsError::Plain) => HandshakeError::garbage(b""),
+                    error => error,
+                }))
+            }
+            Err(_) => Err(Obstacle::Silent),
+        };
+        let visitor = steps.take(Stage::Handshake, visited)?;
+        let answered = ping(&visitor).await;
+        steps.take(Stage::Ping, answered.ok_or(Obstacle::Silent))?;
+        Some(visitor)
+    }
+
+    /// Returns whether a node that did not answer to TLS takes part in plain distribution. It is asked for its status, which comes
+    /// before any proof of the cookie.
+    async fn is_plain(&self, address: SocketAddr) -> bool {
+        let (node, cookie) = (self.node.clone(), Cookie::new(""));
+        let (_, name) =
+            Initiator::nameless(node.host(), Flags::OFFERED_HIDDEN, cookie, node.clone(), 0);
+        let status = async {
+            let mut stream = TcpStream::connect(address).await?;
+            stream
+                .write_u16(u16::try_from(name.len()).unwrap_or(0))
+                .await?;
+            stream.write_all(&name).await?;
+            let _length = stream.read_u16().await?;
+            stream.read_u8().await
+        };
+        matches!(timeout(STAGE_LIMIT, status).await, Ok(Ok(b's')))
+    }
+
+    async fn ask_epmd(&self, hosts: &[SocketAddr]) -> Result<SocketAddr, Obstacle> {
+        let mut failure = None;
+        for host in hosts {
+            match epmd::lookup(*host, self.node.name(), STAGE_LIMIT).await {
+                Ok(entry) => return Ok(SocketAddr::new(host.ip(), entry.port)),
+                Err(error) => {
+                    let refused = ErrorKind::ConnectionRefused;
+                    let obstacle = match &error {
+                        LookupError::Ask(AskError::Unreachable { kind, .. })
+                            if *kind == refused && is_epmd_on_loopback(*host) =>
+                        {
+                            Obstacle::Tcp(Some(refused))
+                        }
+                        _ => Obstacle::Epmd(error),
+                    };
+                    failure.get_or_insert(obstacle);
+                }
+            }
+        }
+        Err(failure.unwrap_or_else(|| Obstacle::Unresolved("it has no address".to_owned())))
+    }
+}
+
+/// Returns whether `refused`, where no EPMD listens, is an address of this host, whose EPMD listens on loopback alone.
+fn is_epmd_on_loopback(refused: SocketAddr) -> bool {
+    let own = own_addresses().unwrap_or_default();
+    let is_here = refused.ip().is_loopback() || own.contains(&refused.ip());
+    is_here && listens_on_loopback(&proc_net::sockets("tcp"), refused.port())
+}
+
+/// Returns whether loopback has the only socket that listens on this port.
+fn listens_on_loopback(sockets: &[SocketLine], port: u16) -> bool {
+    let listens = |line: &&SocketLine| line.state == LISTEN && line.local.port() == port;
+    let mut listening = sockets.iter().filter(listens).peekable();
+    listening.peek().is_some() && listening.all(|line| line.local.ip().is_loopback())
+}
+
+async fn connect(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), Obstacle> {
+    let mut failure = None;
+    for address in addresses {
+        let error = match timeout(STAGE_LIMIT, TcpStream::connect(address)).await {
+            Ok(Ok(stream)) => return Ok((stream, *address)),
+            Ok(Err(error)) if error.kind() == ErrorKind::TimedOut => None,
+            Ok(Err(error)) => Some(error.kind()),
+            Err(_) => None,
+        };
+        failure.get_or_insert(Obstacle::Tcp(error));
+    }
+    Err(failure.unwrap_or(Obstacle::Tcp(None)))
+}
+
+/// Asks as `net_adm:ping/1` does. Any answer will do.
+async fn ping(visitor: &Visitor) -> Option<()> {
+    let own = Term::Atom(visitor.name().atom().clone());
+    let question = Term::tuple([Term::atom("is_auth"), own]);
+    let server = Item::from(("net_kernel", visitor.peer()));
+    let answer = gen_server::call(visitor.runtime(), server, &question, STAGE_LIMIT).await;
+    answer.ok().map(|_| ())
+}
+
+/// The stages so far.
+struct Steps {
+    reach: Reach,
+    begun: Instant,
+}
+
+impl Steps {
+    fn new(port: Option<u16>) -> Steps {
+        Steps {
+            reach: Reach {
+                address: None,
+                port,
+                given_port: port.is_some(),
+                passed: Vec::new(),
+                stopped: None,
+            },
+            begun: Instant::now(),
+        }
+    }
+
+    /// Records how a stage ended. It began when the previous one ended.
+    fn take<T>(&mut self, stage: Stage, outcome: Result<T, Obstacle>) -> Option<T> {
+        let took = self.begun.elapsed();
+        self.begun = Instant::now();
+        match outcome {
+            Ok(value) => {
+                self.reach.passed.push((stage, took));
+                Some(value)
+            }
+            Err(obstacle) => {
+                self.reach.stopped = Some((stage, obstacle));
+                None
+            }
+        }
+    }
+}
+
+impl Reach {
+    /// Returns how long a stage took, if it succeeded.
+    pub fn took(&self, stage: Stage) -> Option<Duration> {
+        let passed = self.passed.iter().find(|(passed, _)| *passed == stage);
+        passed.map(|(_, took)| *took)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_epmd_on_loopback_alone_is_recognised_by_its_sockets() {
+        let line = |local: &str, state| SocketLine {
+            local: local.parse().unwrap(),
+            remote: "0.0.0.0:0".parse().unwrap(),
+            state,
+            uid: 0,
+            inode: 0,
+        };
+        let own = line("127.0.0.1:4369", LISTEN);
+        let other_port = line("0.0.0.0:4370", LISTEN);
+        let connected = line("172.20.0.2:4369", proc_net::ESTABLISHED);
+        assert!(listens_on_loopback(&[own, other_port, connected], 4369));
+        assert!(!listens_on_loopback(&[other_port, connected], 4369));
+        for open in ["172.20.0.2:4369", "0.0.0.0:4369", "[::]:4369"] {
+            assert!(
+                !listens_on_loopback(&[own, line(open, LISTEN)], 4369),
+                "{open}"
+            );
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! How many heartbeats a node sent and received while we listened.
+
+use std::net::IpAddr;
+
+use super::peer::Peer;
+use super::terms::{field, ok};
+use crate::NodeName;
+use crate::term::{Port, Term};
+
+/// The packets that a socket has received and sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Traffic {
+    pub(crate) received: i64,
+    pub(crate) sent: i64,
+}
+
+/// The traffic of one node's gossip socket while we listened.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct NodeTraffic {
+    pub(crate) node: NodeName,
+    /// The number of datagrams between two readings of its socket.
+    pub(crate) traffic: Traffic,
+    /// Whether one of its heartbeats arrived here.
+    pub(crate) arrived: bool,
+    /// How many other nodes with the same gossip address and port sent heartbeats that arrived here.
+    pub(crate) others_arrived: usize,
+    /// Whether the node runs on this host.
+    pub(crate) is_here: bool,
+    /// The single address to which its socket is bound, if it is.
+    pub(crate) bound: Option<IpAddr>,
+}
+
+impl Traffic {
+    /// Asks for the packets that a socket has received and sent so far.
+    pub(crate) async fn ask(peer: Peer<'_>, socket: &Port) -> Option<Traffic> {
+        let counts = [Term::atom("recv_cnt"), Term::atom("send_cnt")];
+        let arguments = vec![Term::Port(socket.clone()), Term::list(counts)];
+        let counts = ok(peer.get("inet", "getstat", arguments).await?)?;
+        Some(Traffic {
+            received: field(&counts, "recv_cnt")?.as_int()?,
+            sent: field(&counts, "send_cnt")?.as_int()?,
+        })
+    }
+}

@@ -1,0 +1,486 @@
+//! I/O: visits all nodes of a cluster, each in a task of its own, while it listens for heartbeats.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+
+use super::belonging::separate;
+use super::cluster::Survey;
+use super::facts::Facts;
+use super::gossip::Strategy;
+use super::node::Examined;
+use super::peer::Peer;
+use super::questions::{all_facts, views_of_others};
+use super::reach::{Obstacle, Stage, Way};
+use super::services::Services;
+use super::stores::{Stores, stores};
+use super::tls::TlsUse;
+use super::traffic::{NodeTraffic, Traffic};
+use crate::dist::HandshakeError;
+use crate::epmd;
+use crate::gossip::Gossip;
+use crate::heartbeats::{Candidate, Candidates, Reason, Recording, Table};
+use crate::interfaces::{host_name, own_addresses};
+use crate::node::Visitor;
+use crate::runtime::DialError;
+use crate::tls::{CertificateFault, Tls, TlsError};
+use crate::{Cookie, NodeName};
+use beamlink_node::discovery::Reckon;
+
+/// How long a heartbeat needs at most to reach the sockets of all nodes.
+const SETTLE: Duration = Duration::from_millis(50);
+/// The time limit for all answers of one node.
+const NODE_LIMIT: Duration = Duration::from_secs(10);
+/// With more nodes than this, their cookies and addresses are not compared pair by pair.
+const MOST_PAIRED: usize = 32;
+/// The time limit for each step towards the name of a node that EPMD lists.
+const NAME_LIMIT: Duration = Duration::from_secs(2);
+/// How many hosts of a certificate are tried in the name of such a node.
+const MOST_HOSTS: usize = 4;
+/// The highest number of nodes in a survey.
+const MOST_NODES: usize = 256;
+
+/// What the survey covers, and what it needs for that.
+#[derive(Debug, Clone)]
+pub(crate) struct Scope {
+    /// The nodes to begin with, each with its port if EPMD shall not be asked.
+    pub(crate) nodes: Vec<(NodeName, Option<u16>)>,
+    pub(crate) cookie: Cookie,
+    pub(crate) epmd_port: u16,
+    /// Set if the nodes use TLS.
+    pub(crate) tls: Option<Tls>,
+    pub(crate) gossip: Gossip,
+    /// Set if the nodes use the gossip of ReckonDB.
+    pub(crate) reckon: Option<Reckon>,
+    /// How long to listen for heartbeats; `None` to open no socket for them.
+    pub(crate) listen: Option<Duration>,
+    /// Whether to visit nodes that were not given: those that others list, and those whose heartbeats arrive.
+    pub(crate) follows: bool,
+    /// Whether to ask for stores.
+    pub(crate) stores: bool,
+    /// Whether to ask each node for the cookie and the address that it uses for each other node.
+    pub(crate) pairs: bool,
+}
+
+/// The visit to one node.
+struct Visit {
+    examined: Examined,
+    services: Services,
+    visitor: Option<Visitor>,
+    /// When its gossip socket was first read, and the number of datagrams by then.
+    socket: Option<(Instant, Traffic)>,
+}
+
+/// The result of one task.
+enum Outcome {
+    Visit(Box<Visit>),
+    /// The nodes that the EPMD of a host lists.
+    Names(Vec<NodeName>),
+}
+
+/// All visits of a survey.
+pub(crate) struct Visits {
+    scope: Scope,
+    running: JoinSet<Outcome>,
+    /// The nodes and hosts for which a task was started.
+    nodes: BTreeSet<NodeName>,
+    hosts: BTreeSet<IpAddr>,
+    done: BTreeMap<NodeName, Visit>,
+}
+
+impl Visits {
+    /// Makes all visits. Returns the survey, the recorded heartbeats, and the secrets that can decrypt them.
+    pub(crate) async fn survey(
+        scope: Scope,
+        begun: Instant,
+    ) -> (Survey, Option<Recording>, Candidates) {
+        let listen = scope.listen;
+        let mut recording = listen.map(|_| Recording::start(&scope.gossip, scope.reckon.as_ref()));
+        let mut visits = Visits {
+            scope,
+            running: JoinSet::new(),
+            nodes: BTreeSet::new(),
+            hosts: BTreeSet::new(),
+            done: BTreeMap::new(),
+        };
+        for (node, port) in visits.scope.nodes.clone() {
+            visits.visit(node, port);
+        }
+        if visits.scope.nodes.is_empty() && visits.scope.follows {
+            visits.ask_epmd(([127, 0, 0, 1], visits.scope.epmd_port).into());
+        }
+        match (&recording, listen) {
+            (Some(recording), Some(listen)) => {
+                visits.run_while_listening(recording, begun + listen).await;
+            }
+            _ => {
+                visits.run().await;
+                visits.ask_about_others().await;
+            }
+        }
+        visits.ask_by_others().await;
+        let own_addresses = own_addresses().unwrap_or_default();
+        let mut survey = Survey::default();
+        let mut secrets = Candidates::new([]);
+        if let Some(recording) = &mut recording {
+            survey.traffic = visits.traffic(recording, &own_addresses).await;
+            secrets = visits.secrets();
+            survey.heartbeats = recording.table(&secrets);
+            survey.not_listening = recording.take_errors();
+            survey.settings = Some(visits.scope.gossip.clone());
+        }
+        let named: Vec<NodeName> = visits
+            .scope
+            .nodes
+            .iter()
+            .map(|(node, _)| node.clone())
+            .collect();
+        let mut examined = Vec::new();
+        for (node, visit) in visits.done {
+            examined.push(visit.examined);
+            survey.services.insert(node, visit.services);
+        }
+        let (nodes, others) = separate(examined, &named, &survey.heartbeats);
+        survey.nodes = nodes;
+        survey.other_clusters = others;
+        survey.host_name = host_name();
+        survey.own_addresses = own_addresses;
+        (survey, recording, secrets)
+    }
+
+    /// Starts to visit a node, unless that has been done or is under way.
+    fn visit(&mut self, node: NodeName, port: Option<u16>) {
+        if self.nodes.len() >= MOST_NODES || !self.nodes.insert(node.clone()) {
+            return;
+        }
+        let cookie = self.scope.cookie.clone();
+        let epmd_port = self.scope.epmd_port;
+        let tls = self.scope.tls.clone();
+        let with_stores = self.scope.stores;
+        self.running.spawn(async move {
+            let way = Way {
+                node: &node,
+                port,
+                epmd_port,
+                cookie: &cookie,
+                tls: tls.as_ref(),
+            };
+            Outcome::Visit(Box::new(visit(way, with_stores).await))
+        });
+    }
+
+    /// Starts to ask the EPMD of a host for its nodes.
+    fn ask_epmd(&mut self, epmd: SocketAddr) {
+        if self.hosts.len() < MOST_NODES && self.hosts.insert(epmd.ip()) {
+            let (cookie, tls) = (self.scope.cookie.clone(), self.scope.tls.clone());
+            self.running
+                .spawn(async move { Outcome::Names(names_at(epmd, &cookie, tls.as_ref()).await) });
+        }
+    }
+
+    /// Waits for all visits, including those to nodes that others list.
+    async fn run(&mut self) {
+        while let Some(outcome) = self.running.join_next().await {
+            self.take(outcome.ok());
+        }
+    }
+
+    fn take(&mut self, outcome: Option<Outcome>) {
+        match outcome {
+            Some(Outcome::Names(names)) => {
+                for name in names {
+                    self.visit(name, None);
+                }
+            }
+            Some(Outcome::Visit(visit)) => {
+                if self.scope.follows {
+                    // Mnesia and ra also know the members that are down.
+                    let mnesia = visit
+                        .services
+                        .mnesia
+                        .iter()
+                        .flat_map(|mnesia| &mnesia.members);
+                    let stores = visit.examined.stores.iter();
+                    let stores = stores.flat_map(|stores| &stores.stores);
+                    let ra = stores.flat_map(|store| store.members.iter().flatten());
+                    let listed = visit.examined.listed().unwrap_or_default().iter();
+                    // Without EPMD, all nodes of a cluster listen on the same port.
+                    let facts = visit.examined.facts.as_ref();
+                    let port = facts.and_then(|facts| facts.environment.peer_port());
+                    for node in listed.chain(mnesia).chain(ra) {
+                        self.visit(node.clone(), port);
+                    }
+                }
+                self.done.insert(visit.examined.node.clone(), *visit);
+            }
+            None => {}
+        }
+    }
+
+    /// Does the same until `end`, and also visits the nodes whose heartbeats arrive. Nodes that are found early are asked
+    /// about each other before the end.
+    async fn run_while_listening(&mut self, recording: &Recording, end: Instant) {
+        let mut look = tokio::time::interval(Duration::from_millis(100));
+        let mut compared = 0;
+        loop {
+            tokio::select! {
+                outcome = self.running.join_next(), if !self.running.is_empty() => {
+                    self.take(outcome.and_then(Result::ok));
+                }
+                _ = look.tick() => {}
+            }
+            if self.scope.follows {
+                self.visit_senders(&recording.table(&self.secrets()));
+            }
+            if !self.running.is_empty() {
+                continue;
+            }
+            if compared != self.done.len() {
+                compared = self.done.len();
+                self.ask_about_others().await;
+            } else if Instant::now() >= end || !recording.is_listening() {
+                return;
+            }
+        }
+    }
+
+    /// Visits the senders of heartbeats. If a heartbeat cannot be decrypted, EPMD is asked who may have sent it.
+    fn visit_senders(&mut self, heartbeats: &Table) {
+        for row in heartbeats.nodes() {
+            self.visit(row.node.clone(), None);
+        }
+        let is_encrypted = |reason| matches!(reason, Reason::OtherSecret | Reason::NoSecret);
+        let unreadable = heartbeats.unreadable().iter();
+        for row in unreadable.filter(|row| is_encrypted(row.reason)) {
+            self.ask_epmd((row.source, self.scope.epmd_port).into());
+        }
+    }
+
+    /// Returns the gossip secrets that are known by now: the configured one, and those of the nodes.
+    fn secrets(&self) -> Candidates {
+        let configured = self.scope.gossip.secret.iter().map(|secret| Candidate {
+            label: "the configured one".to_owned(),
+            secret: secret.clone(),
+        });
+        let found = self.done.iter().filter_map(|(node, visit)| {
+            let strategy = visit.examined.facts.as_ref()?.gossip.as_ref()?;
+            Some(Candidate {
+                label: format!("that of {node}"),
+                secret: strategy.secret.clone()?,
+            })
+        });
+        Candidates::new(configured.chain(found)).and_reckon(self.scope.reckon.as_ref())
+    }
+
+    /// Asks each node for the cookie and the address that it uses for each other node.
+    async fn ask_about_others(&mut self) {
+        if !self.scope.pairs || self.done.len() > MOST_PAIRED {
+            return;
+        }
+        let names: Vec<NodeName> = self.done.keys().cloned().collect();
+        let views = self.done.values_mut().filter_map(|visit| {
+            let visitor = visit.visitor.as_ref()?;
+            let is_beam = visit.examined.facts.as_ref()?.is_beam();
+            let others = &mut visit.examined.others;
+            is_beam.then_some(async {
+                *others = views_of_others(Peer::visited(visitor), &names).await;
+            })
+        });
+        join_all(views).await;
+    }
+
+    /// Lets other nodes ask those that have a connection to them but did not agree on TLS with us.
+    async fn ask_by_others(&mut self) {
+        let refused = self.done.values().filter(|visit| {
+            let stopped = visit.examined.stopped();
+            stopped.is_some_and(|(_, obstacle)| {
+                matches!(obstacle, Obstacle::Handshake(HandshakeError::NoTls(_)))
+            })
+        });
+        let asked = refused.filter_map(|refused| {
+            let node = &refused.examined.node;
+            let mut others = self.done.values();
+            let other = others.find(|other| other.examined.lists(node))?;
+            let peer = Peer::visited(other.visitor.as_ref()?);
+            Some(async move { (node.clone(), TlsUse::ask_by(peer, node).await) })
+        });
+        for (node, tls) in join_all(asked.collect::<Vec<_>>()).await {
+            if let Some(visit) = self.done.get_mut(&node) {
+                visit.services.tls = tls;
+            }
+        }
+    }
+
+    /// Reads the gossip sockets of the nodes again, to see which heartbeats got through. `home` are the addresses of this
+    /// host.
+    async fn traffic(&self, recording: &Recording, home: &[IpAddr]) -> Vec<NodeTraffic> {
+        // A heartbeat that arrives later may have reached a socket that was already read.
+        let until = Instant::now();
+        tokio::time::sleep(SETTLE).await;
+        let readings = self.done.values().filter_map(|visit| {
+            let (since, before) = visit.socket?;
+            let strategy = visit.examined.facts.as_ref()?.gossip.as_ref()?;
+            let socket = strategy.socket.as_ref()?;
+            let peer = Peer::visited(visit.visitor.as_ref()?);
+            if !recording.listens_to(strategy.multicast_addr, strategy.port) {
+                return None;
+            }
+            Some(async move {
+                let after = Traffic::ask(peer, socket).await?;
+                let traffic = Traffic {
+                    received: after.received - before.received,
+                    sent: after.sent - before.sent,
+                };
+                Some((&visit.examined, strategy, since, traffic))
+            })
+        });
+        let readings: Vec<_> = join_all(readings).await.into_iter().flatten().collect();
+        // Wait for the heartbeats that the nodes have just sent.
+        tokio::time::sleep(SETTLE).await;
+        let secrets = self.secrets();
+        let arrived = recording.nodes(&secrets, ..);
+        let gossip_together = |one: &Strategy, other: &Strategy| {
+            (one.multicast_addr, one.port) == (other.multicast_addr, other.port)
+        };
+        let of_node = |(examined, strategy, since, traffic): &(&Examined, &Strategy, _, _)| {
+            let meanwhile = recording.nodes(&secrets, *since..until);
+            let others = readings.iter().filter(|(other, theirs, _, _)| {
+                other.node != examined.node
+                    && gossip_together(strategy, theirs)
+                    && meanwhile.contains(&other.node)
+            });
+            NodeTraffic {
+                node: examined.node.clone(),
+                traffic: *traffic,
+                arrived: arrived.contains(&examined.node),
+                others_arrived: others.count(),
+                is_here: examined.is_reached_at(home),
+                bound: Some(strategy.if_addr).filter(|ip| !ip.is_unspecified()),
+            }
+        };
+        readings.iter().map(of_node).collect()
+    }
+}
+
+async fn visit(way: Way<'_>, with_stores: bool) -> Visit {
+    let (reach, visitor) = way.walk().await;
+    let mut visit = Visit {
+        examined: Examined {
+            node: way.node.clone(),
+            reach,
+            facts: None,
+            stores: None,
+            others: Vec::new(),
+        },
+        services: Services::default(),
+        visitor: None,
+        socket: None,
+    };
+    let Some(visitor) = visitor else {
+        return visit;
+    };
+    let asked = Instant::now();
+    let answers = answers(Peer::visited(&visitor), with_stores);
+    let reach = &mut visit.examined.reach;
+    match tokio::time::timeout(NODE_LIMIT, answers).await {
+        Ok(Some(answers)) => {
+            reach.passed.push((Stage::Rpc, asked.elapsed()));
+            visit.examined.facts = Some(answers.facts);
+            visit.examined.stores = answers.stores;
+            visit.services = answers.services;
+            visit.socket = answers.socket;
+        }
+        _ => reach.stopped = Some((Stage::Rpc, Obstacle::Silent)),
+    }
+    visit.visitor = Some(visitor);
+    visit
+}
+
+/// All answers of one node.
+struct Answers {
+    facts: Facts,
+    stores: Option<Stores>,
+    services: Services,
+    /// See [`Visit::socket`].
+    socket: Option<(Instant, Traffic)>,
+}
+
+async fn answers(peer: Peer<'_>, with_stores: bool) -> Option<Answers> {
+    let facts = all_facts(peer).await.ok()?;
+    let stores = async {
+        if with_stores && facts.runs("khepri") {
+            stores(peer).await
+        } else {
+            None
+        }
+    };
+    let socket = async {
+        let socket = facts.gossip.as_ref()?.socket.as_ref()?;
+        let traffic = Traffic::ask(peer, socket).await?;
+        Some((Instant::now(), traffic))
+    };
+    let services = Services::ask(peer, &facts, with_stores);
+    let (stores, services, socket) = tokio::join!(stores, services, socket);
+    let swarm = services.swarm.as_ref();
+    let swarm = swarm.map(|swarm| swarm.state.is_some());
+    let stores = Stores::of(&facts, stores, swarm).filter(|_| with_stores);
+    Some(Answers {
+        facts,
+        stores,
+        services,
+        socket,
+    })
+}
+
+/// Returns the nodes that an EPMD lists. EPMD does not know their hosts, so each node is asked for its full name.
+async fn names_at(epmd: SocketAddr, cookie: &Cookie, tls: Option<&Tls>) -> Vec<NodeName> {
+    let registered = epmd::names(epmd, NAME_LIMIT).await.unwrap_or_default();
+    let full = registered.iter().map(|(name, port)| async move {
+        let address = SocketAddr::new(epmd.ip(), *port);
+        let guess = NodeName::new(&format!("{name}@{}", epmd.ip())).ok()?;
+        match called(&guess, address, cookie, tls).await? {
+            Ok(node) => Some(node),
+            // The certificate is checked before the node says its name.
+            Err(HandshakeError::NoTls(TlsError::Certificate(CertificateFault::OtherHost {
+                names,
+                ..
+            }))) => {
+                for host in names.iter().take(MOST_HOSTS) {
+                    let Ok(guess) = NodeName::new(&format!("{name}@{host}")) else {
+                        continue;
+                    };
+                    if let Some(Ok(node)) = called(&guess, address, cookie, tls).await {
+                        return Some(node);
+                    }
+                }
+                None
+            }
+            Err(_) => None,
+        }
+    });
+    join_all(full).await.into_iter().flatten().collect()
+}
+
+/// Returns the name of the node at `address`, which may be `guess`; `None` if it is not reached.
+async fn called(
+    guess: &NodeName,
+    address: SocketAddr,
+    cookie: &Cookie,
+    tls: Option<&Tls>,
+) -> Option<Result<NodeName, HandshakeError>> {
+    let stream = tokio::time::timeout(NAME_LIMIT, TcpStream::connect(address));
+    let stream = stream.await.ok()?.ok()?;
+    let visit = Visitor::to(guess, cookie.clone()).setup_time(NAME_LIMIT);
+    match visit.maybe_tls(tls).over(stream, address).await {
+        Ok(_) => Some(Ok(guess.clone())),
+        Err(DialError::Handshake(failure)) => match failure.error {
+            HandshakeError::WrongName { got, .. } => NodeName::new(&got).ok().map(Ok),
+            error => Some(Err(error)),
+        },
+        Err(_) => None,
+    }
+}

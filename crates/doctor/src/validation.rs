@@ -1,0 +1,463 @@
+//! The checks of `validate`, in the order of ExESDB's guide. They do no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::code::Code;
+use super::finding::Finding;
+use super::findings::{is_starting, of_mnesia, of_stores as store_findings, of_swarm};
+use super::survey::{Examined, Services};
+use crate::NodeName;
+
+/// The result of a check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    /// Everything is as it should be.
+    Passed,
+    /// Something is wrong.
+    Failed,
+    /// There is nothing to check.
+    Absent,
+}
+
+/// One check.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Check {
+    /// What was checked.
+    pub name: &'static str,
+    /// The result.
+    pub outcome: Outcome,
+    /// What was seen.
+    pub seen: String,
+}
+
+impl Check {
+    /// Passes if `faults` is empty. Otherwise the faults are what was seen.
+    pub fn new(name: &'static str, faults: &[String], passed: impl Into<String>) -> Check {
+        match faults {
+            [] => Check {
+                name,
+                outcome: Outcome::Passed,
+                seen: passed.into(),
+            },
+            _ => Check {
+                name,
+                outcome: Outcome::Failed,
+                seen: faults.join("; "),
+            },
+        }
+    }
+
+    /// Makes a check that found nothing to check.
+    pub fn absent(name: &'static str, seen: impl Into<String>) -> Check {
+        Check {
+            name,
+            outcome: Outcome::Absent,
+            seen: seen.into(),
+        }
+    }
+}
+
+/// Returns the members among `nodes`: BEAMs that are not hidden. Guests such as beamlink and remote shells do not count.
+pub fn members(nodes: &[Examined]) -> Vec<&Examined> {
+    let is_member = |node: &&Examined| {
+        let facts = node.facts.as_ref();
+        facts.is_some_and(|facts| facts.is_beam() && !facts.hidden)
+    };
+    nodes.iter().filter(is_member).collect()
+}
+
+/// Checks that there are as many members as expected, and that every node that belongs to them was reached.
+///
+/// If a node is neither `named` nor listed by a member, only its heartbeats arrived, and it may belong to another cluster. If members
+/// are missing, it may be one of them.
+pub fn members_check(nodes: &[Examined], named: &[NodeName], expected: usize) -> Check {
+    let members = members(nodes);
+    let belongs =
+        |node: &NodeName| named.contains(node) || members.iter().any(|member| member.lists(node));
+    let names: Vec<&str> = members.iter().map(|node| node.node.as_str()).collect();
+    let names = names.join(" ");
+    let mut faults = Vec::new();
+    if members.len() != expected {
+        let found = members.len();
+        faults.push(match found {
+            0 => format!("{expected} expected, none found"),
+            _ => format!("{expected} expected, {found} found: {names}"),
+        });
+    }
+    let missing = members.len() < expected;
+    for node in nodes.iter().filter(|node| missing || belongs(&node.node)) {
+        if let Some((stage, _)) = node.stopped() {
+            faults.push(format!(
+                "{} is not reached: {} fails",
+                node.node,
+                stage.name()
+            ));
+        }
+    }
+    Check::new(
+        "members",
+        &faults,
+        format!("{expected} of {expected}: {names}"),
+    )
+}
+
+/// Checks that all members list each other.
+pub fn lists_check(members: &[&Examined]) -> Check {
+    let mut faults = Vec::new();
+    for node in members {
+        let missing: Vec<&str> = members
+            .iter()
+            .filter(|other| other.node != node.node && !node.lists(&other.node))
+            .map(|other| other.node.as_str())
+            .collect();
+        if !missing.is_empty() {
+            faults.push(format!(
+                "{} does not list {}",
+                node.node,
+                missing.join(", ")
+            ));
+        }
+    }
+    Check::new("lists", &faults, "each lists all others")
+}
+
+/// Checks that each member has a socket open for gossip, at the wanted port or the one that most members use. If no member
+/// gossips, the cluster finds its nodes in another way.
+pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
+    let mut ports: BTreeMap<u16, usize> = BTreeMap::new();
+    for node in members {
+        let gossip = node.facts.as_ref().and_then(|facts| facts.gossip.as_ref());
+        if let Some(gossip) = gossip {
+            *ports.entry(gossip.port).or_default() += 1;
+        }
+    }
+    let most = ports.into_iter().max_by_key(|(_, count)| *count);
+    let Some((port, _)) = most else {
+        return Check::absent("gossip", "no node gossips");
+    };
+    let port = wanted.unwrap_or(port);
+    let fault = |node: &&Examined| {
+        let gossip = node.facts.as_ref()?.gossip.as_ref();
+        let node = &node.node;
+        match gossip {
+            None => Some(format!("{node} does not gossip")),
+            Some(gossip) if gossip.socket.is_none() => Some(format!(
+                "{node} is to gossip, and has no socket open for it"
+            )),
+            Some(gossip) if gossip.port != port => {
+                Some(format!("{node} has port {} open, not {port}", gossip.port))
+            }
+            Some(_) => None,
+        }
+    };
+    let faults: Vec<String> = members.iter().filter_map(fault).collect();
+    let count = members.len();
+    Check::new(
+        "gossip",
+        &faults,
+        format!("UDP {port} is open on {count} of {count}"),
+    )
+}
+
+/// Checks that each store has one leader, that all members agree about it, and that nothing else is wrong with the stores.
+pub fn leader_check(members: &[&Examined]) -> Check {
+    let mut leaders: BTreeMap<&str, BTreeMap<Option<&NodeName>, Vec<&NodeName>>> = BTreeMap::new();
+    for node in members {
+        for store in node.stores.iter().flat_map(|stores| &stores.stores) {
+            let sides = leaders.entry(&store.id).or_default();
+            sides
+                .entry(store.leader.as_ref())
+                .or_default()
+                .push(&node.node);
+        }
+    }
+    let nodes: Vec<Examined> = members.iter().map(|node| (*node).clone()).collect();
+    let (starting, found): (Vec<Finding>, Vec<Finding>) = store_findings(&nodes)
+        .into_iter()
+        // They are described below, with the leader of each node.
+        .filter(|finding| !matches!(finding.code, Code::SplitBrain | Code::NoLeader))
+        .partition(|finding| finding.code == Code::StoreStarting);
+    let mut faults: Vec<String> = found.iter().map(shown).collect();
+    if leaders.is_empty() && faults.is_empty() && starting.is_empty() {
+        return Check::absent("leader", "no node runs a store");
+    }
+    let mut passed = Vec::new();
+    for (store, sides) in leaders {
+        let sides: Vec<_> = sides.into_iter().collect();
+        match sides.as_slice() {
+            [(Some(leader), _)] => passed.push(format!("{store}: {leader}")),
+            sides => faults.extend(sides.iter().map(|(leader, side)| {
+                let side: Vec<&str> = side.iter().map(|node| node.as_str()).collect();
+                let leader = leader.map_or("no leader", NodeName::as_str);
+                format!("{store}: {leader} according to {}", side.join(", "))
+            })),
+        }
+    }
+    if faults.is_empty() {
+        faults.extend(starting.iter().map(shown));
+    }
+    Check::new("leader", &faults, passed.join("; "))
+}
+
+/// Checks that there is a store, and that each store has `expected` members which all run it and
+/// all know each other as members. An ExESDB node must also have run for 30 s: after a crash it is
+/// a member at once, but deletes its replica and joins again some seconds later.
+pub fn replicas_check(members: &[&Examined], expected: usize) -> Check {
+    let mut views: BTreeMap<&str, BTreeMap<&NodeName, &[NodeName]>> = BTreeMap::new();
+    for node in members {
+        for store in node.stores.iter().flat_map(|stores| &stores.stores) {
+            let known = store.members.as_deref().unwrap_or_default();
+            views
+                .entry(&store.id)
+                .or_default()
+                .insert(&node.node, known);
+        }
+    }
+    let mut faults = Vec::new();
+    if views.is_empty() {
+        faults.push("no node runs a store".to_owned());
+    }
+    for (store, views) in &views {
+        if views.len() != expected {
+            faults.push(format!(
+                "{store} runs on {} nodes, not on {expected}",
+                views.len()
+            ));
+            continue;
+        }
+        for (node, known) in views {
+            if !known.iter().eq(views.keys().copied()) {
+                let known: Vec<&str> = known.iter().map(NodeName::as_str).collect();
+                faults.push(format!(
+                    "{store}: {node} knows the members [{}]",
+                    known.join(" ")
+                ));
+            }
+        }
+    }
+    if faults.is_empty() {
+        let may_rejoin = |node: &&&Examined| {
+            let runs = |name| node.facts.as_ref().is_some_and(|facts| facts.runs(name));
+            is_starting(node) && runs("ex_esdb") && runs("ex_esdb_gater")
+        };
+        let new = members.iter().filter(may_rejoin);
+        faults.extend(new.map(|node| format!("{} started less than 30 s ago", node.node)));
+    }
+    Check::new("replicas", &faults, format!("{expected} of {expected}"))
+}
+
+/// Checks that Swarm works, and that each node with a store has a gateway worker.
+pub fn swarm_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Check {
+    let running = services
+        .values()
+        .filter(|services| services.swarm.is_some());
+    let count = running.count();
+    if count == 0 {
+        return Check::absent("swarm", "no node runs Swarm");
+    }
+    let faults: Vec<String> = of_swarm(nodes, services).iter().map(shown).collect();
+    Check::new("swarm", &faults, format!("works on {count} of {count}"))
+}
+
+fn shown(finding: &Finding) -> String {
+    format!("{}: {}", finding.subject, finding.seen)
+}
+
+/// Checks that Mnesia runs on all of its members, and that each of them exchanges changes with all others.
+pub fn mnesia_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Check {
+    let mnesia = services
+        .values()
+        .filter_map(|services| services.mnesia.as_ref());
+    let members: BTreeSet<&NodeName> = mnesia
+        .filter(|mnesia| mnesia.members.len() > 1)
+        .flat_map(|mnesia| &mnesia.members)
+        .collect();
+    if members.is_empty() {
+        return Check::absent("mnesia", "no nodes share a Mnesia");
+    }
+    let faults: Vec<String> = of_mnesia(nodes, services).iter().map(shown).collect();
+    let count = members.len();
+    Check::new(
+        "mnesia",
+        &faults,
+        format!("runs on {count} of {count} members"),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::survey::{Facts, Obstacle, Origin, Reach, Stage, Store, Stores, Strategy};
+    use crate::term::Port;
+
+    fn name(text: &str) -> NodeName {
+        format!("{text}@h").parse().unwrap()
+    }
+
+    /// A member that lists these others.
+    fn node(own: &str, lists: &str) -> Examined {
+        let facts = Facts {
+            nodes: lists.split_whitespace().map(name).collect(),
+            machine: Some("BEAM".to_owned()),
+            ..Facts::default()
+        };
+        Examined {
+            node: name(own),
+            reach: Reach::default(),
+            facts: Some(facts),
+            stores: None,
+            others: Vec::new(),
+        }
+    }
+
+    fn led_by(own: &str, leader: Option<&str>) -> Examined {
+        with_members(own, leader, None)
+    }
+
+    fn with_members(own: &str, leader: Option<&str>, members: Option<&str>) -> Examined {
+        let store = Store {
+            id: "reg_gh".to_owned(),
+            members: members.map(|names| names.split_whitespace().map(name).collect()),
+            leader: leader.map(name),
+        };
+        Examined {
+            stores: Some(Stores {
+                stores: vec![store],
+                swarm: None,
+            }),
+            ..node(own, "a b c")
+        }
+    }
+
+    #[test]
+    fn guests_and_those_who_are_not_reached_are_no_members() {
+        let mut guest = node("zz", "a b");
+        guest.facts.as_mut().unwrap().machine = Some("beamlink".to_owned());
+        let mut shell = node("remsh", "");
+        shell.facts.as_mut().unwrap().hidden = true;
+        let mut all = vec![node("a", "b zz"), node("b", "a zz"), guest, shell];
+        let check = |all: &[Examined], expected| members_check(all, &[], expected);
+        assert_eq!(check(&all, 2).seen, "2 of 2: a@h b@h");
+        assert_eq!(check(&all, 3).seen, "3 expected, 2 found: a@h b@h");
+        all[1].reach.stopped = Some((Stage::Tcp, Obstacle::Tcp(None)));
+        all[1].facts = None;
+        let found = "b@h is not reached: TCP fails";
+        assert_eq!(
+            check(&all, 2).seen,
+            format!("2 expected, 1 found: a@h; {found}")
+        );
+        // A node that answers lists it.
+        assert_eq!(
+            (check(&all, 1).outcome, &*check(&all, 1).seen),
+            (Outcome::Failed, found)
+        );
+        assert_eq!(check(&[], 2).seen, "2 expected, none found");
+    }
+
+    #[test]
+    fn who_was_only_heard_is_of_another_cluster() {
+        let mut other = node("x", "");
+        other.reach.stopped = Some((Stage::Handshake, Obstacle::Silent));
+        other.facts = None;
+        let all = [node("a", "b"), node("b", "a"), other];
+        assert_eq!(members_check(&all, &[], 2).outcome, Outcome::Passed);
+        let found = "x@h is not reached: handshake fails";
+        assert_eq!(members_check(&all, &[name("x")], 2).seen, found);
+        let short = format!("3 expected, 2 found: a@h b@h; {found}");
+        assert_eq!(members_check(&all, &[], 3).seen, short);
+    }
+
+    #[test]
+    fn an_edge_that_is_missing_is_named() {
+        let whole = [node("a", "b c"), node("b", "a c"), node("c", "a b")];
+        assert_eq!(lists_check(&members(&whole)).outcome, Outcome::Passed);
+        let cut = [node("a", "b c"), node("b", "a"), node("c", "a b")];
+        assert_eq!(lists_check(&members(&cut)).seen, "b@h does not list c@h");
+    }
+
+    #[test]
+    fn the_port_must_be_the_one() {
+        let (mut one, other) = (node("a", ""), node("b", ""));
+        // It may be found by Kubernetes, DNS or EPMD.
+        let check = gossip_check(&[&one, &other], None);
+        assert_eq!(check, Check::absent("gossip", "no node gossips"));
+        one.facts.as_mut().unwrap().gossip = Some(Strategy {
+            origin: Origin::Application,
+            secret: None,
+            port: 45900,
+            multicast_addr: [239, 255, 0, 1].into(),
+            if_addr: [0; 4].into(),
+            broadcast_only: false,
+            socket: None,
+        });
+        let seen = gossip_check(&[&one, &other], None).seen;
+        let expected = "a@h is to gossip, and has no socket open for it; b@h does not gossip";
+        assert_eq!(seen, expected);
+        one.facts.as_mut().unwrap().gossip.as_mut().unwrap().socket = Some(Port {
+            node: one.node.atom().clone(),
+            id: 1,
+            creation: 1,
+        });
+        let (two, mut three) = (one.clone(), one.clone());
+        assert_eq!(gossip_check(&[&one, &two], None).outcome, Outcome::Passed);
+        assert_eq!(gossip_check(&[&one], Some(1)).outcome, Outcome::Failed);
+        three.facts.as_mut().unwrap().gossip.as_mut().unwrap().port = 45892;
+        let seen = gossip_check(&[&one, &two, &three], None).seen;
+        assert_eq!(seen, "a@h has port 45892 open, not 45900");
+    }
+
+    #[test]
+    fn a_replica_is_a_member_that_runs_the_store() {
+        let seen = |nodes: &[Examined]| replicas_check(&members(nodes), 2).seen;
+        let with = |own, known| with_members(own, Some("a"), Some(known));
+        assert_eq!(
+            seen(&[with("a", "a b"), with("b", "a b"), node("c", "")]),
+            "2 of 2"
+        );
+        assert_eq!(seen(&[node("a", "")]), "no node runs a store");
+        let booting = [with("a", "a b"), node("b", "")];
+        assert_eq!(seen(&booting), "reg_gh runs on 1 nodes, not on 2");
+        let joining = [with("a", "a b"), with("b", "b")];
+        assert_eq!(seen(&joining), "reg_gh: b@h knows the members [b@h]");
+        let mut crashed = [with("a", "a b"), with("b", "a b")];
+        let facts = crashed[1].facts.as_mut().unwrap();
+        facts.applications = vec!["ex_esdb".to_owned(), "ex_esdb_gater".to_owned()];
+        facts.uptime = Some(std::time::Duration::from_secs(8));
+        assert_eq!(seen(&crashed), "b@h started less than 30 s ago");
+        let one_down = [with("a", "a b c"), with("b", "a b c")];
+        assert!(seen(&one_down).starts_with("reg_gh: a@h knows the members [a@h b@h c@h]"));
+    }
+
+    #[test]
+    fn a_store_has_one_leader() {
+        let check = |nodes: &[Examined]| leader_check(&members(nodes));
+        assert_eq!(check(&[node("a", "")]).outcome, Outcome::Absent);
+        let agreed = [led_by("a", Some("b")), led_by("b", Some("b"))];
+        assert_eq!(check(&agreed).seen, "reg_gh: b@h");
+        let two = [led_by("a", Some("a")), led_by("b", Some("b"))];
+        let seen = "reg_gh: a@h according to a@h; reg_gh: b@h according to b@h";
+        assert_eq!(
+            (check(&two).outcome, &*check(&two).seen),
+            (Outcome::Failed, seen)
+        );
+        let members = [
+            with_members("a", Some("a"), Some("a b c")),
+            with_members("b", Some("a"), Some("a b c")),
+            with_members("c", Some("a"), Some("c")),
+        ];
+        let differ = check(&members);
+        assert_eq!(differ.outcome, Outcome::Failed);
+        assert!(
+            differ.seen.starts_with("c@h: its list of the members"),
+            "{}",
+            differ.seen
+        );
+        assert_eq!(
+            check(&[led_by("a", None)]).seen,
+            "reg_gh: no leader according to a@h"
+        );
+    }
+}

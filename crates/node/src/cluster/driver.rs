@@ -1,0 +1,478 @@
+//! Drives the [`Membership`]: reports to it what strategies find and which connections exist, and carries out the dials and
+//! look-ups that it orders.
+
+mod discovering;
+mod entering;
+
+use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::seq::IndexedRandom;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::{Semaphore, watch};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep};
+
+use self::discovering::Discovering;
+use self::entering::Entering;
+use super::entrance::{Entrance, is_scout};
+use super::exesdb;
+use super::libraries::{self, LibrariesInUse, LibrariesOfPeers, Library};
+use super::{
+    Action, Direction, Event, Membership, MembershipConfig, Overview, Refusal, RefusalKind,
+    Request, Shared, SourceView, mesh,
+};
+use crate::NodeName;
+use crate::discovery::Prepared;
+use crate::dist::HandshakeError;
+use crate::epmd::{EpmdError, EpmdState, RegisterError};
+use crate::log;
+use crate::runtime::{PeerAddress, PeerEvent, PeerInfo, Runtime};
+use crate::tally::Tally;
+use crate::timer::until;
+
+/// What a driver is made of.
+pub(crate) struct DriverSettings {
+    pub(crate) runtime: Runtime,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) requests: UnboundedReceiver<Request>,
+    pub(crate) config: MembershipConfig,
+    pub(crate) strategies: Vec<Prepared>,
+    pub(crate) epmd_port: u16,
+    /// The port on which all peers listen that have none in `peers`.
+    pub(crate) peer_port: Option<u16>,
+    pub(crate) epmd: watch::Receiver<EpmdState>,
+    pub(crate) peers: Vec<(NodeName, Option<u16>)>,
+    pub(crate) entrance: Arc<Entrance>,
+    /// What happens to the connections of its scout.
+    pub(crate) scouted: Option<UnboundedReceiver<PeerEvent>>,
+}
+
+/// How long a caller waits before it asks again whether it may dial, while another node has our name.
+const DISPLACED: Duration = Duration::from_secs(1);
+
+/// The result of an order.
+enum Outcome {
+    Dialled(NodeName, Result<(), Refusal>),
+    Looked(NodeName, Result<(), Refusal>),
+    Mesh(NodeName, Vec<NodeName>),
+    /// What a peer runs, and whether it has the defect of ExESDB.
+    Surveyed(NodeName, Option<LibrariesInUse>, bool),
+    /// What happens to the connections of a new scout.
+    Scouted(UnboundedReceiver<PeerEvent>),
+    /// A step of the entrance, which has its result.
+    Entrance,
+}
+
+pub(crate) struct Driver {
+    runtime: Runtime,
+    shared: Arc<Shared>,
+    requests: UnboundedReceiver<Request>,
+    membership: Membership,
+    discovering: Discovering,
+    ports: HashMap<NodeName, u16>,
+    epmd_port: u16,
+    peer_port: Option<u16>,
+    epmd: watch::Receiver<EpmdState>,
+    named: Vec<NodeName>,
+    started: Instant,
+    work: JoinSet<Outcome>,
+    /// The dials under way. If the peer connects to us meanwhile, our dial is ended.
+    dials: HashMap<NodeName, AbortHandle>,
+    /// Connections that anyone can cause. They are counted, so that a flood does not fill the log.
+    strangers: Tally<RefusalKind>,
+    /// What the peers run.
+    surveys: LibrariesOfPeers,
+    /// The peers whose defect was reported.
+    defective: HashSet<NodeName>,
+    /// How many more peers may be asked for their libraries now.
+    questions: Arc<Semaphore>,
+    entering: Entering,
+    /// Whether another node has our name at EPMD. Until we have it back we dial nobody: a peer that is connected to that
+    /// node would drop its connection for ours (docs/PROTOCOL.md, 2.2).
+    displaced: bool,
+}
+
+impl Driver {
+    pub(crate) fn new(settings: DriverSettings) -> Driver {
+        let own = settings.runtime.name().clone();
+        let started = Instant::now();
+        let entering = Entering::new(settings.entrance, settings.scouted);
+        Driver {
+            membership: Membership::new(settings.config, own, rand::random()),
+            runtime: settings.runtime,
+            shared: settings.shared,
+            requests: settings.requests,
+            discovering: Discovering::new(settings.strategies),
+            named: settings
+                .peers
+                .iter()
+                .map(|(node, _)| node.clone())
+                .collect(),
+            ports: settings
+                .peers
+                .into_iter()
+                .filter_map(|(node, port)| Some((node, port?)))
+                .collect(),
+            epmd_port: settings.epmd_port,
+            peer_port: settings.peer_port,
+            epmd: settings.epmd,
+            started,
+            work: JoinSet::new(),
+            dials: HashMap::new(),
+            strangers: Tally::new(),
+            surveys: LibrariesOfPeers::default(),
+            defective: HashSet::new(),
+            questions: Arc::new(Semaphore::new(libraries::AT_ONCE)),
+            entering,
+            displaced: false,
+        }
+    }
+
+    fn now(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    /// When it will be `at`; `None` for what is too far off for a clock, and so never comes.
+    fn moment(&self, at: Duration) -> Option<Instant> {
+        self.started.checked_add(at)
+    }
+
+    /// Runs until `ended` is dropped at its other end; then all connections and processes end.
+    pub(crate) async fn run(
+        mut self,
+        mut peers: UnboundedReceiver<PeerEvent>,
+        mut ended: watch::Receiver<()>,
+    ) {
+        tokio::select! {
+            _ = ended.changed() => {}
+            () = self.drive(&mut peers) => {}
+        }
+        self.discovering.abort();
+        self.runtime.stop();
+        self.entering.end();
+        self.shared.end();
+        self.discovering.ended().await;
+    }
+
+    async fn drive(&mut self, peers: &mut UnboundedReceiver<PeerEvent>) {
+        for node in std::mem::take(&mut self.named) {
+            self.membership.named(self.now(), &node);
+        }
+        self.start_strategies();
+        let mut mesh = tokio::time::interval(mesh::INTERVAL);
+        loop {
+            self.carry_out_actions();
+            let wakeup = self.membership.next_wakeup();
+            let wakeup = wakeup.filter(|_| !self.displaced);
+            let wakeup = wakeup.and_then(|at| self.moment(at));
+            self.update_presence();
+            let counted = self.strangers.next_due().map(Instant::from_std);
+            tokio::select! {
+                Some(event) = peers.recv() => self.peer_event(event),
+                Some(outcome) = self.work.join_next() => {
+                    if let Ok(outcome) = outcome {
+                        self.outcome(outcome);
+                    }
+                }
+                reports = self.discovering.next() => self.discovered(reports),
+                () = until(wakeup) => {}
+                () = until(counted) => self.tell_counted(),
+                _ = mesh.tick() => {
+                    self.ask_someone();
+                    self.ask_while_hidden();
+                }
+                Some(request) = self.requests.recv() => self.answer(request),
+                Ok(()) = self.epmd.changed() => self.registration(),
+                step = self.entering.next() => self.enter(step),
+            }
+        }
+    }
+}
+
+impl Driver {
+    /// Carries out the orders of the membership, and reports its events.
+    fn carry_out_actions(&mut self) {
+        while !self.displaced
+            && let Some(action) = self.membership.poll(self.now())
+        {
+            let runtime = self.runtime.clone();
+            match action {
+                Action::Dial(node) => {
+                    let address = self.address(&node);
+                    let peer = node.clone();
+                    let entrance = self.entering.entrance().clone();
+                    let dial = self.work.spawn(async move {
+                        let result = match entrance.permit(&peer, address).await {
+                            Ok(()) => runtime.dial(&peer, address).await,
+                            Err(error) => Err(error),
+                        };
+                        Outcome::Dialled(peer, result.map_err(|error| Refusal::from(&error)))
+                    });
+                    self.dials.insert(node, dial);
+                }
+                Action::Look(node) => {
+                    let address = self.address(&node);
+                    self.work.spawn(async move {
+                        let result = runtime.look_up(&node, address).await;
+                        Outcome::Looked(
+                            node,
+                            result.map(drop).map_err(|error| Refusal::from(&error)),
+                        )
+                    });
+                }
+            }
+        }
+        while let Some(event) = self.membership.next_event() {
+            self.shared.tell(event);
+        }
+    }
+
+    /// Where `node` is to be looked for.
+    fn address(&self, node: &NodeName) -> PeerAddress {
+        match self.ports.get(node).copied().or(self.peer_port) {
+            Some(port) => PeerAddress::Port(port),
+            None if *self.epmd.borrow() == EpmdState::Off => PeerAddress::Unknown,
+            None => PeerAddress::Epmd(self.epmd_port),
+        }
+    }
+
+    fn peer_event(&mut self, event: PeerEvent) {
+        let now = self.now();
+        match event {
+            PeerEvent::Up(info) | PeerEvent::Down { info, .. }
+                if info.hidden && is_scout(&info.name) => {}
+            PeerEvent::Up(info) => {
+                self.catch_up_with_entrance();
+                let direction = if info.dialled {
+                    Direction::Outbound
+                } else {
+                    Direction::Inbound
+                };
+                self.membership
+                    .connected(now, &info.name, info.hidden, direction);
+                if direction == Direction::Inbound {
+                    self.abandon_dial(&info.name);
+                }
+                // To a hidden node every peer is hidden.
+                if !info.hidden || self.runtime.is_hidden() {
+                    self.survey(&info);
+                }
+                if !info.hidden {
+                    self.ask(info.name);
+                }
+            }
+            PeerEvent::Down { info, reason } => {
+                let ours = self.entering.down_reason(&info.name);
+                let reason = ours.unwrap_or_else(|| (&reason).into());
+                self.membership.disconnected(now, &info.name, reason);
+                if !info.hidden {
+                    self.entering.entrance().lose_connection(&self.runtime);
+                }
+            }
+            // The scout of a guest is called off as soon as that may be seen.
+            PeerEvent::Refused(failure)
+                if matches!(failure.error, HandshakeError::Closed(_))
+                    && failure.peer.as_ref().is_some_and(is_scout) => {}
+            PeerEvent::Refused(failure) => {
+                let refusal = Refusal::from(&failure);
+                self.shared.count_refused(refusal.kind);
+                match &failure.peer {
+                    Some(peer) => self.membership.refused(now, peer, refusal),
+                    None => self.count(failure.address.ip(), refusal),
+                }
+            }
+        }
+    }
+
+    /// The peer was faster. A dial that goes on could make a connection later, right after the loss of this one.
+    fn abandon_dial(&mut self, node: &NodeName) {
+        if let Some(dial) = self.dials.remove(node) {
+            dial.abort();
+            let refusal = Refusal {
+                kind: RefusalKind::AlreadyConnected,
+                address: None,
+                detail: String::new(),
+            };
+            self.membership.dial_failed(self.now(), node, refusal);
+        }
+    }
+
+    fn outcome(&mut self, outcome: Outcome) {
+        let now = self.now();
+        match outcome {
+            Outcome::Dialled(node, result) => {
+                let awaited = self.dials.remove(&node).is_some();
+                // The membership hears of a success by PeerEvent::Up.
+                if let (true, Err(refusal)) = (awaited, result) {
+                    self.shared.count_refused(refusal.kind);
+                    self.membership.dial_failed(now, &node, refusal);
+                }
+            }
+            Outcome::Looked(node, Ok(())) => self.membership.found(now, &node),
+            Outcome::Looked(node, Err(refusal)) => self.membership.dial_failed(now, &node, refusal),
+            Outcome::Entrance => {}
+            Outcome::Mesh(by, nodes) => {
+                for node in nodes {
+                    self.membership.known(now, &node, &by);
+                }
+            }
+            Outcome::Scouted(events) => self.entering.set_scouted(events),
+            Outcome::Surveyed(_, None, _) => {}
+            Outcome::Surveyed(node, Some(survey), has_defect) => {
+                self.surveyed(&node, survey);
+                if has_defect && self.defective.insert(node.clone()) {
+                    self.shared.tell(Event::ExEsdbDefect { node });
+                }
+            }
+        }
+    }
+
+    fn survey(&mut self, peer: &PeerInfo) {
+        let is_hidden = peer.hidden;
+        for moment in libraries::moments(peer) {
+            let (runtime, peer) = (self.runtime.clone(), peer.name.clone());
+            let questions = self.questions.clone();
+            self.work.spawn(async move {
+                sleep(*moment).await;
+                let _question = questions.acquire_owned().await;
+                // In a box: otherwise each of a thousand peers would take 12 KiB while the task waits.
+                let survey = Box::pin(libraries::ask(&runtime, &peer)).await;
+                // A node that has started after us does not know yet that this guest is visible.
+                let action = match is_hidden {
+                    true => exesdb::Action::Look,
+                    false => exesdb::Action::Hold(runtime.name()),
+                };
+                let has_defect = survey.as_ref().is_some_and(|survey| survey.exesdb)
+                    && Box::pin(exesdb::ask_one(&runtime, &peer, action)).await == Ok(true);
+                Outcome::Surveyed(peer, survey, has_defect)
+            });
+        }
+    }
+
+    /// Warns of each library that would count this node as one of its own.
+    fn surveyed(&mut self, node: &NodeName, survey: LibrariesInUse) {
+        if survey.exesdb {
+            self.entering.entrance().meet_exesdb(&self.runtime, node);
+        }
+        // Swarm must not meet a guest while it starts.
+        let robust = !survey.exesdb && !survey.libraries.contains(&Library::Swarm);
+        self.membership.surveyed(self.now(), node, robust);
+        let (own, hidden) = (self.runtime.name(), self.runtime.is_hidden());
+        for library in self.surveys.note(node, survey) {
+            if !library.ignores(own, hidden) {
+                let node = node.clone();
+                self.shared.tell(Event::CountsGuests { node, library });
+            }
+        }
+        log!(debug, %node, exesdb = ?self.surveys.runs_exesdb(node), "surveyed");
+    }
+
+    /// Reports a connection that anybody can cause: the first one at once, the others by their number.
+    fn count(&mut self, from: IpAddr, refusal: Refusal) {
+        let now = Instant::now().into_std();
+        if self.strangers.note(Some(from), refusal.kind, now) {
+            self.shared.tell(Event::Stranger {
+                address: Some(from),
+                kind: refusal.kind,
+                detail: Some(refusal.detail),
+                count: 1,
+            });
+        }
+    }
+
+    fn tell_counted(&mut self) {
+        for counted in self.strangers.due(Instant::now().into_std()) {
+            self.shared.tell(Event::Stranger {
+                address: counted.source,
+                kind: counted.reason,
+                detail: None,
+                count: counted.count,
+            });
+        }
+    }
+
+    fn registration(&mut self) {
+        let state = self.epmd.borrow().clone();
+        match &state {
+            EpmdState::Lost(error) => {
+                self.entering.entrance().lose_door();
+                log!(
+                    warn,
+                    "our name is not registered any more: {error}; trying again"
+                );
+                if matches!(error, EpmdError::Register(RegisterError::NameTaken { .. })) {
+                    self.displaced = true;
+                    let under_way: Vec<NodeName> = self.dials.keys().cloned().collect();
+                    under_way.iter().for_each(|node| self.abandon_dial(node));
+                }
+            }
+            state => {
+                log!(info, ?state, "registered again");
+                self.displaced = false;
+                self.regain_door();
+            }
+        }
+    }
+
+    fn answer(&mut self, request: Request) {
+        match request {
+            // The caller may have gone.
+            Request::Look(asker) => drop(asker.send(self.overview())),
+            Request::Outage(node, asker) => {
+                let outage = self.membership.outage(self.now(), &node);
+                drop(asker.send(outage));
+            }
+            Request::MayDial(node, asker) => {
+                let wait = if self.displaced {
+                    DISPLACED
+                } else {
+                    self.membership.guarded_for(self.now(), &node)
+                };
+                let answer = if wait.is_zero() {
+                    Ok(self.address(&node))
+                } else {
+                    Err(wait)
+                };
+                let _ = asker.send(answer);
+            }
+            Request::Strategies(asker) => drop(asker.send(self.discovering.views())),
+        }
+    }
+
+    fn overview(&self) -> Overview {
+        let (sources, unlisted) = self.shared.traffic().sources();
+        let sources = sources.into_iter().map(|(address, source)| SourceView {
+            address,
+            tally: source.tally,
+            last: source.last,
+            ago: source.at.elapsed(),
+        });
+        Overview {
+            now: self.now(),
+            nodes: self.membership.snapshot(self.now()),
+            sources: sources.collect(),
+            unlisted,
+            counters: self.membership.counters(),
+        }
+    }
+
+    /// One peer, by chance: in time each is asked, and what it knows stays fresh.
+    fn ask_someone(&mut self) {
+        let members: Vec<&NodeName> = self.membership.members().collect();
+        if let Some(peer) = members.choose(&mut rand::rng()) {
+            let peer = NodeName::clone(peer);
+            self.ask(peer);
+        }
+    }
+
+    fn ask(&mut self, peer: NodeName) {
+        let runtime = self.runtime.clone();
+        self.work.spawn(async move {
+            let nodes = mesh::nodes_of(&runtime, &peer).await;
+            Outcome::Mesh(peer, nodes)
+        });
+    }
+}

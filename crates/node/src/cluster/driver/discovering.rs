@@ -1,0 +1,211 @@
+//! Runs the strategies of the node, and passes on to the membership what they find.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::Driver;
+use crate::NodeName;
+use crate::cluster::entrance::is_scout;
+use crate::cluster::{Event, RefusalKind};
+use crate::discovery::{
+    Change, Lists, Prepared, Presence, Rejection, Report, Reporter, StrategyView, Surroundings,
+};
+use crate::epmd::EpmdState;
+use crate::log;
+
+/// The most reports that are taken in one turn, so that a flood does not keep the driver from its other work.
+const AT_ONCE: usize = 64;
+
+/// How long a strategy may take to end. One that blocks its thread must not keep the node from leaving.
+const ENDING: Duration = Duration::from_secs(1);
+
+pub(super) struct Discovering {
+    prepared: Vec<Prepared>,
+    tasks: JoinSet<()>,
+    reports: mpsc::Receiver<(usize, Report)>,
+    /// Keeps the channel open where there are no strategies.
+    reporter: mpsc::Sender<(usize, Report)>,
+    presence: watch::Sender<Presence>,
+    strategies: Vec<Known>,
+    lists: Lists,
+}
+
+/// What is known of one strategy, besides its list.
+struct Known {
+    name: String,
+    problem: Option<String>,
+    /// Whether its list is longer than we can take.
+    is_cut: bool,
+}
+
+impl Discovering {
+    pub(super) fn new(prepared: Vec<Prepared>) -> Discovering {
+        let (reporter, reports) = mpsc::channel(AT_ONCE);
+        let presence = Presence {
+            name: None,
+            silent_until: None,
+        };
+        let known = |strategy: &Prepared| Known {
+            name: strategy.name.clone(),
+            problem: None,
+            is_cut: false,
+        };
+        Discovering {
+            strategies: prepared.iter().map(known).collect(),
+            prepared,
+            tasks: JoinSet::new(),
+            reports,
+            reporter,
+            presence: watch::Sender::new(presence),
+            lists: Lists::default(),
+        }
+    }
+
+    /// The next reports, with the number of the strategy that made each.
+    pub(super) async fn next(&mut self) -> Vec<(usize, Report)> {
+        let mut reports = Vec::new();
+        self.reports.recv_many(&mut reports, AT_ONCE).await;
+        reports
+    }
+
+    pub(super) fn views(&self) -> Vec<StrategyView> {
+        let strategies = self.strategies.iter().enumerate();
+        let view = |(number, strategy): (usize, &Known)| StrategyView {
+            name: strategy.name.clone(),
+            nodes: self.lists.of(number),
+            problem: strategy.problem.clone(),
+        };
+        strategies.map(view).collect()
+    }
+
+    pub(super) fn abort(&mut self) {
+        self.tasks.abort_all();
+    }
+
+    /// Waits until the strategies have given their sockets back.
+    pub(super) async fn ended(&mut self) {
+        let _ = timeout(ENDING, self.tasks.shutdown()).await;
+    }
+
+    fn replace(&mut self, strategy: usize, nodes: Vec<NodeName>) -> Change {
+        let count = nodes.len();
+        let change = self.lists.replace(strategy, nodes);
+        let Some(known) = self.strategies.get_mut(strategy) else {
+            return change;
+        };
+        if known.problem.take().is_some() {
+            log!(info, "{} works again", known.name);
+        }
+        let is_cut = change.left_out > 0;
+        if is_cut && !known.is_cut {
+            let (name, left_out) = (&known.name, change.left_out);
+            log!(
+                warn,
+                "{name} lists {count} nodes: {left_out} of them are left out, because 1,024 are the most"
+            );
+        }
+        known.is_cut = is_cut;
+        change
+    }
+
+    fn failed(&mut self, strategy: usize, problem: String) {
+        if let Some(known) = self.strategies.get_mut(strategy)
+            && known.problem.as_ref() != Some(&problem)
+        {
+            log!(warn, "{}: {problem}", known.name);
+            known.problem = Some(problem);
+        }
+    }
+}
+
+impl Driver {
+    pub(super) fn start_strategies(&mut self) {
+        self.update_presence();
+        let surroundings = Arc::new(Surroundings {
+            own: self.runtime.name().clone(),
+            epmd_port: self.epmd_port,
+        });
+        let discovering = &mut self.discovering;
+        for (number, strategy) in discovering.prepared.drain(..).enumerate() {
+            let reporter = Reporter::new(
+                number,
+                discovering.reporter.clone(),
+                discovering.presence.subscribe(),
+                surroundings.clone(),
+            );
+            discovering.tasks.spawn(strategy.start(reporter));
+        }
+    }
+
+    /// Tells the strategies what others may know of this node now.
+    pub(super) fn update_presence(&mut self) {
+        let entrance = self.entering.entrance();
+        let name = if entrance.is_named() {
+            Some(self.runtime.name().clone())
+        } else {
+            entrance.door()
+        };
+        // Nobody can find our port: those who hear of us would dial us in vain.
+        let is_lost = matches!(*self.epmd.borrow(), EpmdState::Lost(_));
+        let quiet_until = self.membership.quiet_until();
+        let silent_until = self.moment(quiet_until).filter(|_| !is_lost);
+        let presence = Presence { name, silent_until };
+        self.discovering.presence.send_if_modified(|before| {
+            let is_new = *before != presence;
+            *before = presence;
+            is_new
+        });
+    }
+
+    pub(super) fn discovered(&mut self, reports: Vec<(usize, Report)>) {
+        for (strategy, report) in reports {
+            match report {
+                // Another guest that may not be seen yet announces its scout.
+                Report::Heard(node, _) if is_scout(&node) => {}
+                Report::Heard(node, from) => {
+                    self.membership.heard(self.now(), &node, from);
+                    self.visit_heard(node);
+                }
+                Report::Listed(nodes) => self.listed(strategy, nodes),
+                Report::Failed(problem) => self.discovering.failed(strategy, problem),
+                Report::Rejected {
+                    reason: Rejection::Datagram(kind),
+                    address,
+                    detail,
+                    count,
+                } => self.shared.tell(Event::HeartbeatRejected {
+                    address,
+                    kind,
+                    detail,
+                    count,
+                }),
+                Report::Rejected {
+                    reason: Rejection::OurName,
+                    address,
+                    detail,
+                    count,
+                } => self.shared.tell(Event::Stranger {
+                    address,
+                    kind: RefusalKind::NameTaken,
+                    detail,
+                    count,
+                }),
+            }
+        }
+    }
+
+    fn listed(&mut self, strategy: usize, nodes: Vec<NodeName>) {
+        let now = self.now();
+        let change = self.discovering.replace(strategy, nodes);
+        for node in change.removed {
+            self.membership.unlisted(now, &node);
+        }
+        for node in change.added {
+            self.membership.listed(now, &node);
+        }
+    }
+}

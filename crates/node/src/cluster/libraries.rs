@@ -1,0 +1,328 @@
+//! Libraries of Elixir applications that spread work over all nodes they see, and so also give some to a guest.
+//!
+//! Each peer is asked twice which applications it has loaded and which names are registered there: when it connects, and
+//! [again](AGAIN) when its applications have started. [`LibrariesInUse::of`] tells from the answers which libraries are in use.
+//!
+//! [`LibrariesOfPeers::runs_exesdb`] tells whether a peer runs ExESDB, also after the peer was lost: `Some(true)` or `Some(false)`
+//! according to its last answer, and `None` if it never answered. ExESDB must then be assumed.
+
+use std::collections::HashMap;
+use std::fmt;
+use std::time::Duration;
+
+use crate::NodeName;
+use crate::dist::Flags;
+use crate::log;
+use crate::otp::erpc::{self, Request};
+use crate::runtime::{PeerInfo, Runtime};
+use crate::term::{Atom, Term};
+
+/// How long after its nodeup a peer is asked again. libcluster may connect a node before its applications have started.
+const AGAIN: Duration = Duration::from_secs(5);
+/// How many peers are asked at the same time. A question takes some KiB until it is answered.
+pub(super) const AT_ONCE: usize = 32;
+/// How many surveys are kept. When there are more, all are forgotten, and nothing is known of these peers.
+const KEPT: usize = 4096;
+
+/// A library that counts a guest among the nodes of its cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Library {
+    /// Horde with `members: :auto`, which takes every visible node for a member.
+    Horde,
+    /// Quantum: the strategies `Random` and `All` with `:cluster` choose among all visible nodes.
+    Quantum,
+    /// A managed ring of libring, which with `monitor_nodes: true` gives keys to every connected node.
+    Libring,
+    /// Cachex with `Cachex.Router.Ring`, which with `monitor: true` gives keys to every connected node.
+    Cachex,
+    /// Swarm: it asks every connected node whether Swarm runs there, and logs a warning if not.
+    Swarm,
+}
+
+impl Library {
+    const ALL: [Library; 5] = [
+        Library::Horde,
+        Library::Quantum,
+        Library::Libring,
+        Library::Cachex,
+        Library::Swarm,
+    ];
+
+    /// The name of its OTP application.
+    fn application(self) -> &'static str {
+        match self {
+            Library::Horde => "horde",
+            Library::Quantum => "quantum",
+            Library::Libring => "libring",
+            Library::Cachex => "cachex",
+            Library::Swarm => "swarm",
+        }
+    }
+
+    /// Whether the process `name` of those that are `registered` is a sign that the library watches nodes. An application may
+    /// be loaded only because another one depends on it.
+    fn is_used_by(self, name: &str, registered: &[&str]) -> bool {
+        match self {
+            Library::Horde => name.ends_with(".NodeListener"),
+            Library::Quantum => name.ends_with(".NodeSelectorBroadcaster"),
+            // The application always starts this one ring, and it has no nodes.
+            Library::Libring => {
+                name.starts_with("libring_") && name != "libring_Elixir.HashRing.Worker"
+            }
+            // The cache `sessions` has the ring `sessions_router`.
+            Library::Cachex => name
+                .strip_suffix("_router")
+                .is_some_and(|cache| registered.contains(&cache)),
+            Library::Swarm => name == "Elixir.Swarm.Tracker",
+        }
+    }
+
+    /// Whether the library, with its default settings, leaves out a node of this name.
+    #[doc(hidden)]
+    pub fn ignores(self, own: &NodeName, hidden: bool) -> bool {
+        let name = own.as_str();
+        match self {
+            Library::Horde | Library::Quantum => hidden,
+            Library::Libring | Library::Cachex => {
+                name.starts_with("remsh") || name.starts_with("rem-")
+            }
+            Library::Swarm => {
+                name.starts_with("remsh")
+                    || ["_maint_", "_upgrader_"].iter().any(|part| {
+                        // `^.+_maint_.+$`: something must stand on both sides.
+                        let at = name.find(part);
+                        at.is_some_and(|at| at > 0 && at + part.len() < name.len())
+                    })
+            }
+        }
+    }
+
+    /// What it does with a guest.
+    #[doc(hidden)]
+    pub fn effect(self) -> &'static str {
+        match self {
+            Library::Horde => {
+                "counts this node as a member, so that processes may be missing or run twice after another node is lost"
+            }
+            Library::Quantum => {
+                "may choose this node for a job that runs anywhere in the :cluster, and the job is lost"
+            }
+            Library::Libring | Library::Cachex => {
+                "gives keys to this node, hidden or not, if its ring monitors nodes"
+            }
+            Library::Swarm => "logs a warning about this node, hidden or not",
+        }
+    }
+
+    /// How a guest prevents it.
+    #[doc(hidden)]
+    pub fn remedy(self) -> &'static str {
+        match self {
+            Library::Horde | Library::Quantum => "join as a hidden node (--hidden)",
+            Library::Libring | Library::Cachex => {
+                "choose a name that begins with remsh (--name remsh_beamlink@host)"
+            }
+            Library::Swarm => "choose a name that contains _maint_ or begins with remsh (--name)",
+        }
+    }
+}
+
+impl fmt::Display for Library {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Library::Horde => "Horde",
+            Library::Quantum => "Quantum",
+            Library::Libring => "libring",
+            Library::Cachex => "Cachex",
+            Library::Swarm => "Swarm",
+        })
+    }
+}
+
+/// Writes the line that warns of `library`, which runs on `node`.
+pub(super) fn warn(f: &mut fmt::Formatter<'_>, library: Library, node: &NodeName) -> fmt::Result {
+    let (effect, remedy) = (library.effect(), library.remedy());
+    write!(f, "{library} on {node} {effect}; {remedy}")
+}
+
+/// What a peer runs.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct LibrariesInUse {
+    /// ExESDB or its gateway.
+    pub(super) exesdb: bool,
+    /// The libraries in use, each once.
+    pub libraries: Vec<Library>,
+}
+
+impl LibrariesInUse {
+    /// Judges by the applications that a node has loaded and the names that are registered there.
+    #[doc(hidden)]
+    pub fn of(applications: &[&str], registered: &[&str]) -> LibrariesInUse {
+        let is_used = |library: &Library| {
+            applications.contains(&library.application())
+                && registered
+                    .iter()
+                    .any(|name| library.is_used_by(name, registered))
+        };
+        LibrariesInUse {
+            exesdb: applications
+                .iter()
+                .any(|name| matches!(*name, "ex_esdb" | "ex_esdb_gater")),
+            libraries: Library::ALL.into_iter().filter(is_used).collect(),
+        }
+    }
+}
+
+/// The last survey of each peer, and the libraries that users were warned of.
+#[derive(Debug, Default)]
+pub(super) struct LibrariesOfPeers {
+    peers: HashMap<NodeName, LibrariesInUse>,
+    told: Vec<Library>,
+}
+
+impl LibrariesOfPeers {
+    /// Notes what `peer` runs, and returns the libraries that no peer was known to run before.
+    pub(super) fn note(&mut self, peer: &NodeName, survey: LibrariesInUse) -> Vec<Library> {
+        let is_new = |library: &Library| !self.told.contains(library);
+        let new: Vec<Library> = survey.libraries.iter().copied().filter(is_new).collect();
+        self.told.extend(&new);
+        if self.peers.len() >= KEPT && !self.peers.contains_key(peer) {
+            self.peers.clear();
+        }
+        self.peers.insert(peer.clone(), survey);
+        new
+    }
+
+    /// Whether `peer` runs ExESDB or its gateway, by its last answer; `None` if that is not known.
+    pub(super) fn runs_exesdb(&self, peer: &NodeName) -> Option<bool> {
+        self.peers.get(peer).map(|survey| survey.exesdb)
+    }
+}
+
+/// When to ask `peer`, counted from its nodeup; never if it does not run functions for others, as C nodes do not.
+pub(super) fn moments(peer: &PeerInfo) -> &'static [Duration] {
+    if peer.flags.contains(Flags::SPAWN) {
+        &[Duration::ZERO, AGAIN]
+    } else {
+        &[]
+    }
+}
+
+/// Asks `peer` over the connection that exists; `None` if it does not answer, or is not a BEAM.
+///
+/// Both functions read tables of the peer. No process there has to answer, and nothing is logged if a function is missing.
+pub(super) async fn ask(runtime: &Runtime, peer: &NodeName) -> Option<LibrariesInUse> {
+    let (applications, registered) = tokio::join!(
+        list(runtime, peer, "application", "loaded_applications"),
+        list(runtime, peer, "erlang", "registered"),
+    );
+    let (applications, registered) = (applications?, registered?);
+    let applications: Vec<&str> = applications
+        .iter()
+        .filter_map(|application| application.as_tuple()?.first()?.as_atom())
+        .collect();
+    let registered: Vec<&str> = registered.iter().filter_map(Term::as_atom).collect();
+    Some(LibrariesInUse::of(&applications, &registered))
+}
+
+async fn list(
+    runtime: &Runtime,
+    peer: &NodeName,
+    module: &'static str,
+    function: &'static str,
+) -> Option<Vec<Term>> {
+    let (module, function) = (Atom::from_static(module), Atom::from_static(function));
+    let answer = erpc::call(runtime, Request::new(peer, &module, &function, Vec::new())).await;
+    let list = answer.as_ref().ok().and_then(Term::as_list);
+    if list.is_none() {
+        log!(debug, %peer, ?answer, "the peer does not say what it runs");
+    }
+    list.map(<[Term]>::to_vec)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_library_is_in_use_if_it_watches_nodes() {
+        let applications = [
+            "kernel", "horde", "quantum", "libring", "cachex", "swarm", "ex_esdb",
+        ];
+        let idle = [
+            "libring_Elixir.HashRing.Worker",
+            "Elixir.Cachex.Supervisor",
+            "Elixir.App.Horde",
+            "my_router",
+        ];
+        let survey = LibrariesInUse::of(&applications, &idle);
+        assert_eq!((survey.exesdb, survey.libraries), (true, Vec::new()));
+
+        let busy = [
+            "Elixir.App.Horde.NodeListener",
+            "Elixir.App.Scheduler.NodeSelectorBroadcaster",
+            "libring_jobs",
+            "sessions",
+            "sessions_router",
+            "Elixir.Swarm.Tracker",
+        ];
+        assert_eq!(
+            LibrariesInUse::of(&applications, &busy).libraries,
+            Library::ALL
+        );
+        // The names alone say little.
+        assert_eq!(
+            LibrariesInUse::of(&["kernel"], &busy),
+            LibrariesInUse::default()
+        );
+    }
+
+    #[test]
+    fn each_library_is_told_once_and_exesdb_is_remembered() {
+        let (a, b) = ("a@h".parse().unwrap(), "b@h".parse().unwrap());
+        let mut surveys = LibrariesOfPeers::default();
+        let horde = LibrariesInUse {
+            exesdb: true,
+            libraries: vec![Library::Horde],
+        };
+        assert_eq!(surveys.runs_exesdb(&a), None);
+        assert_eq!(surveys.note(&a, horde.clone()), [Library::Horde]);
+        assert_eq!(surveys.note(&b, horde), []);
+        assert_eq!(surveys.note(&b, LibrariesInUse::default()), []);
+        assert_eq!(surveys.runs_exesdb(&a), Some(true));
+        assert_eq!(surveys.runs_exesdb(&b), Some(false));
+    }
+
+    #[test]
+    fn surveys_are_bounded() {
+        let mut surveys = LibrariesOfPeers::default();
+        for at in 0..=KEPT {
+            let node = format!("n{at}@h").parse().unwrap();
+            surveys.note(&node, LibrariesInUse::default());
+        }
+        assert_eq!(surveys.peers.len(), 1);
+    }
+
+    #[test]
+    fn exclude_lists_cover_these_names() {
+        let ignored_by = |name: &str, hidden| {
+            let name: NodeName = name.parse().unwrap();
+            let all = Library::ALL.into_iter();
+            all.filter(|library| library.ignores(&name, hidden))
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(ignored_by("zz_beamlink@h", false), []);
+        assert_eq!(ignored_by("zz_maint_beamlink@h", false), [Library::Swarm]);
+        assert_eq!(
+            ignored_by("remsh_beamlink@h", false),
+            [Library::Libring, Library::Cachex, Library::Swarm]
+        );
+        assert_eq!(
+            ignored_by("zz_beamlink@h", true),
+            [Library::Horde, Library::Quantum]
+        );
+        assert_eq!(ignored_by("remsh_beamlink@h", true), Library::ALL);
+    }
+}

@@ -1,0 +1,274 @@
+//! DNS: the nodes behind a name that has an address record for each of them, or an SRV record.
+
+mod error;
+mod resolver;
+mod search;
+
+use std::collections::BTreeSet;
+use std::future::ready;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream;
+use hickory_resolver::proto::rr::RecordType;
+use tokio::time::{sleep, timeout};
+
+use super::hosts::{EVERY, Epmds, MOST_HOSTS, SHORTEST, nodes_at};
+use super::{Reporter, Strategy, is_here, own_address};
+use crate::{NodeName, NodeNameError};
+use error::ResolveError;
+use resolver::Resolver;
+use search::{Search, Tried};
+
+/// How long [`Dns::own_address`] may take.
+const OWN_ADDRESS: Duration = Duration::from_secs(5);
+
+/// Finds the nodes behind a name that resolves to the address of each: as `dns_cluster` does, which is in every new Phoenix
+/// application, and libcluster's `DNSPoll` and `Kubernetes.DNS`.
+///
+/// The nodes are called `<basename>@<address>`. Without a basename, the EPMD of each address says which nodes are there; remote
+/// shells (`rem-…`, `remsh…`) and guests (`…_maint_…`) are left out. The nodes of an EPMD that does not answer stay listed for
+/// two more rounds.
+///
+/// A and AAAA records are asked of the name servers in `/etc/resolv.conf`, with its search list. If they do not answer, the last
+/// list stays.
+///
+/// ```no_run
+/// use beamlink::discovery::Dns;
+/// use beamlink::{Cookie, Node};
+///
+/// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+/// let dns = Dns::new("app.internal").basename("app");
+/// let address = dns.own_address().await.ok_or("app.internal has no address yet")?;
+/// let node = Node::builder(&format!("zz_maint_rust@{address}"))
+///     .cookie(Cookie::new("clique"))
+///     .discover(dns)
+///     .start()
+///     .await?;
+/// # node.stop().await;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use]
+pub struct Dns(Poll);
+
+/// Finds the nodes on the hosts to which the SRV records of a name point, as libcluster's `Kubernetes.DNSSRV` does for a
+/// `StatefulSet`.
+///
+/// The nodes are called `<basename>@<host>`. Priority, weight and port of a record do not matter. All else is as with [`Dns`].
+///
+/// ```no_run
+/// use beamlink::discovery::Srv;
+/// use beamlink::{Cookie, Node};
+///
+/// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+/// let node = Node::builder("zz_maint_rust@rust-0.app.default.svc.cluster.local")
+///     .cookie(Cookie::new("clique"))
+///     .discover(Srv::new("app.default.svc.cluster.local").basename("app"))
+///     .start()
+///     .await?;
+/// # node.stop().await;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use]
+pub struct Srv(Poll);
+
+/// The settings that both have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Poll {
+    query: String,
+    basename: Option<String>,
+    every: Duration,
+}
+
+impl Poll {
+    fn new(query: &str) -> Poll {
+        Poll {
+            query: query.to_owned(),
+            basename: None,
+            every: EVERY,
+        }
+    }
+}
+
+macro_rules! settings {
+    ($strategy:ident) => {
+        impl $strategy {
+            /// Polls this name. It is completed by the search list, as in other programs; one that ends with a dot is not.
+            pub fn new(query: &str) -> $strategy {
+                $strategy(Poll::new(query))
+            }
+
+            /// Sets what stands before the `@` in the name of each node. Unless set, EPMD is asked.
+            pub fn basename(mut self, basename: &str) -> $strategy {
+                self.0.basename = Some(basename.to_owned());
+                self
+            }
+
+            /// Sets the pause between two rounds; 5 s unless set, and at least 100 ms.
+            pub fn every(mut self, pause: Duration) -> $strategy {
+                self.0.every = pause.max(SHORTEST);
+                self
+            }
+        }
+    };
+}
+
+settings!(Dns);
+settings!(Srv);
+
+impl Dns {
+    /// Returns the address of this host under which the nodes behind the name reach it, for the name of a node that looks for
+    /// them. `None`: the name has no address to which there is a route, or no name server has answered within 5 s.
+    pub async fn own_address(&self) -> Option<IpAddr> {
+        let resolved = timeout(OWN_ADDRESS, async {
+            let search = Resolver::default().search(&self.0.query, &ADDRESSES).await;
+            Families::default().update(&search.ok()?).ok()
+        });
+        let addresses = resolved.await.ok()??;
+        addresses.into_iter().find_map(own_address)
+    }
+}
+
+/// What a name of the search list leads to. The error is that of the name servers.
+pub(crate) type Answered = (String, Result<BTreeSet<IpAddr>, String>);
+
+impl Dns {
+    /// Resolves the name once. Returns the names of the search list that were asked for, in their order; only the last one can
+    /// have addresses.
+    #[doc(hidden)]
+    pub async fn look(&self) -> Result<Vec<Answered>, String> {
+        let search = Resolver::default().search(&self.0.query, &ADDRESSES).await;
+        let tried = search.map_err(|error| error.to_string())?.0.into_iter();
+        let answered = tried.map(|tried| {
+            let name = tried.name.clone();
+            let search = Search(vec![tried]);
+            let addresses = Families::default().update(&search);
+            (name, addresses.map_err(|error| error.to_string()))
+        });
+        Ok(answered.collect())
+    }
+
+    #[doc(hidden)]
+    pub fn query(&self) -> &str {
+        &self.0.query
+    }
+
+    #[doc(hidden)]
+    pub fn expected_basename(&self) -> Option<&str> {
+        self.0.basename.as_deref()
+    }
+}
+
+const ADDRESSES: [RecordType; 2] = [RecordType::A, RecordType::AAAA];
+
+impl Strategy for Dns {
+    fn name(&self) -> String {
+        format!("dns {}", self.0.query)
+    }
+
+    async fn run(self, reporter: Reporter) {
+        let mut families = Families::default();
+        let update = |search: &Search| families.update(search);
+        self.0.run(&reporter, &ADDRESSES, update).await;
+    }
+}
+
+impl Strategy for Srv {
+    fn name(&self) -> String {
+        format!("srv {}", self.0.query)
+    }
+
+    async fn run(self, reporter: Reporter) {
+        let update = |search: &Search| Ok(search.found()?.map(Tried::targets).unwrap_or_default());
+        self.0.run(&reporter, &[RecordType::SRV], update).await;
+    }
+}
+
+impl Poll {
+    /// Polls until the node stops. `update` returns the hosts that an answer leads to.
+    async fn run<H: ToString>(
+        self,
+        reporter: &Reporter,
+        types: &[RecordType],
+        mut update: impl FnMut(&Search) -> Result<BTreeSet<H>, ResolveError> + Send,
+    ) {
+        if let Err(error) = self.check_basename() {
+            return reporter.failed(error).await;
+        }
+        let mut resolver = Resolver::default();
+        let mut epmds = Epmds::default();
+        loop {
+            let search = resolver.search(&self.query, types).await;
+            let hosts = search.and_then(|search| {
+                let hosts = update(&search)?;
+                Ok(hosts.iter().map(H::to_string).collect::<Vec<_>>())
+            });
+            match (hosts, &self.basename) {
+                (Err(error), _) => reporter.failed(error).await,
+                (Ok(hosts), None) => epmds.follow(hosts, reporter).await,
+                (Ok(hosts), Some(basename)) => {
+                    let nodes = others(basename, hosts, reporter).await;
+                    reporter.listed(nodes).await;
+                }
+            }
+            sleep(self.every).await;
+        }
+    }
+
+    fn check_basename(&self) -> Result<(), NodeNameError> {
+        match &self.basename {
+            Some(basename) => NodeName::new(&format!("{basename}@host")).map(drop),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns the node `basename` on each host. On our own host, which may well be behind the same name, there need not be one
+/// besides us.
+async fn others(basename: &str, hosts: Vec<String>, reporter: &Reporter) -> Vec<NodeName> {
+    let (own, port) = (reporter.own_name(), reporter.epmd_port());
+    let node = |host: String| async move {
+        let address = host.parse::<IpAddr>();
+        let is_own = host == own.host() || address.is_ok_and(is_here);
+        if is_own && !(basename != own.name() && is_known(basename, &host, port).await) {
+            return None;
+        }
+        NodeName::new(&format!("{basename}@{host}")).ok()
+    };
+    let nodes = stream::iter(hosts).then(node).filter_map(ready);
+    nodes.collect().await
+}
+
+async fn is_known(name: &str, host: &str, epmd_port: u16) -> bool {
+    let nodes = nodes_at(host, epmd_port).await;
+    nodes.is_ok_and(|nodes| nodes.names.iter().any(|known| known == name))
+}
+
+/// The last addresses of each kind. A name server that answers for one kind only must not remove the nodes of the other.
+#[derive(Debug, Default)]
+struct Families([BTreeSet<IpAddr>; 2]);
+
+impl Families {
+    fn update(&mut self, search: &Search) -> Result<BTreeSet<IpAddr>, ResolveError> {
+        match search.found()? {
+            None => self.0 = Default::default(),
+            Some(tried) => {
+                for (last, answer) in self.0.iter_mut().zip(tried.addresses()) {
+                    if let Some(addresses) = answer {
+                        *last = addresses;
+                    }
+                }
+            }
+        }
+        let addresses = self.0.iter().flatten().copied();
+        Ok(addresses.take(MOST_HOSTS).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests;

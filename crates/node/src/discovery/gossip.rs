@@ -1,0 +1,269 @@
+//! libcluster's Gossip as a strategy: sends heartbeats, and reports the nodes whose heartbeats arrive.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+use super::{Presence, Rejection, Report, Reporter, Strategy, is_here};
+use crate::gossip::{Codec, Gossip, GossipSocket, Heard, Received, Schedule, Source, Verdict};
+use crate::lock::Lock;
+use crate::log;
+use crate::tally::Tally;
+use crate::timer::until;
+use crate::{GossipSecret, NodeName, gossip};
+
+/// How often the network interfaces are read again.
+pub(super) const REFRESH: Duration = Duration::from_secs(3);
+
+/// The most datagrams that are read in one turn, so that a flood does not keep our own heartbeats back.
+const AT_ONCE: usize = 64;
+
+/// The pause after an error of the socket, because the same error may return at once, for example without free files.
+pub(super) const REST: Duration = Duration::from_millis(100);
+
+/// What is wrong if another host gossips under our name.
+pub(super) const OUR_NAME: &str =
+    "another node gossips under our name; give one of the two another";
+
+/// What the user of a node sees and changes of its heartbeats while they run.
+#[derive(Debug)]
+pub(crate) struct Traffic {
+    heard: Mutex<Heard>,
+    /// Heartbeats that went out, and that did not.
+    sent: [AtomicU64; 2],
+    /// The secrets, that of our own heartbeats first. `None`: those of the settings.
+    secrets: watch::Sender<Option<Vec<GossipSecret>>>,
+}
+
+impl Default for Traffic {
+    fn default() -> Traffic {
+        Traffic {
+            heard: Mutex::default(),
+            sent: Default::default(),
+            secrets: watch::Sender::new(None),
+        }
+    }
+}
+
+impl Traffic {
+    /// How many datagrams of each kind came.
+    pub(crate) fn datagrams(&self) -> gossip::Tally {
+        *self.heard.lock().unpoisoned().totals()
+    }
+
+    /// What came from each address that is remembered, and the number of datagrams from others.
+    pub(crate) fn sources(&self) -> (Vec<(IpAddr, Source)>, u64) {
+        let heard = self.heard.lock().unpoisoned();
+        let sources = heard.sources();
+        let sources = sources.map(|(address, source)| (address, source.clone()));
+        (sources.collect(), heard.unlisted())
+    }
+
+    /// How many heartbeats went out, and how many did not.
+    pub(crate) fn sent(&self) -> [u64; 2] {
+        self.sent
+            .each_ref()
+            .map(|count| count.load(Ordering::Relaxed))
+    }
+
+    /// Changes the secrets, that of our own heartbeats first.
+    pub(crate) fn set_secrets(&self, secrets: Vec<GossipSecret>) {
+        self.secrets.send_replace(Some(secrets));
+    }
+}
+
+/// The strategy. Its socket is open, so that a port that is taken keeps the node from starting.
+#[derive(Debug)]
+pub(crate) struct Heartbeats {
+    pub(crate) socket: GossipSocket,
+    pub(crate) settings: Gossip,
+    /// Further addresses of the socket.
+    pub(crate) also_at: Vec<Ipv4Addr>,
+    pub(crate) traffic: Arc<Traffic>,
+}
+
+impl Strategy for Heartbeats {
+    fn name(&self) -> String {
+        let groups = std::iter::once(&self.settings.multicast_addr).chain(&self.also_at);
+        let groups: Vec<String> = groups.map(Ipv4Addr::to_string).collect();
+        format!(
+            "gossip on {}, port {}",
+            groups.join(" and "),
+            self.socket.port()
+        )
+    }
+
+    async fn run(self, reporter: Reporter) {
+        let own = reporter.own_name();
+        let mut presence = reporter.presence();
+        let mut exchange = Exchange {
+            codec: codec(own, self.settings.secrets()),
+            schedule: Schedule::new(Instant::now().into_std()),
+            rejected: Tally::new(),
+            presence: presence.borrow_and_update().clone(),
+            socket: self.socket,
+            traffic: self.traffic,
+            reporter,
+        };
+        exchange.name_in_heartbeats();
+        exchange.run(presence).await;
+    }
+}
+
+/// The heartbeats of a running node, in both directions.
+struct Exchange {
+    socket: GossipSocket,
+    codec: Codec,
+    schedule: Schedule,
+    traffic: Arc<Traffic>,
+    rejected: Tally<Rejection>,
+    presence: Presence,
+    reporter: Reporter,
+}
+
+impl Exchange {
+    async fn run(&mut self, mut presence: watch::Receiver<Presence>) {
+        let mut refresh = tokio::time::interval(REFRESH);
+        let traffic = self.traffic.clone();
+        let mut secrets = traffic.secrets.subscribe();
+        loop {
+            let counted = self.rejected.next_due().map(Instant::from_std);
+            tokio::select! {
+                received = next(&self.socket, &self.codec) => self.received(received).await,
+                () = until(self.heartbeat_due()) => self.send(),
+                () = until(counted) => self.report_counted().await,
+                _ = refresh.tick() => self.look_at_interfaces(),
+                Ok(()) = presence.changed() => {
+                    let presence = presence.borrow_and_update().clone();
+                    self.appear(presence);
+                }
+                Ok(()) = secrets.changed() => {
+                    if let Some(secrets) = &*secrets.borrow_and_update() {
+                        self.codec = codec(self.reporter.own_name(), secrets.iter());
+                    }
+                    self.name_in_heartbeats();
+                }
+            }
+        }
+    }
+
+    fn heartbeat_due(&self) -> Option<Instant> {
+        let due: Instant = self.schedule.due().into();
+        Some(due.max(self.presence.silent_until?))
+    }
+
+    /// Announces the node under another name than before, if the name has changed.
+    fn appear(&mut self, presence: Presence) {
+        let is_shown =
+            |presence: &Presence| presence.name.as_ref() == Some(self.reporter.own_name());
+        if is_shown(&presence) && !is_shown(&self.presence) {
+            self.schedule.hurry(Instant::now().into_std());
+        }
+        self.presence = presence;
+        self.name_in_heartbeats();
+    }
+
+    fn name_in_heartbeats(&mut self) {
+        match &self.presence.name {
+            Some(name) if name == self.reporter.own_name() => self.codec.show(),
+            name => self.codec.hide(name.as_ref()),
+        }
+    }
+
+    fn send(&mut self) {
+        // rand's generator for a thread is a secure one (ChaCha, seeded by the system).
+        let packets = self.codec.encode_all(rand::random);
+        let sent = packets
+            .iter()
+            .try_for_each(|packet| self.socket.send(packet));
+        self.traffic.sent[usize::from(sent.is_err())].fetch_add(1, Ordering::Relaxed);
+        let now = Instant::now().into_std();
+        if let Some(turn) = self.schedule.sent(sent, now, rand::random()) {
+            log!(warn, "{turn}");
+        }
+    }
+
+    /// Takes a datagram, and those that wait behind it.
+    async fn received(&mut self, first: io::Result<Received>) {
+        self.datagram(first).await;
+        for _ in 1..AT_ONCE {
+            match self.socket.try_next(&self.codec) {
+                Some(received) => self.datagram(received).await,
+                None => break,
+            }
+        }
+    }
+
+    async fn datagram(&mut self, received: io::Result<Received>) {
+        let Received { from, verdict } = match received {
+            Ok(received) => received,
+            Err(error) => return log!(debug, %error, "the gossip socket has an error to tell"),
+        };
+        let now = Instant::now().into_std();
+        let heard = self.traffic.heard.lock();
+        heard.unpoisoned().note(from.ip(), &verdict, now);
+        match verdict {
+            Verdict::Heartbeat(node) => self.reporter.heard(node, from).await,
+            Verdict::OwnEcho if is_here(from.ip()) => {}
+            Verdict::OwnEcho => {
+                self.reject(from.ip(), Rejection::OurName, || OUR_NAME.to_owned())
+                    .await;
+            }
+            verdict => {
+                let reason = Rejection::Datagram(verdict.kind());
+                self.reject(from.ip(), reason, || verdict.to_string()).await;
+            }
+        }
+    }
+
+    /// Reports what anybody can cause: the first one at once, the others by their number.
+    async fn reject(&mut self, from: IpAddr, reason: Rejection, detail: impl FnOnce() -> String) {
+        let now = Instant::now().into_std();
+        if self.rejected.note(Some(from), reason, now) {
+            let report = Report::Rejected {
+                reason,
+                address: Some(from),
+                detail: Some(detail()),
+                count: 1,
+            };
+            self.reporter.report(report).await;
+        }
+    }
+
+    async fn report_counted(&mut self) {
+        for counted in self.rejected.due(Instant::now().into_std()) {
+            let report = Report::Rejected {
+                reason: counted.reason,
+                address: counted.source,
+                detail: None,
+                count: counted.count,
+            };
+            self.reporter.report(report).await;
+        }
+    }
+
+    fn look_at_interfaces(&self) {
+        for notice in self.socket.refresh() {
+            log!(info, "{notice}");
+        }
+    }
+}
+
+/// The first secret is our own.
+fn codec<'a>(own: &NodeName, mut secrets: impl Iterator<Item = &'a GossipSecret>) -> Codec {
+    let codec = Codec::new(own, secrets.next());
+    secrets.fold(codec, Codec::also).in_either_form()
+}
+
+async fn next(socket: &GossipSocket, codec: &Codec) -> io::Result<Received> {
+    let received = socket.next(codec).await;
+    if received.is_err() {
+        sleep(REST).await;
+    }
+    received
+}

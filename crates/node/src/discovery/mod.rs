@@ -1,0 +1,95 @@
+//! Finds the nodes of a cluster: each way to look for them is a [`Strategy`].
+//!
+//! A strategy is a value, such as "the addresses behind this DNS name". A node runs any number of them side by side, and each one
+//! reports what it finds to a [`Reporter`]:
+//!
+//! | evidence | reported by | what follows |
+//! |---|---|---|
+//! | a trusted source lists the node | [`Reporter::listed`] | the node is looked up, and dialled once it has been there for a few seconds |
+//! | something arrived in the node's name | [`Reporter::heard`] | anybody can forge that, so the node is dialled later, and forged names cannot displace others |
+//!
+//! Strategies never dial. When a node is dialled, and how often, is decided by the [membership](crate::cluster), which keeps the same
+//! promises to a cluster whatever the strategy.
+//!
+//! # A strategy of your own
+//! This one reads node names from a file, one on each line:
+//!
+//! ```no_run
+//! use std::time::Duration;
+//! use beamlink::discovery::{Reporter, Strategy};
+//! use beamlink::{Cookie, Node, NodeName};
+//!
+//! #[derive(Clone)]
+//! struct NodesFile(&'static str);
+//!
+//! impl Strategy for NodesFile {
+//!     fn name(&self) -> String {
+//!         format!("file {}", self.0)
+//!     }
+//!
+//!     async fn run(self, reporter: Reporter) {
+//!         loop {
+//!             match std::fs::read_to_string(self.0) {
+//!                 // The whole list each time: a node that is missing has left.
+//!                 Ok(text) => {
+//!                     let nodes = text.lines().filter_map(|line| line.parse::<NodeName>().ok());
+//!                     reporter.listed(nodes).await;
+//!                 }
+//!                 // The last list stays valid.
+//!                 Err(error) => reporter.failed(error).await,
+//!             }
+//!             tokio::time::sleep(Duration::from_secs(5)).await;
+//!         }
+//!     }
+//! }
+//!
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! let node = Node::builder("zz_maint_rust@localhost")
+//!     .cookie(Cookie::new("clique"))
+//!     .discover(NodesFile("/etc/app/nodes"))
+//!     .start()
+//!     .await?;
+//! # node.stop().await;
+//! # Ok(())
+//! # }
+//! ```
+
+#[cfg(feature = "dns")]
+mod dns;
+mod gossip;
+mod here;
+mod hosts;
+#[cfg(feature = "kubernetes")]
+#[doc(hidden)]
+pub mod kubernetes;
+mod lists;
+mod once;
+mod presence;
+mod reckon;
+mod reporter;
+mod strategy;
+
+#[cfg(feature = "dns")]
+pub use dns::{Dns, Srv};
+pub(crate) use gossip::{Heartbeats, Traffic};
+#[doc(hidden)]
+pub use here::is_here;
+pub use here::own_address;
+pub use hosts::Hosts;
+#[cfg(any(feature = "dns", feature = "kubernetes"))]
+#[doc(hidden)]
+pub use hosts::{is_tool, nodes_at};
+#[cfg(feature = "kubernetes")]
+pub use kubernetes::{Kubernetes, KubernetesMode, UnknownKubernetesMode};
+pub(crate) use lists::{Change, Lists};
+#[doc(hidden)]
+pub use once::first_lists;
+pub use presence::Presence;
+#[doc(hidden)]
+pub use reckon::{RECKON_TOLERANCE, ReckonDatagram, millis};
+pub use reckon::{Reckon, ReckonCodec, ReckonVerdict};
+pub(crate) use reporter::{Rejection, Report, Surroundings};
+pub use reporter::{Reporter, StrategyView};
+pub use strategy::Strategy;
+#[doc(hidden)]
+pub use strategy::{Prepared, Wanted};

@@ -1,0 +1,198 @@
+//! Encodes announcements, and says what each received datagram is.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::{Duration, SystemTime};
+
+use bytes::Bytes;
+
+use super::datagram::{Datagram, Millis, Signed, millis};
+use crate::{GossipSecret, NodeName};
+
+/// How far a timestamp may be from the clock of the receiver.
+#[doc(hidden)]
+pub const TOLERANCE: Millis = 60_000;
+
+/// The most datagrams that are remembered: those of a minute from 1,024 nodes, of which each sends one every five seconds. Only
+/// those with the right signature are.
+pub(super) const REMEMBERED: usize = 16_384;
+
+/// The name of a BEAM that does not take part in distribution.
+const NOT_ALIVE: &str = "nonode@nohost";
+
+/// What a datagram at the port of ReckonDB's gossip is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ReckonVerdict {
+    /// This node has our secret, and wants to be connected.
+    Announced(NodeName),
+    /// We have sent it ourselves.
+    OwnEcho,
+    /// It was signed with another secret. The name may be forged.
+    OtherSecret(NodeName),
+    /// It is older than a minute, by our clock.
+    Late {
+        /// The node that signed it.
+        node: NodeName,
+        /// Its age.
+        by: Duration,
+    },
+    /// Its timestamp is more than a minute in the future, by our clock.
+    Early {
+        /// The node that signed it.
+        node: NodeName,
+        /// How far in the future.
+        by: Duration,
+    },
+    /// The same datagram came before.
+    Replayed(NodeName),
+    /// It has the format of reckon-db 5.0 and before, which contains the cluster's secret. Later releases ignore it.
+    SecretInClear {
+        /// The node that sent it. The name may be forged.
+        node: NodeName,
+        /// Whether the secret is ours.
+        is_ours: bool,
+    },
+    /// The sender is a BEAM that was started without a name, so nobody can connect to it.
+    NotAlive,
+    /// It is not ReckonDB's. Heartbeats of libcluster arrive on the same port.
+    NotReckonDb,
+}
+
+impl fmt::Display for ReckonVerdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ReckonVerdict::Announced(node) => write!(f, "{node} announces itself"),
+            ReckonVerdict::OwnEcho => f.write_str("our own datagram"),
+            ReckonVerdict::OtherSecret(node) => {
+                write!(f, "{node} has another ReckonDB secret than we")
+            }
+            ReckonVerdict::Late { node, by } => write!(
+                f,
+                "a datagram of {node} is {} s old: its clock or ours is wrong, or somebody sends old datagrams again",
+                by.as_secs()
+            ),
+            ReckonVerdict::Early { node, by } => write!(
+                f,
+                "a datagram of {node} is {} s ahead of our clock: its clock or ours is wrong",
+                by.as_secs()
+            ),
+            ReckonVerdict::Replayed(node) => {
+                write!(f, "the same datagram of {node} came several times")
+            }
+            ReckonVerdict::SecretInClear { node, is_ours } => {
+                let whose = if *is_ours { "our" } else { "its" };
+                write!(
+                    f,
+                    "{node} sends {whose} ReckonDB secret in clear text: update it to reckon-db 5.1 or later, then change the secret"
+                )
+            }
+            ReckonVerdict::NotAlive => f.write_str(
+                "the sender was started without a node name (nonode@nohost): give it --name or --sname",
+            ),
+            ReckonVerdict::NotReckonDb => f.write_str("not a datagram of ReckonDB"),
+        }
+    }
+}
+
+/// Encodes and decodes the datagrams of ReckonDB's gossip. It remembers those of the last minute to recognise repeated ones.
+///
+/// ```
+/// use std::time::{Duration, SystemTime};
+/// use beamlink::{GossipSecret, NodeName, discovery::{ReckonCodec, ReckonVerdict}};
+/// let a: NodeName = "a@host".parse().unwrap();
+/// let secret = GossipSecret::new("dev_cluster_secret_2025");
+/// let now = SystemTime::now();
+/// let packet = ReckonCodec::new(secret.clone()).encode(&a, now);
+/// let mut codec = ReckonCodec::new(secret);
+/// assert_eq!(codec.decode(&packet, now), ReckonVerdict::Announced(a.clone()));
+/// assert_eq!(codec.decode(&packet, now), ReckonVerdict::Replayed(a.clone()));
+/// let by = Duration::from_secs(61);
+/// assert_eq!(codec.decode(&packet, now + by), ReckonVerdict::Late { node: a, by });
+/// ```
+#[derive(Debug)]
+pub struct ReckonCodec {
+    secret: GossipSecret,
+    /// The datagrams that may still be repeated, the oldest first, and who sent them.
+    seen: BTreeMap<Signed, Sender>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sender {
+    Us,
+    Peer,
+}
+
+impl ReckonCodec {
+    /// A codec for nodes with this secret.
+    pub fn new(secret: GossipSecret) -> ReckonCodec {
+        ReckonCodec {
+            secret,
+            seen: BTreeMap::new(),
+        }
+    }
+
+    /// The datagram that announces `node` at the time `now`.
+    ///
+    /// Do not send it for a guest: see [`Reckon`](super::Reckon).
+    pub fn encode(&mut self, node: &NodeName, now: SystemTime) -> Bytes {
+        let now = millis(now);
+        let signed = Signed::new(node, now, &self.secret);
+        let packet = signed.to_bytes();
+        self.remember(signed, Sender::Us, now);
+        packet
+    }
+
+    /// Says what a datagram is that arrived at the time `now`. Accepts what ReckonDB accepts, except for repeated ones.
+    pub fn decode(&mut self, packet: &[u8], now: SystemTime) -> ReckonVerdict {
+        let signed = match Datagram::read(packet) {
+            Some(Datagram::Signed(signed)) => signed,
+            Some(Datagram::InClear { node, secret }) => {
+                let is_ours = secret == self.secret;
+                return ReckonVerdict::SecretInClear { node, is_ours };
+            }
+            None => return ReckonVerdict::NotReckonDb,
+        };
+        if !signed.fits(&self.secret) {
+            return ReckonVerdict::OtherSecret(signed.node);
+        }
+        let now = millis(now);
+        let node = signed.node.clone();
+        if now.abs_diff(signed.time) > TOLERANCE.unsigned_abs() {
+            let by = Duration::from_millis(now.abs_diff(signed.time));
+            return if signed.time < now {
+                ReckonVerdict::Late { node, by }
+            } else {
+                ReckonVerdict::Early { node, by }
+            };
+        }
+        match self.remember(signed, Sender::Peer, now) {
+            Some(Sender::Us) => ReckonVerdict::OwnEcho,
+            Some(Sender::Peer) => ReckonVerdict::Replayed(node),
+            None if node.as_str() == NOT_ALIVE => ReckonVerdict::NotAlive,
+            None => ReckonVerdict::Announced(node),
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn remembered(&self) -> usize {
+        self.seen.len()
+    }
+
+    /// Returns who sent this datagram before.
+    fn remember(&mut self, signed: Signed, sender: Sender, now: Millis) -> Option<Sender> {
+        while let Some(oldest) = self.seen.first_entry()
+            && oldest.key().time < now.saturating_sub(TOLERANCE)
+        {
+            oldest.remove();
+        }
+        if let Some(before) = self.seen.get(&signed) {
+            return Some(*before);
+        }
+        if self.seen.len() >= REMEMBERED {
+            self.seen.pop_first();
+        }
+        self.seen.insert(signed, sender);
+        None
+    }
+}

@@ -1,0 +1,288 @@
+//! Encodes and decodes the format of an export, which `docs/BACKUP.md` describes.
+
+use std::fmt;
+use std::io::{self, Read};
+
+use flate2::Crc;
+
+use crate::term::{Decoder, Term};
+
+/// A conversion of the encoding changes the first byte, and one of the line ends the last three.
+const SIGNATURE: &[u8] = b"\x89beamlink events\r\n\n";
+const VERSION: u32 = 1;
+/// The limit for one encoded record, in bytes.
+const LARGEST: u32 = 256 << 20;
+
+/// The size of an export.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Counts {
+    /// The number of streams.
+    pub streams: u64,
+    /// The number of events in all streams.
+    pub events: u64,
+    /// The number of snapshots.
+    pub snapshots: u64,
+}
+
+impl Counts {
+    pub fn records(&self) -> u64 {
+        self.events + self.snapshots
+    }
+
+    fn end_record(&self) -> Term {
+        let counts = [self.streams, self.events, self.snapshots].map(integer);
+        Term::tuple([Term::atom("end")].into_iter().chain(counts))
+    }
+}
+
+/// Why bytes are not a complete export, or why a record cannot be exported.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum FormatError {
+    /// The input cannot be read.
+    #[error("cannot read the export: {0}")]
+    Read(#[from] io::Error),
+    /// The input does not begin with the signature.
+    #[error("this is not an export of `beamlink events export`; unpack it if it is compressed")]
+    NotAnExport,
+    /// The line ends or the encoding of an export were changed.
+    #[error(
+        "the export is binary, but it was converted as text (line ends or encoding); \
+         export and copy it without `docker -t`, `ssh -t` or PowerShell's `>`"
+    )]
+    Converted,
+    /// The export has a version that this release does not know.
+    #[error("the export has format version {0}, not {VERSION}; import it with a newer beamlink")]
+    Version(u32),
+    /// The input ends before the end record.
+    #[error("the export is incomplete: it ends after {length} bytes, before its end record")]
+    Incomplete {
+        /// The number of bytes in the input.
+        length: u64,
+    },
+    /// The input has been changed.
+    #[error("the export is damaged at byte {offset}: {reason}; use another copy")]
+    Damaged {
+        /// Where the damaged record begins.
+        offset: u64,
+        /// What is wrong, for people.
+        reason: &'static str,
+    },
+    /// An event or a snapshot is too large for the format. The string names it.
+    #[error("{0} has more than 256 MiB, which an export cannot hold")]
+    TooLarge(String),
+}
+
+/// The place of a record in a store. Each name is a binary or an atom. Keys sort in the order of
+/// an export.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Key {
+    /// The source of a snapshot; `None` for an event.
+    pub source: Option<Term>,
+    pub stream: Term,
+    pub version: u64,
+}
+
+impl Key {
+    /// Returns whether this is the event directly after `previous`, in the same stream.
+    pub fn continues(&self, previous: &Key) -> bool {
+        self.source.is_none()
+            && previous.source.is_none()
+            && self.stream == previous.stream
+            && self.version.checked_sub(1) == Some(previous.version)
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (stream, version) = (self.stream.to_elixir(), self.version);
+        match self.source.as_ref().map(Term::to_elixir) {
+            None => write!(f, "event {version} of stream {stream}"),
+            Some(source) => write!(f, "snapshot {version} of stream {stream} (source {source})"),
+        }
+    }
+}
+
+/// An event or a snapshot.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Record {
+    pub key: Key,
+    /// The term that the store holds.
+    pub value: Term,
+}
+
+impl Record {
+    fn to_term(&self) -> Term {
+        let tag = self.key.source.as_ref().map_or("event", |_| "snapshot");
+        let head = [Term::atom(tag)].into_iter().chain(self.key.source.clone());
+        let (stream, version) = (self.key.stream.clone(), integer(self.key.version));
+        Term::tuple(head.chain([stream, version, self.value.clone()]))
+    }
+
+    fn from_term(term: &Term) -> Option<Record> {
+        // khepri would take another term in a path for a condition, which can match any entry.
+        let name = |term: &Term| matches!(term, Term::Atom(_) | Term::Binary(_));
+        let (tag, rest) = term.as_tuple()?.split_first()?;
+        let (source, [stream, version, value]) = rest.split_last_chunk()?;
+        let source = match (tag.as_atom()?, source) {
+            ("event", []) => None,
+            ("snapshot", [source]) if name(source) => Some(source.clone()),
+            _ => return None,
+        };
+        let version = match version {
+            Term::Big(version) => version.try_into().ok()?,
+            version => version.as_int()?.try_into().ok()?,
+        };
+        let key = Key {
+            source,
+            stream: name(stream).then(|| stream.clone())?,
+            version,
+        };
+        let value = value.clone();
+        Some(Record { key, value })
+    }
+}
+
+pub fn integer(number: u64) -> Term {
+    Term::integer(number.into())
+}
+
+fn count(counts: &mut Counts, key: &Key) {
+    counts.streams += u64::from(key.source.is_none() && key.version == 0);
+    counts.events += u64::from(key.source.is_none());
+    counts.snapshots += u64::from(key.source.is_some());
+}
+
+/// Encodes an export piece by piece. The caller adds the records in the order of their keys.
+pub struct Encoder {
+    bytes: Vec<u8>,
+    crc: Crc,
+    pub counts: Counts,
+}
+
+impl Encoder {
+    pub fn new() -> Encoder {
+        Encoder {
+            bytes: [SIGNATURE, &VERSION.to_be_bytes()].concat(),
+            crc: Crc::new(),
+            counts: Counts::default(),
+        }
+    }
+
+    pub fn add(&mut self, record: &Record) -> Result<(), FormatError> {
+        let body = record.to_term().to_external().ok();
+        let body = body.filter(|body| body.len() <= LARGEST as usize);
+        self.frame(&body.ok_or_else(|| FormatError::TooLarge(record.key.to_string()))?);
+        count(&mut self.counts, &record.key);
+        Ok(())
+    }
+
+    pub fn frame(&mut self, body: &[u8]) {
+        self.crc.update(body);
+        self.bytes.extend((body.len() as u32).to_be_bytes());
+        self.bytes.extend(body);
+        self.bytes.extend(self.crc.sum().to_be_bytes());
+    }
+
+    /// Returns the bytes that were encoded since the last call.
+    pub fn take(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.bytes)
+    }
+
+    /// Adds the end record, and returns the remaining bytes.
+    pub fn finish(mut self) -> Vec<u8> {
+        // A tuple of an atom and three integers can always be encoded.
+        self.frame(&self.counts.end_record().to_external().unwrap_or_default());
+        self.bytes
+    }
+}
+
+/// Decodes an export. It returns a record only if the input is intact up to that record's end.
+pub struct Reader<R> {
+    input: R,
+    crc: Crc,
+    previous: Option<Key>,
+    /// The number of bytes that were read.
+    pub offset: u64,
+    pub counts: Counts,
+}
+
+impl<R: Read> Reader<R> {
+    /// Reads the header.
+    pub fn new(input: R) -> Result<Reader<R>, FormatError> {
+        let mut reader = Reader {
+            input,
+            crc: Crc::new(),
+            previous: None,
+            offset: 0,
+            counts: Counts::default(),
+        };
+        let mut head = reader.up_to(SIGNATURE.len() as u32)?;
+        if !SIGNATURE.starts_with(&head) {
+            head.extend(reader.up_to(32)?);
+            // UTF-16 has a zero beside each letter.
+            head.retain(|byte| *byte != 0);
+            if String::from_utf8_lossy(&head).contains("beamlink events") {
+                return Err(FormatError::Converted);
+            }
+            return Err(FormatError::NotAnExport);
+        }
+        match reader.number()? {
+            VERSION => Ok(reader),
+            version => Err(FormatError::Version(version)),
+        }
+    }
+
+    /// Returns the next record, or `None` after the end record. It must not be called again then.
+    pub fn next(&mut self) -> Result<Option<Record>, FormatError> {
+        let offset = self.offset;
+        let damaged = |reason| FormatError::Damaged { offset, reason };
+        let size = self.number()?;
+        if size > LARGEST {
+            return Err(damaged("the record has more than 256 MiB"));
+        }
+        let body = self.up_to(size)?;
+        self.crc.update(&body);
+        if self.number()? != self.crc.sum() {
+            return Err(damaged("the checksum is wrong"));
+        }
+        let mut decoder = Decoder::new(body.into());
+        let term = decoder.versioned_up_to(0).ok();
+        let term = term.filter(|_| decoder.remaining().is_empty());
+        let term = term.ok_or_else(|| damaged("the record is not an uncompressed term"))?;
+        if term == self.counts.end_record() {
+            return match self.up_to(1)?[..] {
+                [] => Ok(None),
+                _ => Err(damaged("more bytes follow the end record")),
+            };
+        }
+        let record = Record::from_term(&term).ok_or_else(|| {
+            damaged("it is not an event, a snapshot, or an end record with the right counts")
+        })?;
+        let (key, previous) = (&record.key, self.previous.as_ref());
+        let is_first = key.source.is_some() || key.version == 0;
+        if !previous.map_or(is_first, |it| key.continues(it) || is_first && key > it) {
+            return Err(damaged("the record is out of order"));
+        }
+        count(&mut self.counts, key);
+        self.previous = Some(key.clone());
+        Ok(Some(record))
+    }
+
+    /// Reads `size` bytes, or fewer at the end of the input.
+    fn up_to(&mut self, size: u32) -> io::Result<Vec<u8>> {
+        // A damaged size must not allocate more than the input has.
+        let mut bytes = Vec::with_capacity(size.min(1 << 16) as usize);
+        let mut limited = self.input.by_ref().take(size.into());
+        self.offset += limited.read_to_end(&mut bytes)? as u64;
+        Ok(bytes)
+    }
+
+    fn number(&mut self) -> Result<u32, FormatError> {
+        let bytes = self.up_to(4)?.try_into();
+        let length = self.offset;
+        let bytes = bytes.map_err(|_| FormatError::Incomplete { length })?;
+        Ok(u32::from_be_bytes(bytes))
+    }
+}

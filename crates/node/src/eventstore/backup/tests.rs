@@ -1,0 +1,180 @@
+//! Properties of the format, and of the file that an export creates.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Write as _;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+
+use super::error::BackupError;
+use super::format::{Encoder, FormatError, Key, Reader, Record};
+use super::target::Target;
+use crate::term::Term;
+
+fn term(text: &str) -> Term {
+    Term::parse_erlang(text).unwrap()
+}
+
+fn records(seed: u64) -> Vec<Record> {
+    let mut random = StdRng::seed_from_u64(seed);
+    let names = ["a", "'end'", "<<>>", "<<\"a\">>", "<<255,13,10>>"].map(term);
+    let values = ["#{id => <<1,200>>}", "[1|2.5]", "{'end',0,0,0}", "<<1:3>>"].map(term);
+    let mut all = BTreeMap::new();
+    for _ in 0..random.random_range(0..6) {
+        let [stream, source] = [(); 2].map(|()| names[random.random_range(0..5)].clone());
+        let source = random.random_bool(0.3).then_some(source);
+        let versions = match source {
+            Some(_) => vec![[0, 7, u64::MAX][random.random_range(0..3)]],
+            None => (0..random.random_range(1..4)).collect(),
+        };
+        for version in versions {
+            let key = Key {
+                source: source.clone(),
+                stream: stream.clone(),
+                version,
+            };
+            all.insert(key, values[random.random_range(0..4)].clone());
+        }
+    }
+    let records = all.into_iter().map(|(key, value)| Record { key, value });
+    records.collect()
+}
+
+fn encoded(records: &[Record]) -> Vec<u8> {
+    let (mut encoder, mut bytes) = (Encoder::new(), Vec::new());
+    for record in records {
+        encoder.add(record).unwrap();
+        bytes.extend(encoder.take());
+    }
+    [bytes, encoder.finish()].concat()
+}
+
+/// Returns the records that an import would store, and how it would end.
+fn decoded(bytes: &[u8]) -> (Vec<Record>, Result<(), FormatError>) {
+    let mut records = Vec::new();
+    let end = Reader::new(bytes).and_then(|mut reader| {
+        while let Some(record) = reader.next()? {
+            records.push(record);
+        }
+        Ok(())
+    });
+    (records, end)
+}
+
+#[test]
+fn an_export_is_read_back_exactly() {
+    for seed in 0..500 {
+        let records = records(seed);
+        let (read, end) = decoded(&encoded(&records));
+        end.unwrap();
+        assert_eq!(read, records, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_cut_or_changed_export_fails_and_yields_no_wrong_record() {
+    for seed in 0..20 {
+        let records = records(seed);
+        let bytes = encoded(&records);
+        for at in 0..bytes.len() {
+            let (read, end) = decoded(&bytes[..at]);
+            assert!(records.starts_with(&read), "seed {seed}, cut at {at}");
+            let is_cut = |length| length == at as u64;
+            assert!(matches!(end, Err(FormatError::Incomplete { length }) if is_cut(length)));
+            let mut changed = bytes.clone();
+            changed[at] ^= 1 << (at % 8);
+            let (read, end) = decoded(&changed);
+            assert!(end.is_err() && records.starts_with(&read), "{seed}, {at}");
+        }
+    }
+}
+
+#[test]
+fn a_right_checksum_does_not_excuse_wrong_records() {
+    for (frames, reason) in [
+        ("[{event,a,1,x}]", "out of order"),
+        ("[{event,a,0,x},{event,a,2,x}]", "out of order"),
+        ("[{event,a,0,x},{event,a,0,x}]", "out of order"),
+        ("[{event,a,0,x},{event,b,1,x}]", "out of order"),
+        ("[{snapshot,s,a,0,x},{event,a,0,x}]", "out of order"),
+        ("[{event,{if_name_matches,any,undefined},0,x}]", "not an"),
+        ("[{snapshot,94,a,0,x}]", "not an event"),
+        ("[{event,a,-1,x}]", "not an event"),
+        ("[{event,a,0,x},{'end',1,2,0}]", "right counts"),
+        ("[{'end',0,0,0}]", "more bytes follow"),
+    ] {
+        let mut encoder = Encoder::new();
+        for frame in term(frames).as_list().unwrap() {
+            encoder.frame(&frame.to_external().unwrap());
+        }
+        let error = decoded(&encoder.finish()).1.unwrap_err().to_string();
+        assert!(error.contains(reason), "{frames}: {error}");
+    }
+}
+
+#[test]
+fn a_conversion_as_text_is_named() {
+    let bytes = encoded(&records(1));
+    let each = |convert: fn(u8) -> Vec<u8>| bytes.iter().copied().flat_map(convert).collect();
+    for converted in [
+        each(|byte| if byte == 10 { vec![13, 10] } else { vec![byte] }),
+        each(|byte| if byte == 13 { vec![] } else { vec![byte] }),
+        [vec![0xff, 0xfe], each(|byte| vec![byte, 0])].concat(),
+        ["\u{feff}".as_bytes(), &bytes].concat(),
+        String::from_utf8_lossy(&bytes).into_owned().into_bytes(),
+    ] {
+        assert!(matches!(decoded(&converted).1, Err(FormatError::Converted)));
+    }
+    let json = decoded(b"{\"type\":\"placed\"}\n").1;
+    assert!(matches!(json, Err(FormatError::NotAnExport)));
+    let newer = decoded(b"\x89beamlink events\r\n\n\0\0\0\x02").1;
+    assert!(matches!(newer, Err(FormatError::Version(2))));
+}
+
+#[test]
+fn the_first_version_of_the_format_stays_readable() {
+    let (records, end) = decoded(include_bytes!(
+        "../../../../../fuzz/corpus/event_export/real"
+    ));
+    end.unwrap();
+    let keys: Vec<String> = records.iter().map(|it| it.key.to_string()).collect();
+    let expected = [
+        "event 0 of stream \"order-1\"",
+        "event 1 of stream \"order-1\"",
+        "snapshot 1 of stream \"order-1\" (source \"total\")",
+    ];
+    assert_eq!(keys, expected);
+}
+
+#[test]
+fn a_file_appears_only_when_it_is_published() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("export");
+    let files = || fs::read_dir(&directory).unwrap().count();
+    let written = |path, replace, text: &str| {
+        let (target, mut file) = Target::create(path, replace).unwrap();
+        file.write_all(text.as_bytes()).unwrap();
+        target
+    };
+    drop(written(&path, false, "dropped"));
+    assert_eq!(files(), 0);
+
+    let [first, second] = ["first", "second"].map(|text| written(&path, false, text));
+    assert!(!path.exists());
+    first.publish().unwrap();
+    assert!(matches!(second.publish(), Err(BackupError::Exists(_))));
+    let again = Target::create(&path, false);
+    assert!(matches!(again, Err(BackupError::Exists(_))));
+    drop(written(&path, true, "dropped"));
+    assert_eq!(fs::read_to_string(&path).unwrap(), "first");
+    assert_eq!(path.metadata().unwrap().permissions().mode() & 0o077, 0);
+
+    let link = directory.path().join("link");
+    symlink(&path, &link).unwrap();
+    written(&link, true, "third").publish().unwrap();
+    assert_eq!(fs::read_to_string(&path).unwrap(), "third");
+    assert!(Target::create(directory.path(), true).is_err());
+    assert_eq!(files(), 2);
+}

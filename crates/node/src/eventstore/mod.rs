@@ -1,0 +1,46 @@
+//! A client for the event store ExESDB: appends, reads, subscriptions and snapshots. `docs/EVENTSTORE.md` is the manual.
+//!
+//! ```no_run
+//! use beamlink::eventstore::{Expected, NewEvent, Store};
+//!
+//! # async fn example(node: beamlink::Node) -> Result<(), Box<dyn std::error::Error>> {
+//! let store = Store::open(&node, "reg_gh").await?;
+//! store.append("order-7", Expected::NoStream, [NewEvent::new("placed", &4200)?]).await?;
+//! for event in store.read("order-7").all().await? {
+//!     println!("{}: {} cents", event.event_type, event.data.decode::<u64>()?);
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Reads and appends use khepri on the node of the store's leader. Only snapshots are written by
+//! the gateway worker. No public type contains a request or a record of ExESDB.
+
+mod append;
+#[doc(hidden)]
+pub mod backup;
+mod error;
+mod event;
+mod exesdb;
+mod health;
+mod link;
+mod locator;
+mod plan;
+mod position;
+mod read;
+mod records;
+mod snapshot;
+mod store;
+mod subscription;
+mod turns;
+
+pub use backup::{Backup, BackupError, Counts, FormatError, Imported};
+pub use error::{AppendError, PayloadError, StoreError};
+pub use event::{Event, NewEvent, Payload};
+pub use health::{Health, Member};
+pub use plan::Expected;
+pub use position::{Position, Selection};
+pub use read::Pages;
+pub use snapshot::Snapshots;
+pub use store::{LocalNode, Store};
+pub use subscription::Subscription;

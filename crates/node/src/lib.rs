@@ -1,0 +1,22 @@
+//! The node of beamlink: connections, processes, OTP's services, discovery and membership.
+//!
+//! Programs depend on the crate `beamlink`, which re-exports these modules. Items that the
+//! documentation hides serve beamlink's other crates, and may change in any release.
+
+pub mod cluster;
+pub mod discovery;
+#[cfg(feature = "eventstore")]
+pub mod eventstore;
+pub mod node;
+pub mod otp;
+pub mod runtime;
+mod tally;
+mod timer;
+
+use beamlink_term as term;
+use beamlink_wire::{
+    Cookie, GossipSecret, NodeName, NodeNameError, dist, epmd, gossip, lock, log, name, throttle,
+    tls,
+};
+
+pub use node::{Error, Node};

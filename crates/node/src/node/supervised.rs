@@ -1,0 +1,108 @@
+//! The methods for a program that runs under an Elixir supervisor.
+
+use std::time::Duration;
+
+use super::Node;
+use super::builder::NodeBuilder;
+use super::parent::Parent;
+use super::parent_error::ParentError;
+use super::start_packet::{Ports, TlsFlags};
+use crate::NodeName;
+use crate::epmd::EpmdMode;
+use crate::log;
+use crate::tls::Tls;
+
+impl NodeBuilder {
+    /// Describes the node of a program that Elixir's `Beamlink.Server` has started. The Elixir node is its *parent*.
+    ///
+    /// Reads name, cookie, peers and the parent's network settings from stdin. Later calls on the builder override them. Call
+    /// it once, and do not read stdin elsewhere. [`start`](NodeBuilder::start) then connects to the parent.
+    ///
+    /// # Errors
+    /// If stdin has no valid settings, or if the parent's TLS options cannot be used.
+    ///
+    /// ```no_run
+    /// use beamlink::node::NodeBuilder;
+    ///
+    /// #[tokio::main]
+    /// async fn main() -> Result<(), beamlink::Error> {
+    ///     let node = NodeBuilder::from_stdin().await?.start().await?;
+    ///     node.export("text", "upcase", |(text,): (String,)| Ok(text.to_uppercase()));
+    ///     node.serve_parent().await?;
+    ///     node.stop().await;
+    ///     Ok(())
+    /// }
+    /// ```
+    pub async fn from_stdin() -> Result<NodeBuilder, ParentError> {
+        let (parent, packet) = Parent::from_stdin().await?;
+        let mut builder = NodeBuilder::new(packet.name.0.as_str())
+            .cookie(packet.cookie)
+            .hidden(packet.hidden)
+            .net_ticktime(Duration::from_secs(packet.net_ticktime.get().into()));
+        builder = match packet.ports {
+            // Never serve as the host's EPMD: each restart of the program would take it away.
+            Ports::Epmd(port) => builder.epmd(EpmdMode::External).epmd_port(port),
+            Ports::Fixed(port) => builder.epmd(EpmdMode::None).peer_port(port),
+        };
+        if let Some(address) = packet.address {
+            builder = builder.dist_address(address.0);
+        }
+        if let Some(tls) = packet.tls.map(load).transpose()? {
+            builder = builder.tls(tls);
+        }
+        let peers = packet.peers.into_iter().map(|peer| peer.0);
+        let others = peers.filter(|peer| *peer != parent.node);
+        builder = others.fold(builder, NodeBuilder::peer);
+        builder.parent = Some(parent);
+        Ok(builder)
+    }
+}
+
+#[cfg(feature = "tls")]
+fn load(flags: TlsFlags) -> Result<Tls, ParentError> {
+    use crate::tls::TlsOptions;
+
+    let arguments = zeroize::Zeroizing::new(flags.arguments);
+    let tls = TlsOptions::from_otp(arguments.iter(), flags.optfile.as_deref())
+        .and_then(TlsOptions::load)
+        .map_err(|error| ParentError::Tls(error.into()))?;
+    for warning in tls.warnings() {
+        log!(warn, "{warning}");
+    }
+    Ok(tls)
+}
+
+#[cfg(not(feature = "tls"))]
+fn load(_: TlsFlags) -> Result<Tls, ParentError> {
+    Err(ParentError::NoTls)
+}
+
+impl Node {
+    /// Returns the node that started this program, or `None` without [`NodeBuilder::from_stdin`].
+    ///
+    /// ```no_run
+    /// # async fn example(node: beamlink::Node) -> Result<(), beamlink::Error> {
+    /// if let Some(app) = node.parent() {
+    ///     let limit: u32 = node.rpc(app, "Elixir.MyApp", "limit", ()).value().await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn parent(&self) -> Option<&NodeName> {
+        self.parent.as_ref().map(|parent| &parent.node)
+    }
+
+    /// Tells the parent that the program is ready, and waits until stdin ends or SIGTERM arrives.
+    ///
+    /// Start servers and export functions first, because the supervisor goes on to its next child now. When this method
+    /// returns, clean up and return from `main`: the program is killed after its `:shutdown` time, 5 s by default.
+    /// [`NodeBuilder::from_stdin`] has an example.
+    ///
+    /// # Errors
+    /// [`ParentError::Lost`] if the connection to the parent ends first, [`ParentError::NotSupervised`] if there is no parent,
+    /// and [`ParentError::Io`] if SIGTERM cannot be caught.
+    pub async fn serve_parent(&self) -> Result<(), ParentError> {
+        let parent = self.parent.as_ref().ok_or(ParentError::NotSupervised)?;
+        parent.serve(&self.handle).await
+    }
+}

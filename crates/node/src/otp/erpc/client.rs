@@ -1,0 +1,193 @@
+//! `erpc` towards a peer: SPAWN_REQUEST of `erpc:execute_call/4`, whose result comes as an exit reason
+//! (docs/PROTOCOL.md, 4.2; `lib/kernel/src/erpc.erl`).
+
+use std::fmt;
+use std::future::{Future, IntoFuture};
+use std::pin::Pin;
+use std::time::{Duration, Instant};
+
+use serde::de::DeserializeOwned;
+use tracing::Instrument as _;
+use tracing::field::Empty;
+
+use super::execute::{execute_plainly, leader};
+use super::request::{Request, RpcError};
+use super::{attended, rex};
+use crate::NodeName;
+use crate::otp::logger::LogEvent;
+use crate::otp::user::Streams;
+use crate::otp::{SPANS, user};
+use crate::runtime::{Caller, Runtime, SendError};
+use crate::term::{Atom, SerializeError, Term, from_term};
+
+/// A call that is made once it is awaited.
+#[must_use = "it is made once it is awaited"]
+pub struct Rpc<'a> {
+    runtime: &'a Runtime,
+    request: Result<Request, SerializeError>,
+    streams: Streams,
+    is_attended: bool,
+}
+
+impl<'a> Rpc<'a> {
+    #[doc(hidden)]
+    pub fn new(runtime: &'a Runtime, request: Result<Request, SerializeError>) -> Rpc<'a> {
+        Rpc {
+            runtime,
+            request,
+            streams: Streams::default(),
+            is_attended: false,
+        }
+    }
+
+    /// How long the answer may take; five seconds unless set.
+    pub fn timeout(mut self, limit: Duration) -> Rpc<'a> {
+        self.request = self.request.map(|request| request.timeout(limit));
+        self
+    }
+
+    /// Hands `print` what the function prints, as it comes. Unless set it goes to the log.
+    pub fn output(mut self, print: impl FnMut(&str) + Send + 'static) -> Rpc<'a> {
+        self.streams.output = Some(Box::new(print));
+        self
+    }
+
+    /// Hands `log` what the function logs, as it comes. Unless set, it is logged here under the target
+    /// [`TARGET`](crate::otp::logger::TARGET).
+    pub fn log(mut self, log: impl FnMut(&LogEvent) + Send + 'static) -> Rpc<'a> {
+        self.streams.log = Some(Box::new(log));
+        self
+    }
+
+    /// Lets the function read lines from `read`, which returns `None` at the end. Unless set, input is refused with `enotsup`.
+    pub fn input(mut self, read: impl FnMut() -> Option<String> + Send + 'static) -> Rpc<'a> {
+        self.streams.input = Some(Box::new(read));
+        self
+    }
+
+    /// Lets the peer end the function if this call ends early: by its time limit, because the future is dropped, or because the
+    /// connection is lost. Unless set, the function goes on, as with `:erpc.call/5`. Processes that it has started live on in
+    /// both cases; with this setting, they print and log on their own node after the call.
+    pub fn ends_with_call(mut self) -> Rpc<'a> {
+        self.is_attended = true;
+        self
+    }
+
+    /// Makes the call, and returns the value as one of Rust.
+    ///
+    /// # Errors
+    /// See [`RpcError`].
+    pub async fn value<T: DeserializeOwned>(self) -> Result<T, RpcError> {
+        from_term(&self.await?).map_err(RpcError::Answer)
+    }
+}
+
+impl<'a> IntoFuture for Rpc<'a> {
+    type Output = Result<Term, RpcError>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Result<Term, RpcError>> + Send + 'a>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let mut request = self.request.map_err(RpcError::Arguments)?;
+            if !self.is_attended && !self.streams.is_any() {
+                return call(self.runtime, request).await;
+            }
+            if self.is_attended {
+                request = request.attended();
+            }
+            let leader = user::Leader::start(self.runtime, self.streams);
+            let result = call(self.runtime, request.group_leader(leader.pid())).await;
+            leader.end().await;
+            result
+        })
+    }
+}
+
+impl fmt::Debug for Rpc<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Rpc").field(&self.request).finish()
+    }
+}
+
+/// Calls a function on a peer and returns its value.
+///
+/// # Errors
+/// See [`RpcError`].
+pub async fn call(caller: &impl Caller, request: Request) -> Result<Term, RpcError> {
+    let limit = request.limit;
+    let begin = Instant::now();
+    let (module, function) = (request.module.as_str(), request.function.as_str());
+    let span = tracing::debug_span!(
+        target: SPANS,
+        "rpc.client",
+        otel.name = format!("{module}:{function}/{}", request.arguments.len()),
+        otel.kind = "client",
+        otel.status_code = Empty,
+        rpc.system = "erlang",
+        rpc.service = module,
+        rpc.method = function,
+        error.r#type = Empty,
+        server.address = request.peer.as_str(),
+    );
+    let executing = execute(caller, request).instrument(span.clone());
+    let ended = tokio::time::timeout(limit, executing).await;
+    let result = ended.unwrap_or(Err(RpcError::Timeout(limit)));
+    if let Err(error) = &result {
+        span.record("error.type", error.kind());
+        span.record("otel.status_code", "ERROR");
+    }
+    let made = &caller.runtime().counters().made;
+    made.note(begin.elapsed(), result.is_ok());
+    result
+}
+
+async fn execute(caller: &impl Caller, request: Request) -> Result<Term, RpcError> {
+    if rex::is_needed(caller, &request) {
+        let leader = leader(caller, request.group_leader.clone());
+        return rex::call(caller, request, &leader).await;
+    }
+    if request.is_attended {
+        return attended::call(caller, request).await;
+    }
+    execute_plainly(caller, request).await
+}
+
+/// Calls the same function on all `peers` at the same time. The results are in the order of the peers (`erpc:multicall/5`).
+pub async fn multicall(
+    runtime: &Runtime,
+    peers: &[NodeName],
+    request: impl Fn(&NodeName) -> Request,
+) -> Vec<Result<Term, RpcError>> {
+    let mut calls = tokio::task::JoinSet::new();
+    for (at, peer) in peers.iter().enumerate() {
+        let (runtime, request) = (runtime.clone(), request(peer));
+        calls.spawn(async move { (at, call(&runtime, request).await) });
+    }
+    let mut ended = calls.join_all().await;
+    ended.sort_by_key(|(at, _)| *at);
+    ended.into_iter().map(|(_, result)| result).collect()
+}
+
+/// Starts a function on a peer, whatever comes of it (`erpc:cast/4`).
+///
+/// # Errors
+/// When the peer is not connected, or the arguments cannot be expressed.
+pub async fn cast(caller: &impl Caller, request: Request) -> Result<(), SendError> {
+    let leader = leader(caller, request.group_leader.clone());
+    if rex::is_needed(caller, &request) {
+        return rex::cast(caller, request, &leader).await;
+    }
+    let arguments = vec![
+        Term::Atom(request.module),
+        Term::Atom(request.function),
+        Term::list(request.arguments),
+    ];
+    let execute_cast = (
+        &Atom::from_static("erpc"),
+        &Atom::from_static("execute_cast"),
+    );
+    let runtime = caller.runtime();
+    runtime
+        .spawn_and_forget(caller, &request.peer, execute_cast, &leader, arguments)
+        .await
+}

@@ -1,0 +1,31 @@
+//! How long a BEAM has been up.
+
+use std::time::Duration;
+
+use super::{Request, call};
+use crate::NodeName;
+use crate::runtime::Runtime;
+use crate::term::{Atom, Term};
+
+/// Reads the monotonic clock of `peer`, which only BEAMs have. `erlang:statistics(wall_clock)` would also reset the time since
+/// its last call, which a program on the peer may rely on. `None`: it does not answer within `limit`, or is not a BEAM.
+#[doc(hidden)]
+pub async fn uptime(runtime: &Runtime, peer: &NodeName, limit: Duration) -> Option<Duration> {
+    let erlang = Atom::from_static("erlang");
+    let ask = |function, arguments| {
+        let function = Atom::from_static(function);
+        call(
+            runtime,
+            Request::new(peer, &erlang, &function, arguments).timeout(limit),
+        )
+    };
+    let second = vec![Term::from(1), Term::atom("second"), Term::atom("native")];
+    let (start, now, second) = tokio::try_join!(
+        ask("system_info", vec![Term::atom("start_time")]),
+        ask("monotonic_time", vec![]),
+        ask("convert_time_unit", second),
+    )
+    .ok()?;
+    let up = now.as_int()?.checked_sub(start.as_int()?)? as f64 / second.as_int()? as f64;
+    Duration::try_from_secs_f64(up).ok()
+}

@@ -1,0 +1,392 @@
+//! Code of Elixir or Erlang that a peer evaluates.
+
+#[doc(hidden)]
+pub mod plain;
+mod shown;
+
+use std::fmt;
+use std::time::Duration;
+
+use super::erpc::{Request, Rpc, RpcError, forms, is_brief, parts, raised};
+use super::logger::LogEvent;
+use super::user::{self, Streams};
+use crate::NodeName;
+use crate::runtime::Runtime;
+use crate::term::{Atom, Map, Pid, Term, from_term};
+
+/// `eval/elixir.erl` as the peer's parser returns it, in the External Term Format.
+const ELIXIR: &[u8] = include_bytes!("eval/elixir.etf");
+
+/// A value, and how the peer shows it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Evaluated {
+    /// The value.
+    pub value: Term,
+    /// The value as `inspect/2` of Elixir, or `~tp` of Erlang, shows it. A value of more than 10,000 elements, or of more than 50
+    /// levels, is written here as [`Term::to_elixir`] or [`Term::to_erlang`] does: its text could take the peer a gigabyte.
+    /// Empty after [`Eval::without_text`].
+    pub shown: String,
+    /// What the compiler warns of (Elixir 1.15 or later; before that it goes to the peer's stderr).
+    pub warnings: Vec<String>,
+}
+
+/// Why code gave no value.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum EvalError {
+    /// It is not Erlang: what the peer's parser says.
+    #[error("{0}")]
+    Syntax(String),
+    /// It raised, or was not run.
+    #[error(transparent)]
+    Rpc(#[from] RpcError),
+}
+
+/// Code that is evaluated once it is [run](Eval::run).
+#[must_use = "it is evaluated once it is run"]
+pub struct Eval<'a> {
+    code: Code<'a>,
+    streams: Streams,
+}
+
+/// The code, without the functions for its output. These are not `Sync`, and a future with a reference to them could not be
+/// spawned.
+struct Code<'a> {
+    runtime: &'a Runtime,
+    peer: NodeName,
+    language: Language,
+    source: String,
+    limit: Duration,
+    is_attended: bool,
+    is_shown: bool,
+    /// The process that takes the output while the code runs.
+    leader: Option<Pid>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Language {
+    Elixir,
+    Erlang,
+}
+
+impl<'a> Eval<'a> {
+    /// Code of Elixir. A dot at its end, as Erlang has it, does no harm.
+    pub fn elixir(runtime: &'a Runtime, peer: &NodeName, source: &str) -> Eval<'a> {
+        Eval::new(runtime, peer, Language::Elixir, source.to_owned())
+    }
+
+    /// Expressions of Erlang. The dot at their end may be missing.
+    pub fn erlang(runtime: &'a Runtime, peer: &NodeName, source: &str) -> Eval<'a> {
+        let mut eval = Eval::new(runtime, peer, Language::Erlang, source.to_owned());
+        eval.streams.lists = true;
+        eval
+    }
+
+    fn new(runtime: &'a Runtime, peer: &NodeName, language: Language, source: String) -> Eval<'a> {
+        let code = Code {
+            runtime,
+            peer: peer.clone(),
+            language,
+            source,
+            limit: Duration::from_secs(5),
+            is_attended: false,
+            is_shown: true,
+            leader: None,
+        };
+        let streams = Streams::default();
+        Eval { code, streams }
+    }
+
+    /// How long it may take; five seconds unless set.
+    pub fn timeout(mut self, limit: Duration) -> Eval<'a> {
+        self.code.limit = limit;
+        self
+    }
+
+    /// Hands `print` what the code prints, as it comes. Unless set it goes to the log.
+    pub fn output(mut self, print: impl FnMut(&str) + Send + 'static) -> Eval<'a> {
+        self.streams.output = Some(Box::new(print));
+        self
+    }
+
+    /// Hands `log` what the code logs, as it comes: see [`Rpc::log`].
+    pub fn log(mut self, log: impl FnMut(&LogEvent) + Send + 'static) -> Eval<'a> {
+        self.streams.log = Some(Box::new(log));
+        self
+    }
+
+    /// Lets the code read lines from `read`: see [`Rpc::input`].
+    pub fn input(mut self, read: impl FnMut() -> Option<String> + Send + 'static) -> Eval<'a> {
+        self.streams.input = Some(Box::new(read));
+        self
+    }
+
+    /// Lets the peer end the code if this call ends early: see [`Rpc::ends_with_call`].
+    pub fn ends_with_call(mut self) -> Eval<'a> {
+        self.code.is_attended = true;
+        self
+    }
+
+    /// Leaves [`Evaluated::shown`] empty, which spares the peer the work.
+    pub fn without_text(mut self) -> Eval<'a> {
+        self.code.is_shown = false;
+        self
+    }
+
+    /// Evaluates the code. It runs once, whatever it raises.
+    ///
+    /// # Errors
+    /// See [`EvalError`]; without Elixir on the peer it is [`RpcError::Undefined`].
+    pub async fn run(self) -> Result<Evaluated, EvalError> {
+        let Eval { mut code, streams } = self;
+        let is_own = code.is_attended || streams.is_any();
+        let leader = is_own.then(|| user::Leader::start(code.runtime, streams));
+        code.leader = leader.as_ref().map(|leader| leader.pid().clone());
+        let result = match code.language {
+            Language::Elixir => code.run_elixir().await,
+            Language::Erlang => code.run_erlang().await,
+        };
+        if let Some(leader) = leader {
+            leader.end().await;
+        }
+        result
+    }
+}
+
+impl Code<'_> {
+    async fn run_elixir(&self) -> Result<Evaluated, EvalError> {
+        let sources = plain::without_dot(&self.source);
+        let call = sources.iter().find_map(|source| plain::call(source));
+        if let Some((module, function, arguments)) = &call
+            && is_brief(module, function)
+        {
+            match self.call(module, function, arguments.clone()).await {
+                // These functions call none that may be missing, so nothing has run: Elixir says what is wrong.
+                Err(RpcError::Undefined { .. }) => {}
+                Err(error) => return Err(error.into()),
+                Ok(value) => {
+                    return Ok(Evaluated {
+                        shown: self.shown(&value).await?,
+                        value,
+                        warnings: Vec::new(),
+                    });
+                }
+            }
+        }
+        let call = call.map(|(module, function, arguments)| {
+            let arguments = Term::list(arguments);
+            Term::tuple([Term::Atom(module), Term::Atom(function), arguments])
+        });
+        let pair = |name, value| Term::tuple([Term::atom(name), value]);
+        // In the order of their names, as `erl_eval` wants them.
+        let variables = Term::list([
+            pair("Call", call.unwrap_or_else(|| Term::atom("none"))),
+            pair("File", Term::list([pair("file", Term::from("rpc"))])),
+            pair("Quiet", Term::list([pair("log", Term::atom("false"))])),
+            pair("Sources", Term::list(sources.into_iter().map(Term::from))),
+        ]);
+        let answer = self.evaluate(forms(ELIXIR), variables).await?;
+        let only = match answer {
+            Term::List(only) => only.into_vec().pop(),
+            _ => None,
+        };
+        let [how, result, said] = only
+            .map_or_else(|| Err(Term::nil()), parts)
+            .map_err(RpcError::Signal)?;
+        if how.as_atom() != Some("ok") {
+            let [kind, reason, stack] = parts(result).map_err(RpcError::Signal)?;
+            return Err(failed(&kind, reason, stack, &messages(&said, "error")).into());
+        }
+        Ok(Evaluated {
+            shown: self.shown(&result).await?,
+            value: result,
+            warnings: messages(&said, "warning"),
+        })
+    }
+
+    async fn run_erlang(&self) -> Result<Evaluated, EvalError> {
+        let source = vec![Term::charlist(&self.source)];
+        let scanned = self.rpc("erl_scan", "string", source).await?;
+        let mut tokens = match parts(scanned) {
+            Ok([_ok, Term::List(tokens), _end]) => tokens.into_vec(),
+            Ok(error) => return Err(self.syntax(&Term::tuple(error)).await),
+            Err(error) => return Err(self.syntax(&error).await),
+        };
+        // `{dot, Location}`
+        let last = tokens.last().and_then(Term::as_tuple).unwrap_or_default();
+        if last.first().and_then(Term::as_atom) != Some("dot") {
+            let location = last.get(1).cloned().unwrap_or_else(|| Term::from(1));
+            tokens.push(Term::tuple([Term::atom("dot"), location]));
+        }
+        let tokens = vec![Term::list(tokens)];
+        let parsed = self.rpc("erl_parse", "parse_exprs", tokens).await?;
+        let expressions = match parts(parsed) {
+            Ok([ok, expressions]) if ok.as_atom() == Some("ok") => expressions,
+            Ok(error) => return Err(self.syntax(&Term::tuple(error)).await),
+            Err(error) => return Err(self.syntax(&error).await),
+        };
+        let value = self.evaluate(expressions, Term::nil()).await?;
+        Ok(Evaluated {
+            shown: self.shown(&value).await?,
+            value,
+            warnings: Vec::new(),
+        })
+    }
+
+    /// The value of `expressions`, which are parsed, under these variables.
+    async fn evaluate(&self, expressions: Term, variables: Term) -> Result<Term, RpcError> {
+        let (module, function) = (Atom::from_static("erl_eval"), Atom::from_static("exprs"));
+        let request = self.request(&module, &function, vec![expressions, variables]);
+        let request = if self.is_attended {
+            request.attended()
+        } else {
+            request
+        };
+        let answer = Rpc::new(self.runtime, Ok(request)).await?;
+        let [_value, value, _bindings] = parts(answer).map_err(RpcError::Signal)?;
+        Ok(value)
+    }
+
+    /// The text of `value`. The peer makes it where its text would differ from ours: it knows its structs, and which lists its
+    /// release takes for text.
+    async fn shown(&self, value: &Term) -> Result<String, RpcError> {
+        if !self.is_shown {
+            return Ok(String::new());
+        }
+        let by = shown::by(value);
+        match self.language {
+            Language::Elixir if by != shown::By::Peer => Ok(value.to_elixir().to_string()),
+            Language::Elixir => {
+                let arguments = vec![value.clone(), limits()];
+                match self.rpc("Elixir.Kernel", "inspect", arguments).await {
+                    Ok(shown) => from_term(&shown).map_err(RpcError::Answer),
+                    // Functions of Erlang can be called without Elixir.
+                    Err(RpcError::Undefined { .. }) => Ok(value.to_elixir().to_string()),
+                    Err(error) => Err(error),
+                }
+            }
+            Language::Erlang if by == shown::By::Size || is_word(value) => {
+                Ok(value.to_erlang().to_string())
+            }
+            Language::Erlang => {
+                let arguments = vec![Term::charlist("~tp"), Term::list([value.clone()])];
+                let shown = self.rpc("io_lib", "format", arguments).await?;
+                Ok(super::chardata::unicode(&shown).unwrap_or_default())
+            }
+        }
+    }
+
+    /// What is wrong with the source: `{error, {Location, Module, Description}, …}`, in the words of that module.
+    async fn syntax(&self, error: &Term) -> EvalError {
+        let described = error.as_tuple().and_then(|error| error.get(1)?.as_tuple());
+        let Some([location, Term::Atom(module), description]) = described else {
+            return EvalError::Syntax(error.to_erlang().to_string());
+        };
+        let format = Atom::from_static("format_error");
+        let words = self.call(module, &format, vec![description.clone()]).await;
+        let words = words
+            .ok()
+            .and_then(|words| super::chardata::unicode(&words));
+        let words = words.unwrap_or_else(|| description.to_erlang().to_string());
+        EvalError::Syntax(format!("{}: {words}", location.to_erlang()))
+    }
+
+    async fn rpc(
+        &self,
+        module: &'static str,
+        function: &'static str,
+        arguments: Vec<Term>,
+    ) -> Result<Term, RpcError> {
+        let (module, function) = (Atom::from_static(module), Atom::from_static(function));
+        self.call(&module, &function, arguments).await
+    }
+
+    async fn call(
+        &self,
+        module: &Atom,
+        function: &Atom,
+        arguments: Vec<Term>,
+    ) -> Result<Term, RpcError> {
+        let request = self.request(module, function, arguments);
+        Rpc::new(self.runtime, Ok(request)).await
+    }
+
+    fn request(&self, module: &Atom, function: &Atom, arguments: Vec<Term>) -> Request {
+        let request = Request::new(&self.peer, module, function, arguments).timeout(self.limit);
+        match &self.leader {
+            Some(leader) => request.group_leader(leader),
+            None => request,
+        }
+    }
+}
+
+fn is_word(value: &Term) -> bool {
+    matches!(value, Term::Int(_) | Term::Atom(_))
+}
+
+/// Options under which `inspect/2` leaves out nothing of a value that is sent to it. What its structs refer to, such as a tensor,
+/// may be larger.
+fn limits() -> Term {
+    let option = |name, value| Term::tuple([Term::atom(name), value]);
+    let most = i64::try_from(shown::LARGEST * shown::CHARACTERS).unwrap_or(i64::MAX);
+    Term::list([
+        option("pretty", Term::from(true)),
+        option("limit", Term::from(shown::LARGEST as i64)),
+        option("printable_limit", Term::from(most)),
+    ])
+}
+
+/// What the compiler said, of this severity (`Code.diagnostic/1`).
+fn messages(said: &Term, severity: &str) -> Vec<String> {
+    let said = said.as_list().unwrap_or_default().iter();
+    let message = said.filter_map(|one| match one {
+        Term::Map(one) if one.get_atom("severity")?.as_atom() == Some(severity) => {
+            one.get_atom("message")
+        }
+        _ => None,
+    });
+    message
+        .filter_map(|message| from_term(message).ok())
+        .collect()
+}
+
+/// What the code raised. `faults` is what the compiler found, which its exception does not name.
+fn failed(kind: &Term, mut reason: Term, stack: Term, faults: &[String]) -> RpcError {
+    match kind.as_atom() {
+        Some("throw") => return RpcError::Throw(reason),
+        Some("exit") => return RpcError::Exit(reason),
+        _ => {}
+    }
+    let is_exception = |map: &Map| {
+        map.get_atom("__struct__").and_then(Term::as_atom) == Some("Elixir.CompileError")
+    };
+    if let Term::Map(exception) = &mut reason
+        && is_exception(exception)
+        && !faults.is_empty()
+    {
+        exception.insert(Term::atom("description"), Term::from(faults.join("\n")));
+    }
+    let module = Atom::from_static("Elixir.Code");
+    let mut error = RpcError::Error { reason, stack };
+    // The two functions that are called before the code runs: without Elixir there is neither.
+    for (function, arity) in [("string_to_quoted", 1), ("eval_string", 3)] {
+        if let RpcError::Error { reason, stack } = error {
+            error = raised(
+                reason,
+                stack,
+                (&module, &Atom::from_static(function), arity),
+            );
+        }
+    }
+    error
+}
+
+impl fmt::Debug for Eval<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Eval")
+            .field("peer", &self.code.peer)
+            .field("language", &self.code.language)
+            .field("source", &self.code.source)
+            .finish_non_exhaustive()
+    }
+}

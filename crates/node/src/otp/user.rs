@@ -1,0 +1,431 @@
+//! `user`, and group leaders of our own: what answers the I/O protocol
+//! (the chapter "The Erlang I/O Protocol" of the stdlib User's Guide).
+//!
+//! A request that is not answered hangs the process that made it. Output is answered once it is written, so a process that
+//! prints waits for the reader. Input is refused unless the caller provides it. While one process waits for a line, others can
+//! print.
+
+mod blocking;
+mod input;
+
+use std::collections::VecDeque;
+use std::panic::resume_unwind;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+
+use blocking::Blocking;
+pub(crate) use input::ReadLine;
+use input::{Input, Wanted};
+
+use super::chardata;
+use super::erpc::{self, Request};
+use super::gen_server::{self, Asked, next};
+use super::logger::{self, LogEvent};
+use crate::NodeName;
+use crate::log;
+use crate::runtime::{Destination, Item, Process, ProcessHandle, Runtime, SpawnOptions};
+use crate::term::{Atom, Pid, Term};
+
+/// How long a peer may take to format what it wants printed.
+const FORMAT_LIMIT: Duration = Duration::from_secs(5);
+
+/// Output for `user` is logged at `debug`. Output that the peer would have to format first is logged unformatted.
+pub(super) async fn run(process: Process) {
+    serve(process, Streams::default().into()).await;
+}
+
+/// Starts a group leader: a process that hands `print` everything that the processes print which it leads. It lives until it is
+/// ended by its handle. `print` may block: it runs on a thread for that, a text at a time, and the process that prints waits.
+pub fn group_leader(runtime: &Runtime, print: impl FnMut(&str) + Send + 'static) -> ProcessHandle {
+    let streams = Streams {
+        output: Some(Box::new(print)),
+        ..Streams::default()
+    };
+    start(runtime, streams)
+}
+
+fn start(runtime: &Runtime, streams: Streams) -> ProcessHandle {
+    let open = Open::from(streams);
+    runtime.spawn_handle(SpawnOptions::default(), |process| serve(process, open))
+}
+
+type Print = Box<dyn FnMut(&str) + Send>;
+type Log = Box<dyn FnMut(&LogEvent) + Send>;
+
+/// What remote code writes and reads. All of them may block.
+#[derive(Default)]
+pub(crate) struct Streams {
+    /// Takes what is printed; unset, it is logged.
+    pub(crate) output: Option<Print>,
+    /// Takes log events; unset, they are logged.
+    pub(crate) log: Option<Log>,
+    /// Reads a line; unset, input is refused.
+    pub(crate) input: Option<ReadLine>,
+    /// Whether input is returned as lists of characters, as Erlang's shell does, and not as binaries.
+    pub(crate) lists: bool,
+}
+
+impl Streams {
+    /// Whether the caller handles any of them.
+    pub(crate) fn is_any(&self) -> bool {
+        self.output.is_some() || self.log.is_some() || self.input.is_some()
+    }
+}
+
+/// The streams of a group leader that runs.
+struct Open {
+    output: Option<Blocking<String, ()>>,
+    log: Option<Blocking<LogEvent, ()>>,
+    input: Option<Input>,
+    binary: bool,
+}
+
+impl From<Streams> for Open {
+    fn from(streams: Streams) -> Open {
+        Open {
+            output: streams
+                .output
+                .map(|mut print| Blocking::new(move |text: String| print(&text))),
+            log: streams
+                .log
+                .map(|mut log| Blocking::new(move |event: LogEvent| log(&event))),
+            input: streams.input.map(Input::new),
+            binary: !streams.lists,
+        }
+    }
+}
+
+impl Open {
+    /// Prints `text`. False when tokio ends.
+    async fn print(&mut self, text: String) -> bool {
+        match &mut self.output {
+            Some(print) => print.call(text).await.is_some(),
+            None => {
+                log!(debug, %text, "output for user");
+                true
+            }
+        }
+    }
+}
+
+/// A group leader for one piece of work. It ends with the work, and also if nobody waits for the work any more.
+pub(super) struct Leader {
+    runtime: Runtime,
+    pid: Pid,
+    handle: Option<ProcessHandle>,
+}
+
+impl Leader {
+    pub(super) fn start(runtime: &Runtime, streams: Streams) -> Leader {
+        let handle = start(runtime, streams);
+        Leader {
+            runtime: runtime.clone(),
+            pid: handle.pid().clone(),
+            handle: Some(handle),
+        }
+    }
+
+    pub(super) fn pid(&self) -> &Pid {
+        &self.pid
+    }
+
+    /// Ends it once it has handled every log event that has arrived. Nothing is printed after this returns.
+    pub(super) async fn end(mut self) {
+        let own = self.runtime.name().atom().clone();
+        let proxy = Item::Name(Atom::from_static(logger::NAME), own);
+        for server in [proxy, Item::Pid(self.pid.clone())] {
+            // A process that is busy for so long writes where nobody reads.
+            let _ = gen_server::call(&self.runtime, server, &flush(), FORMAT_LIMIT).await;
+        }
+        if let Some(leader) = self.handle.take() {
+            leader.exit(Term::atom("kill"));
+            leader.ended().await;
+        }
+    }
+}
+
+impl Drop for Leader {
+    fn drop(&mut self) {
+        if let Some(leader) = &self.handle {
+            leader.exit(Term::atom("kill"));
+        }
+    }
+}
+
+/// The request that is answered once all earlier messages are handled.
+pub(super) fn flush() -> Term {
+    Term::atom("flush")
+}
+
+async fn serve(mut process: Process, mut open: Open) {
+    // The request for input that is being answered, and those that wait for their turn.
+    let mut reading = JoinSet::new();
+    let mut waiting = VecDeque::new();
+    loop {
+        let message = tokio::select! {
+            Some(read) = reading.join_next() => {
+                match read {
+                    Ok(input) => open.input = Some(input),
+                    Err(error) => match error.try_into_panic() {
+                        Ok(panic) => resume_unwind(panic),
+                        Err(_) => return,
+                    },
+                }
+                match waiting.pop_front() {
+                    Some(message) => message,
+                    None => continue,
+                }
+            }
+            asked = next(&mut process) => match asked {
+                Asked::Info(message) => message,
+                Asked::Call(call, request) => {
+                    if request == flush() {
+                        call.answer(&process, &Term::atom("ok"));
+                    }
+                    continue;
+                }
+                Asked::Cast(_) => continue,
+            }
+        };
+        if let Some(event) = logger::event(&process, &message).await {
+            match &mut open.log {
+                Some(log) => drop(log.call(event).await),
+                None => event.trace(),
+            }
+            continue;
+        }
+        let Some((from, reply_as, request)) = io_request(&message) else {
+            continue;
+        };
+        let is_input = input::is_wanted(request);
+        if !reading.is_empty() && (is_input || input::is_among(request)) {
+            waiting.push_back(message);
+            continue;
+        }
+        let (runtime, own) = (process.runtime(), process.pid());
+        let (to, reply_as) = (from.clone(), reply_as.clone());
+        if !is_input {
+            let reply = answer(runtime, from, request, &mut open).await;
+            io_reply(runtime, own, to, reply_as, reply);
+            continue;
+        }
+        match ask(request, &mut open).await {
+            Ok((mut input, wanted)) => {
+                let (runtime, own) = (runtime.clone(), own.clone());
+                // Others are served meanwhile.
+                reading.spawn(async move {
+                    let reply = input.answer(&runtime, &to, wanted).await;
+                    io_reply(&runtime, &own, to, reply_as, reply);
+                    input
+                });
+            }
+            Err(refusal) => io_reply(runtime, own, to, reply_as, refusal),
+        }
+    }
+}
+
+/// Answers a request. It does not wait for a peer that reads nothing: others print, too.
+fn io_reply(runtime: &Runtime, own: &Pid, from: Pid, reply_as: Term, reply: Term) {
+    let message = Term::tuple([Term::atom("io_reply"), reply_as, reply]);
+    runtime.answer(own, &Destination::Pid(from), message);
+}
+
+/// The parts of `{io_request, From, ReplyAs, Request}`.
+fn io_request(message: &Term) -> Option<(&Pid, &Term, &Term)> {
+    match message.as_tuple()? {
+        [head, Term::Pid(from), reply_as, request] if head.as_atom() == Some("io_request") => {
+            Some((from, reply_as, request))
+        }
+        _ => None,
+    }
+}
+
+async fn answer(runtime: &Runtime, from: &Pid, request: &Term, open: &mut Open) -> Term {
+    match request.as_tuple() {
+        // The first that fails ends it; the answer is that of the last.
+        Some([head, Term::List(requests)]) if head.as_atom() == Some("requests") => {
+            for request in requests.iter() {
+                let reply = one(runtime, from, request, open).await;
+                if reply != Term::atom("ok") {
+                    return reply;
+                }
+            }
+            Term::atom("ok")
+        }
+        _ => one(runtime, from, request, open).await,
+    }
+}
+
+async fn one(runtime: &Runtime, from: &Pid, request: &Term, open: &mut Open) -> Term {
+    let whole = [request.clone()];
+    let parts = request.as_tuple().unwrap_or(&whole);
+    let Some((head, rest)) = parts.split_first() else {
+        return error("request");
+    };
+    match (head.as_atom(), rest) {
+        (Some("put_chars"), [encoding, chars]) => put_chars(encoding, chars, open).await,
+        (Some("put_chars"), [chars]) => put_chars(&Term::atom("latin1"), chars, open).await,
+        (
+            Some("put_chars"),
+            [
+                encoding,
+                Term::Atom(module),
+                Term::Atom(function),
+                Term::List(arguments),
+            ],
+        ) => {
+            if open.output.is_none() {
+                let arguments = Term::List(arguments.clone());
+                log!(debug, arguments = %arguments.to_erlang(), "output for user");
+                return Term::atom("ok");
+            }
+            // `io:format/2` leaves the work to us: `io_lib:format/2` is at the peer, so it runs there.
+            let arguments = arguments.to_vec();
+            match remote(runtime, from, module, function, arguments, FORMAT_LIMIT).await {
+                Some(chars) => put_chars(encoding, &chars, open).await,
+                None => error("put_chars"),
+            }
+        }
+        (Some("setopts"), [options]) => {
+            for option in options.as_list().unwrap_or_default() {
+                match (option.as_atom(), option.as_tuple()) {
+                    (Some("binary"), _) => open.binary = true,
+                    (Some("list"), _) => open.binary = false,
+                    (_, Some([name, value])) if name.as_atom() == Some("binary") => {
+                        open.binary = *value == Term::from(true);
+                    }
+                    _ => {}
+                }
+            }
+            Term::atom("ok")
+        }
+        (Some("getopts"), []) => Term::list([
+            Term::tuple([Term::atom("binary"), Term::from(open.binary)]),
+            Term::tuple([Term::atom("encoding"), Term::atom("unicode")]),
+        ]),
+        _ if input::is_wanted(request) => match ask(request, open).await {
+            Ok((mut input, wanted)) => {
+                let reply = input.answer(runtime, from, wanted).await;
+                open.input = Some(input);
+                reply
+            }
+            Err(refusal) => refusal,
+        },
+        (Some("get_geometry" | "get_password"), _) => error("enotsup"),
+        _ => error("request"),
+    }
+}
+
+/// Prints the prompt of a request for input, and takes out of `open` what reads.
+///
+/// # Errors
+/// The answer, if nothing can be read.
+async fn ask(request: &Term, open: &mut Open) -> Result<(Input, Wanted), Term> {
+    if open.input.is_none() {
+        return Err(error("enotsup"));
+    }
+    let Some((prompt, wanted)) = Wanted::of(request, open.binary) else {
+        log!(debug, request = %request.to_erlang(), "an unknown request for input");
+        return Err(error("request"));
+    };
+    if !prompt.is_empty() && !open.print(prompt).await {
+        return Err(error("terminated"));
+    }
+    let input = open.input.take().ok_or_else(|| error("enotsup"))?;
+    Ok((input, wanted))
+}
+
+/// Calls a function on the node of `from`; `None` if that fails.
+async fn remote(
+    runtime: &Runtime,
+    from: &Pid,
+    module: &Atom,
+    function: &Atom,
+    arguments: Vec<Term>,
+    limit: Duration,
+) -> Option<Term> {
+    let peer = NodeName::new(from.node.as_str()).ok()?;
+    let request = Request::new(&peer, module, function, arguments);
+    erpc::call(runtime, request.timeout(limit)).await.ok()
+}
+
+async fn put_chars(encoding: &Term, chars: &Term, open: &mut Open) -> Term {
+    let text = match encoding.as_atom() {
+        Some("latin1") => chardata::latin1(chars),
+        Some("unicode") => chardata::unicode(chars),
+        _ => None,
+    };
+    match text {
+        Some(text) => {
+            if open.print(text).await {
+                Term::atom("ok")
+            } else {
+                error("terminated")
+            }
+        }
+        None => error("put_chars"),
+    }
+}
+
+fn error(reason: &'static str) -> Term {
+    Term::tuple([Term::atom("error"), Term::atom(reason)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::otp::tests::runtime;
+    use crate::runtime::Received;
+
+    /// A line that never comes must hold up neither the end of the call, nor what others print.
+    #[tokio::test]
+    async fn others_are_served_while_a_line_is_awaited() {
+        let runtime = runtime();
+        let (line, lines) = std::sync::mpsc::channel();
+        let (printed, mut prints) = tokio::sync::mpsc::unbounded_channel();
+        let streams = Streams {
+            output: Some(Box::new(move |text| printed.send(text.to_owned()).unwrap())),
+            input: Some(Box::new(move || lines.recv().ok())),
+            ..Streams::default()
+        };
+        let leader = Leader::start(&runtime, streams);
+        let to = Destination::Pid(leader.pid().clone());
+        let (read, was_read) = tokio::sync::oneshot::channel();
+        runtime.spawn(
+            SpawnOptions::default(),
+            async move |mut process: Process| {
+                let unicode = || Term::atom("unicode");
+                let prompt =
+                    |text: &str| Term::tuple([Term::atom("get_line"), unicode(), text.into()]);
+                let print = Term::tuple([Term::atom("put_chars"), unicode(), "hello".into()]);
+                for (number, request) in [(1, prompt("first")), (2, prompt("next")), (3, print)] {
+                    let own = Term::Pid(process.pid().clone());
+                    let head = Term::atom("io_request");
+                    let request = Term::tuple([head, own, Term::from(number), request]);
+                    process.send(to.clone(), request).await.unwrap();
+                }
+                let mut replies = Vec::new();
+                for _ in 0..2 {
+                    let Received::Message(body) = process.receive().await else {
+                        panic!("a reply");
+                    };
+                    replies.push(body.term().unwrap().to_erlang().to_string());
+                }
+                let _ = read.send(replies);
+            },
+        );
+        for text in ["first", "hello"] {
+            let printed = tokio::time::timeout(FORMAT_LIMIT, prints.recv()).await;
+            let printed = printed.inspect_err(|_| line.send("late\n".to_owned()).unwrap());
+            assert_eq!(printed.unwrap().unwrap(), text);
+        }
+        line.send("line\n".to_owned()).unwrap();
+        assert_eq!(prints.recv().await.unwrap(), "next");
+        let replies = was_read.await.unwrap();
+        assert_eq!(replies, ["{io_reply,3,ok}", "{io_reply,1,<<\"line\\n\">>}"]);
+        let ended = tokio::time::timeout(FORMAT_LIMIT / 2, leader.end()).await;
+        drop(line);
+        ended.expect("it does not wait for a line");
+    }
+}

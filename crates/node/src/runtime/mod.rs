@@ -1,0 +1,422 @@
+//! The runtime of a node: its processes, and its connections to peers.
+//!
+//! Processes have mailboxes, names, links and monitors, and behave as the chapter "Processes" of the Erlang Reference Manual
+//! says. [`crate::dist`] has the format in which signals are sent to peers.
+
+mod cookies;
+mod counters;
+mod peers;
+mod processes;
+mod shared;
+mod signals;
+mod usage;
+
+use std::fmt;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, Weak};
+use std::time::{Duration, Instant};
+
+use foldhash::HashMap;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
+#[cfg(test)]
+pub(crate) use peers::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
+#[doc(hidden)]
+pub use peers::{ConnectionTable, Stream, When, reach, resolve};
+pub use peers::{
+    DialError, DownReason, HandshakeFailure, Listener, PeerAddress, PeerInfo, VisitSettings,
+};
+pub(crate) use processes::catch_panic;
+pub use processes::{
+    AliasMode, Body, CallEnd, Caller, Destination, Exit, Item, MailboxLimit, NameError, NodeKinds,
+    Overflow, Process, ProcessHandle, Received, SendError, SpawnOptions, Timer,
+};
+pub(crate) use signals::Connector;
+pub(crate) use signals::Line;
+pub use signals::{
+    OpenCall, Running, SpawnError, SpawnOpt, SpawnRequest, SpawnService, SpawnedProcess,
+};
+pub use usage::{ProcessInfo, Usage};
+
+use crate::dist::Flags;
+use crate::lock::Lock;
+use crate::term::{Atom, Pid, Reference};
+use crate::throttle::log_throttled;
+use crate::tls::Tls;
+use crate::{Cookie, NodeName};
+use cookies::Cookies;
+use peers::{Challenges, Claim, Connection, ticker};
+use processes::{Entry, Handles, Names, shrink};
+use shared::Shared;
+pub(crate) use shared::{Held, Shareable};
+use signals::Demand;
+
+/// The settings of a runtime.
+#[derive(Debug, Clone)]
+pub struct RuntimeSettings {
+    /// The full name of this node.
+    pub name: NodeName,
+    /// The cookie that peers must share, until [`Runtime::set_cookie`] is called.
+    pub cookie: Cookie,
+    /// Distinguishes this life of the node from earlier ones with the same name, in pids, references and the handshake. It must be
+    /// greater than 3 and differ at every start.
+    pub creation: u32,
+    /// Whether it starts as a hidden node: it is not in `Node.list()` of its peers, and `global`
+    /// and `pg` ignore it. [`Runtime::is_hidden`] tells what it is now.
+    pub hidden: bool,
+    /// `net_ticktime`: the connection to a peer ends if the peer completes no frame for 1.25 times as long.
+    pub net_ticktime: Duration,
+    /// The time limit of each stage of a handshake (`net_setuptime`).
+    pub setup_time: Duration,
+}
+
+/// An event of the connections of a runtime.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum PeerEvent {
+    /// A peer is connected.
+    Up(PeerInfo),
+    /// A connection has ended.
+    Down {
+        /// The peer.
+        info: PeerInfo,
+        /// Why it ended.
+        reason: DownReason,
+    },
+    /// A node that dialled us was refused.
+    Refused(HandshakeFailure),
+}
+
+/// Decides whether a BEAM that dials us may be connected as a visible node.
+type Admits = dyn Fn(NodeName) -> Admission + Send + Sync;
+type Admission = Pin<Box<dyn Future<Output = bool> + Send>>;
+
+/// Whether [`Runtime::stop`] was called.
+type Stopped = bool;
+
+/// The runtime of a node: its processes and connections. Clones share it.
+#[derive(Clone)]
+pub struct Runtime(Arc<Core>, Access);
+
+/// A handle for things that the runtime owns itself.
+pub(crate) struct WeakRuntime(Weak<Core>);
+
+impl WeakRuntime {
+    pub(crate) fn upgrade(&self) -> Option<Runtime> {
+        Some(Runtime(self.0.upgrade()?, Access::All))
+    }
+}
+
+/// What a handle of the runtime may do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Access {
+    All,
+    /// Everything except [what an observer must not do](crate::node::Observer::runtime).
+    Observe,
+}
+
+struct Core {
+    settings: RuntimeSettings,
+    is_hidden: AtomicBool,
+    processes: RwLock<HashMap<(u32, u32), Arc<Entry>>>,
+    names: RwLock<Names>,
+    peers: RwLock<HashMap<Atom, Arc<Connection>>>,
+    table: Mutex<ConnectionTable>,
+    /// Locked while a connection begins or ends, so that all processes notice these changes in the same order.
+    changes: Mutex<Stopped>,
+    common: Arc<Common>,
+    spawner: OnceLock<Arc<dyn SpawnService>>,
+    admits: OnceLock<Box<Admits>>,
+    handles: Handles,
+    demand: Demand,
+    shared: Shared,
+    caller: OnceLock<Arc<Entry>>,
+    events: UnboundedSender<PeerEvent>,
+    started: Instant,
+    counters: Counters,
+    /// When the ticker last looked at all connections, in milliseconds since the start.
+    ticked: AtomicU64,
+    /// Keeps other visits of this machine from using our name, if this is the runtime of a visit.
+    claim: OnceLock<Claim>,
+    /// Set while a reader looks for an answer without sleeping, because only one may do so. Always set in visits, where none may.
+    busy: AtomicBool,
+    next_pid: AtomicU64,
+    next_reference: AtomicU64,
+    next_unlink: AtomicU64,
+}
+
+/// What all runtimes of one node share.
+#[derive(Debug)]
+struct Common {
+    /// The challenges of running handshakes.
+    challenges: Challenges,
+    /// The cookies for new handshakes.
+    cookies: RwLock<Cookies>,
+    /// The hosts of peers that are not at the host in their name.
+    hosts: RwLock<HashMap<NodeName, String>>,
+    /// See [`Runtime::use_tls`].
+    tls: OnceLock<Tls>,
+}
+
+impl Runtime {
+    /// Starts a runtime, and returns it with the events of its connections. It must be called inside a tokio runtime.
+    pub fn start(settings: RuntimeSettings) -> (Runtime, UnboundedReceiver<PeerEvent>) {
+        let common = Common {
+            challenges: Challenges::default(),
+            cookies: RwLock::new(Cookies::new(settings.cookie.clone())),
+            hosts: RwLock::default(),
+            tls: OnceLock::new(),
+        };
+        Runtime::start_with(settings, Arc::new(common))
+    }
+
+    /// Starts another runtime of the same node, under another name. Both use the same cookies, also after
+    /// [`set_cookie`](Runtime::set_cookie), and the same hosts of peers. Neither of them answers a challenge of the other. Otherwise
+    /// a peer without the cookie could connect to one of them with the answer of the other.
+    pub(crate) fn start_beside(
+        &self,
+        settings: RuntimeSettings,
+    ) -> (Runtime, UnboundedReceiver<PeerEvent>) {
+        Runtime::start_with(settings, self.0.common.clone())
+    }
+
+    fn start_with(
+        settings: RuntimeSettings,
+        common: Arc<Common>,
+    ) -> (Runtime, UnboundedReceiver<PeerEvent>) {
+        let (events, receiver) = unbounded_channel();
+        let core = Arc::new(Core {
+            is_hidden: AtomicBool::new(settings.hidden),
+            processes: RwLock::default(),
+            names: RwLock::default(),
+            peers: RwLock::default(),
+            table: Mutex::new(ConnectionTable::new(settings.name.clone())),
+            changes: Mutex::default(),
+            common,
+            spawner: OnceLock::new(),
+            admits: OnceLock::new(),
+            handles: Handles::default(),
+            demand: Demand::default(),
+            shared: Shared::default(),
+            caller: OnceLock::new(),
+            events,
+            started: Instant::now(),
+            counters: Counters::default(),
+            ticked: AtomicU64::new(0),
+            claim: OnceLock::new(),
+            busy: AtomicBool::new(false),
+            next_pid: AtomicU64::new(1),
+            next_reference: AtomicU64::new(1),
+            next_unlink: AtomicU64::new(1),
+            settings,
+        });
+        let runtime = Runtime(core, Access::All);
+        ticker::start(&runtime);
+        (runtime, receiver)
+    }
+
+    /// Returns a handle that cannot stop the runtime, end its connections, or change its settings.
+    pub(crate) fn for_observers(&self) -> Runtime {
+        Runtime(self.0.clone(), Access::Observe)
+    }
+
+    /// Returns whether this handle must not do `what`, and logs it if so.
+    fn refuses(&self, what: &str) -> bool {
+        let is_observer = self.1 == Access::Observe;
+        if is_observer {
+            log_throttled!(warn, "{what} has no effect on the runtime of an observer");
+        }
+        is_observer
+    }
+
+    /// Returns the name of this node.
+    pub fn name(&self) -> &NodeName {
+        &self.0.settings.name
+    }
+
+    /// Returns the settings with which this runtime was started.
+    pub fn settings(&self) -> &RuntimeSettings {
+        &self.0.settings
+    }
+
+    /// Returns whether this is a hidden node now. A node that was started as a visible one is
+    /// hidden while it is [beyond the limit of guests](crate::cluster::AtGuestLimit).
+    pub fn is_hidden(&self) -> bool {
+        self.0.is_hidden.load(Ordering::SeqCst)
+    }
+
+    /// Sets whether further connections are hidden.
+    pub(crate) fn set_hidden(&self, is_hidden: bool) {
+        self.0.is_hidden.store(is_hidden, Ordering::SeqCst);
+    }
+
+    /// Returns a handle that does not keep the runtime alive.
+    pub(crate) fn downgrade(&self) -> WeakRuntime {
+        WeakRuntime(Arc::downgrade(&self.0))
+    }
+
+    /// Returns the flags that a handshake offers now.
+    fn flags(&self) -> Flags {
+        if self.is_hidden() {
+            Flags::OFFERED_HIDDEN
+        } else {
+            Flags::OFFERED
+        }
+    }
+
+    /// Lets this node take part in distribution over TLS, and in no other. Only the first call counts, and only for connections that
+    /// are made afterwards.
+    pub fn use_tls(&self, tls: Tls) {
+        if !self.refuses("use_tls") {
+            let _ = self.0.common.tls.set(tls);
+        }
+    }
+
+    /// Returns the certificates of this node, if it uses TLS.
+    pub fn tls(&self) -> Option<Tls> {
+        self.0.common.tls.get().cloned()
+    }
+
+    /// Returns how long ago this runtime was started.
+    pub fn uptime(&self) -> Duration {
+        self.0.started.elapsed()
+    }
+
+    /// Returns how many clones exist.
+    #[cfg(test)]
+    pub(crate) fn holders(&self) -> usize {
+        Arc::strong_count(&self.0)
+    }
+
+    /// Returns whether [`Runtime::stop`] was called.
+    pub(crate) fn is_stopped(&self) -> bool {
+        *self.changes()
+    }
+
+    /// Sets the service that spawns processes for other nodes. Only the first call counts. Without a service, they get `notsup`.
+    pub fn serve_spawns(&self, service: Arc<dyn SpawnService>) {
+        let _ = self.0.spawner.set(service);
+    }
+
+    /// Sets the function that decides whether a BEAM which dials us is connected as a visible node. Only the first call counts.
+    pub(crate) fn admit_beams_if(
+        &self,
+        admits: impl Fn(NodeName) -> Admission + Send + Sync + 'static,
+    ) {
+        let _ = self.0.admits.set(Box::new(admits));
+    }
+
+    /// Returns whether a node with these flags may connect. Only visible BEAMs need permission: they may have stores that a guest
+    /// harms if it comes and goes. Only BEAMs offer an atom cache.
+    async fn admits(&self, peer: &NodeName, flags: Flags) -> bool {
+        let is_visible_beam = flags.contains(Flags::PUBLISHED | Flags::DIST_HDR_ATOM_CACHE);
+        match self.0.admits.get() {
+            Some(admits) if is_visible_beam => admits(peer.clone()).await,
+            _ => true,
+        }
+    }
+
+    /// Returns the connected peers, visible and hidden ones.
+    pub fn peers(&self) -> Vec<PeerInfo> {
+        let peers = self.0.peers.read().unpoisoned();
+        peers
+            .values()
+            .map(|connection| connection.info().clone())
+            .collect()
+    }
+
+    /// Returns the number of processes.
+    pub fn process_count(&self) -> usize {
+        let processes = self.0.processes.read().unpoisoned();
+        processes.len()
+    }
+
+    /// Returns whether `pid` is a process of this node that has not ended.
+    pub fn is_alive(&self, pid: &Pid) -> bool {
+        self.entry(pid).is_some()
+    }
+
+    /// Makes a new pid.
+    pub(crate) fn new_pid(&self) -> Pid {
+        let number = self.0.next_pid.fetch_add(1, Ordering::Relaxed);
+        Pid {
+            node: self.name().atom().clone(),
+            // The id has 28 bits, as in a BEAM: old tools do not support more.
+            id: (number & 0x0fff_ffff) as u32,
+            serial: (number >> 28) as u32,
+            creation: self.0.settings.creation,
+        }
+    }
+
+    /// Makes a new reference.
+    pub(crate) fn new_reference(&self) -> Reference {
+        let number = self.0.next_reference.fetch_add(1, Ordering::Relaxed);
+        Reference::new(
+            self.name().atom().clone(),
+            self.0.settings.creation,
+            // The first word has 18 bits in every release.
+            [(number & 0x3_ffff) as u32, (number >> 18) as u32, 0],
+        )
+    }
+
+    fn entry(&self, pid: &Pid) -> Option<Arc<Entry>> {
+        if pid.creation != self.0.settings.creation || pid.node != *self.name().atom() {
+            return None;
+        }
+        let processes = self.0.processes.read().unpoisoned();
+        processes.get(&(pid.id, pid.serial)).cloned()
+    }
+
+    fn add(&self, entry: &Arc<Entry>) {
+        let key = (entry.pid.id, entry.pid.serial);
+        let mut processes = self.0.processes.write().unpoisoned();
+        processes.insert(key, entry.clone());
+    }
+
+    fn forget(&self, pid: &Pid) {
+        let mut processes = self.0.processes.write().unpoisoned();
+        processes.remove(&(pid.id, pid.serial));
+        shrink::map(&mut processes);
+    }
+
+    fn entries(&self) -> Vec<Arc<Entry>> {
+        let processes = self.0.processes.read().unpoisoned();
+        processes.values().cloned().collect()
+    }
+
+    fn connection(&self, node: &Atom) -> Option<Arc<Connection>> {
+        let peers = self.0.peers.read().unpoisoned();
+        peers.get(node).cloned()
+    }
+
+    /// Returns whether `node` has all of these capabilities, or is not connected.
+    pub(crate) fn peer_can(&self, node: &Atom, flags: Flags) -> bool {
+        self.connection(node)
+            .is_none_or(|connection| connection.has(flags))
+    }
+
+    fn connections(&self) -> Vec<Arc<Connection>> {
+        let peers = self.0.peers.read().unpoisoned();
+        peers.values().cloned().collect()
+    }
+
+    fn table(&self) -> MutexGuard<'_, ConnectionTable> {
+        self.0.table.lock().unpoisoned()
+    }
+
+    fn report(&self, event: PeerEvent) {
+        // This fails while the node stops, because the receiver is dropped first.
+        let _ = self.0.events.send(event);
+    }
+}
+
+impl fmt::Debug for Runtime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Runtime")
+            .field("name", self.name())
+            .field("creation", &self.0.settings.creation)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,507 @@
+//! Connects to a peer by its name: finds its host and port, connects, and runs the handshake.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::timeout;
+
+use super::handshake_io::{HandshakeFailure, Wire, WireError};
+use super::stream::Stream;
+use super::table::{AttemptId, DialVerdict, ReachVerdict};
+use crate::NodeName;
+use crate::dist::{Connected, HandshakeError, InitiateProgress, Initiator, Local};
+use crate::epmd::{self, LookupError};
+use crate::lock::Lock;
+use crate::runtime::Runtime;
+use crate::tls::Tls;
+
+/// How long our attempt waits while the peer dials us.
+const COURTESY: Duration = Duration::from_millis(250);
+
+/// How the port of a peer is found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PeerAddress {
+    /// Ask the EPMD of its host, which listens on this port.
+    Epmd(u16),
+    /// The peer listens on this port.
+    Port(u16),
+    /// There is no EPMD, and no port was given.
+    Unknown,
+}
+
+/// Why a dial failed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum DialError {
+    /// One node has a short name and the other one a long name. Such nodes cannot connect.
+    #[error("{peer} has a {} name and we ({own}) have a {} one: all nodes of a cluster need the same form", form(.peer), form(.own))]
+    NameForm {
+        /// The node that was dialled.
+        peer: NodeName,
+        /// This node.
+        own: NodeName,
+    },
+    /// There is no EPMD, and no port was given.
+    #[error("{peer}: its port is not known; without EPMD give it as name@host=port")]
+    NoPort {
+        /// The node that was dialled.
+        peer: NodeName,
+    },
+    /// The host name was not resolved.
+    #[error("{peer}: its host name is not resolved: {error}")]
+    Unresolvable {
+        /// The node that was dialled.
+        peer: NodeName,
+        /// The error of the resolver.
+        error: String,
+    },
+    /// EPMD did not return the port.
+    #[error("{peer}: {error}")]
+    Epmd {
+        /// The node that was dialled.
+        peer: NodeName,
+        /// The address of EPMD.
+        address: SocketAddr,
+        /// What failed.
+        error: LookupError,
+    },
+    /// No TCP connection was made: the port is closed, or the host cannot be reached.
+    #[error("{peer} at {address}: no connection: {error}")]
+    Connect {
+        /// The node that was dialled.
+        peer: NodeName,
+        /// The address that was dialled.
+        address: SocketAddr,
+        /// The error of the system.
+        error: String,
+        /// Whether there was no answer within the time limit.
+        silent: bool,
+    },
+    /// The handshake failed.
+    #[error(transparent)]
+    Handshake(#[from] HandshakeFailure),
+    /// The node is connected, or another attempt is running.
+    #[error("{peer}: connected, or being connected, already")]
+    AlreadyConnected {
+        /// The node that was dialled.
+        peer: NodeName,
+    },
+    /// This node has stopped.
+    #[error("{peer}: not connected, because this node has stopped")]
+    Stopped {
+        /// The node that was to be dialled.
+        peer: NodeName,
+    },
+}
+
+fn form(name: &NodeName) -> &'static str {
+    if name.is_long() { "long" } else { "short" }
+}
+
+impl Runtime {
+    /// Connects to `peer`, and returns once it is connected.
+    ///
+    /// # Errors
+    /// See [`DialError`].
+    pub async fn dial(&self, peer: &NodeName, address: PeerAddress) -> Result<(), DialError> {
+        self.check_name_form(peer)?;
+        let verdict = self.table().dial(peer);
+        let DialVerdict::Go(id) = verdict else {
+            let peer = peer.clone();
+            return Err(DialError::AlreadyConnected { peer });
+        };
+        let attempt = Attempt::new(self, peer, id);
+        let limit = self.settings().setup_time;
+        let host = self.host_of(peer);
+        let tls = self.tls();
+        let (stream, address) = reach(peer, &host, address, limit, tls.as_ref()).await?;
+        if !self.may_shake_hands(peer, id).await {
+            let peer = peer.clone();
+            return Err(DialError::AlreadyConnected { peer });
+        }
+        let wire = Wire::new(stream, limit);
+        let dialled = self.initiate(peer, id, wire, address).await;
+        let connected = dialled.map_err(|error| HandshakeFailure {
+            address,
+            peer: Some(peer.clone()),
+            error,
+        })?;
+        if connected {
+            attempt.succeeds();
+            return Ok(());
+        }
+        let peer = peer.clone();
+        Err(DialError::AlreadyConnected { peer })
+    }
+
+    /// Returns whether the handshake of our attempt `id` may begin. Waits while `peer` dials us, as `net_kernel` does, but only
+    /// for a short time: the one that dials may have no cookie.
+    async fn may_shake_hands(&self, peer: &NodeName, id: AttemptId) -> bool {
+        let begin = Instant::now();
+        loop {
+            let patient = begin.elapsed() < COURTESY;
+            let verdict = self.table().reached(peer, id, patient);
+            match verdict {
+                ReachVerdict::Go => return true,
+                ReachVerdict::AlreadyUp => return false,
+                ReachVerdict::PeerDials => tokio::time::sleep(COURTESY / 100).await,
+            }
+        }
+    }
+
+    /// Connects to `peer` as [`Runtime::dial`] does, but succeeds also if the peer is connected already, or connects to us
+    /// meanwhile.
+    ///
+    /// # Errors
+    /// See [`DialError`].
+    pub async fn connect(&self, peer: &NodeName, address: PeerAddress) -> Result<(), DialError> {
+        let error = match self.dial(peer, address).await {
+            Ok(()) => return Ok(()),
+            Err(error) => error,
+        };
+        let other_attempt = match &error {
+            DialError::AlreadyConnected { .. } => true,
+            DialError::Handshake(failure) => failure.error == HandshakeError::Nok,
+            _ => false,
+        };
+        if other_attempt && self.comes_up(peer).await {
+            return Ok(());
+        }
+        Err(error)
+    }
+
+    /// Waits until another attempt has connected `peer`. Returns false if that takes longer than a handshake may take.
+    async fn comes_up(&self, peer: &NodeName) -> bool {
+        let up = async {
+            let mut pause = Duration::from_millis(1);
+            while self.connection(peer.atom()).is_none() {
+                tokio::time::sleep(pause).await;
+                pause = (pause * 2).min(Duration::from_millis(50));
+            }
+        };
+        timeout(self.settings().setup_time, up).await.is_ok()
+    }
+
+    /// Checks that both nodes have a short name, or both a long one. Otherwise a BEAM would never dial us
+    /// (`net_kernel:select_mod/…`), and only we could restore the connection.
+    fn check_name_form(&self, peer: &NodeName) -> Result<(), DialError> {
+        if peer.is_long() == self.name().is_long() {
+            return Ok(());
+        }
+        Err(DialError::NameForm {
+            peer: peer.clone(),
+            own: self.name().clone(),
+        })
+    }
+
+    /// Returns the addresses on which `peer` listens, as the EPMD of its host reports them.
+    ///
+    /// # Errors
+    /// Those of [`DialError`] that can occur before a connection is made.
+    pub async fn look_up(
+        &self,
+        peer: &NodeName,
+        address: PeerAddress,
+    ) -> Result<Vec<SocketAddr>, DialError> {
+        look_up(
+            peer,
+            &self.host_of(peer),
+            address,
+            self.settings().setup_time,
+        )
+        .await
+    }
+
+    /// Sets the host, a name or an address, at which this node dials `peer`. The default is the host in its name. Use this for
+    /// ports that a container publishes or a tunnel forwards.
+    pub fn look_at(&self, peer: &NodeName, host: &str) {
+        if self.refuses("look_at") {
+            return;
+        }
+        let mut hosts = self.0.common.hosts.write().unpoisoned();
+        hosts.insert(peer.clone(), host.to_owned());
+    }
+
+    fn host_of(&self, peer: &NodeName) -> String {
+        let hosts = self.0.common.hosts.read().unpoisoned();
+        let host = hosts.get(peer).map(String::as_str);
+        host.unwrap_or(peer.host()).to_owned()
+    }
+
+    /// Runs the handshake with a peer that we dialled, and hands its stream to the runtime. Returns false if another attempt
+    /// was faster.
+    async fn initiate(
+        &self,
+        peer: &NodeName,
+        id: AttemptId,
+        mut wire: Wire,
+        address: SocketAddr,
+    ) -> Result<bool, HandshakeError> {
+        let challenge = self.0.common.challenges.pose();
+        let local = Local {
+            cookie: self.cookie_for(peer),
+            ..self.local()
+        };
+        let (mut machine, first) = Initiator::new(local, peer.clone(), challenge.number());
+        // A peer that says that it is connected to us refers to a connection that we have lost: we dial only nodes to which we
+        // are not connected, and no other node has our name.
+        let dead = || !self.table().is_up(peer);
+        let is_ours = |challenge| self.0.common.challenges.contains(challenge);
+        let Some(connected) = shake(&mut machine, &first, &mut wire, dead, is_ours).await? else {
+            return Ok(false);
+        };
+        let (stream, rest) = wire.into_parts();
+        Ok(self.connected(id, connected, stream, rest, address, true))
+    }
+
+    /// Returns what our side of a handshake says about this node.
+    pub(super) fn local(&self) -> Local {
+        let settings = self.settings();
+        Local {
+            name: settings.name.clone(),
+            creation: settings.creation,
+            flags: self.flags(),
+            cookie: self.cookie(),
+        }
+    }
+
+    /// Returns the error for a peer that did not answer at `stage` in time.
+    pub(super) fn silent(&self, stage: crate::dist::Stage) -> HandshakeError {
+        let limit: Duration = self.settings().setup_time;
+        HandshakeError::Silent { stage, limit }
+    }
+}
+
+/// Finds `peer` at `host` and connects to it, over TLS if there is `tls`. `limit` is the time limit of each step.
+#[doc(hidden)]
+pub async fn reach(
+    peer: &NodeName,
+    host: &str,
+    address: PeerAddress,
+    limit: Duration,
+    tls: Option<&Tls>,
+) -> Result<(Stream, SocketAddr), DialError> {
+    let addresses = look_up(peer, host, address, limit).await?;
+    connect(peer, &addresses, limit, tls).await
+}
+
+async fn look_up(
+    peer: &NodeName,
+    host: &str,
+    address: PeerAddress,
+    limit: Duration,
+) -> Result<Vec<SocketAddr>, DialError> {
+    let (asked, known) = match address {
+        PeerAddress::Epmd(port) => (port, None),
+        PeerAddress::Port(port) => (port, Some(port)),
+        PeerAddress::Unknown => {
+            let peer = peer.clone();
+            return Err(DialError::NoPort { peer });
+        }
+    };
+    let hosts = match resolve_host(host, asked, limit).await {
+        Ok(hosts) => hosts,
+        // It may be the name of this host, which the resolver does not know.
+        Err(_) if is_this_host(host) => loopback(asked),
+        Err(error) => return Err(unresolvable(peer, &error)),
+    };
+    if known.is_some() {
+        return Ok(hosts);
+    }
+    let mut failure = None;
+    for &address in &hosts {
+        match epmd::lookup(address, peer.name(), limit).await {
+            Ok(node) => {
+                // EPMD does not tell whether the node listens on IPv4 or on IPv6. Other addresses may be those of other machines.
+                let is_ipv6 = address.is_ipv6();
+                let others = hosts.iter().filter(|other| other.is_ipv6() != is_ipv6);
+                let ips = std::iter::once(&address).chain(others).map(SocketAddr::ip);
+                return Ok(ips.map(|ip| SocketAddr::new(ip, node.port)).collect());
+            }
+            Err(error) => {
+                let peer = peer.clone();
+                failure.get_or_insert(DialError::Epmd {
+                    peer,
+                    address,
+                    error,
+                });
+            }
+        }
+    }
+    Err(failure.unwrap_or_else(|| unresolvable(peer, "it has no address")))
+}
+
+/// Returns the addresses of the host of `peer`, IPv4 first, each with `port`.
+#[doc(hidden)]
+pub async fn resolve(
+    peer: &NodeName,
+    port: u16,
+    limit: Duration,
+) -> Result<Vec<SocketAddr>, DialError> {
+    let resolved = resolve_host(peer.host(), port, limit).await;
+    resolved.map_err(|error| unresolvable(peer, &error))
+}
+
+async fn resolve_host(host: &str, port: u16, limit: Duration) -> Result<Vec<SocketAddr>, String> {
+    let host = host.trim_matches(['[', ']']);
+    if host == "localhost" {
+        // Every resolver returns these (RFC 6761, 6.3), and asking one takes a thread.
+        return Ok(loopback(port));
+    }
+    let mut addresses: Vec<SocketAddr> = match timeout(limit, lookup_host((host, port))).await {
+        Ok(Ok(addresses)) => addresses.collect(),
+        Ok(Err(error)) => return Err(error.to_string()),
+        Err(_) => return Err("the resolver did not answer in time".to_owned()),
+    };
+    if addresses.is_empty() {
+        return Err("it has no address".to_owned());
+    }
+    // By default, a BEAM listens on IPv4.
+    addresses.sort_by_key(SocketAddr::is_ipv6);
+    Ok(addresses)
+}
+
+fn loopback(port: u16) -> Vec<SocketAddr> {
+    let loopback = [
+        IpAddr::from(Ipv4Addr::LOCALHOST),
+        Ipv6Addr::LOCALHOST.into(),
+    ];
+    loopback.map(|ip| SocketAddr::new(ip, port)).to_vec()
+}
+
+/// Returns whether `host` is the name of this machine, with or without its domain.
+fn is_this_host(host: &str) -> bool {
+    let own = hostname::get().unwrap_or_default();
+    let own = own.to_string_lossy();
+    let short = own.split('.').next().unwrap_or_default();
+    !host.is_empty() && [&*own, short].contains(&host)
+}
+
+/// Connects to the first of `addresses` that accepts the connection.
+pub(super) async fn connect(
+    peer: &NodeName,
+    addresses: &[SocketAddr],
+    limit: Duration,
+    tls: Option<&Tls>,
+) -> Result<(Stream, SocketAddr), DialError> {
+    let mut failure = None;
+    for address in addresses {
+        let (error, silent) = match timeout(limit, TcpStream::connect(*address)).await {
+            Ok(Ok(socket)) => {
+                let stream = Stream::dialled(socket, tls, peer.host(), limit).await;
+                let stream = stream.map_err(|error| HandshakeFailure {
+                    address: *address,
+                    peer: Some(peer.clone()),
+                    error,
+                });
+                return Ok((stream?, *address));
+            }
+            Ok(Err(error)) => {
+                let silent = error.kind() == io::ErrorKind::TimedOut;
+                (error.to_string(), silent)
+            }
+            Err(_) => (format!("nobody answered within {limit:?}"), true),
+        };
+        failure.get_or_insert(DialError::Connect {
+            peer: peer.clone(),
+            address: *address,
+            error,
+            silent,
+        });
+    }
+    Err(failure.unwrap_or_else(|| unresolvable(peer, "it has no address")))
+}
+
+/// Runs the handshake of the node that dials, beginning with the message `first`. If the peer answers that it is connected to
+/// us already, `dead` says whether that connection is dead; if it is not, the result is `None`. `is_ours` recognises challenges
+/// that we have sent ourselves.
+pub(super) async fn shake(
+    machine: &mut Initiator,
+    first: &[u8],
+    wire: &mut Wire,
+    dead: impl Fn() -> bool,
+    is_ours: impl Fn(u32) -> bool,
+) -> Result<Option<Connected>, HandshakeError> {
+    let limit = wire.limit();
+    let failed = |machine: &Initiator, error| match error {
+        WireError::Closed => machine.closed(),
+        WireError::Silent => HandshakeError::Silent {
+            stage: machine.stage(),
+            limit,
+        },
+        WireError::Garbage(bytes) => HandshakeError::garbage(&bytes),
+        WireError::Tls(error) => HandshakeError::NoTls(error),
+    };
+    let sent = wire.send(first).await;
+    sent.map_err(|error| failed(machine, error))?;
+    loop {
+        let message = wire.receive().await;
+        let message = message.map_err(|error| failed(machine, error))?;
+        match machine.receive(&message)? {
+            InitiateProgress::Wait => {}
+            InitiateProgress::Send(reply) => {
+                if machine.challenged().is_some_and(&is_ours) {
+                    return Err(HandshakeError::OwnChallenge);
+                }
+                let sent = wire.send(&reply).await;
+                sent.map_err(|error| failed(machine, error))?;
+            }
+            InitiateProgress::Alive => {
+                let dead = dead();
+                let sent = wire.send(&machine.alive(dead)).await;
+                sent.map_err(|error| failed(machine, error))?;
+                if !dead {
+                    return Ok(None);
+                }
+            }
+            InitiateProgress::Done(connected) => return Ok(Some(connected)),
+        }
+    }
+}
+
+fn unresolvable(peer: &NodeName, error: &str) -> DialError {
+    DialError::Unresolvable {
+        peer: peer.clone(),
+        error: error.to_owned(),
+    }
+}
+
+/// An attempt in the connection table. Dropping it removes it from there, unless it has succeeded.
+pub(super) struct Attempt<'a> {
+    runtime: &'a Runtime,
+    peer: NodeName,
+    id: AttemptId,
+    failed: bool,
+}
+
+impl<'a> Attempt<'a> {
+    pub(super) fn new(runtime: &'a Runtime, peer: &NodeName, id: AttemptId) -> Attempt<'a> {
+        Attempt {
+            runtime,
+            peer: peer.clone(),
+            id,
+            failed: true,
+        }
+    }
+
+    /// Notes that the peer has proven that it knows the cookie. Returns false if another attempt takes precedence.
+    pub(super) fn is_authenticated(&self) -> bool {
+        self.runtime.table().authenticated(&self.peer, self.id)
+    }
+
+    /// Leaves the entry in the table, because it stands for a connection now.
+    pub(super) fn succeeds(mut self) -> AttemptId {
+        self.failed = false;
+        self.id
+    }
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        if self.failed {
+            self.runtime.table().ended(&self.peer, self.id);
+        }
+    }
+}

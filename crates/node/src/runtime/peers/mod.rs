@@ -1,0 +1,42 @@
+//! Connections to peers: dialling and accepting, the handshake, reading and writing, and ticks.
+
+mod accept;
+mod batch;
+mod begin;
+mod challenges;
+mod connection;
+mod cores;
+mod dial;
+mod handshake_io;
+mod leftovers;
+mod lifetime;
+mod outbox;
+mod reader;
+mod renewal;
+#[cfg(feature = "tls")]
+mod secure;
+mod stream;
+mod table;
+pub(super) mod ticker;
+mod visit;
+mod visit_name;
+
+pub use accept::Listener;
+pub(super) use challenges::Challenges;
+pub(super) use connection::Connection;
+pub use connection::{DownReason, PeerInfo};
+pub use dial::{DialError, PeerAddress};
+#[doc(hidden)]
+pub use dial::{reach, resolve};
+pub use handshake_io::HandshakeFailure;
+pub(super) use outbox::Refused;
+#[doc(hidden)]
+pub use outbox::When;
+#[doc(hidden)]
+pub use stream::Stream;
+#[doc(hidden)]
+pub use table::ConnectionTable;
+#[cfg(test)]
+pub(crate) use table::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
+pub use visit::VisitSettings;
+pub(super) use visit_name::Claim;

@@ -1,0 +1,230 @@
+//! Encodes the signals for a peer and adds them to its outbox, large ones in fragments.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::dist::{
+    Control, FRAGMENT_SIZE, Flags, Framing, Outgoing, encode_in_pieces, fragments_of,
+};
+use crate::log;
+use crate::runtime::SendError;
+use crate::runtime::peers::{Connection, Refused, When};
+use crate::term::{Encode, Pid, Pieces, SerializeError, has_written_record};
+
+thread_local! {
+    /// Signals are encoded here before they are added to an outbox, so that its lock is held only for a short time.
+    static SCRATCH: RefCell<Pieces> = RefCell::default();
+}
+
+/// A buffer with more capacity is not kept.
+const SCRATCH_KEPT: usize = 2 * FRAGMENT_SIZE;
+
+/// A control message, and its payload if it has one.
+type Signal<'a> = (&'a Control, Option<&'a dyn Encode>);
+
+impl Connection {
+    /// Sends a signal without waiting for room: for the node's own answers. It is dropped if the connection has ended.
+    pub(in crate::runtime) fn signal(&self, control: &Control, payload: Option<&dyn Encode>) {
+        let sent = self.with_frames(&[(control, payload)], |frame| self.push(frame, When::Soon));
+        let sent = match sent {
+            Ok(Encoded::Sent(_) | Encoded::Nothing) => return,
+            Ok(Encoded::Large(frame)) => {
+                let mut pieces = self.pieces(frame);
+                let result = pieces.try_for_each(|(head, body)| self.push_piece(&head, body));
+                result.map_err(|_| self.gone())
+            }
+            Err(error) => Err(error),
+        };
+        if let Err(error) = sent {
+            log!(debug, peer = %self.info().name, %error, "a signal was not sent");
+        }
+    }
+
+    /// Sends a small signal together with the next one, or within a second.
+    pub(super) fn signal_later(&self, control: &Control) {
+        // If the connection has ended, the signal is not needed.
+        let _ = self.with_frames(&[(control, None)], |frame| self.push(frame, When::Later));
+    }
+
+    /// Sends a signal of a process. Waits while the outbox is full. A large signal is sent in fragments, so that small signals of
+    /// other processes can be sent between them.
+    pub(super) async fn signal_with_room(
+        self: &Arc<Self>,
+        control: &Control,
+        payload: Option<&dyn Encode>,
+        when: When,
+    ) -> Result<(), SendError> {
+        self.signals_with_room(&[(control, payload)], when).await
+    }
+
+    /// Sends a monitor and a message in one write, and at once, because a caller waits for the answer.
+    pub(super) async fn call_with_room(
+        self: &Arc<Self>,
+        monitor: &Control,
+        message: &Control,
+        payload: &dyn Encode,
+    ) -> Result<(), SendError> {
+        let both = [(monitor, None), (message, Some(payload))];
+        self.signals_with_room(&both, When::Now).await
+    }
+
+    async fn signals_with_room(
+        self: &Arc<Self>,
+        signals: &[Signal<'_>],
+        when: When,
+    ) -> Result<(), SendError> {
+        let sender = signals.last().and_then(|(control, _)| control.sender());
+        self.leftovers().none_of(sender).await;
+        let frame = loop {
+            let sent = self.with_frames(signals, |frames| self.push_in_room(frames, when))?;
+            match sent {
+                Encoded::Sent(Err(Refused::Full)) => self.room().await.map_err(|_| self.gone())?,
+                Encoded::Sent(result) => return result.map_err(|_| self.gone()),
+                Encoded::Nothing => return Ok(()),
+                Encoded::Large(frame) => break frame,
+            }
+        };
+        if let [before @ .., (control, payload)] = signals
+            && !before.is_empty()
+        {
+            // Only a single signal may be sent in fragments, so send the others before.
+            for (control, payload) in before {
+                self.signal(control, *payload);
+            }
+            let last = [(*control, *payload)];
+            return Box::pin(self.signals_with_room(&last, when)).await;
+        }
+        let mut rest = Rest {
+            connection: self.clone(),
+            sender: sender.filter(|sender| self.keeps_order_of(sender)).cloned(),
+            pieces: Some(Box::new(self.pieces(frame))),
+        };
+        rest.send().await
+    }
+
+    /// Cuts a large frame into fragments, if the peer accepts fragments.
+    fn pieces(&self, frame: Vec<Bytes>) -> impl Iterator<Item = Fragment> + use<> {
+        let length: usize = frame.iter().map(Bytes::len).sum();
+        let (whole, cut) = match self.framing() {
+            Framing::Header if length > FRAGMENT_SIZE => {
+                let size = self.fragment_size();
+                (None, Some(fragments_of(size, frame, self.next_sequence())))
+            }
+            _ => (Some((Vec::new(), frame)), None),
+        };
+        whole.into_iter().chain(cut.into_iter().flatten())
+    }
+
+    fn gone(&self) -> SendError {
+        SendError::NotConnected(self.info().name.atom().clone())
+    }
+
+    /// Encodes signals and passes them to `send`, unless they are so large that they must be sent in pieces.
+    fn with_frames<T>(
+        &self,
+        signals: &[Signal<'_>],
+        send: impl FnOnce(&[u8]) -> T,
+    ) -> Result<Encoded<T>, SendError> {
+        SCRATCH.with_borrow_mut(|scratch| {
+            scratch.clear();
+            // This call resets the flag, which earlier signals may have set.
+            has_written_record();
+            for (control, payload) in signals {
+                let framing = self.framing();
+                match control.towards(self.info().flags, *payload)? {
+                    Outgoing::Same => encode_in_pieces(framing, control, *payload, scratch)?,
+                    Outgoing::Older(older) => {
+                        let payload = payload.filter(|_| older.has_payload());
+                        encode_in_pieces(framing, &older, payload, scratch)?;
+                    }
+                    Outgoing::Nothing => {}
+                }
+            }
+            if scratch.len() == 0 {
+                return Ok(Encoded::Nothing);
+            }
+            if has_written_record() && !self.has(Flags::NATIVE_RECORDS) {
+                let peer = self.info().name.atom().clone();
+                return Err(SerializeError::Record(peer).into());
+            }
+            // A signal with a shared binary counts as large, too, even if it needs no fragments.
+            if scratch.len() > scratch.buffer().len().min(FRAGMENT_SIZE) {
+                return Ok(Encoded::Large(scratch.take()));
+            }
+            let sent = send(scratch.buffer());
+            if scratch.buffer().capacity() > SCRATCH_KEPT {
+                *scratch = Pieces::default();
+            }
+            Ok(Encoded::Sent(sent))
+        })
+    }
+}
+
+/// What became of encoded signals.
+enum Encoded<T> {
+    /// They were passed on, with this result.
+    Sent(T),
+    /// The peer knows none of these signals, so there is nothing to send.
+    Nothing,
+    /// They are too large, and must be sent in pieces.
+    Large(Vec<Bytes>),
+}
+
+/// The head of a fragment, and its body, which shares its memory with the message.
+type Fragment = (Vec<u8>, Vec<Bytes>);
+
+/// The fragments of a large signal that are not sent yet. Dropping this lets another task send them.
+struct Rest {
+    connection: Arc<Connection>,
+    /// The process whose next signal must wait until these fragments are sent.
+    sender: Option<Pid>,
+    pieces: Option<Box<dyn Iterator<Item = Fragment> + Send>>,
+}
+
+impl Rest {
+    async fn send(&mut self) -> Result<(), SendError> {
+        let sent = self.send_all().await;
+        self.pieces = None;
+        sent.map_err(|_| self.connection.gone())
+    }
+
+    async fn send_all(&mut self) -> Result<(), Refused> {
+        while let Some(pieces) = &mut self.pieces {
+            self.connection.room().await?;
+            match pieces.next() {
+                Some((head, body)) => self.connection.push_piece(&head, body)?,
+                None => break,
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Rest {
+    /// Sends the other fragments if the sender has given up, or has ended ([`Connection::leftovers`]).
+    fn drop(&mut self) {
+        let Some(pieces) = self.pieces.take() else {
+            return;
+        };
+        let (connection, sender) = (self.connection.clone(), self.sender.take());
+        if let Ok(tokio) = tokio::runtime::Handle::try_current() {
+            if let Some(sender) = &sender {
+                connection.leftovers().begun(sender);
+            }
+            tokio.spawn(async move {
+                let mut rest = Rest {
+                    connection: connection.clone(),
+                    sender: None,
+                    pieces: Some(pieces),
+                };
+                // This fails only if the connection ends, and then they are not needed.
+                let _ = rest.send().await;
+                if let Some(sender) = &sender {
+                    connection.leftovers().ended(sender);
+                }
+            });
+        }
+    }
+}

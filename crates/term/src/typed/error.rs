@@ -1,0 +1,192 @@
+//! What can be wrong with a value that should be a term, and with a term that should be a value.
+
+use std::fmt::{self, Write};
+
+use serde::de::{Expected, Unexpected};
+
+use crate::{DecodeError, Fault, Term};
+
+/// Bytes that are not a term, or not the term that a Rust type expects.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeserializeError {
+    /// Where, counted from the begin of the input: of what was read when the fault was found, the begin.
+    pub offset: usize,
+    /// Where, by keys and places in lists and tuples, as `users[3].name`; empty when it is the whole.
+    pub path: String,
+    /// What is wrong there.
+    pub fault: DeserializeFault,
+}
+
+/// What is wrong with a term that should be a value.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum DeserializeFault {
+    /// The bytes are not a term.
+    #[error(transparent)]
+    Bytes(#[from] Fault),
+    /// The term is nested more deeply than a typed value may be; a field that is a `Term` may hold any depth.
+    #[error("the term is nested more than {} levels deep", super::DEEPEST)]
+    Depth,
+    /// The tail of a list is not a list.
+    #[error("the list is improper")]
+    Improper,
+    /// The term is another one than is wanted: what came and what is wanted, as serde says it.
+    #[error("{0}")]
+    Mismatch(Box<str>),
+}
+
+/// Not known yet where; the reader fills it in when the error passes by.
+const NOWHERE: usize = usize::MAX;
+
+/// The error inside the readers. They return it at every step, so it is only as large as a pointer.
+#[derive(Debug)]
+pub(super) struct Failed(Box<DeserializeError>);
+
+impl Failed {
+    #[cold]
+    pub(super) fn new(offset: usize, fault: DeserializeFault) -> Failed {
+        Failed(Box::new(DeserializeError {
+            offset,
+            path: String::new(),
+            fault,
+        }))
+    }
+
+    /// Says that it was somewhere else.
+    pub(super) fn moved(mut self, offset: usize) -> Failed {
+        self.0.offset = offset;
+        self
+    }
+
+    /// Says where it was, unless that is known.
+    #[cold]
+    pub(super) fn at(mut self, offset: usize) -> Failed {
+        if self.0.offset == NOWHERE {
+            self.0.offset = offset;
+        }
+        self
+    }
+
+    /// Says that it was the value of a key.
+    #[cold]
+    pub(super) fn under_key(mut self, key: &str) -> Failed {
+        let dot = if self.0.path.is_empty() || self.0.path.starts_with('[') {
+            ""
+        } else {
+            "."
+        };
+        self.0.path = format!("{key}{dot}{}", self.0.path);
+        self
+    }
+
+    /// Says that it was an element.
+    #[cold]
+    pub(super) fn under_index(mut self, index: u64) -> Failed {
+        let dot = if self.0.path.is_empty() || self.0.path.starts_with('[') {
+            ""
+        } else {
+            "."
+        };
+        self.0.path = format!("[{index}]{dot}{}", self.0.path);
+        self
+    }
+}
+
+impl From<DecodeError> for Failed {
+    #[cold]
+    fn from(error: DecodeError) -> Failed {
+        Failed::new(error.offset, error.fault.into())
+    }
+}
+
+impl From<DecodeError> for DeserializeError {
+    fn from(error: DecodeError) -> DeserializeError {
+        Failed::from(error).into()
+    }
+}
+
+impl From<Failed> for DeserializeError {
+    fn from(failed: Failed) -> DeserializeError {
+        *failed.0
+    }
+}
+
+impl fmt::Display for Failed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl std::error::Error for Failed {}
+
+impl serde::de::Error for Failed {
+    #[cold]
+    fn custom<T: fmt::Display>(message: T) -> Failed {
+        let message = message.to_string().into();
+        Failed::new(NOWHERE, DeserializeFault::Mismatch(message))
+    }
+
+    #[cold]
+    fn invalid_type(found: Unexpected<'_>, wanted: &dyn Expected) -> Failed {
+        let found = without_text(found);
+        Failed::custom(format_args!("invalid type: {found}, expected {wanted}"))
+    }
+
+    #[cold]
+    fn invalid_value(found: Unexpected<'_>, wanted: &dyn Expected) -> Failed {
+        let found = without_text(found);
+        Failed::custom(format_args!("invalid value: {found}, expected {wanted}"))
+    }
+}
+
+/// A peer's text has no place in a log.
+fn without_text(found: Unexpected<'_>) -> Unexpected<'_> {
+    match found {
+        Unexpected::Str(_) => Unexpected::Other("a string"),
+        found => found,
+    }
+}
+
+/// What a term is, for the same reason without what is in it. An atom is short, and a name.
+pub(super) struct Kind<'a>(pub(super) &'a Term);
+
+impl fmt::Display for Kind<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.0 {
+            Term::Atom(atom) => return write!(f, "the atom {:?}", atom.as_str()),
+            Term::Int(_) | Term::Big(_) => "an integer",
+            Term::Float(_) => "a float",
+            Term::Ref(_) => "a reference",
+            Term::Fun(_) | Term::Export(_) => "a fun",
+            Term::Port(_) => "a port",
+            Term::Pid(_) => "a pid",
+            Term::Record(_) => "a record",
+            Term::Tuple(_) => "a tuple",
+            Term::Map(_) => "a map",
+            Term::List(_) | Term::Improper(_) => "a list",
+            Term::Binary(_) => "a binary",
+            Term::Bits(_) => "a bitstring",
+        })
+    }
+}
+
+impl fmt::Display for DeserializeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, ", self.fault)?;
+        if !self.path.is_empty() {
+            f.write_str("in ")?;
+            // Keys are a stranger's text, and this may go to a log.
+            for letter in self.path.chars() {
+                if letter.is_control() {
+                    write!(f, "{}", letter.escape_default())?
+                } else {
+                    f.write_char(letter)?
+                }
+            }
+            f.write_str(" ")?;
+        }
+        write!(f, "at byte {}", self.offset)
+    }
+}
+
+impl std::error::Error for DeserializeError {}

@@ -1,0 +1,226 @@
+//! Receives and sends the heartbeats of the Gossip strategy, at one group or at several.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::sync::Mutex;
+use std::time::Instant;
+
+use futures_util::future::select_all;
+
+use super::group::{GroupSocket, Reach};
+use super::joining::Watch;
+use super::notice::{GossipError, Notice, SendError};
+use super::pace::{Pace, REST};
+use super::reckon::is_of_reckon_db;
+use super::{Codec, Gossip, MAX_PACKET, Verdict};
+use crate::lock::Lock;
+
+/// The most datagrams that [`GossipSocket::try_next`] passes over, so that a flood of them does
+/// not hold up its caller.
+const PASSED_OVER: usize = 64;
+
+/// A datagram that came in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Received {
+    /// Where it came from.
+    pub from: SocketAddr,
+    /// What it is.
+    pub verdict: Verdict,
+}
+
+/// Receives and sends heartbeats.
+#[derive(Debug)]
+pub struct GossipSocket {
+    first: GroupSocket,
+    /// Those of further groups, on the same port.
+    others: Vec<GroupSocket>,
+    /// Watches whether other sockets of the host hear the groups, if there are several groups.
+    watch: Mutex<Watch>,
+    pace: Mutex<Pace>,
+}
+
+impl GossipSocket {
+    /// Opens the socket as libcluster does, and joins the group where libcluster does. Needs no network: what
+    /// is missing now comes with a later [`GossipSocket::refresh`]. With port 0 the system picks the port.
+    pub fn open(settings: &Gossip) -> Result<GossipSocket, GossipError> {
+        let socket = GroupSocket::open(settings, Reach::Libcluster)?;
+        Ok(GossipSocket::of(socket, Vec::new()))
+    }
+
+    /// The same, but it also sends and receives at each of the addresses `also`, for a cluster that may use any of them.
+    ///
+    /// If a BEAM of this host uses the port, no group is joined. At most one of the groups is that of the cluster, and Linux would
+    /// deliver the heartbeats of the others to the BEAM, too, which would dial their senders. The groups that the BEAMs have joined
+    /// are received anyway.
+    pub fn open_with(settings: &Gossip, also: &[Ipv4Addr]) -> Result<GossipSocket, GossipError> {
+        let others = also.iter().filter(|to| **to != settings.multicast_addr);
+        let others: Vec<Ipv4Addr> = others.copied().collect();
+        if others.is_empty() {
+            return GossipSocket::open(settings);
+        }
+        let mut watch = Watch::default();
+        let groups = watch.look(settings.port);
+        let open = |settings: &Gossip| {
+            let joining = groups.joining(settings.multicast_addr);
+            GroupSocket::open(settings, Reach::Careful(joining))
+        };
+        let first = open(settings)?;
+        let settings = settings.clone().port(first.port());
+        let others = others.into_iter();
+        let others = others.map(|to| open(&settings.clone().multicast_addr(to)));
+        let others = others.collect::<Result<_, _>>()?;
+        Ok(GossipSocket {
+            watch: Mutex::new(watch),
+            ..GossipSocket::of(first, others)
+        })
+    }
+
+    /// The same as [`GossipSocket::open`], but it joins the group on every interface. Use it only if no BEAM of this host uses the
+    /// port, because the BEAM would receive the same heartbeats.
+    #[doc(hidden)]
+    pub fn open_everywhere(settings: &Gossip) -> Result<GossipSocket, GossipError> {
+        let socket = GroupSocket::open(settings, Reach::Everywhere)?;
+        Ok(GossipSocket::of(socket, Vec::new()))
+    }
+
+    fn of(first: GroupSocket, others: Vec<GroupSocket>) -> GossipSocket {
+        GossipSocket {
+            first,
+            others,
+            watch: Mutex::default(),
+            pace: Mutex::new(Pace::new(Instant::now())),
+        }
+    }
+
+    fn groups(&self) -> impl Iterator<Item = &GroupSocket> {
+        std::iter::once(&self.first).chain(&self.others)
+    }
+
+    /// The port that is heard and sent to.
+    pub fn port(&self) -> u16 {
+        self.first.port()
+    }
+
+    /// Sends a heartbeat to the group or broadcast address. With several, it fails only if none of them can be reached.
+    pub fn send(&self, packet: &[u8]) -> Result<(), SendError> {
+        let first = self.first.send(packet);
+        let others = self.others.iter().map(|group| group.send(packet));
+        others.fold(first, |sent, other| {
+            sent.or_else(|error| other.map_err(|_| error))
+        })
+    }
+
+    /// Waits for the next datagram and puts it into `buffer`, cut off at its end. May be dropped while it waits.
+    /// Datagrams that come by the hundred are read in batches, 20 ms apart; those beyond what the kernel holds for
+    /// us in that time, some 250, are lost, as heartbeats may be.
+    ///
+    /// # Panics
+    /// Outside a Tokio runtime with I/O and time.
+    pub async fn receive(&self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
+        // A flood must not keep the calling task from its other work.
+        tokio::task::coop::consume_budget().await;
+        loop {
+            if let Some(done) = self.try_receive(buffer) {
+                return done;
+            }
+            let rest = self.with_pace(|pace| pace.is_to_rest(Instant::now()));
+            if rest {
+                tokio::time::sleep(REST).await;
+            } else {
+                self.wait().await?;
+            }
+        }
+    }
+
+    /// What is there already.
+    fn try_receive(&self, buffer: &mut [u8]) -> Option<io::Result<(usize, SocketAddr)>> {
+        for socket in self.groups().flat_map(GroupSocket::receivers) {
+            match socket.recv_from(buffer) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                done => {
+                    self.with_pace(Pace::read);
+                    return Some(done);
+                }
+            }
+        }
+        None
+    }
+
+    /// Waits until a datagram is there. The runtime watches the sockets, by handles of their own, for no longer than
+    /// that: a watched socket wakes it for each datagram, wanted or not.
+    async fn wait(&self) -> io::Result<()> {
+        let watched = |socket: &UdpSocket| tokio::net::UdpSocket::from_std(socket.try_clone()?);
+        let receivers = self.groups().flat_map(GroupSocket::receivers).map(watched);
+        let receivers = receivers.collect::<io::Result<Vec<_>>>()?;
+        let (done, ..) = select_all(
+            receivers
+                .iter()
+                .map(|receiver| Box::pin(receiver.readable())),
+        )
+        .await;
+        done
+    }
+
+    fn with_pace<T>(&self, work: impl FnOnce(&mut Pace) -> T) -> T {
+        work(&mut self.pace.lock().unpoisoned())
+    }
+
+    /// Waits for the next datagram and decodes it. May be dropped while it waits. The socket stays usable after an error: wait a
+    /// little and call again.
+    ///
+    /// Passes over the datagrams of ReckonDB, which has a gossip of its own on the same port.
+    /// Also passes over empty ones, by which the doctor tests whether its host receives gossip.
+    pub async fn next(&self, codec: &Codec) -> io::Result<Received> {
+        let mut buffer = [0; MAX_PACKET + 1];
+        loop {
+            let received = self.receive(&mut buffer).await?;
+            if let Some(received) = judged(codec, &buffer, received) {
+                return Ok(received);
+            }
+        }
+    }
+
+    /// As [`GossipSocket::next`], but `None` where it would wait.
+    pub fn try_next(&self, codec: &Codec) -> Option<io::Result<Received>> {
+        let mut buffer = [0; MAX_PACKET + 1];
+        for _ in 0..PASSED_OVER {
+            match self.try_receive(&mut buffer)? {
+                Ok(received) => {
+                    if let Some(received) = judged(codec, &buffer, received) {
+                        return Some(Ok(received));
+                    }
+                }
+                Err(error) => return Some(Err(error)),
+            }
+        }
+        None
+    }
+
+    /// Looks at the host's interfaces, joins the group on new ones and leaves it on those that are gone. Call it
+    /// once after [`GossipSocket::open`] and every few seconds from then on. Tells what changed, each thing once.
+    pub fn refresh(&self) -> Vec<Notice> {
+        if !self.others.is_empty() {
+            let mut watch = self.watch.lock().unpoisoned();
+            let groups = watch.look(self.port());
+            for group in self.groups() {
+                group.join_if(groups.joining(group.address()));
+            }
+        }
+        let mut notices = self.first.refresh();
+        for notice in self.others.iter().flat_map(GroupSocket::refresh) {
+            if !notices.contains(&notice) {
+                notices.push(notice);
+            }
+        }
+        notices
+    }
+}
+
+/// What the first `length` bytes of `buffer` are. `None` if they are ReckonDB's, or empty.
+fn judged(codec: &Codec, buffer: &[u8], (length, from): (usize, SocketAddr)) -> Option<Received> {
+    let packet = &buffer[..length];
+    (!packet.is_empty() && !is_of_reckon_db(packet)).then(|| Received {
+        from,
+        verdict: codec.decode(packet),
+    })
+}

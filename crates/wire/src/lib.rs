@@ -1,0 +1,28 @@
+//! The wire protocols of beamlink: Erlang distribution, its TLS, EPMD, and libcluster's Gossip.
+//!
+//! Programs depend on the crate `beamlink`, which re-exports these modules. Items that the
+//! documentation hides serve beamlink's other crates, and may change in any release.
+
+pub mod dist;
+pub mod epmd;
+pub mod gossip;
+mod secret;
+pub mod throttle;
+pub mod tls;
+
+#[doc(hidden)]
+pub mod encoding;
+#[doc(hidden)]
+pub mod lock;
+#[doc(hidden)]
+pub mod log;
+#[doc(hidden)]
+pub mod name;
+#[doc(hidden)]
+pub mod proc_net;
+
+use beamlink_term as term;
+
+#[doc(inline)]
+pub use name::{NodeName, NodeNameError};
+pub use secret::{Cookie, GossipSecret};

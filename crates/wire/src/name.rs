@@ -1,0 +1,151 @@
+//! Node names: `name@host`, short and long.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Serialize, Serializer};
+
+use crate::term::{Atom, Term};
+
+/// Why a text is not a node name.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NodeNameError {
+    /// There must be exactly one `@`.
+    #[error("node name {0:?} must have exactly one '@', as in name@host")]
+    At(String),
+    /// Both sides of the `@` must be there.
+    #[error("node name {0:?} needs a name before and a host after the '@'")]
+    Empty(String),
+    /// Longer than an atom may be.
+    #[error("node name of {0} characters: at most 255 are possible")]
+    TooLong(usize),
+    /// It has a character that no BEAM accepts there.
+    #[error(
+        "node name {0:?}: only 0-9, A-Z, a-z, '_' and '-' can stand before the '@', and no spaces behind it"
+    )]
+    Character(String),
+}
+
+/// The full name of a node, `name@host`: exactly one `@`, and both parts non-empty. Before the `@` stand letters and digits of
+/// ASCII, `_` and `-`: a BEAM neither connects to a node with another name nor lets it connect.
+///
+/// ```
+/// use beamlink::NodeName;
+/// let node: NodeName = "ex_esdb@node0".parse().unwrap();
+/// assert_eq!((node.name(), node.host()), ("ex_esdb", "node0"));
+/// assert!(!node.is_long());
+/// assert!("nohost@".parse::<NodeName>().is_err());
+/// assert!("my.app@node0".parse::<NodeName>().is_err());
+/// ```
+#[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct NodeName(Atom);
+
+impl NodeName {
+    /// Returns the node names in a list of atoms, such as `erlang:nodes/0` returns. Leaves out everything else.
+    #[doc(hidden)]
+    pub fn all_in(list: &Term) -> Vec<NodeName> {
+        let atoms = list.as_list().unwrap_or_default().iter();
+        atoms
+            .filter_map(|node| NodeName::new(node.as_atom()?).ok())
+            .collect()
+    }
+
+    /// Checks `text` and makes a node name of it.
+    pub fn new(text: &str) -> Result<NodeName, NodeNameError> {
+        let Some((name, host)) = text.split_once('@') else {
+            return Err(NodeNameError::At(text.into()));
+        };
+        if host.contains('@') {
+            return Err(NodeNameError::At(text.into()));
+        }
+        if name.is_empty() || host.is_empty() {
+            return Err(NodeNameError::Empty(text.into()));
+        }
+        // `is_node_name` of erts/emulator/beam/dist.c, which leaves the host to the resolver.
+        let is_name = name
+            .bytes()
+            .all(|c| c.is_ascii_alphanumeric() || c == b'_' || c == b'-');
+        if !is_name || host.chars().any(|c| c.is_control() || c.is_whitespace()) {
+            return Err(NodeNameError::Character(text.into()));
+        }
+        match Atom::new(text) {
+            Ok(atom) => Ok(NodeName(atom)),
+            Err(_) => Err(NodeNameError::TooLong(text.chars().count())),
+        }
+    }
+
+    /// The part before the `@`: what EPMD knows.
+    pub fn name(&self) -> &str {
+        self.as_str().split_once('@').map_or("", |(name, _)| name)
+    }
+
+    /// The part after the `@`: what is resolved to an address.
+    pub fn host(&self) -> &str {
+        self.as_str().split_once('@').map_or("", |(_, host)| host)
+    }
+
+    /// Whether a BEAM would call this a long name: its host has a dot.
+    pub fn is_long(&self) -> bool {
+        self.host().contains('.') || self.host().contains(':')
+    }
+
+    /// Whether a node of this name comes to ask something and goes: a command of beamlink, or a remote shell of Erlang (`remsh…`)
+    /// or of a release of Elixir (`rem-…`, `rpc-…`).
+    ///
+    /// ```
+    /// let node = |text: &str| text.parse::<beamlink::NodeName>();
+    /// assert!(node("remsh3@host")?.is_visitor() && node("rem-1a2b-app@host")?.is_visitor());
+    /// assert!(!node("remote_worker@host")?.is_visitor());
+    /// # Ok::<(), beamlink::NodeNameError>(())
+    /// ```
+    pub fn is_visitor(&self) -> bool {
+        is_of_visitor(self.name())
+    }
+
+    /// The full text, `name@host`.
+    pub fn as_str(&self) -> &str {
+        self.0.as_str()
+    }
+
+    /// The name as an atom.
+    pub fn atom(&self) -> &Atom {
+        &self.0
+    }
+}
+
+/// Whether the part before the `@` is that of a guest such as beamlink, which is not a member of a cluster.
+pub fn is_of_guest(name: &str) -> bool {
+    name.contains("_maint_")
+}
+
+/// The same as [`NodeName::is_visitor`] for the part before the `@`.
+pub fn is_of_visitor(name: &str) -> bool {
+    let prefixes = ["remsh", "rem-", "rpc-"];
+    prefixes.iter().any(|prefix| name.starts_with(prefix))
+}
+
+impl FromStr for NodeName {
+    type Err = NodeNameError;
+
+    fn from_str(text: &str) -> Result<NodeName, NodeNameError> {
+        NodeName::new(text)
+    }
+}
+
+impl fmt::Display for NodeName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+impl Serialize for NodeName {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
+    }
+}
+
+impl fmt::Debug for NodeName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "NodeName({})", self.as_str())
+    }
+}

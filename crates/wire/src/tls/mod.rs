@@ -1,0 +1,63 @@
+//! Distribution over TLS (`-proto_dist inet_tls`): certificates, and how those of other nodes are checked.
+//!
+//! ```no_run
+//! # #[cfg(feature = "tls")]
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! use beamlink::{Cookie, Node, tls::TlsOptions};
+//!
+//! let tls = TlsOptions::new()
+//!     .certfile("/etc/app/cert.pem")
+//!     .keyfile("/etc/app/key.pem")
+//!     .cacertfile("/etc/app/ca.pem")
+//!     .load()?;
+//! let node = Node::builder("zz_maint_rust@host").cookie(Cookie::new("clique")).tls(tls).start().await?;
+//! # node.stop().await;
+//! # Ok(())
+//! # }
+//! ```
+
+#[cfg(feature = "tls")]
+mod der;
+#[cfg(feature = "tls")]
+mod dist_options;
+mod error;
+#[cfg(feature = "tls")]
+mod examine;
+#[cfg(feature = "tls")]
+mod expression;
+#[cfg(feature = "tls")]
+mod files;
+#[cfg(feature = "tls")]
+mod from_otp;
+#[cfg(feature = "tls")]
+mod handle;
+#[cfg(feature = "tls")]
+mod options;
+#[cfg(feature = "tls")]
+mod pem;
+#[cfg(feature = "tls")]
+mod roles;
+#[cfg(all(test, feature = "tls"))]
+mod tests;
+#[cfg(feature = "tls")]
+mod verify;
+
+#[cfg(feature = "tls")]
+pub use dist_options::OptionFault;
+pub use error::{CertificateFault, TlsError};
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub use examine::{Authorities, Role};
+#[cfg(feature = "tls")]
+pub use files::TlsFileError;
+#[cfg(feature = "tls")]
+pub use handle::Tls;
+#[cfg(feature = "tls")]
+pub use options::{ServerName, TlsOptions, TlsVersion, Verify};
+#[cfg(feature = "tls")]
+pub use pem::PemFault;
+
+/// The certificates of a node. Without the feature `tls` there are none, and no value of this type.
+#[cfg(not(feature = "tls"))]
+#[derive(Debug, Clone)]
+pub enum Tls {}
