@@ -1,6 +1,6 @@
 //! Checks the reader of exports.
 
-use beamlink::eventstore::backup::format::{Encoder, Reader, Record};
+use beamlink::eventstore::{Encoder, Reader, Record};
 
 /// The size of the signature and the version.
 const HEADER: usize = 23;

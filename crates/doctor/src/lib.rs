@@ -22,7 +22,7 @@ pub mod validation;
 use beamlink_node::{cluster, node, otp, runtime};
 use beamlink_term as term;
 use beamlink_wire::{
-    Cookie, GossipSecret, NodeName, dist, epmd, gossip, lock, name, proc_net, tls,
+    Cookie, GossipSecret, NodeName, dist, epmd, gossip, is_of_guest, lock, proc_net, tls,
 };
 
 pub use code::{Code, Section, troubleshooting};

@@ -15,8 +15,8 @@ mod timer;
 
 use beamlink_term as term;
 use beamlink_wire::{
-    Cookie, GossipSecret, NodeName, NodeNameError, dist, epmd, gossip, lock, log, name, throttle,
-    tls,
+    Cookie, GossipSecret, NodeName, NodeNameError, dist, epmd, gossip, is_of_guest, is_of_visitor,
+    lock, log, throttle, tls,
 };
 
 pub use node::{Error, Node};

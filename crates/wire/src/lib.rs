@@ -6,6 +6,7 @@
 pub mod dist;
 pub mod epmd;
 pub mod gossip;
+mod name;
 mod secret;
 pub mod throttle;
 pub mod tls;
@@ -17,12 +18,11 @@ pub mod lock;
 #[doc(hidden)]
 pub mod log;
 #[doc(hidden)]
-pub mod name;
-#[doc(hidden)]
 pub mod proc_net;
 
 use beamlink_term as term;
 
-#[doc(inline)]
 pub use name::{NodeName, NodeNameError};
+#[doc(hidden)]
+pub use name::{is_of_guest, is_of_visitor};
 pub use secret::{Cookie, GossipSecret};

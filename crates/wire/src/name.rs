@@ -102,6 +102,12 @@ impl NodeName {
         is_of_visitor(self.name())
     }
 
+    /// Returns whether the name is neither that of a visitor nor that of a guest.
+    #[doc(hidden)]
+    pub fn is_of_member(&self) -> bool {
+        !self.is_visitor() && !is_of_guest(self.name())
+    }
+
     /// The full text, `name@host`.
     pub fn as_str(&self) -> &str {
         self.0.as_str()
@@ -114,11 +120,13 @@ impl NodeName {
 }
 
 /// Whether the part before the `@` is that of a guest such as beamlink, which is not a member of a cluster.
+#[doc(hidden)]
 pub fn is_of_guest(name: &str) -> bool {
     name.contains("_maint_")
 }
 
 /// The same as [`NodeName::is_visitor`] for the part before the `@`.
+#[doc(hidden)]
 pub fn is_of_visitor(name: &str) -> bool {
     let prefixes = ["remsh", "rem-", "rpc-"];
     prefixes.iter().any(|prefix| name.starts_with(prefix))

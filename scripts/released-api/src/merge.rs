@@ -46,7 +46,23 @@ pub(crate) fn merge(crates: &[Value]) -> Value {
         }
         merged[table] = Value::Object(all);
     }
+    let root = merged["root"].to_string();
+    adopt_modules(&mut merged["index"], &root);
     merged
+}
+
+/// Turns the modules that the root re-exports into its own. `public-api` names an item that has
+/// two paths by the one without a re-export.
+fn adopt_modules(index: &mut Value, root: &str) {
+    let items = index[root]["inner"]["module"]["items"].as_array().cloned();
+    for (at, id) in items.into_iter().flatten().enumerate() {
+        let import = index[id.to_string()]["inner"]["use"].clone();
+        let target = import["id"].to_string();
+        if index[&target]["inner"]["module"].is_object() {
+            index[&target]["name"] = import["name"].clone();
+            index[root]["inner"]["module"]["items"][at] = import["id"].clone();
+        }
+    }
 }
 
 fn entries(table: &Value) -> impl Iterator<Item = (u64, &Value)> {
@@ -75,6 +91,7 @@ mod tests {
     fn a_re_export_leads_to_the_item_of_the_other_crate() {
         let path = |of| json!({"crate_id": of, "kind": "struct", "path": ["low", "Atom"]});
         let top = json!({
+            "root": 0,
             "index": {"1": {"id": 1, "inner": {"use": {"id": 2}}}},
             "paths": {"2": path(7)},
         });

@@ -7,7 +7,7 @@ use crate::NodeName;
 use crate::cluster::exesdb::{FIX, fix_command};
 use crate::code::Code;
 use crate::finding::Finding;
-use crate::name::is_of_guest;
+use crate::is_of_guest;
 use crate::survey::{Examined, Services};
 
 /// Returns one finding for all nodes with the defect.

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::name::is_of_guest;
+use crate::is_of_guest;
 use crate::survey::KubernetesAnswers;
-use beamlink_node::discovery::kubernetes::{ApiError, Endpoint, Object, Resource, State};
+use beamlink_node::discovery::kubernetes_api::{ApiError, Endpoint, Object, Resource, State};
 use beamlink_node::discovery::{KubernetesMode, is_tool};
 
 /// How many of the existing labels are shown, and how many pods of a service.
@@ -210,7 +210,7 @@ mod tests {
     use yaml_rust2::YamlLoader;
 
     use super::*;
-    use beamlink_node::discovery::kubernetes::Hosts;
+    use beamlink_node::discovery::kubernetes_api::Hosts;
 
     fn endpoint(last: u8, state: State) -> Endpoint {
         Endpoint {

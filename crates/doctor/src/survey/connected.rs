@@ -17,7 +17,6 @@ use super::swarm::Swarm;
 use crate::NodeName;
 use crate::cluster::{NodeState, Overview};
 use crate::heartbeats::Table;
-use crate::name::is_of_guest;
 use crate::node::Observer;
 use crate::runtime::PeerInfo;
 
@@ -114,8 +113,7 @@ impl ConnectedPeers {
 
 /// Returns whether a peer is asked. To a hidden node every peer is hidden, so the name decides.
 fn is_member(observer: &Observer, peer: &PeerInfo) -> bool {
-    let is_guest = peer.name.is_visitor() || is_of_guest(peer.name.name());
-    !peer.hidden || (observer.runtime().is_hidden() && !is_guest)
+    !peer.hidden || (observer.runtime().is_hidden() && peer.name.is_of_member())
 }
 
 impl Identity {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use futures_util::stream::{self, StreamExt};
 
-use beamlink_node::discovery::kubernetes::{ApiError, Endpoint, Hosts, Object, usable};
+use beamlink_node::discovery::kubernetes_api::{ApiError, Endpoint, Hosts, Object, usable};
 use beamlink_node::discovery::{Kubernetes, nodes_at};
 
 /// The most pods whose EPMDs are asked.

@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::exesdb;
 use super::libraries::{self, Library};
+use crate::NodeName;
 use crate::gossip::VerdictKind;
-use crate::name::NodeName;
 
 /// An order to the driver. The driver reports the result of each exactly once:
 /// [`Membership::connected`](super::Membership::connected) (outbound) or

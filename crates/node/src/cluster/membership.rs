@@ -14,7 +14,7 @@ use super::outage::Outage;
 use super::pace::Pace;
 use super::record::{Attempt, Link, Next, Queue, Record};
 use super::snapshot::NodeView;
-use crate::name::{NodeName, is_of_guest};
+use crate::{NodeName, is_of_guest};
 
 /// The state machine between discovery and the connection table. It decides which nodes to dial and when, and reports which
 /// nodes came and went. See the [module](super) for what it guarantees.

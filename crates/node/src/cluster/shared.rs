@@ -14,7 +14,6 @@ use super::{Direction, Event, Outage, Overview, RefusalKind, Request};
 use crate::NodeName;
 use crate::discovery::{StrategyView, Traffic};
 use crate::lock::Lock;
-use crate::name::is_of_guest;
 use crate::runtime::PeerAddress;
 
 /// Events that a slow user may fall behind.
@@ -147,8 +146,7 @@ impl Shared {
             _ => {}
         }
         let counts = |(node, hidden): &&(NodeName, bool)| {
-            let is_member = || !node.is_visitor() && !is_of_guest(node.name());
-            !hidden || members.hidden || members.is_beyond_limit && is_member()
+            !hidden || members.hidden || members.is_beyond_limit && node.is_of_member()
         };
         let count = members.up.iter().filter(counts).count();
         self.count.send_replace(count);

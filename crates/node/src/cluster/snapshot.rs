@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::event::{Direction, Refusal};
 use super::record::Record;
-use crate::name::NodeName;
+use crate::NodeName;
 
 /// What the membership knows of one node. Times count from the start of the driver's clock.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -60,8 +60,7 @@ mod gossip;
 mod here;
 mod hosts;
 #[cfg(feature = "kubernetes")]
-#[doc(hidden)]
-pub mod kubernetes;
+mod kubernetes;
 mod lists;
 mod once;
 mod presence;
@@ -81,6 +80,11 @@ pub use hosts::Hosts;
 pub use hosts::{is_tool, nodes_at};
 #[cfg(feature = "kubernetes")]
 pub use kubernetes::{Kubernetes, KubernetesMode, UnknownKubernetesMode};
+#[cfg(feature = "kubernetes")]
+#[doc(hidden)]
+pub mod kubernetes_api {
+    pub use super::kubernetes::{ApiError, Endpoint, Hosts, Object, Resource, State, usable};
+}
 pub(crate) use lists::{Change, Lists};
 #[doc(hidden)]
 pub use once::first_lists;

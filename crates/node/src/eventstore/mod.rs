@@ -17,8 +17,7 @@
 //! the gateway worker. No public type contains a request or a record of ExESDB.
 
 mod append;
-#[doc(hidden)]
-pub mod backup;
+mod backup;
 mod error;
 mod event;
 mod exesdb;
@@ -34,6 +33,8 @@ mod store;
 mod subscription;
 mod turns;
 
+#[doc(hidden)]
+pub use backup::format::{Encoder, Reader, Record};
 pub use backup::{Backup, BackupError, Counts, FormatError, Imported};
 pub use error::{AppendError, PayloadError, StoreError};
 pub use event::{Event, NewEvent, Payload};

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::fail;
+use crate::NodeName;
 use crate::cluster::*;
-use crate::name::NodeName;
 
 pub(super) fn node(name: &str) -> NodeName {
     NodeName::new(&format!("{name}@h")).unwrap()

@@ -9,8 +9,8 @@ use proptest::sample::select;
 
 use super::bench::{Bench, from, node, refusal, seconds};
 use super::{absent, fail, there};
+use crate::NodeName;
 use crate::cluster::*;
-use crate::name::NodeName;
 
 #[derive(Debug, Clone)]
 enum Step {

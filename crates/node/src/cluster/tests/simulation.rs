@@ -9,8 +9,8 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 use super::bench::{from, refusal, seconds};
+use crate::NodeName;
 use crate::cluster::*;
-use crate::name::NodeName;
 
 const LATENCY: Duration = Duration::from_millis(2);
 /// From the registration with EPMD to the first heartbeat: the applications start in between.

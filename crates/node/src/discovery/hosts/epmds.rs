@@ -15,7 +15,7 @@ use crate::NodeName;
 use crate::discovery::{Reporter, is_here};
 use crate::epmd::{self, AskError};
 use crate::log;
-use crate::name::{is_of_guest, is_of_visitor};
+use crate::{is_of_guest, is_of_visitor};
 
 /// The most hosts that are asked.
 pub(crate) const MOST_HOSTS: usize = 1024;

@@ -26,7 +26,7 @@ pub struct Counts {
 }
 
 impl Counts {
-    pub fn records(&self) -> u64 {
+    pub(super) fn records(&self) -> u64 {
         self.events + self.snapshots
     }
 
@@ -77,6 +77,7 @@ pub enum FormatError {
 /// The place of a record in a store. Each name is a binary or an atom. Keys sort in the order of
 /// an export.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
 pub struct Key {
     /// The source of a snapshot; `None` for an event.
     pub source: Option<Term>,
@@ -106,6 +107,7 @@ impl fmt::Display for Key {
 
 /// An event or a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Record {
     pub key: Key,
     /// The term that the store holds.
@@ -144,7 +146,7 @@ impl Record {
     }
 }
 
-pub fn integer(number: u64) -> Term {
+pub(super) fn integer(number: u64) -> Term {
     Term::integer(number.into())
 }
 
@@ -155,6 +157,7 @@ fn count(counts: &mut Counts, key: &Key) {
 }
 
 /// Encodes an export piece by piece. The caller adds the records in the order of their keys.
+#[doc(hidden)]
 pub struct Encoder {
     bytes: Vec<u8>,
     crc: Crc,
@@ -199,6 +202,7 @@ impl Encoder {
 }
 
 /// Decodes an export. It returns a record only if the input is intact up to that record's end.
+#[doc(hidden)]
 pub struct Reader<R> {
     input: R,
     crc: Crc,

@@ -2,7 +2,7 @@
 
 mod error;
 mod export;
-pub mod format;
+pub(super) mod format;
 mod import;
 mod requests;
 mod target;

@@ -19,10 +19,10 @@ use rand::{Rng, RngExt, SeedableRng};
 
 use super::bench::{from, refusal, seconds};
 use crate::GossipSecret;
+use crate::NodeName;
 use crate::cluster::*;
 use crate::discovery::Lists;
 use crate::gossip::{Codec, Schedule, Verdict};
-use crate::name::NodeName;
 use crate::runtime::{AttemptId, ConnectionTable, DialVerdict, ReachVerdict, UpVerdict};
 use handshakes::{Conn, End};
 use net_kernel::NetKernel;
