@@ -17,7 +17,7 @@
 //! ```
 
 #[cfg(feature = "tls")]
-mod der;
+mod certificate;
 #[cfg(feature = "tls")]
 mod dist_options;
 mod error;

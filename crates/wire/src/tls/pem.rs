@@ -5,7 +5,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use zeroize::Zeroizing;
 
-use super::der;
+use super::certificate::{is_pkcs12, outline};
 use crate::encoding::in_utf8;
 
 /// Why a file has no certificate or no key that can be used. "It" is the file.
@@ -94,7 +94,7 @@ impl Section {
 pub(super) fn certificates(
     file: Zeroizing<Vec<u8>>,
 ) -> Result<Vec<CertificateDer<'static>>, PemFault> {
-    if der::outline(&file).is_some() {
+    if outline(&file).is_some() {
         return Ok(vec![CertificateDer::from(file.to_vec())]);
     }
     let sections = sections(file)?;
@@ -122,7 +122,7 @@ pub(super) fn private_key(
         return decrypt(&file, password);
     }
     if let Ok(key) = PrivateKeyDer::try_from(&file[..])
-        && !der::is_pkcs12(&file)
+        && !is_pkcs12(&file)
     {
         return Ok(Zeroizing::new(key.clone_key()));
     }
@@ -177,7 +177,7 @@ fn labels(sections: &[Section]) -> Vec<String> {
 /// Returns the sections of a PEM file. Text around them is ignored.
 fn sections(file: Zeroizing<Vec<u8>>) -> Result<Vec<Section>, PemFault> {
     const BEGIN: &str = "-----BEGIN ";
-    if der::is_pkcs12(&file) {
+    if is_pkcs12(&file) {
         return Err(PemFault::Pkcs12);
     }
     if file.trim_ascii().is_empty() {

@@ -13,7 +13,7 @@ use rustls::{
     ClientConfig, RootCertStore, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion,
 };
 
-use super::der;
+use super::certificate::outline;
 use super::files::{self, TlsFileError};
 use super::options::{RoleOptions, ServerName, TlsOptions, TlsVersion, Verify};
 use super::verify::{Anybody, Clients, Servers};
@@ -182,7 +182,7 @@ fn identity(
     if let Some(public) = key.public_key() {
         // Some files begin with the authority.
         let own = chain.iter().position(|certificate| {
-            der::outline(certificate).is_some_and(|outline| outline.key == &public[..])
+            outline(certificate).is_some_and(|outline| outline.key == &public[..])
         });
         let own = own.ok_or_else(|| TlsFileError::OtherKey {
             certfile: certfile.clone(),
@@ -190,7 +190,7 @@ fn identity(
         })?;
         chain[..=own].rotate_right(1);
     }
-    let own = chain.first().and_then(|own| der::outline(own));
+    let own = chain.first().and_then(|own| outline(own));
     if role.verify != Verify::None && own.is_some_and(|own| own.is_self_signed()) {
         warnings.push(format!(
             "the certificate in {} is self-signed: OTP refuses it where certificates are verified",

@@ -10,7 +10,7 @@ use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, SignatureScheme,
 };
 
-use super::der;
+use super::certificate::outline;
 
 /// A certificate that cannot be checked, or that OTP refuses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -38,7 +38,7 @@ impl From<Unusual> for Error {
 
 /// Refuses what OTP refuses and rustls does not, and names what rustls does not name.
 fn check_kind(end_entity: &CertificateDer<'_>) -> Result<(), Error> {
-    match der::outline(end_entity) {
+    match outline(end_entity) {
         Some(outline) if outline.is_self_signed() => Err(Unusual::SelfSigned.into()),
         Some(outline) if outline.version < 3 => Err(Unusual::Version1.into()),
         _ => Ok(()),
