@@ -10,14 +10,7 @@ use super::json::json as as_json;
 use super::{AT_ONCE, Answer, Command, Failure, Target, aligned, words};
 use crate::cli::settings::Visit;
 
-/// Returns the names of all scopes, and those scopes that `Wanted` accepts, each with its groups and their members. A scope is a
-/// process that has a table of the same name, and was started by `pg`, or on OTP 29 by `data_publisher`. Everything is read from these tables: no process is asked.
-const SCOPES: &str = "
-    Scopes = [Scope || Scope <- registered(), Pid <- [whereis(Scope)], is_pid(Pid), ets:info(Scope, owner) =:= Pid,
-        {dictionary, Dictionary} <- [process_info(Pid, dictionary)],
-        {'$initial_call', {Module, init, 1}} <- Dictionary, lists:member(Module, [pg, data_publisher])],
-    {Scopes, [{Scope, [{Group, pg:get_members(Scope, Group)} || Group <- pg:which_groups(Scope)]}
-        || Scope <- Scopes, Wanted(atom_to_binary(Scope))]}";
+const SCOPES: &str = include_str!("groups.erl");
 
 /// List the process groups of pg, and their members on all nodes
 #[derive(clap::Args)]
@@ -43,10 +36,10 @@ impl Command for GroupsArgs {
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         // As a binary: the node would keep an unknown atom for good.
         let wanted = self.wanted.as_ref().map_or_else(
-            || "_".to_owned(),
+            || "all".to_owned(),
             |scope| Term::from(scope.as_str()).to_erlang().to_string(),
         );
-        let source = format!("Wanted = fun({wanted}) -> true; (_) -> false end, {SCOPES}");
+        let source = format!("Wanted = {wanted}, {SCOPES}");
         let limit = settings.timeout.unwrap_or(AT_ONCE);
         let eval = visitor.eval_erlang(&source).timeout(limit);
         let found = eval.without_text().run().await?.value;

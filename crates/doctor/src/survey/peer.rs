@@ -7,6 +7,7 @@ use crate::NodeName;
 use crate::cluster::exesdb;
 use crate::node::{Observer, Visitor};
 use crate::otp::erpc::{self, Request, Rpc, RpcError};
+use crate::otp::script;
 use crate::runtime::Runtime;
 use crate::term::{Atom, Export, Term};
 
@@ -65,6 +66,12 @@ impl<'a> Peer<'a> {
         Rpc::new(self.runtime, Ok(request))
             .timeout(self.limit)
             .await
+    }
+
+    /// Lets the node parse a script, and returns the arguments of `erl_eval:exprs/2` that run it.
+    pub(super) async fn parse(self, source: &str) -> Option<Vec<Term>> {
+        let parsed = script::parse(self.runtime, self.node, source, self.limit).await;
+        Some(vec![parsed.ok()?, Term::nil()])
     }
 
     /// Returns whether it runs ExESDB's `ClusterMonitor` with the defect; false without an answer.

@@ -9,21 +9,11 @@ use super::facts::Facts;
 use super::peer::Peer;
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
+use crate::otp::script;
 use crate::term::Term;
 
-/// `S = sys:get_state('Elixir.Swarm.Tracker', 3000), {element(1, S), catch maps:get(sync_node, element(2, S))}`, as Erlang's parser
-/// returns it.
-const STATE: &str = "[{match,1,{var,1,'S'},{call,1,{remote,1,{atom,1,sys},{atom,1,get_state}},\
-    [{atom,1,'Elixir.Swarm.Tracker'},{integer,1,3000}]}},\
-    {tuple,1,[{call,1,{atom,1,element},[{integer,1,1},{var,1,'S'}]},\
-    {'catch',1,{call,1,{remote,1,{atom,1,maps},{atom,1,get}},\
-    [{atom,1,sync_node},{call,1,{atom,1,element},[{integer,1,2},{var,1,'S'}]}]}}]}]";
-
-/// `length([N || {{gateway_worker, _, N, _}, _} <- 'Elixir.Swarm':registered(), N =:= node()])`.
-const GATEWAY_WORKERS: &str = "[{call,1,{atom,1,length},[{lc,1,{var,1,'N'},[{generate,1,\
-    {tuple,1,[{tuple,1,[{atom,1,gateway_worker},{var,1,'_'},{var,1,'N'},{var,1,'_'}]},{var,1,'_'}]},\
-    {call,1,{remote,1,{atom,1,'Elixir.Swarm'},{atom,1,registered}},[]}},\
-    {op,1,'=:=',{var,1,'N'},{call,1,{atom,1,node},[]}}]}]}]";
+const STATE: &str = include_str!("swarm/state.erl");
+const GATEWAY_WORKERS: &str = include_str!("swarm/gateway_workers.erl");
 
 /// A healthy tracker leaves the state `tracking` for milliseconds, when it compares its registry with that of another node.
 const AGAIN: Duration = Duration::from_millis(300);
@@ -50,7 +40,7 @@ impl Swarm {
         // Only ExESDB has the atom `gateway_worker`.
         let workers = async {
             if facts.runs("ex_esdb") {
-                evaluate(peer, GATEWAY_WORKERS).await.ok()?.as_int()
+                evaluate(peer, GATEWAY_WORKERS).await?.ok()?.as_int()
             } else {
                 None
             }
@@ -77,7 +67,7 @@ impl Swarm {
 /// Returns the state of the tracker and the node that it waits for; `Some(None)` if the tracker does not answer, and `None` if that
 /// is not known.
 async fn tracker_state(peer: Peer<'_>) -> Option<Option<(String, Option<NodeName>)>> {
-    match evaluate(peer, STATE).await {
+    match evaluate(peer, STATE).await? {
         Ok(answer) => {
             let [state, waits_for] = answer.as_tuple()? else {
                 return None;
@@ -90,25 +80,9 @@ async fn tracker_state(peer: Peer<'_>) -> Option<Option<(String, Option<NodeName
     }
 }
 
-/// Returns the value of `expressions`: Erlang's `{value, Value, Bindings}`.
-async fn evaluate(peer: Peer<'_>, expressions: &str) -> Result<Term, RpcError> {
-    // The tests read both.
-    let expressions = Term::parse_erlang(expressions).unwrap_or_else(|_| Term::nil());
-    let arguments = vec![expressions, Term::nil()];
-    let answer = peer.call("erl_eval", "exprs", arguments).await?;
-    let value = answer.as_tuple().and_then(|answer| answer.get(1));
-    Ok(value.cloned().unwrap_or_else(Term::nil))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_expressions_are_terms() {
-        for (expressions, count) in [(STATE, 2), (GATEWAY_WORKERS, 1)] {
-            let parsed = Term::parse_erlang(expressions).unwrap();
-            assert_eq!(parsed.as_list().map(<[Term]>::len), Some(count));
-        }
-    }
+/// Returns the value of a script. `None`: the node did not parse it, so Swarm was not asked.
+async fn evaluate(peer: Peer<'_>, source: &str) -> Option<Result<Term, RpcError>> {
+    let arguments = peer.parse(source).await?;
+    let answer = peer.call("erl_eval", "exprs", arguments).await;
+    Some(answer.map(|answer| script::value(&answer)))
 }

@@ -6,13 +6,11 @@ use super::facts::Facts;
 use super::peer::Peer;
 use super::terms::{field, text};
 use crate::NodeName;
-use crate::otp::erpc::forms;
 use crate::term::Term;
 #[cfg(feature = "tls")]
 use crate::tls::Role;
 
-/// `tls/options.erl` as the node's parser returns it, in the External Term Format.
-const OPTIONS: &[u8] = include_bytes!("tls/options.etf");
+const OPTIONS: &str = include_str!("tls/options.erl");
 /// The time limit for a node that is asked by another one, in milliseconds.
 const LIMIT: i64 = 3_000;
 
@@ -61,7 +59,7 @@ impl TlsUse {
         if !facts.is_beam() || !proto_dist.contains("tls") {
             return None;
         }
-        let arguments = vec![forms(OPTIONS), Term::nil()];
+        let arguments = peer.parse(OPTIONS).await?;
         let answer = peer.get("erl_eval", "exprs", arguments).await?;
         TlsUse::read(&answer, release(facts.otp.as_deref()), SystemTime::now())
     }
@@ -79,9 +77,10 @@ impl TlsUse {
             ];
             peer.get("erpc", "call", call)
         };
+        let arguments = peer.parse(OPTIONS).await?;
         let (release_text, answer) = tokio::join!(
             call("erlang", "system_info", vec![Term::atom("otp_release")]),
-            call("erl_eval", "exprs", vec![forms(OPTIONS), Term::nil()]),
+            call("erl_eval", "exprs", arguments),
         );
         let found = release_text.as_ref().and_then(text);
         TlsUse::read(&answer?, release(found.as_deref()), SystemTime::now())

@@ -14,7 +14,8 @@ use crate::NodeName;
 use crate::runtime::Runtime;
 use crate::term::{Atom, Map, Pid, Term, from_term};
 
-/// `eval/elixir.erl` as the peer's parser returns it, in the External Term Format.
+/// `eval/elixir.erl` as the peer's parser returns it, in the External Term Format. Parsing it would
+/// add two round trips to each evaluation. `scripts/parse-erlang.escript` generates it.
 const ELIXIR: &[u8] = include_bytes!("eval/elixir.etf");
 
 /// A value, and how the peer shows it.

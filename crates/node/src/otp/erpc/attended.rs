@@ -11,7 +11,7 @@ use crate::runtime::Caller;
 use crate::term::{Atom, Term, decode};
 
 /// `attended/run.erl` and `attended/watch.erl` as the peer's parser returns them, in the External Term Format. To parse them would
-/// take longer than anything else, here and there.
+/// take longer than anything else, here and there. `scripts/parse-erlang.escript` generates them.
 const RUN: &[u8] = include_bytes!("attended/run.etf");
 const WATCH: &[u8] = include_bytes!("attended/watch.etf");
 
@@ -83,8 +83,7 @@ pub(super) async fn call(caller: &impl Caller, request: Request) -> Result<Term,
 }
 
 /// Reads constant forms.
-#[doc(hidden)]
-pub fn forms(encoded: &'static [u8]) -> Term {
+pub(in crate::otp) fn forms(encoded: &'static [u8]) -> Term {
     // The tests read them all.
     decode(Bytes::from_static(encoded)).unwrap_or_else(|_| Term::nil())
 }

@@ -9,8 +9,7 @@ mod rex;
 mod server;
 mod uptime;
 
-#[doc(hidden)]
-pub use attended::forms;
+pub(super) use attended::forms;
 pub(in crate::otp) use attended::{is_brief, parts};
 pub use client::{Rpc, call, cast, multicall};
 pub(in crate::otp) use execute::raised;

@@ -1,0 +1,37 @@
+#!/usr/bin/env escript
+%% Generates each .etf file in crates/ from the .erl file beside it: the parsed expressions in the
+%% External Term Format. beamlink sends them where a peer would otherwise parse them for each call.
+%% With --check it writes nothing, and fails if a file is out of date.
+
+-spec main([string()]) -> no_return().
+main(Arguments) when Arguments =:= []; Arguments =:= ["--check"] ->
+    ok = file:set_cwd(filename:join(filename:dirname(escript:script_name()), "..")),
+    Files = [_ | _] = filelib:wildcard("crates/*/src/**/*.etf"),
+    Stale = [{File, Forms} || File <- Files, Forms <- [parse(File)], Forms =/= stored(File)],
+    case Arguments of
+        [] ->
+            %% Every supported release reads this version, whichever release writes it.
+            [ok = file:write_file(File, term_to_binary(Forms, [{minor_version, 1}]))
+             || {File, Forms} <- Stale],
+            halt(0);
+        ["--check"] ->
+            [io:format("~ts is out of date: run scripts/parse-erlang.escript~n", [File])
+             || {File, _} <- Stale],
+            halt(min(length(Stale), 1))
+    end;
+main(_) ->
+    io:format(standard_error, "usage: parse-erlang.escript [--check]~n", []),
+    halt(2).
+
+%% Locations are dropped, so that a changed comment does not change the result.
+-spec parse(file:filename()) -> [erl_parse:abstract_expr()].
+parse(File) ->
+    {ok, Source} = file:read_file(filename:rootname(File) ++ ".erl"),
+    {ok, Tokens, _} = erl_scan:string(unicode:characters_to_list(Source)),
+    {ok, Forms} = erl_parse:parse_exprs(Tokens),
+    [erl_parse:map_anno(fun(_) -> 0 end, Form) || Form <- Forms].
+
+-spec stored(file:filename()) -> term().
+stored(File) ->
+    {ok, Bytes} = file:read_file(File),
+    try binary_to_term(Bytes) catch error:badarg -> none end.
