@@ -27,7 +27,7 @@ pub(crate) struct HealthArgs {
 
 pub(crate) fn run(args: &HealthArgs) -> Exit {
     let url = args.url.clone().unwrap_or_else(|| own("/health"));
-    match http_get::get(&url, args.timeout) {
+    match http_get::get_blocking(&url, args.timeout) {
         Ok(answer) => {
             if !args.quiet {
                 console::print(&format!("{}\n", shown(answer.body.trim_end())));

@@ -1,11 +1,15 @@
-//! I/O: one HTTP GET with the standard library alone, for commands that ask a node's own HTTP server.
+//! I/O: one HTTP GET, for commands that ask a node's own HTTP server.
 
-use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
-use std::time::{Duration, Instant};
+use std::error::Error as _;
+use std::io;
+use std::time::Duration;
+
+use beamlink_node::http_client::{self, ConnectError, ReadBody};
+use hyper::{Request, Version, header};
+use tokio::time::timeout;
 
 /// The longest answer that is read.
-const MAX_ANSWER: u64 = 4 * 1024 * 1024;
+const MAX_ANSWER: usize = 4 * 1024 * 1024;
 
 /// Why there is no answer.
 #[derive(Debug, thiserror::Error)]
@@ -43,37 +47,71 @@ pub(crate) struct Answer {
 ///
 /// # Errors
 /// See [`HttpGetError`]. A status other than 200 is none.
-pub(crate) fn get(url: &str, limit: Duration) -> Result<Answer, HttpGetError> {
-    let (host, path) = split(url).ok_or_else(|| HttpGetError::Url(url.to_owned()))?;
-    let deadline = Instant::now() + limit;
-    let unresolved = |error| HttpGetError::Unresolved {
-        host: host.clone(),
-        error,
-    };
-    let mut stream = Err(unresolved(io::ErrorKind::NotFound.into()));
-    for address in host.to_socket_addrs().map_err(unresolved)? {
-        let connected = TcpStream::connect_timeout(&address, left(deadline));
-        stream = connected.map_err(|error| HttpGetError::Connect {
-            host: host.clone(),
-            error,
-        });
-        if stream.is_ok() {
-            break;
+pub(crate) async fn get(url: &str, limit: Duration) -> Result<Answer, HttpGetError> {
+    let unusable = || HttpGetError::Url(url.to_owned());
+    let (name, port, path) = split(url).ok_or_else(unusable)?;
+    let host = format!("{name}:{port}");
+    let request = Request::get(path)
+        .version(Version::HTTP_10)
+        .header(header::HOST, &host)
+        .header(header::CONNECTION, "close");
+    let request = request.body(Vec::new()).map_err(|_| unusable())?;
+    let begin = std::time::Instant::now();
+    let stream = match timeout(limit, http_client::connect(name, port)).await {
+        Ok(Ok(stream)) => Box::new(stream),
+        Ok(Err(ConnectError::Unresolved(error))) => {
+            return Err(HttpGetError::Unresolved { host, error });
         }
-    }
-    let bytes =
-        exchange(stream?, &host, &path, deadline).map_err(|error| HttpGetError::Silent {
-            host: host.clone(),
-            error,
-        })?;
-    if bytes.len() as u64 > MAX_ANSWER {
-        return Err(HttpGetError::TooLong { host });
-    }
-    parse(&bytes).ok_or(HttpGetError::NotHttp { host })
+        Ok(Err(ConnectError::Unreachable(error))) => {
+            return Err(HttpGetError::Connect { host, error });
+        }
+        Err(_) => {
+            let error = io::Error::new(io::ErrorKind::TimedOut, "connection timed out");
+            return Err(HttpGetError::Connect { host, error });
+        }
+    };
+    let response = http_client::send(stream, request, ReadBody::UpTo(MAX_ANSWER));
+    let response = match timeout(limit.saturating_sub(begin.elapsed()), response).await {
+        Ok(Ok(response)) => response,
+        Ok(Err(error)) => return Err(failure(&error, host)),
+        Err(_) => {
+            let error = io::ErrorKind::TimedOut.into();
+            return Err(HttpGetError::Silent { host, error });
+        }
+    };
+    let body = response.body.ok_or(HttpGetError::TooLong { host })?;
+    Ok(Answer {
+        status: response.status.as_u16(),
+        body: String::from_utf8_lossy(&body).into_owned(),
+    })
 }
 
-/// `host:port` and path; the port is 80 unless given.
-fn split(url: &str) -> Option<(String, String)> {
+/// Runs [`get`] in a runtime of its own, on the calling thread.
+pub(crate) fn get_blocking(url: &str, limit: Duration) -> Result<Answer, HttpGetError> {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_all().build().map_err(|error| {
+        let host = url.to_owned();
+        HttpGetError::Connect { host, error }
+    })?;
+    let answer = runtime.block_on(get(url, limit));
+    // Dropping it would wait for a look-up that has timed out.
+    runtime.shutdown_background();
+    answer
+}
+
+/// Tells a connection that failed from a server that speaks another protocol.
+fn failure(error: &hyper::Error, host: String) -> HttpGetError {
+    match error.source().and_then(|it| it.downcast_ref::<io::Error>()) {
+        Some(error) => {
+            let error = io::Error::new(error.kind(), error.to_string());
+            HttpGetError::Silent { host, error }
+        }
+        None => HttpGetError::NotHttp { host },
+    }
+}
+
+/// Returns host, port and path; the port is 80 unless given.
+fn split(url: &str) -> Option<(&str, u16, &str)> {
     let rest = url.strip_prefix("http://")?;
     let (host, path) = match rest.find('/') {
         Some(at) => rest.split_at(at),
@@ -85,63 +123,22 @@ fn split(url: &str) -> Option<(String, String)> {
     }
     // `[::1]` has colons of its own.
     let behind = host.rsplit_once(']').map_or(host, |(_, behind)| behind);
-    let host = match behind.split_once(':') {
-        Some((_, port)) => port.parse::<u16>().ok().map(|_| host.to_owned())?,
-        None => format!("{host}:80"),
-    };
-    Some((host, path.to_owned()))
-}
-
-/// HTTP/1.0: the answer ends with the connection, and is in one piece.
-fn exchange(
-    mut stream: TcpStream,
-    host: &str,
-    path: &str,
-    deadline: Instant,
-) -> io::Result<Vec<u8>> {
-    stream.set_write_timeout(Some(left(deadline)))?;
-    let head = format!("GET {path} HTTP/1.0\r\nHost: {host}\r\nConnection: close\r\n\r\n");
-    stream.write_all(head.as_bytes())?;
-    let mut bytes = Vec::new();
-    let mut piece = [0; 8192];
-    while bytes.len() as u64 <= MAX_ANSWER {
-        if Instant::now() >= deadline {
-            return Err(io::ErrorKind::TimedOut.into());
-        }
-        stream.set_read_timeout(Some(left(deadline)))?;
-        match stream.read(&mut piece)? {
-            0 => break,
-            length => bytes.extend_from_slice(&piece[..length]),
-        }
+    match behind.split_once(':') {
+        Some((_, port)) => Some((host.rsplit_once(':')?.0, port.parse().ok()?, path)),
+        None => Some((host, 80, path)),
     }
-    Ok(bytes)
-}
-
-/// Never zero, which the system does not take for a time limit.
-fn left(deadline: Instant) -> Duration {
-    let left = deadline.saturating_duration_since(Instant::now());
-    left.max(Duration::from_millis(1))
-}
-
-fn parse(bytes: &[u8]) -> Option<Answer> {
-    let end = bytes.windows(4).position(|four| four == b"\r\n\r\n")?;
-    let head = std::str::from_utf8(&bytes[..end]).ok()?;
-    let mut words = head.lines().next()?.split(' ');
-    if !words.next()?.starts_with("HTTP/1.") {
-        return None;
-    }
-    let status = words.next()?.parse().ok()?;
-    let body = String::from_utf8_lossy(&bytes[end + 4..]).into_owned();
-    Some(Answer { status, body })
 }
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::net::TcpListener;
+
     use super::*;
 
     #[test]
     fn urls() {
-        let split = |url| split(url).map(|(host, path)| format!("{host} {path}"));
+        let split = |url| split(url).map(|(host, port, path)| format!("{host}:{port} {path}"));
         assert_eq!(split("http://a:4000/health").unwrap(), "a:4000 /health");
         assert_eq!(split("http://a").unwrap(), "a:80 /");
         assert_eq!(split("http://[::1]/x?y").unwrap(), "[::1]:80 /x?y");
@@ -159,10 +156,23 @@ mod tests {
         }
     }
 
+    /// Asks a server that reads the request, writes `answer`, and closes the connection.
+    fn answered(answer: String) -> Result<Answer, HttpGetError> {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        std::thread::spawn(move || {
+            let (stream, _) = listener.accept().unwrap();
+            let mut lines = BufReader::new(&stream).lines();
+            lines.find(|line| line.as_ref().unwrap().is_empty());
+            let _ = (&stream).write_all(answer.as_bytes());
+        });
+        get_blocking(&url, Duration::from_secs(60))
+    }
+
     #[test]
     fn answers() {
-        let parsed = |text: &str| parse(text.as_bytes());
-        let answer = parsed("HTTP/1.1 503 Service Unavailable\r\nA: b\r\n\r\nbody").unwrap();
+        let answer = "HTTP/1.1 503 Service Unavailable\r\nA: b\r\n\r\nbody";
+        let answer = answered(answer.to_owned()).unwrap();
         assert_eq!((answer.status, &*answer.body), (503, "body"));
         for bad in [
             "",
@@ -170,7 +180,19 @@ mod tests {
             "SSH-2.0\r\n\r\n",
             "HTTP/1.1 x\r\n\r\n",
         ] {
-            assert_eq!(parsed(bad), None, "{bad}");
+            let error = answered(bad.to_owned()).unwrap_err();
+            assert!(matches!(error, HttpGetError::NotHttp { .. }), "{bad}");
         }
+        let long = format!("HTTP/1.0 200 OK\r\n\r\n{}", "x".repeat(MAX_ANSWER + 1));
+        assert!(matches!(answered(long), Err(HttpGetError::TooLong { .. })));
+    }
+
+    #[test]
+    fn a_server_that_accepts_and_says_nothing_is_silent() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let host = listener.local_addr().unwrap();
+        let error = get_blocking(&format!("http://{host}"), Duration::from_secs(1)).unwrap_err();
+        let expected = format!("{host} does not answer: timed out");
+        assert_eq!(error.to_string(), expected);
     }
 }

@@ -3,8 +3,8 @@
 use std::pin::pin;
 
 use beamlink::epmd;
+use beamlink_node::resolve::lookup_host;
 use serde_json::json;
-use tokio::net::lookup_host;
 
 use super::exit::Exit;
 use super::settings::{AskEpmd, AskFlags, Surroundings};
@@ -32,7 +32,7 @@ async fn names(host: &str, settings: &AskEpmd) -> Result<Answer, Failure> {
     let limit = settings.timeout.unwrap_or(epmd::TIME_LIMIT);
     let unresolved =
         |error: &str| Failure::new(Exit::Unresolved, format!("{host} is not resolved: {error}"));
-    let resolved = tokio::time::timeout(limit, lookup_host((host, settings.port))).await;
+    let resolved = tokio::time::timeout(limit, lookup_host(host, settings.port)).await;
     let addresses = resolved
         .map_err(|_| unresolved("the resolver did not answer in time"))?
         .map_err(|error| unresolved(&error.to_string()))?;

@@ -198,7 +198,7 @@ impl Health {
                 continue;
             };
             let (name, url) = (node.node.to_string(), self.url(address));
-            asked.spawn_blocking(move || (name, http_get::get(&url, HEALTH_LIMIT)));
+            asked.spawn(async move { (name, http_get::get(&url, HEALTH_LIMIT).await) });
         }
         let mut answers = asked.join_all().await;
         answers.sort_by(|(one, _), (other, _)| one.cmp(other));

@@ -30,15 +30,9 @@ impl OwnHost {
     /// Takes the name of the host, and all names that `hosts` (the text of `/etc/hosts`) gives to loopback.
     fn new(hostname: &str, hosts: &str) -> OwnHost {
         let mut names = BTreeSet::from(["localhost".to_owned(), hostname.to_ascii_lowercase()]);
-        for line in hosts.lines() {
-            let mut words = line
-                .split('#')
-                .next()
-                .unwrap_or_default()
-                .split_whitespace();
-            let address: Option<IpAddr> = words.next().and_then(|word| word.parse().ok());
-            if address.is_some_and(|address| address.is_loopback()) {
-                names.extend(words.map(str::to_ascii_lowercase));
+        for (address, listed) in beamlink_node::resolve::files::entries(hosts) {
+            if address.is_loopback() {
+                names.extend(listed.map(str::to_ascii_lowercase));
             }
         }
         OwnHost { names }

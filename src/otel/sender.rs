@@ -1,16 +1,12 @@
 //! Owns the connections to the collector: one for each message, which is rare.
 
-use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, header};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use beamlink_node::http_client::{self, ConnectError, ReadBody};
 use percent_encoding::percent_decode_str;
 use prost::Message;
-use tokio::net::TcpStream;
 
 use super::{Endpoint, milliseconds, variable};
 
@@ -31,7 +27,7 @@ pub(super) struct Sender {
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SendError {
     #[error("cannot be reached: {0}")]
-    Connect(std::io::Error),
+    Connect(#[from] ConnectError),
     #[error("does not speak HTTP as it should: {0}")]
     Http(#[from] hyper::Error),
     #[error("answers {0}")]
@@ -76,12 +72,8 @@ impl Sender {
             port,
             path: base,
         } = &self.endpoint;
-        // The brackets of an IPv6 address belong to the URL.
-        let name = host.trim_start_matches('[').trim_end_matches(']');
-        let stream = TcpStream::connect((name, *port)).await;
-        let stream = stream.map_err(SendError::Connect)?;
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        let mut request = Request::new(Body::from(body));
+        let stream = http_client::connect(host, *port).await?;
+        let mut request = Request::new(body);
         *request.method_mut() = Method::POST;
         // Host and port come from a URL, the paths are ours and the URL's.
         if let Ok(uri) = format!("{base}{path}").parse() {
@@ -95,14 +87,8 @@ impl Sender {
         let kind = HeaderValue::from_static("application/x-protobuf");
         fields.insert(header::CONTENT_TYPE, kind);
         fields.insert(header::CONNECTION, HeaderValue::from_static("close"));
-        let mut answer = pin!(sender.send_request(request));
-        let answer = tokio::select! {
-            biased;
-            answer = &mut answer => answer,
-            // It has read the answer, or failed, which the answer says.
-            _ = connection => answer.await,
-        };
-        match answer?.status() {
+        let response = http_client::send(Box::new(stream), request, ReadBody::Nothing);
+        match response.await?.status {
             status if status.is_success() => Ok(()),
             status => Err(SendError::Refused(status)),
         }

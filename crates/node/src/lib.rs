@@ -7,8 +7,13 @@ pub mod cluster;
 pub mod discovery;
 #[cfg(feature = "eventstore")]
 pub mod eventstore;
+#[cfg(feature = "http-client")]
+#[doc(hidden)]
+pub mod http_client;
 pub mod node;
 pub mod otp;
+#[doc(hidden)]
+pub mod resolve;
 pub mod runtime;
 mod tally;
 mod timer;

@@ -79,7 +79,7 @@ fn is_node(text: &str) -> bool {
 }
 
 fn ask(url: &str) -> Answer {
-    let answer = http_get::get(url, LIMIT).map_err(|error| error.to_string())?;
+    let answer = http_get::get_blocking(url, LIMIT).map_err(|error| error.to_string())?;
     if answer.status != 200 {
         let line = answer.body.lines().next().unwrap_or_default();
         return Err(format!(

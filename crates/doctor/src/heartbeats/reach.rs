@@ -4,7 +4,8 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use tokio::net::{TcpStream, lookup_host};
+use beamlink_node::resolve::lookup_host;
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::NodeName;
@@ -100,8 +101,8 @@ impl Reach {
 }
 
 async fn resolve(host: &str, source: IpAddr, own: &[IpAddr]) -> Resolves {
-    let found = match timeout(LIMIT, lookup_host((host, 0))).await {
-        Ok(Ok(found)) => found.map(|address| address.ip()).collect::<Vec<_>>(),
+    let found = match timeout(LIMIT, lookup_host(host, 0)).await {
+        Ok(Ok(found)) => found.iter().map(|address| address.ip()).collect::<Vec<_>>(),
         Ok(Err(error)) => return Resolves::No(error.to_string()),
         Err(_) => return Resolves::No("the resolver does not answer".to_owned()),
     };

@@ -6,10 +6,10 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use beamlink_node::resolve::lookup_host;
 use if_addrs::{IfAddr, Ifv4Addr};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
-use tokio::net::lookup_host;
 
 use super::cookie_source::CookieSource;
 use crate::NodeName;
@@ -195,9 +195,9 @@ impl Facts {
 }
 
 async fn resolve(host: &str) -> Vec<IpAddr> {
-    match tokio::time::timeout(LIMIT, lookup_host((host, 0))).await {
+    match tokio::time::timeout(LIMIT, lookup_host(host, 0)).await {
         Ok(Ok(found)) => {
-            let found: BTreeSet<IpAddr> = found.map(|address| address.ip()).collect();
+            let found: BTreeSet<IpAddr> = found.iter().map(|address| address.ip()).collect();
             found.into_iter().collect()
         }
         _ => Vec::new(),

@@ -19,6 +19,7 @@ use super::{Reporter, Strategy, is_here, own_address};
 use crate::{NodeName, NodeNameError};
 use error::ResolveError;
 use resolver::Resolver;
+pub(crate) use resolver::host_addresses;
 use search::{Search, Tried};
 
 /// How long [`Dns::own_address`] may take.

@@ -69,6 +69,8 @@ mod reporter;
 mod strategy;
 
 #[cfg(feature = "dns")]
+pub(crate) use dns::host_addresses;
+#[cfg(feature = "dns")]
 pub use dns::{Dns, Srv};
 pub(crate) use gossip::{Heartbeats, Traffic};
 #[doc(hidden)]

@@ -1,12 +1,13 @@
 //! Asks the name servers of the system.
 
 use std::fs;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use hickory_resolver::TokioResolver;
-use hickory_resolver::config::{ResolveHosts, ResolverConfig};
+use hickory_resolver::config::{NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::ResponseCode;
@@ -14,8 +15,10 @@ use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use hickory_resolver::system_conf::read_system_conf;
 use tokio::time::timeout;
 
+use super::ADDRESSES;
 use super::error::{CONFIG, ResolveError};
 use super::search::{Search, Tried, full_names, without_dot};
+use crate::lock::Lock as _;
 
 /// How long the whole search list may take.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -23,31 +26,123 @@ const LIMIT: Duration = Duration::from_secs(20);
 /// A resolver that is made again when its configuration changes, as with each new lease of an address.
 #[derive(Debug, Default)]
 pub(crate) struct Resolver {
-    read: Option<Ready>,
+    read: Option<(Arc<Settings>, Ready)>,
+}
+
+/// The DNS settings of the system.
+#[derive(Debug)]
+struct Settings {
+    /// The file from which they were read.
+    text: Vec<u8>,
+    config: ResolverConfig,
+    options: ResolverOpts,
 }
 
 #[derive(Debug)]
 struct Ready {
-    /// The file from which it was made.
-    text: Vec<u8>,
     config: ResolverConfig,
     resolver: TokioResolver,
 }
 
+impl Settings {
+    /// Parses the file only if it has changed, because hickory logs its mistakes each time.
+    fn current() -> Result<Arc<Settings>, ResolveError> {
+        static LAST: Mutex<Option<Arc<Settings>>> = Mutex::new(None);
+        let text = fs::read(CONFIG).map_err(wrong)?;
+        let mut last = LAST.lock().unpoisoned();
+        if let Some(last) = last.as_ref().filter(|last| last.text == text) {
+            return Ok(last.clone());
+        }
+        let (config, options) = read_system_conf().map_err(wrong)?;
+        let settings = Settings {
+            text,
+            config,
+            options,
+        };
+        Ok(last.insert(Arc::new(settings)).clone())
+    }
+}
+
+fn wrong(error: impl std::error::Error) -> ResolveError {
+    ResolveError::Config(error.to_string())
+}
+
+fn parse(query: &str) -> Result<Name, ResolveError> {
+    Name::from_str_relaxed(query).map_err(|error| ResolveError::Name {
+        query: query.to_owned(),
+        error: error.to_string(),
+    })
+}
+
+/// Returns the addresses of `host`, none if the name is unknown. As in glibc, a name server is
+/// asked only if those before it have failed: a later one may not know the local names.
+pub(crate) async fn host_addresses(host: &str) -> Result<Vec<IpAddr>, ResolveError> {
+    let query = parse(host)?;
+    let ask = async |config, options| -> Result<Vec<IpAddr>, ResolveError> {
+        let ready = Ready::new(config, options)?;
+        let search = ready.search(&query, &ADDRESSES).await?;
+        let found = search.found()?.into_iter().flat_map(Tried::addresses);
+        Ok(found.flatten().flatten().collect())
+    };
+    let settings = match Settings::current() {
+        Ok(settings) => settings,
+        Err(error) => {
+            // glibc then asks this host. Over TCP, the absence of a server shows at once.
+            let server = NameServerConfig::tcp(Ipv4Addr::LOCALHOST.into());
+            let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
+            return ask(config, ResolverOpts::default()).await.or(Err(error));
+        }
+    };
+    let Settings {
+        config, options, ..
+    } = &*settings;
+    let mut found = Ok(Vec::new());
+    for _ in 0..options.attempts.max(1) {
+        for server in config.name_servers() {
+            let (domain, search) = (config.domain().cloned(), config.search().to_vec());
+            let config = ResolverConfig::from_parts(domain, search, vec![server.clone()]);
+            let mut options = options.clone();
+            options.attempts = 0;
+            found = ask(config, options).await;
+            if found.is_ok() {
+                return found;
+            }
+        }
+    }
+    found
+}
+
 impl Resolver {
-    /// Asks for records of these types, for one name of the search list after the other, until one has any.
+    /// Runs [`Ready::search`] with the current settings.
     pub(crate) async fn search(
         &mut self,
         query: &str,
         types: &[RecordType],
     ) -> Result<Search, ResolveError> {
-        let query = Name::from_str_relaxed(query).map_err(|error| ResolveError::Name {
-            query: query.to_owned(),
-            error: error.to_string(),
-        })?;
-        let Ready {
-            config, resolver, ..
-        } = self.ready()?;
+        let (query, settings) = (parse(query)?, Settings::current()?);
+        let ready = match self.read.take() {
+            Some((read, ready)) if Arc::ptr_eq(&read, &settings) => ready,
+            _ => Ready::new(settings.config.clone(), settings.options.clone())?,
+        };
+        let (_, ready) = self.read.insert((settings, ready));
+        ready.search(&query, types).await
+    }
+}
+
+impl Ready {
+    fn new(config: ResolverConfig, options: ResolverOpts) -> Result<Ready, ResolveError> {
+        let provider = TokioRuntimeProvider::default();
+        let mut builder = TokioResolver::builder_with_config(config.clone(), provider);
+        *builder.options_mut() = options;
+        // BEAMs that poll do not read the file either.
+        builder.options_mut().use_hosts_file = ResolveHosts::Never;
+        let resolver = builder.build().map_err(wrong)?;
+        Ok(Ready { config, resolver })
+    }
+
+    /// Asks for records of these types, for one name of the search list after the other, until one has any.
+    async fn search(&self, query: &Name, types: &[RecordType]) -> Result<Search, ResolveError> {
+        let Ready { config, resolver } = self;
         // Each round asks again, whatever the lifetime of a record.
         resolver.clear_cache();
         let mut search = Search::default();
@@ -56,7 +151,7 @@ impl Resolver {
             .iter()
             .map(|server| server.ip)
             .collect();
-        let names = full_names(&query, config, resolver.options().ndots);
+        let names = full_names(query, config, resolver.options().ndots);
         let ask_all = async {
             for name in names {
                 let answers = types
@@ -79,33 +174,9 @@ impl Resolver {
         if in_time {
             Ok(search)
         } else {
-            let name = without_dot(&query);
+            let name = without_dot(query);
             Err(ResolveError::Silent { name, servers })
         }
-    }
-
-    fn ready(&mut self) -> Result<&Ready, ResolveError> {
-        let wrong = |error: &dyn std::error::Error| ResolveError::Config(error.to_string());
-        let text = fs::read(CONFIG).map_err(|error| wrong(&error))?;
-        // Made only if the file has changed, because each time it is parsed its mistakes are logged.
-        let read = self.read.take().filter(|read| read.text == text);
-        let read = match read {
-            Some(read) => read,
-            None => {
-                let (config, options) = read_system_conf().map_err(|error| wrong(&error))?;
-                let provider = TokioRuntimeProvider::default();
-                let mut builder = TokioResolver::builder_with_config(config.clone(), provider);
-                *builder.options_mut() = options;
-                // BEAMs that poll do not read the file either.
-                builder.options_mut().use_hosts_file = ResolveHosts::Never;
-                Ready {
-                    text,
-                    config,
-                    resolver: builder.build().map_err(|error| wrong(&error))?,
-                }
-            }
-        };
-        Ok(self.read.insert(read))
     }
 }
 

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream;
-use tokio::net::lookup_host;
 use tokio::time::{Instant, timeout};
 
 use crate::NodeName;
 use crate::discovery::{Reporter, is_here};
 use crate::epmd::{self, AskError};
 use crate::log;
+use crate::resolve::lookup_host;
 use crate::{is_of_guest, is_of_visitor};
 
 /// The most hosts that are asked.
@@ -57,16 +57,10 @@ pub struct Nodes {
 #[doc(hidden)]
 pub async fn nodes_at(host: &str, port: u16) -> Result<Nodes, NodesError> {
     let unresolvable = || NodesError::Unresolvable(host.to_owned());
-    let address = match host.parse::<IpAddr>() {
-        Ok(address) => address,
-        Err(_) => {
-            let resolved = timeout(LIMIT, lookup_host((host, port))).await;
-            let mut addresses = resolved
-                .map_err(|_| unresolvable())?
-                .map_err(|_| unresolvable())?;
-            addresses.next().ok_or_else(unresolvable)?.ip()
-        }
+    let Ok(Ok(addresses)) = timeout(LIMIT, lookup_host(host, port)).await else {
+        return Err(unresolvable());
     };
+    let address = addresses.first().ok_or_else(unresolvable)?.ip();
     let names = epmd::names(SocketAddr::new(address, port), LIMIT).await?;
     let mut names: Vec<String> = names.into_iter().map(|(name, _)| name).collect();
     names.sort_unstable();

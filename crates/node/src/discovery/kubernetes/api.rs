@@ -4,17 +4,12 @@ use std::fmt;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::body::{Body as _, Incoming};
-use hyper::client::conn::http1;
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
@@ -23,6 +18,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::answers::{Failure, Object, Page, Resource, user_in};
+use crate::http_client::{self, ReadBody};
 
 /// Where Kubernetes puts the files of the service account.
 pub(crate) const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -143,7 +139,7 @@ impl Api {
     async fn get(&self, path: &str) -> Result<(StatusCode, Vec<u8>), ApiError> {
         let (token, authority) = (self.file("token")?, self.file("ca.crt")?);
         let tls = self.tls(&authority)?;
-        let stream = TcpStream::connect((self.host.as_str(), self.port)).await;
+        let stream = http_client::connect(&self.host, self.port).await;
         let stream = stream.map_err(|error| ApiError::Unreachable {
             server: self.server(),
             error: error.to_string(),
@@ -153,12 +149,12 @@ impl Api {
         let stream = tls.connect(name, stream).await;
         let stream = stream.map_err(|error| self.not_secure(&error))?;
         let request = self.request(path, &token)?;
-        let answered = exchange(TokioIo::new(stream), request).await;
-        let answered = answered.map_err(|error| self.not_http(&error))?;
-        answered.ok_or(ApiError::TooMany)
+        let response = http_client::send(Box::new(stream), request, ReadBody::UpTo(MAX_ANSWER));
+        let response = response.await.map_err(|error| self.not_http(&error))?;
+        Ok((response.status, response.body.ok_or(ApiError::TooMany)?))
     }
 
-    fn request(&self, path: &str, token: &[u8]) -> Result<Request<String>, ApiError> {
+    fn request(&self, path: &str, token: &[u8]) -> Result<Request<Vec<u8>>, ApiError> {
         let bearer = HeaderValue::from_bytes(&[b"Bearer ", token.trim_ascii()].concat());
         let mut bearer = bearer.map_err(|_| ApiError::Account {
             file: self.account.join("token"),
@@ -174,7 +170,7 @@ impl Api {
                 concat!("beamlink/", env!("CARGO_PKG_VERSION")),
             )
             .header(header::CONNECTION, "close");
-        let request = request.body(String::new());
+        let request = request.body(Vec::new());
         request.map_err(|error| self.not_http(&error))
     }
 
@@ -273,42 +269,6 @@ fn path(resource: Resource, namespace: &str, selector: &str, next: Option<&str>)
         }
     }
     path
-}
-
-/// Sends a request, and returns the answer. `None`: it is too long.
-async fn exchange(
-    stream: impl hyper::rt::Read + hyper::rt::Write + Unpin,
-    request: Request<String>,
-) -> hyper::Result<Option<(StatusCode, Vec<u8>)>> {
-    let (mut sender, connection) = http1::handshake(stream).await?;
-    let mut answer = pin!(async {
-        let answer = sender.send_request(request).await?;
-        let status = answer.status();
-        let body = whole(answer.into_body()).await?;
-        Ok(body.map(|body| (status, body)))
-    });
-    tokio::select! {
-        biased;
-        answer = &mut answer => answer,
-        // It has read the answer, or failed, which the answer says.
-        _ = connection => answer.await,
-    }
-}
-
-async fn whole(mut body: Incoming) -> hyper::Result<Option<Vec<u8>>> {
-    let mut bytes = Vec::new();
-    while let Some(frame) =
-        std::future::poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await
-    {
-        let Ok(data) = frame?.into_data() else {
-            continue;
-        };
-        if bytes.len() + data.len() > MAX_ANSWER {
-            return Ok(None);
-        }
-        bytes.extend_from_slice(&data);
-    }
-    Ok(Some(bytes))
 }
 
 /// Returns the objects of an answer, or what it refuses.

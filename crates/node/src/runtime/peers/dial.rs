@@ -1,10 +1,10 @@
 //! Connects to a peer by its name: finds its host and port, connects, and runs the handshake.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::handshake_io::{HandshakeFailure, Wire, WireError};
@@ -14,6 +14,7 @@ use crate::NodeName;
 use crate::dist::{Connected, HandshakeError, InitiateProgress, Initiator, Local};
 use crate::epmd::{self, LookupError};
 use crate::lock::Lock;
+use crate::resolve::{LOOPBACK, lookup_host};
 use crate::runtime::Runtime;
 use crate::tls::Tls;
 
@@ -350,8 +351,8 @@ async fn resolve_host(host: &str, port: u16, limit: Duration) -> Result<Vec<Sock
         // Every resolver returns these (RFC 6761, 6.3), and asking one takes a thread.
         return Ok(loopback(port));
     }
-    let mut addresses: Vec<SocketAddr> = match timeout(limit, lookup_host((host, port))).await {
-        Ok(Ok(addresses)) => addresses.collect(),
+    let mut addresses = match timeout(limit, lookup_host(host, port)).await {
+        Ok(Ok(addresses)) => addresses,
         Ok(Err(error)) => return Err(error.to_string()),
         Err(_) => return Err("the resolver did not answer in time".to_owned()),
     };
@@ -364,11 +365,7 @@ async fn resolve_host(host: &str, port: u16, limit: Duration) -> Result<Vec<Sock
 }
 
 fn loopback(port: u16) -> Vec<SocketAddr> {
-    let loopback = [
-        IpAddr::from(Ipv4Addr::LOCALHOST),
-        Ipv6Addr::LOCALHOST.into(),
-    ];
-    loopback.map(|ip| SocketAddr::new(ip, port)).to_vec()
+    LOOPBACK.map(|ip| SocketAddr::new(ip, port)).to_vec()
 }
 
 /// Returns whether `host` is the name of this machine, with or without its domain.

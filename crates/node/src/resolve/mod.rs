@@ -1,0 +1,157 @@
+//! Resolves host names. Every look-up in beamlink goes through [`lookup_host`].
+//!
+//! `getaddrinfo` loads the NSS modules that `/etc/nsswitch.conf` names, even in a statically linked
+//! glibc. Those modules are built for the host's glibc, and crash the program. So such a program
+//! reads the hosts file and asks the name servers itself.
+
+pub mod files;
+pub mod literal;
+
+use std::fs;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::LazyLock;
+
+use futures_util::future::BoxFuture;
+
+use crate::discovery::own_address;
+use files::Sources;
+
+/// The addresses of `localhost`.
+pub(crate) const LOOPBACK: [IpAddr; 2] = [
+    IpAddr::V4(Ipv4Addr::LOCALHOST),
+    IpAddr::V6(Ipv6Addr::LOCALHOST),
+];
+
+/// Whether glibc is linked statically. The memory map reveals it where the flag was given to the
+/// last crate only, as `cargo rustc` does.
+static IS_STATIC_GLIBC: LazyLock<bool> = LazyLock::new(|| {
+    let maps = || fs::read("/proc/self/maps");
+    cfg!(all(target_os = "linux", target_env = "gnu"))
+        && (cfg!(target_feature = "crt-static")
+            || maps().is_ok_and(|maps| !has_shared_library(&String::from_utf8_lossy(&maps))))
+});
+
+fn has_shared_library(maps: &str) -> bool {
+    let mut files = maps.lines().filter_map(|line| line.rsplit_once('/'));
+    files.any(|(_, name)| name.contains(".so"))
+}
+
+/// Returns the addresses of `host`, a name or an address, each with `port`.
+///
+/// # Errors
+/// Fails if the name is unknown, or if the name servers do not answer.
+pub fn lookup_host(host: &str, port: u16) -> BoxFuture<'_, io::Result<Vec<SocketAddr>>> {
+    Box::pin(async move {
+        match host.parse() {
+            Ok(address) => Ok(vec![SocketAddr::new(address, port)]),
+            Err(_) if *IS_STATIC_GLIBC => without_nss(host, port).await,
+            Err(_) => by_system(host, port).await,
+        }
+    })
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the callers rule out NSS modules"
+)]
+async fn by_system(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    Ok(tokio::net::lookup_host((host, port)).await?.collect())
+}
+
+async fn without_nss(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    if let Some(address) = literal::parse(host, port, interface_index) {
+        return Ok(vec![address]);
+    }
+    let read = tokio::task::spawn_blocking(|| {
+        let text = |path| String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned();
+        (text("/etc/hosts"), text("/etc/nsswitch.conf"))
+    });
+    let (hosts, nsswitch) = read.await?;
+    let sources = Sources::parse(&nsswitch);
+    let own = hostname::get().unwrap_or_default();
+    let dns = async || by_dns(host, &sources).await;
+    let mut addresses = in_order(host, &hosts, &own.to_string_lossy(), &sources, dns).await?;
+    // Some callers try the first address only. By default, a BEAM listens on IPv4.
+    addresses.sort_by_cached_key(|address| (own_address(*address).is_none(), address.is_ipv6()));
+    let addresses = addresses.into_iter();
+    Ok(addresses.map(|ip| SocketAddr::new(ip, port)).collect())
+}
+
+/// Asks the hosts file, then `dns`. `own` is the name of this host.
+async fn in_order(
+    host: &str,
+    hosts: &str,
+    own: &str,
+    sources: &Sources<'_>,
+    dns: impl AsyncFnOnce() -> io::Result<Vec<IpAddr>>,
+) -> io::Result<Vec<IpAddr>> {
+    let listed = files::addresses(hosts, host);
+    if !listed.is_empty() {
+        return Ok(listed);
+    }
+    let name = host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase();
+    // Name servers are not asked for these (RFC 6761, 6.3).
+    if name == "localhost" || name.ends_with(".localhost") {
+        return Ok(LOOPBACK.to_vec());
+    }
+    // Without such a module the BEAMs of this host cannot resolve it, and the doctor must see that.
+    let is_own = name.eq_ignore_ascii_case(own) && sources.knows_own_name();
+    if is_own && sources.knows_own_name_before_dns() {
+        return Ok(own_addresses());
+    }
+    match dns().await {
+        Ok(found) if !found.is_empty() => Ok(found),
+        _ if is_own => Ok(own_addresses()),
+        // The words of `getaddrinfo`, so that messages do not depend on how a program is linked.
+        Ok(_) => Err(io::Error::other(
+            "failed to lookup address information: Name or service not known",
+        )),
+        Err(error) => Err(error),
+    }
+}
+
+#[cfg(feature = "dns")]
+async fn by_dns(host: &str, _sources: &Sources<'_>) -> io::Result<Vec<IpAddr>> {
+    let found = crate::discovery::host_addresses(host).await;
+    found.map_err(io::Error::other)
+}
+
+#[cfg(not(feature = "dns"))]
+async fn by_dns(host: &str, sources: &Sources<'_>) -> io::Result<Vec<IpAddr>> {
+    if !sources.are_part_of_glibc() {
+        return Err(io::Error::other(
+            "it is not in /etc/hosts, and a statically linked program cannot load the modules in \
+             /etc/nsswitch.conf: build it with beamlink's feature `dns`",
+        ));
+    }
+    let found = by_system(host, 0).await?;
+    Ok(found.iter().map(SocketAddr::ip).collect())
+}
+
+/// Returns the addresses that `nss-myhostname` gives to the name of this host.
+fn own_addresses() -> Vec<IpAddr> {
+    let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+    let addresses = interfaces.iter().map(if_addrs::Interface::ip);
+    let outer: Vec<IpAddr> = addresses.filter(|ip| !ip.is_loopback()).collect();
+    if outer.is_empty() {
+        vec![[127, 0, 0, 2].into(), Ipv6Addr::LOCALHOST.into()]
+    } else {
+        outer
+    }
+}
+
+fn interface_index(name: &str) -> Option<u32> {
+    let mut interfaces = if_addrs::get_if_addrs().ok()?.into_iter();
+    if let Some(interface) = interfaces.find(|interface| interface.name == name) {
+        return interface.index;
+    }
+    // That list lacks interfaces that have only a link-local address.
+    let table = fs::read_to_string("/proc/net/if_inet6").ok()?;
+    let mut rows = table.lines().map(str::split_whitespace);
+    let mut row = rows.find(|row| row.clone().next_back() == Some(name))?;
+    u32::from_str_radix(row.nth(1)?, 16).ok()
+}
+
+#[cfg(test)]
+mod tests;
