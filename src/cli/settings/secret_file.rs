@@ -56,6 +56,7 @@ impl SecretFileError {
 
 /// Returns the cookie that a BEAM of this user would use, and its file: `$HOME/.erlang.cookie` or, if that does not exist,
 /// `$XDG_CONFIG_HOME/erlang/.erlang.cookie` (`$HOME/.config/erlang/.erlang.cookie`).
+/// On macOS the second file is in `$HOME/Library/Application Support/erlang`.
 pub(super) fn default_cookie(
     home: Option<&Path>,
     xdg_config_home: Option<&Path>,
@@ -80,11 +81,18 @@ pub(super) fn default_paths(
     xdg_config_home: Option<&Path>,
 ) -> [Option<PathBuf>; 2] {
     let at_home = home.map(|home| home.join(".erlang.cookie"));
-    let at_config = xdg_config_home
-        .map(Path::to_owned)
-        .or_else(|| Some(home?.join(".config")))
-        .map(|config| config.join("erlang/.erlang.cookie"));
+    let config = user_config(std::env::consts::OS, home, xdg_config_home);
+    let at_config = config.map(|config| config.join("erlang/.erlang.cookie"));
     [at_home, at_config]
+}
+
+/// Returns the directory that `filename:basedir(user_config, "")` returns on the system `os`.
+fn user_config(os: &str, home: Option<&Path>, xdg_config_home: Option<&Path>) -> Option<PathBuf> {
+    match (os, xdg_config_home) {
+        ("macos", _) => Some(home?.join("Library/Application Support")),
+        (_, Some(config)) => Some(config.to_owned()),
+        (_, None) => Some(home?.join(".config")),
+    }
 }
 
 /// The modes that are accepted.
@@ -288,14 +296,19 @@ mod tests {
             "none was made up"
         );
 
-        let config = put(home.path().join(".config/erlang/.erlang.cookie"), "config");
+        let config = match std::env::consts::OS {
+            "macos" => "Library/Application Support/erlang/.erlang.cookie",
+            _ => ".config/erlang/.erlang.cookie",
+        };
+        let config = put(home.path().join(config), "config");
         assert_eq!(
             default_cookie(Some(home.path()), None).unwrap(),
             (Cookie::new("config"), config)
         );
         let xdg = put(home.path().join("xdg/erlang/.erlang.cookie"), "xdg");
         let found = default_cookie(Some(home.path()), Some(&home.path().join("xdg"))).unwrap();
-        assert_eq!(found, (Cookie::new("xdg"), xdg));
+        let is_used = found == (Cookie::new("xdg"), xdg);
+        assert_eq!(is_used, !cfg!(target_os = "macos"), "{found:?}");
         let at_home = put(home.path().join(".erlang.cookie"), "home");
         assert_eq!(
             default_cookie(Some(home.path()), None).unwrap(),
@@ -305,6 +318,12 @@ mod tests {
             default_cookie(None, None),
             Err(SecretFileError::NoHome)
         ));
+    }
+
+    #[test]
+    fn macos_ignores_xdg_config_home() {
+        let found = user_config("macos", Some(Path::new("/Users/a")), Some(Path::new("/x")));
+        assert_eq!(found, Some("/Users/a/Library/Application Support".into()));
     }
 
     #[test]

@@ -164,8 +164,8 @@ impl GroupSocket {
         let group = self.settings.multicast_addr;
         let interface = self.confined_to().unwrap_or(Ipv4Addr::UNSPECIFIED);
         let _ = self.hearing().leave_multicast_v4(&group, &interface);
-        for index in std::mem::take(&mut known.joined).into_keys() {
-            let interface = InterfaceIndexOrAddress::Index(index);
+        for (index, address) in std::mem::take(&mut known.joined) {
+            let interface = for_membership(index, address);
             let _ = self.hearing().leave_multicast_v4_n(&group, &interface);
         }
     }
@@ -254,7 +254,7 @@ impl GroupSocket {
         let is_there = |index: &u32| interfaces.iter().any(|(there, _)| there == index);
         let gone = known.joined.extract_if(.., |index, _| !is_there(index));
         gone.map(|(index, address)| {
-            let interface = InterfaceIndexOrAddress::Index(index);
+            let interface = for_membership(index, address);
             let _ = self.hearing().leave_multicast_v4_n(&group, &interface);
             Notice::Left(address)
         })
@@ -280,7 +280,7 @@ impl GroupSocket {
             if known.joined.contains_key(index) {
                 continue;
             }
-            match self.join(*index) {
+            match self.join(*index, interface.ip) {
                 Ok(()) => {
                     known.joined.insert(*index, interface.ip);
                     notices.push(Notice::Joined(interface.ip));
@@ -302,13 +302,23 @@ impl GroupSocket {
         notices
     }
 
-    fn join(&self, index: u32) -> io::Result<()> {
+    fn join(&self, index: u32, address: Ipv4Addr) -> io::Result<()> {
         let group = self.settings.multicast_addr;
-        let interface = InterfaceIndexOrAddress::Index(index);
+        let interface = for_membership(index, address);
         match self.hearing().join_multicast_v4_n(&group, &interface) {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => Ok(()),
             done => done,
         }
+    }
+}
+
+/// Names an interface for joining or leaving a group. The index is better, because it outlives an
+/// address, but macOS ignores it (`inp_join_group` in XNU reads an `ip_mreq`).
+fn for_membership(index: u32, address: Ipv4Addr) -> InterfaceIndexOrAddress {
+    if cfg!(target_vendor = "apple") {
+        InterfaceIndexOrAddress::Address(address)
+    } else {
+        InterfaceIndexOrAddress::Index(index)
     }
 }
 

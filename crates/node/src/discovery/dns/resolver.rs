@@ -19,6 +19,7 @@ use super::ADDRESSES;
 use super::error::{CONFIG, ResolveError};
 use super::search::{Search, Tried, full_names, without_dot};
 use crate::lock::Lock as _;
+use crate::resolve::lookup_host;
 
 /// How long the whole search list may take.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -33,7 +34,7 @@ pub(crate) struct Resolver {
 #[derive(Debug)]
 struct Settings {
     /// The file from which they were read.
-    text: Vec<u8>,
+    text: Option<Vec<u8>>,
     config: ResolverConfig,
     options: ResolverOpts,
 }
@@ -48,9 +49,13 @@ impl Settings {
     /// Parses the file only if it has changed, because hickory logs its mistakes each time.
     fn current() -> Result<Arc<Settings>, ResolveError> {
         static LAST: Mutex<Option<Arc<Settings>>> = Mutex::new(None);
-        let text = fs::read(CONFIG).map_err(wrong)?;
+        // On macOS hickory asks the System Configuration. The file is a copy that may be absent.
+        let text = match fs::read(CONFIG) {
+            Err(_) if cfg!(target_vendor = "apple") => None,
+            text => Some(text.map_err(wrong)?),
+        };
         let mut last = LAST.lock().unpoisoned();
-        if let Some(last) = last.as_ref().filter(|last| last.text == text) {
+        if let Some(last) = last.as_ref().filter(|it| text.is_some() && it.text == text) {
             return Ok(last.clone());
         }
         let (config, options) = read_system_conf().map_err(wrong)?;
@@ -112,9 +117,44 @@ pub(crate) async fn host_addresses(host: &str) -> Result<Vec<IpAddr>, ResolveErr
     found
 }
 
+/// Returns what the system's resolver answers to [`ADDRESSES`], if it knows the name.
+async fn by_system(name: &str) -> Option<Tried> {
+    let found = timeout(LIMIT, lookup_host(name, 0)).await.ok()?.ok()?;
+    let records = found.iter().map(|address| RData::from(address.ip()));
+    let of = |kind| {
+        Ok(records
+            .clone()
+            .filter(|it| it.record_type() == kind)
+            .collect())
+    };
+    Some(Tried {
+        name: name.trim_end_matches('.').to_owned(),
+        answers: ADDRESSES.map(of).to_vec(),
+    })
+}
+
 impl Resolver {
-    /// Runs [`Ready::search`] with the current settings.
+    /// Runs [`Ready::search`] with the current settings. On macOS, hickory knows only the global
+    /// name servers, and not those that a VPN sets for its domains. So there the system's resolver
+    /// is asked for addresses that they do not have.
     pub(crate) async fn search(
+        &mut self,
+        query: &str,
+        types: &[RecordType],
+    ) -> Result<Search, ResolveError> {
+        let search = self.by_name_servers(query, types).await;
+        let has_records = |search: &Search| search.0.iter().any(Tried::has_records);
+        if cfg!(target_vendor = "apple")
+            && types == ADDRESSES
+            && !search.as_ref().is_ok_and(has_records)
+            && let Some(found) = by_system(query).await
+        {
+            return Ok(Search(vec![found]));
+        }
+        search
+    }
+
+    async fn by_name_servers(
         &mut self,
         query: &str,
         types: &[RecordType],
@@ -222,4 +262,16 @@ fn failure(error: NetError, name: &Name, servers: &[IpAddr]) -> Result<Vec<RData
             error: error.to_string(),
         },
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_answer_of_the_system_has_the_form_of_a_name_servers() {
+        let found = by_system("::1").await.unwrap();
+        let addresses: Vec<Vec<IpAddr>> = found.addresses().flatten().map(Vec::from_iter).collect();
+        assert_eq!(format!("{addresses:?}"), "[[], [::1]]");
+    }
 }
