@@ -1,7 +1,8 @@
 //! Asks the name servers of the system.
 
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -13,7 +14,9 @@ use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use hickory_resolver::system_conf::read_system_conf;
-use tokio::time::timeout;
+use tokio::io::Interest;
+use tokio::net::UdpSocket;
+use tokio::time::{sleep, timeout};
 
 use super::ADDRESSES;
 use super::error::{CONFIG, ResolveError};
@@ -108,13 +111,34 @@ pub(crate) async fn host_addresses(host: &str) -> Result<Vec<IpAddr>, ResolveErr
             let config = ResolverConfig::from_parts(domain, search, vec![server.clone()]);
             let mut options = options.clone();
             options.attempts = 0;
-            found = ask(config, options).await;
+            found = tokio::select! {
+                found = ask(config, options) => found,
+                Ok(()) = rejection((server.ip, 53).into()) => Err(ResolveError::Silent {
+                    name: host.to_owned(),
+                    servers: vec![server.ip],
+                }),
+            };
             if found.is_ok() {
                 return found;
             }
         }
     }
     found
+}
+
+/// Completes if ICMP says that no server is at this address. glibc then asks the next one at once.
+/// hickory would wait for its timeout, because its sockets are not connected.
+async fn rejection(server: SocketAddr) -> io::Result<()> {
+    // Most servers have answered by then, and never get the empty datagram.
+    sleep(Duration::from_millis(100)).await;
+    let any: IpAddr = match server {
+        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    let socket = UdpSocket::bind((any, 0)).await?;
+    socket.connect(server).await?;
+    socket.send(&[]).await?;
+    socket.ready(Interest::ERROR).await.map(drop)
 }
 
 /// Returns what the system's resolver answers to [`ADDRESSES`], if it knows the name.
