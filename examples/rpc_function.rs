@@ -39,6 +39,7 @@ fn ratio((text, other): (String, String)) -> Result<i64, Raised> {
 
 /// The addresses of a host. It waits for the network, so it is exported as async; a call that takes longer than its
 /// caller wants to wait times out there, and holds nothing up here.
+#[expect(clippy::disallowed_methods, reason = "not linked statically")]
 async fn resolve(_: Process, (host, port): (String, u16)) -> Result<Vec<String>, Raised> {
     let addresses = tokio::net::lookup_host((host, port)).await?;
     Ok(addresses.map(|address| address.ip().to_string()).collect())

@@ -92,10 +92,6 @@ fn a_beam_evaluates_what_we_send_it() {
                 include_str!("../../crates/node/src/otp/erpc/attended/watch.erl"),
                 include_bytes!("../../crates/node/src/otp/erpc/attended/watch.etf").as_slice(),
             ),
-            (
-                include_str!("../../crates/doctor/src/survey/tls/options.erl"),
-                include_bytes!("../../crates/doctor/src/survey/tls/options.etf").as_slice(),
-            ),
         ] {
             let parsed = format!(
                 "{{ok, Tokens, _}} = erl_scan:string({}), {{ok, Forms}} = erl_parse:parse_exprs(Tokens),
@@ -159,4 +155,16 @@ fn what_remote_code_logs_comes_to_the_caller() {
         assert_eq!(*logged.lock().unwrap(), [expected]);
         ground.expect("Fixture.Log.clear()", ":ok");
     });
+}
+
+#[test]
+fn the_generator_makes_the_forms_that_we_send() {
+    let otp = match interop::Otp::host() {
+        Ok(otp) => otp,
+        Err(missing) => return interop::skip("the generator", &missing),
+    };
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/parse-erlang.escript");
+    let mut escript = otp.command(None, "escript");
+    let output = escript.args([script, "--check"]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }

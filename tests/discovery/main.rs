@@ -5,3 +5,4 @@ mod ground;
 mod hosts;
 mod kubernetes;
 mod reckon;
+mod static_binary;
