@@ -9,7 +9,6 @@ use tokio::time::sleep;
 
 use super::{Reporter, Strategy};
 pub(super) use epmds::{Epmds, MOST_HOSTS};
-#[cfg(feature = "dns")]
 #[doc(hidden)]
 pub use epmds::{is_tool, nodes_at};
 

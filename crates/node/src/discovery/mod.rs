@@ -77,7 +77,6 @@ pub(crate) use gossip::{Heartbeats, Traffic};
 pub use here::is_here;
 pub use here::own_address;
 pub use hosts::Hosts;
-#[cfg(any(feature = "dns", feature = "kubernetes"))]
 #[doc(hidden)]
 pub use hosts::{is_tool, nodes_at};
 #[cfg(feature = "kubernetes")]

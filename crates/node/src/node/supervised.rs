@@ -9,7 +9,6 @@ use super::parent_error::ParentError;
 use super::start_packet::{Ports, TlsFlags};
 use crate::NodeName;
 use crate::epmd::EpmdMode;
-use crate::log;
 use crate::tls::Tls;
 
 impl NodeBuilder {
@@ -67,7 +66,7 @@ fn load(flags: TlsFlags) -> Result<Tls, ParentError> {
         .and_then(TlsOptions::load)
         .map_err(|error| ParentError::Tls(error.into()))?;
     for warning in tls.warnings() {
-        log!(warn, "{warning}");
+        crate::log!(warn, "{warning}");
     }
     Ok(tls)
 }
