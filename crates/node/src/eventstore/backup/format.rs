@@ -165,6 +165,7 @@ pub struct Encoder {
 }
 
 impl Encoder {
+    #[expect(clippy::new_without_default, reason = "public only for the fuzzer")]
     pub fn new() -> Encoder {
         Encoder {
             bytes: [SIGNATURE, &VERSION.to_be_bytes()].concat(),
@@ -239,6 +240,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// Returns the next record, or `None` after the end record. It must not be called again then.
+    #[expect(clippy::should_implement_trait, reason = "public only for the fuzzer")]
     pub fn next(&mut self) -> Result<Option<Record>, FormatError> {
         let offset = self.offset;
         let damaged = |reason| FormatError::Damaged { offset, reason };
