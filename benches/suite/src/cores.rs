@@ -1,15 +1,16 @@
 //! Which core a process runs on: it inherits that from the thread that starts it.
 
-use nix::sched::{CpuSet, sched_getaffinity, sched_setaffinity};
-use nix::unistd::Pid;
-
 /// The core of the side that answers or receives.
 pub(crate) const FAR: usize = 0;
 /// The core of the side that calls, sends, or works alone.
 pub(crate) const NEAR: usize = 1;
 
 /// Runs `start` on one core, so that what it starts has this core and no other. A BEAM and tokio then have one scheduler.
+#[cfg(target_os = "linux")]
 pub(crate) fn on<T>(core: usize, start: impl FnOnce() -> T) -> T {
+    use nix::sched::{CpuSet, sched_getaffinity, sched_setaffinity};
+    use nix::unistd::Pid;
+
     let this = Pid::from_raw(0);
     let Ok(before) = sched_getaffinity(this) else {
         return start();
@@ -20,4 +21,10 @@ pub(crate) fn on<T>(core: usize, start: impl FnOnce() -> T) -> T {
     let started = start();
     let _ = sched_setaffinity(this, &before);
     started
+}
+
+/// Runs `start` on any core: other systems have no `sched_setaffinity`.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn on<T>(_core: usize, start: impl FnOnce() -> T) -> T {
+    start()
 }
