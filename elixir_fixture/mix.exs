@@ -9,7 +9,11 @@ defmodule Fixture.MixProject do
   def application, do: [extra_applications: if(Mix.env() == :test, do: [:crypto, :logger], else: [:crypto])]
 
   # Nothing by default, so that it compiles without a network.
-  defp deps, do: if(System.get_env("FIXTURE_HEX") == "1", do: [{:libcluster, "~> 3.5"}], else: [])
+  defp deps do
+    if System.get_env("FIXTURE_HEX") == "1",
+      do: [{:libcluster, "~> 3.5"}, {:phoenix_pubsub, "~> 2.1"}],
+      else: []
+  end
 
   # The real libcluster as sources, not as a dependency: its own mix.exs wants Hex. That jason is missing, which only
   # its Kubernetes strategies call, is a warning.

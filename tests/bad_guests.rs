@@ -68,6 +68,7 @@ fn story(name: &'static str, then: Vec<Step>, asked: &str, pairs: usize) -> Scen
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn a_bad_guest_is_found_to_be_harm() {
     let name = "a_bad_guest_is_found_to_be_harm";
     let otp = match Otp::host() {
@@ -117,6 +118,7 @@ fn a_bad_guest_is_found_to_be_harm() {
 
 /// The real guest, without which the others could all be found by what a BEAM is.
 #[test]
+#[ignore = "long, alone"]
 fn a_guest_that_starves_is_found_to_be_harm() {
     let name = "a_guest_that_starves_is_found_to_be_harm";
     let otp = match Otp::host() {

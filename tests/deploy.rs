@@ -71,6 +71,7 @@ fn the_unit_starts_what_there_is() {
 }
 
 #[test]
+#[ignore = "system"]
 fn systemd_finds_no_fault_in_the_units() {
     if Command::new("systemd-analyze")
         .arg("--version")
@@ -363,6 +364,7 @@ fn the_board_and_the_alerts_read_metrics_that_are_there() {
 }
 
 #[test]
+#[ignore = "system"]
 fn prometheus_finds_no_fault_in_the_alerts() {
     for (what, file) in [
         ("check", "beamlink-rules.yaml"),

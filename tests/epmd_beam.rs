@@ -24,15 +24,10 @@ const SHORT: Duration = Duration::from_secs(1);
 /// Ends the test, loudly, when a program is not installed.
 macro_rules! needs {
     ($program:literal, $test:literal) => {
-        if !installed($program) {
-            return interop::skip($test, &interop::Missing(format!("no {}", $program)));
+        if let Err(missing) = interop::installed($program) {
+            return interop::skip($test, &missing);
         }
     };
-}
-
-fn installed(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|folder| folder.join(program).is_file())
 }
 
 fn at(port: u16) -> SocketAddr {

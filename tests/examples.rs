@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use interop::{BeamNode, BeamOptions, Bridge, Epmd, Missing, Namespace, Otp, Program};
 
+use crate::harness::{Loopback, on_ground};
+
 /// Ten times and more what anything here takes.
 const LIMIT: Duration = Duration::from_secs(20);
 const COOKIE: &str = "examples";
@@ -13,32 +15,31 @@ const APP: &str = "app@localhost";
 const RUST: &str = "zz_maint_example@localhost";
 
 /// A BEAM, and an example that is connected to it.
-struct Ground {
+struct Example {
     beam: BeamNode,
     example: Program,
-    epmd: Epmd,
+    host: Loopback,
 }
 
-impl Ground {
-    fn new(example: &str, env: &[(&str, &str)], args: &[&str]) -> Result<Ground, Missing> {
-        let epmd = Epmd::start(interop::tcp(), None)?;
-        let beam = BeamNode::start(BeamOptions::new(&Otp::host()?, APP, COOKIE, epmd.port()))?;
-        let port = epmd.port().to_string();
+impl Example {
+    fn new(example: &str, env: &[(&str, &str)], args: &[&str]) -> Result<Example, Missing> {
+        let host = Loopback::new(&Otp::host()?, COOKIE, LIMIT)?;
+        let beam = BeamNode::start(host.beam_options(APP))?;
+        let port = host.epmd.port().to_string();
         let env = [&[("RELEASE_COOKIE", COOKIE), ("ERL_EPMD_PORT", &port)], env].concat();
         let example = Program::start(&built(example), None, &[&[RUST], args].concat(), &env);
         example.wait_line(LIMIT, |line| line == format!("{RUST} is up"));
-        Ok(Ground {
+        Ok(Example {
             beam,
             example,
-            epmd,
+            host,
         })
     }
 
     /// Ends the BEAM, and starts another one with its name.
-    fn restart_beam(mut self) -> Ground {
+    fn restart_beam(mut self) -> Example {
         self.beam.stop();
-        let options = BeamOptions::new(&Otp::host().unwrap(), APP, COOKIE, self.epmd.port());
-        self.beam = BeamNode::start(options).unwrap();
+        self.beam = BeamNode::start(self.host.beam_options(APP)).unwrap();
         self
     }
 
@@ -73,7 +74,7 @@ impl Ground {
     }
 }
 
-/// `cargo test` builds the examples before it runs anything; `cargo test --test examples` does not.
+/// `cargo test` builds the examples before it runs anything; `cargo test --tests` does not.
 fn built(example: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_BIN_EXE_beamlink"));
     let path = path.with_file_name("examples").join(example);
@@ -85,17 +86,11 @@ fn built(example: &str) -> PathBuf {
     path
 }
 
-fn on_ground<T>(name: &str, ground: Result<T, Missing>, test: impl FnOnce(T)) {
-    match ground {
-        Ok(ground) => test(ground),
-        Err(missing) => interop::skip(name, &missing),
-    }
-}
-
 #[test]
+#[ignore = "system"]
 fn gen_server_is_a_store_that_elixir_uses() {
     let name = "gen_server_is_a_store_that_elixir_uses";
-    on_ground(name, Ground::new("gen_server", &[], &[]), |mut ground| {
+    on_ground(name, Example::new("gen_server", &[], &[]), |mut ground| {
         ground.expect("Node.connect(rust)", "true");
         let call = |request: &str| format!("GenServer.call({{:store, rust}}, {request})");
         ground.expect(&call("{:fetch, :colour}"), ":error");
@@ -140,9 +135,10 @@ fn gen_server_is_a_store_that_elixir_uses() {
 }
 
 #[test]
+#[ignore = "system"]
 fn supervised_server_outlives_the_node_that_it_calls() {
     let name = "supervised_server_outlives_the_node_that_it_calls";
-    let ground = Ground::new("supervised_server", &[], &[APP]);
+    let ground = Example::new("supervised_server", &[], &[APP]);
     on_ground(name, ground, |mut ground| {
         let get = "GenServer.call({:cache, rust}, {:get, :colour})";
         let state = ":sys.get_state({:cache, rust})";
@@ -172,9 +168,10 @@ fn supervised_server_outlives_the_node_that_it_calls() {
 }
 
 #[test]
+#[ignore = "system"]
 fn push_to_liveview_updates_the_subscribers_of_the_endpoint() {
     let name = "push_to_liveview_updates_the_subscribers_of_the_endpoint";
-    let ground = Ground::new("push_to_liveview", &[], &[]);
+    let ground = Example::new("push_to_liveview", &[], &[]);
     on_ground(name, ground, |mut ground| {
         ground.expect("Fixture.PubSub.start(MyApp.PubSub, 1)", ":ok");
         ground.expect("Fixture.PubSub.listen(MyApp.PubSub, \"service\")", ":ok");
@@ -187,9 +184,10 @@ fn push_to_liveview_updates_the_subscribers_of_the_endpoint() {
 }
 
 #[test]
+#[ignore = "system"]
 fn react_to_events_answers_each_order_by_an_invoice() {
     let name = "react_to_events_answers_each_order_by_an_invoice";
-    let ground = Ground::new("react_to_events", &[], &[]);
+    let ground = Example::new("react_to_events", &[], &[]);
     on_ground(name, ground, |mut ground| {
         ground.expect("Fixture.PubSub.start(MyApp.PubSub, 1)", ":ok");
         ground.expect("Fixture.PubSub.listen(MyApp.PubSub, \"invoices\")", ":ok");
@@ -208,39 +206,45 @@ fn react_to_events_answers_each_order_by_an_invoice() {
 }
 
 #[test]
+#[ignore = "system"]
 fn rpc_function_answers_as_a_module_of_elixir_would() {
     let name = "rpc_function_answers_as_a_module_of_elixir_would";
-    on_ground(name, Ground::new("rpc_function", &[], &[]), |mut ground| {
-        ground.expect("Node.connect(rust)", "true");
-        ground.expect(
-            ":erpc.call(rust, Text, :words, [\"to be or not to be\"])",
-            "%{\"be\" => 2, \"not\" => 1, \"or\" => 1, \"to\" => 2}",
-        );
-        ground.expect(":rpc.call(rust, Text, :ratio, [\"42\", \"7\"])", "6");
-        ground.expect(
+    on_ground(
+        name,
+        Example::new("rpc_function", &[], &[]),
+        |mut ground| {
+            ground.expect("Node.connect(rust)", "true");
+            ground.expect(
+                ":erpc.call(rust, Text, :words, [\"to be or not to be\"])",
+                "%{\"be\" => 2, \"not\" => 1, \"or\" => 1, \"to\" => 2}",
+            );
+            ground.expect(":rpc.call(rust, Text, :ratio, [\"42\", \"7\"])", "6");
+            ground.expect(
             "try do :erpc.call(rust, Text, :ratio, [\"1\", \"0\"]) rescue error -> error.__struct__ end",
             "ErlangError",
         );
-        ground.expect(
+            ground.expect(
             "try do :erpc.call(rust, Text, :ratio, [\"1\", \"zero\"]) rescue error -> elem(error.original, 1) end",
             "{:rust_error, \"invalid digit found in string\"}",
         );
-        ground.expect(
-            "\"127.0.0.1\" in :erpc.call(rust, Text, :resolve, [\"localhost\", 80])",
-            "true",
-        );
-        ground.expect(
-            "match?({:badrpc, {:EXIT, {:undef, _}}}, :rpc.call(rust, File, :cwd, []))",
-            "true",
-        );
-        ground.end();
-    });
+            ground.expect(
+                "\"127.0.0.1\" in :erpc.call(rust, Text, :resolve, [\"localhost\", 80])",
+                "true",
+            );
+            ground.expect(
+                "match?({:badrpc, {:EXIT, {:undef, _}}}, :rpc.call(rust, File, :cwd, []))",
+                "true",
+            );
+            ground.end();
+        },
+    );
 }
 
 #[test]
+#[ignore = "system"]
 fn metrics_hears_how_processes_of_elixir_end() {
     let name = "metrics_hears_how_processes_of_elixir_end";
-    on_ground(name, Ground::new("metrics", &[], &[]), |mut ground| {
+    on_ground(name, Example::new("metrics", &[], &[]), |mut ground| {
         ground.expect("Node.connect(rust)", "true");
         ground.expect(
             "for reason <- [:normal, :normal, {:shutdown, :tired}] do \
@@ -267,9 +271,10 @@ fn metrics_hears_how_processes_of_elixir_end() {
 }
 
 #[test]
+#[ignore = "system"]
 fn probe_shows_the_nodes_as_they_come_and_go() {
     let name = "probe_shows_the_nodes_as_they_come_and_go";
-    let ground = Ground::new("probe", &[("PROBE_SECONDS", "1")], &[APP]);
+    let ground = Example::new("probe", &[("PROBE_SECONDS", "1")], &[APP]);
     on_ground(name, ground, |mut ground| {
         ground.expect_soon("Node.ping(rust)", ":pong");
         let probe = &ground.example;
@@ -297,6 +302,7 @@ fn probe_shows_the_nodes_as_they_come_and_go() {
 
 /// Runs on a host of its own, because every node on the same network would hear its gossip.
 #[test]
+#[ignore = "system"]
 fn join_is_found_by_gossip() {
     let joined = Bridge::new(&["node0"]).and_then(|(_bridge, hosts)| {
         let host = &hosts[0];
@@ -326,6 +332,7 @@ fn join_is_found_by_gossip() {
 const TUTORIAL_COOKIE: &str = "clique";
 
 #[test]
+#[ignore = "system"]
 fn the_server_of_the_tutorial_answers_as_shown() {
     let page = include_str!("../docs/TUTORIAL.md");
     let example = include_str!("../examples/counter.rs");

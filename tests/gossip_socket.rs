@@ -13,6 +13,7 @@ use beamlink::gossip::{
     Codec, Gossip, GossipError, GossipSocket, Notice, Received, SendError, Verdict,
 };
 use beamlink::{GossipSecret, NodeName};
+#[cfg(target_os = "linux")]
 use nix::sched::{CloneFlags, setns, unshare};
 
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 255, 0, 1);
@@ -25,6 +26,8 @@ struct Host(File);
 
 impl Host {
     fn new() -> io::Result<Host> {
+        // On other systems, the next statement fails.
+        #[cfg(target_os = "linux")]
         unshare(CloneFlags::CLONE_NEWNET)?;
         let host = Host(File::open("/proc/thread-self/ns/net")?);
         host.ip("link set lo up");
@@ -32,6 +35,7 @@ impl Host {
     }
 
     fn enter(&self) {
+        #[cfg(target_os = "linux")]
         setns(&self.0, CloneFlags::CLONE_NEWNET).unwrap();
     }
 
@@ -257,6 +261,7 @@ fn a_port_that_is_not_shared_and_an_address_of_another_host_are_said_so() {
 }
 
 #[test]
+#[ignore = "system"]
 fn hosts_hear_each_other_by_group_and_by_broadcast() {
     on_two_hosts(
         "hosts_hear_each_other_by_group_and_by_broadcast",
@@ -278,6 +283,7 @@ fn hosts_hear_each_other_by_group_and_by_broadcast() {
 }
 
 #[test]
+#[ignore = "system"]
 fn one_address_to_bind_to_does_not_make_deaf() {
     on_two_hosts(
         "one_address_to_bind_to_does_not_make_deaf",
@@ -308,6 +314,7 @@ fn one_address_to_bind_to_does_not_make_deaf() {
 
 /// It cannot be known which of the two a cluster uses.
 #[test]
+#[ignore = "system"]
 fn several_groups_are_spoken_and_listened_to() {
     on_two_hosts(
         "several_groups_are_spoken_and_listened_to",
@@ -341,6 +348,7 @@ fn several_groups_are_spoken_and_listened_to() {
 }
 
 #[test]
+#[ignore = "system"]
 fn multicast_if_confines_the_group_to_one_interface() {
     on_two_hosts(
         "multicast_if_confines_the_group_to_one_interface",
@@ -357,6 +365,7 @@ fn multicast_if_confines_the_group_to_one_interface() {
 
 /// If it were joined, the BEAMs of this host would hear it too, and dial its senders.
 #[test]
+#[ignore = "system"]
 fn a_group_on_another_network_of_this_host_is_left_alone() {
     on_two_hosts(
         "a_group_on_another_network_of_this_host_is_left_alone",
@@ -380,6 +389,7 @@ fn a_group_on_another_network_of_this_host_is_left_alone() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_network_that_comes_late_and_goes_is_followed() {
     on_two_hosts(
         "a_network_that_comes_late_and_goes_is_followed",
@@ -411,6 +421,7 @@ fn a_network_that_comes_late_and_goes_is_followed() {
 }
 
 #[test]
+#[ignore = "system"]
 fn an_address_that_is_no_group_is_told_of_once() {
     on_two_hosts(
         "an_address_that_is_no_group_is_told_of_once",

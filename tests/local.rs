@@ -360,6 +360,7 @@ async fn many_children(runtime: &Runtime, count: usize) -> Duration {
 
 /// The bound is ten times what a time in proportion to their number would be.
 #[tokio::test]
+#[ignore = "long, alone"]
 async fn the_time_for_children_grows_no_faster_than_their_number() {
     let node = node().await;
     let few = many_children(node.runtime(), 5_000).await;

@@ -9,6 +9,8 @@ use interop::{BeamNode, BeamOptions, Epmd, Missing, Otp};
 const OURSELVES: &str = "./scripts/test";
 /// `cargo test` has built the command.
 const INSTALL: &str = "cargo install";
+/// Starts another build, so it has a test of its own.
+const DEMO: &str = "./scripts/demo";
 const NODE: &str = "app@localhost";
 const COOKIE: &str = "clique";
 
@@ -19,21 +21,25 @@ fn every_command_of_the_readme_works() {
     let pages = pages.map(|page| std::fs::read_to_string(root.join(page)).unwrap());
     let pages = pages.concat();
     let commands = commands(&pages);
+    let is_shown = |wanted: &&str| commands.iter().any(|(command, _)| command == wanted);
     assert!(
-        commands.len() >= 4 && commands.iter().any(|(command, _)| *command == OURSELVES),
+        commands.len() >= 4 && [OURSELVES, DEMO].iter().all(is_shown),
         "{commands:?}"
     );
     let built = Path::new(env!("CARGO_BIN_EXE_beamlink")).parent().unwrap();
     let path = format!("{}:{}", built.display(), std::env::var("PATH").unwrap());
     let node = node();
+    // The pages write to fixed files in /tmp, which may belong to somebody else.
+    let temporary = tempfile::tempdir().unwrap();
+    let temporary = format!(" {}/", temporary.path().display());
     for (command, shown) in commands {
         let mut bash = Command::new("bash");
-        bash.args(["-c", command])
+        bash.args(["-c", &command.replace(" /tmp/", &temporary)])
             .current_dir(root)
             .env("PATH", &path);
         let asks = command.contains(NODE) || command == "beamlink names";
         match &node {
-            _ if command == OURSELVES || command.starts_with(INSTALL) => continue,
+            _ if [OURSELVES, DEMO].contains(&command) || command.starts_with(INSTALL) => continue,
             Ok((epmd, _)) if asks => {
                 bash.env("ERL_EPMD_PORT", epmd.port().to_string());
                 bash.env("RELEASE_COOKIE", COOKIE);
@@ -48,15 +54,28 @@ fn every_command_of_the_readme_works() {
         let said = String::from_utf8_lossy(&output.stdout);
         let complained = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{command}: {said}{complained}");
-        if command == "./scripts/demo" {
-            demo_shows_the_cluster(&said);
-            demo_does_without_elixir(root);
-        } else if command.starts_with("beamlink doctor") {
+        if command.starts_with("beamlink doctor") {
             assert!(said.contains("healthy: 1 of 1 nodes answered"), "{said}");
         } else if asks || command.starts_with("beamlink term") {
             assert_eq!(without_numbers(&said), without_numbers(&shown), "{command}");
         }
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn the_demo_works() {
+    // Without Elixir, the script would install it.
+    if let Err(missing) = Otp::host() {
+        return interop::skip("the demo", &missing);
+    }
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let output = Command::new(root.join(DEMO)).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let progress = String::from_utf8_lossy(&output.stderr);
+    assert!(progress.contains("demo: building"), "{progress}");
+    demo_shows_the_cluster(&String::from_utf8_lossy(&output.stdout));
+    demo_does_without_elixir(root);
 }
 
 /// Returns each command, and the output that the page shows below it.
@@ -90,16 +109,19 @@ fn demo_shows_the_cluster(said: &str) {
     let lists = said
         .lines()
         .filter(|line| line.contains(":zz_maint_beamlink@localhost]"));
-    if Otp::host().is_ok() {
-        assert_eq!(lists.count(), 3, "{said}");
-        let logs = said
-            .lines()
-            .rev()
-            .take_while(|line| line.ends_with(" none"));
-        assert_eq!(logs.count(), 3, "{said}");
+    assert_eq!(lists.count(), 3, "{said}");
+    let logs = said
+        .lines()
+        .rev()
+        .take_while(|line| line.ends_with(" none"));
+    assert_eq!(logs.count(), 3, "{said}");
+    let is_real = ["LIBCLUSTER_PATH", "FIXTURE_HEX"].map(std::env::var_os) != [None, None];
+    let library = if is_real {
+        "real libcluster"
     } else {
-        assert!(said.contains("is connected with both others"), "{said}");
-    }
+        "stand-in"
+    };
+    assert!(said.contains(library), "{said}");
 }
 
 /// As on a machine where Elixir cannot be had. `scripts/demo` has just built it.

@@ -91,6 +91,7 @@ fn in_debian(script: &str) -> String {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn each_file_of_a_release_is_installed_and_joins_a_cluster() {
     if let Err(missing) = install_each_file() {
         skip("the release", &missing);
@@ -188,6 +189,7 @@ fn mix_fetches_the_archive(release: &Release, name: &str) {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn the_mix_project_has_the_version_of_the_crate() {
     let project = fs::read_to_string(Path::new(CHECKOUT).join("elixir/mix.exs")).unwrap();
     assert!(project.contains(&format!("version: \"{VERSION}\"")));

@@ -35,6 +35,7 @@ const AT_A_TIME: usize = 4;
 const NOTICEABLE: Duration = Duration::from_millis(200);
 
 #[test]
+#[ignore = "long, alone"]
 fn no_scenario_goes_worse_with_a_guest() {
     let name = "no_scenario_goes_worse_with_a_guest";
     let otp = match Otp::host() {

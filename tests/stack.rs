@@ -143,6 +143,7 @@ fn others(names: &[String], own: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     let stack = match Stack::new() {
         Ok(stack) => stack,

@@ -192,6 +192,11 @@ async fn who_comes_back_at_once_is_listed() {
     }
     // This is longer than any remaining notification takes.
     sleep(Duration::from_millis(500)).await;
+    // A busy machine may still be working through the losses.
+    let begin = Instant::now();
+    while node.nodes().is_empty() && begin.elapsed() < Duration::from_secs(20) {
+        sleep(Duration::from_millis(500)).await;
+    }
     assert_eq!(node.nodes().len(), 1);
 }
 

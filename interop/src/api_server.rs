@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use crate::Missing;
+use crate::skip::{Missing, broken};
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -47,7 +47,7 @@ impl ApiServer {
     /// Serves at `listener`, which is reached as `host`. Keys and service accounts go to `folder`.
     pub fn start(listener: TcpListener, host: &str, folder: &Path) -> Result<ApiServer, Missing> {
         certificates(folder, host)?;
-        let failed = |error: &dyn std::error::Error| Missing(format!("the API server: {error}"));
+        let failed = |error: &dyn std::error::Error| -> Missing { broken("the API server", error) };
         let certificate = CertificateDer::from_pem_file(folder.join("server.crt"));
         let key = PrivateKeyDer::from_pem_file(folder.join("server.key"));
         #[expect(deprecated, reason = "it is enough for a test")]

@@ -8,7 +8,7 @@ use crate::child::Running;
 use crate::fixture;
 use crate::net::Namespace;
 use crate::otp::{Otp, rabbitmq};
-use crate::skip::Missing;
+use crate::skip::{Missing, OrBroken as _, broken, installed};
 
 /// Longer than any answer takes; a probe that hangs says so itself after ten seconds.
 const ASK_LIMIT: Duration = Duration::from_secs(120);
@@ -108,42 +108,52 @@ pub struct BeamNode {
 }
 
 /// The fixture's modules for each OTP that was used.
-fn modules(otp: &Otp) -> Result<Vec<PathBuf>, Missing> {
-    static HOST: OnceLock<Result<Vec<PathBuf>, Missing>> = OnceLock::new();
-    match otp.root() {
+fn modules(otp: &Otp) -> Vec<PathBuf> {
+    static HOST: OnceLock<Result<Vec<PathBuf>, String>> = OnceLock::new();
+    let compiled = match otp.root() {
         None => HOST.get_or_init(|| fixture::compiled(otp)).clone(),
         Some(_) => fixture::compiled(otp),
-    }
+    };
+    compiled.or_broken(format_args!("the fixture for {}", otp.name()))
 }
 
 impl BeamNode {
     /// Starts a node and waits until it answers.
     ///
     /// # Errors
-    /// When it does not start, with what it wrote.
+    /// Fails if Elixir is not installed.
+    ///
+    /// # Panics
+    /// Panics if the fixture does not compile or the node does not boot.
     pub fn start(options: BeamOptions<'_>) -> Result<BeamNode, Missing> {
         let mut node = BeamNode::spawn(options)?;
-        node.ready()?;
+        node.ready();
         Ok(node)
     }
 
     /// Starts nodes at once and waits until all answer.
     ///
     /// # Errors
-    /// When one does not start.
+    /// As [`BeamNode::start`], which also says when it panics.
     pub fn start_all(all: Vec<BeamOptions<'_>>) -> Result<Vec<BeamNode>, Missing> {
         let nodes: Result<Vec<BeamNode>, Missing> = all.into_iter().map(BeamNode::spawn).collect();
         let mut nodes = nodes?;
-        nodes.iter_mut().try_for_each(BeamNode::ready)?;
+        nodes.iter_mut().for_each(BeamNode::ready);
         Ok(nodes)
     }
 
     /// Starts a node without waiting for it.
     ///
     /// # Errors
-    /// When the fixture does not compile or the program is not there.
+    /// Fails if Elixir is not installed.
+    ///
+    /// # Panics
+    /// Panics if the fixture does not compile.
     pub fn spawn(options: BeamOptions<'_>) -> Result<BeamNode, Missing> {
-        let modules = modules(&options.otp)?;
+        if options.otp.root().is_none() {
+            installed("elixir")?;
+        }
+        let modules = modules(&options.otp);
         let mut command = options.otp.command(options.namespace, "elixir");
         let is_long = options
             .name
@@ -161,6 +171,11 @@ impl BeamNode {
             erl.push_str(&format!(
                 " -kernel inet_dist_use_interface {loopback} -start_epmd false"
             ));
+        }
+        if cfg!(debug_assertions) {
+            // Idle schedulers would spin, and take the cores from other tests. Benchmarks are
+            // optimized builds, and keep the default.
+            erl.push_str(" +sbwt none +sbwtdcpu none +sbwtdio none");
         }
         if let Some(seconds) = options.net_ticktime {
             erl.push_str(&format!(" -kernel net_ticktime {seconds}"));
@@ -185,8 +200,7 @@ impl BeamNode {
         .map(set)
         .into();
         env.extend(options.env);
-        let running =
-            Running::start(command, &env).map_err(|error| Missing(format!("elixir: {error}")))?;
+        let running = Running::start(command, &env).or_broken("elixir");
         Ok(BeamNode {
             running,
             name: options.name,
@@ -194,10 +208,12 @@ impl BeamNode {
         })
     }
 
-    fn ready(&mut self) -> Result<(), Missing> {
+    fn ready(&mut self) {
         let is_ready = |line: &str| (line.trim() == "@@ready").then_some(());
-        let ready = self.running.stdout.wait(0, START_LIMIT, is_ready);
-        ready.ok_or_else(|| Missing(format!("{} did not start: {}", self.name, self.stderr())))
+        if self.running.stdout.wait(0, START_LIMIT, is_ready).is_none() {
+            let output = self.running.stdout.all().join("\n") + &self.stderr();
+            broken(format_args!("{} did not boot", self.name), output);
+        }
     }
 
     /// Its full name.

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::skip::Missing;
+use crate::skip::{Missing, OrBroken as _, broken, installed};
 
 /// An authority, and the certificates that it has signed. The files are removed when it is dropped.
 #[derive(Debug)]
@@ -31,8 +31,7 @@ impl Certificates {
     pub fn new() -> Result<Certificates, Missing> {
         // A BEAM of another Debian release runs in a root of its own, which shares /dev with this one.
         let folder = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir());
-        let folder =
-            folder.map_err(|error| Missing(format!("a folder for certificates: {error}")))?;
+        let folder = folder.or_broken("a directory for certificates");
         let certificates = Certificates { folder };
         certificates.openssl(
             "req -newkey rsa:2048 -nodes -x509 -days 30 -subj /CN=ca -keyout ca.key -out ca.pem",
@@ -81,7 +80,7 @@ impl Certificates {
     ) -> Result<Certificate, Missing> {
         let extensions = format!("basicConstraints=CA:FALSE\n{extensions}");
         let written = fs::write(self.folder().join("extensions"), extensions);
-        written.map_err(|error| Missing(format!("certificates: {error}")))?;
+        written.or_broken("certificates");
         self.openssl(&format!(
             "req -newkey rsa:2048 -nodes -subj /CN={file} -keyout {file}.key -out {file}.csr"
         ))?;
@@ -97,19 +96,22 @@ impl Certificates {
     /// Runs `openssl` in the folder.
     ///
     /// # Errors
-    /// When it is not installed, or fails.
+    /// When it is not installed.
+    ///
+    /// # Panics
+    /// Panics if it fails.
     pub fn openssl(&self, arguments: &str) -> Result<(), Missing> {
+        installed("openssl")?;
         let mut openssl = Command::new("openssl");
         openssl
             .args(arguments.split(' '))
             .current_dir(self.folder());
-        let output = openssl.output();
-        let output = output.map_err(|error| Missing(format!("openssl: {error}")))?;
+        let output = openssl.output().or_broken("openssl");
         if output.status.success() {
             return Ok(());
         }
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
-        Err(Missing(format!("openssl {arguments}: {error}")))
+        broken(format_args!("openssl {arguments}"), error)
     }
 
     /// Writes `<file>.conf`, the file that `-ssl_dist_optfile` names, for a node with this certificate. `server` and `client` are more
@@ -134,7 +136,7 @@ impl Certificates {
         let text =
             format!("[{{server, [{files}, {server}]}},\n {{client, [{files}, {client}]}}].\n");
         let written = fs::write(&path, text);
-        written.map_err(|error| Missing(format!("{}: {error}", path.display())))?;
+        written.or_broken(path.display());
         Ok(path)
     }
 }

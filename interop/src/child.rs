@@ -7,6 +7,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use beamlink_wire::lock::Lock;
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
+
+use crate::skip::OrBroken as _;
 
 /// Prefixes of the environment variables that beamlink, the fixture or a BEAM reads.
 const CONFIGURES: [&str; 9] = [
@@ -20,6 +24,20 @@ const CONFIGURES: [&str; 9] = [
     "RUST_LOG",
     "LOG_LEVEL",
 ];
+
+/// Sends the signal `name`, such as `TERM`, to the process `pid`.
+///
+/// # Panics
+/// Panics if there is no such process.
+#[track_caller]
+pub fn signal(pid: u32, name: &str) {
+    send(pid, name).or_broken(format_args!("SIG{name} to {pid}"));
+}
+
+pub(crate) fn send(pid: u32, name: &str) -> nix::Result<()> {
+    let signal = format!("SIG{name}").parse()?;
+    kill(Pid::from_raw(pid.cast_signed()), Some(signal))
+}
 
 /// The lines that came so far, and whether more may come.
 #[derive(Debug, Default)]
@@ -139,12 +157,8 @@ impl Running {
 
     /// Sends a signal by its name.
     pub(crate) fn signal(&self, name: &str) {
-        let pid = self.pid().to_string();
         // A process that has ended needs none.
-        let _ = Command::new("kill")
-            .args(["-s", name, &pid])
-            .stderr(Stdio::null())
-            .status();
+        let _ = send(self.pid(), name);
     }
 
     /// How it ended, within `limit`.

@@ -6,10 +6,8 @@ use std::process::{Command, Output};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use nix::unistd::Uid;
-
 use crate::child::Running;
-use crate::skip::Missing;
+use crate::skip::{Missing, OrBroken as _, broken, installed, root};
 
 const START_LIMIT: Duration = Duration::from_secs(60);
 const END_LIMIT: Duration = Duration::from_secs(10);
@@ -47,17 +45,13 @@ impl Docker {
     /// # Errors
     /// Without root, or where Docker and docker-compose are not installed.
     pub fn start() -> Result<Docker, Missing> {
-        if !Uid::effective().is_root() {
-            return Err(Missing("a Docker of our own takes root".to_owned()));
-        }
-        for (program, argument) in [("dockerd", "--version"), ("docker-compose", "version")] {
-            let found = Command::new(program).arg(argument).output();
-            found.map_err(|error| Missing(format!("{program}: {error}")))?;
-        }
+        root("a Docker daemon")?;
+        installed("dockerd")?;
+        installed("docker-compose")?;
         remove_leftovers();
         let name = format!("{PREFIX}{}", std::process::id());
         let folder = folder(&name);
-        fs::create_dir_all(&folder).map_err(|error| Missing(format!("{name}: {error}")))?;
+        fs::create_dir_all(&folder).or_broken(&name);
         let place = |inside: &str| folder.join(inside).to_string_lossy().into_owned();
         let mut command = Command::new("setpriv");
         command.args(UNSHARED).args([START, "sh", "dockerd"]);
@@ -67,23 +61,21 @@ impl Docker {
         command.args(["--bridge", "none", "--cgroup-parent", &format!("/{name}")]);
         command.args(["--exec-opt", "native.cgroupdriver=cgroupfs"]);
         command.args(["--log-level", "warn"]);
-        let daemon =
-            Running::start(command, &[]).map_err(|error| Missing(format!("dockerd: {error}")))?;
+        let daemon = Running::start(command, &[]).or_broken("dockerd");
         let docker = Docker { name, daemon };
-        docker.ready()?;
+        docker.ready();
         Ok(docker)
     }
 
-    fn ready(&self) -> Result<(), Missing> {
+    fn ready(&self) {
         let begin = Instant::now();
         while !self.docker(&["version"]).status.success() {
             if begin.elapsed() > START_LIMIT {
                 let said = self.daemon.stderr.all().join("\n");
-                return Err(Missing(format!("dockerd does not answer: {said}")));
+                broken("dockerd does not answer", said);
             }
             thread::sleep(Duration::from_millis(100));
         }
-        Ok(())
     }
 
     /// A command whose `docker` and `docker-compose` speak to this daemon.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::child::Running;
 use crate::net::{Namespace, within};
-use crate::skip::Missing;
+use crate::skip::{Missing, OrBroken as _, broken, installed};
 
 /// A running EPMD; it ends when it is dropped.
 #[derive(Debug)]
@@ -18,15 +18,18 @@ impl Epmd {
     /// Starts one on `port`, in `namespace` if there is one, and waits until it answers.
     ///
     /// # Errors
-    /// When there is no `epmd` on this machine, or it does not answer.
+    /// When there is no `epmd` on this machine.
+    ///
+    /// # Panics
+    /// Panics if it does not answer.
     pub fn start(port: u16, namespace: Option<&Namespace>) -> Result<Epmd, Missing> {
+        installed("epmd")?;
         let mut command = within(namespace, "epmd");
         command.args(["-port", &port.to_string()]);
         if namespace.is_none() {
             command.args(["-address", "127.0.0.1"]);
         }
-        let running =
-            Running::start(command, &[]).map_err(|error| Missing(format!("epmd: {error}")))?;
+        let running = Running::start(command, &[]).or_broken("epmd");
         let epmd = Epmd { running, port };
         let deadline = Instant::now() + Duration::from_secs(10);
         while Instant::now() < deadline {
@@ -35,7 +38,7 @@ impl Epmd {
             }
             std::thread::sleep(Duration::from_millis(20));
         }
-        Err(Missing("epmd: it does not answer".to_owned()))
+        broken("epmd does not answer", epmd.running.stderr.all().join("\n"))
     }
 
     /// The port.

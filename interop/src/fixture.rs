@@ -6,16 +6,24 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::beam::BeamNode;
 use crate::otp::Otp;
-use crate::skip::Missing;
 
 /// What mix.exs looks at: the real libcluster instead of the fixture's own gossip.
 const LIBCLUSTER_PATH: &str = "LIBCLUSTER_PATH";
 const FIXTURE_HEX: &str = "FIXTURE_HEX";
 
 /// The folders of compiled modules, as the OTP sees them.
-pub(crate) fn compiled(otp: &Otp) -> Result<Vec<PathBuf>, Missing> {
-    make(otp).map_err(|error| Missing(format!("the fixture for {}: {error}", otp.name())))
+pub(crate) fn compiled(otp: &Otp) -> Result<Vec<PathBuf>, String> {
+    make(otp).map_err(|error| error.to_string())
+}
+
+/// Asks `node` which implementation of Gossip it runs, and returns a phrase that names it.
+pub fn gossip_library(node: &mut BeamNode) -> &'static str {
+    match &*node.value("Code.ensure_loaded?(Cluster.Strategy.Gossip)") {
+        "true" => "the real libcluster",
+        _ => "our stand-in for libcluster",
+    }
 }
 
 fn make(otp: &Otp) -> io::Result<Vec<PathBuf>> {

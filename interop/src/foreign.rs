@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::child::Running;
-use crate::skip::Missing;
+use crate::skip::{Missing, OrBroken as _, installed};
 
 const C_SOURCE: &str = include_str!("foreign/node.c");
 const JAVA_SOURCE: &str = include_str!("foreign/Node.java");
@@ -30,6 +30,7 @@ impl ForeignNode {
     /// # Errors
     /// When there is no C compiler, or no erlang-dev.
     pub fn in_c(alive: &str, cookie: &str, epmd: u16) -> Result<ForeignNode, Missing> {
+        installed("cc")?;
         let interface = fs::read_dir("/usr/lib/erlang/lib")
             .map_err(|error| Missing(format!("erlang-dev: {error}")))?
             .flatten()
@@ -38,7 +39,7 @@ impl ForeignNode {
             .ok_or_else(|| Missing("no erlang-dev".to_owned()))?;
         let folder = Folder::new(alive);
         let (source, program) = (folder.0.join("node.c"), folder.0.join("node"));
-        fs::write(&source, C_SOURCE).map_err(|error| Missing(error.to_string()))?;
+        fs::write(&source, C_SOURCE).or_broken(source.display());
         let compiled = Command::new("cc")
             .args(["-Wall", "-Werror", "-o"])
             .args([&program, &source])
@@ -47,9 +48,15 @@ impl ForeignNode {
             .arg(interface.join("lib/libei.a"))
             .arg("-lpthread")
             .status()
-            .map_err(|error| Missing(format!("cc: {error}")))?;
+            .or_broken("cc");
         assert!(compiled.success(), "the C node compiles");
-        ForeignNode::start(Command::new(program), folder, alive, cookie, epmd)
+        Ok(ForeignNode::start(
+            Command::new(program),
+            folder,
+            alive,
+            cookie,
+            epmd,
+        ))
     }
 
     /// Starts `alive@localhost`, a node made of JInterface, and waits until EPMD knows it.
@@ -57,17 +64,18 @@ impl ForeignNode {
     /// # Errors
     /// When there is no JDK, or no erlang-jinterface.
     pub fn in_java(alive: &str, cookie: &str, epmd: u16) -> Result<ForeignNode, Missing> {
+        installed("java")?;
         if !Path::new(JINTERFACE).exists() {
             return Err(Missing("no erlang-jinterface".to_owned()));
         }
         let folder = Folder::new(alive);
         let source = folder.0.join("Node.java");
-        fs::write(&source, JAVA_SOURCE).map_err(|error| Missing(error.to_string()))?;
+        fs::write(&source, JAVA_SOURCE).or_broken(source.display());
         let mut command = Command::new("java");
         // It lives for seconds, so only a fast start counts.
         command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]);
         command.args(["-cp", JINTERFACE]).arg(source);
-        ForeignNode::start(command, folder, alive, cookie, epmd)
+        Ok(ForeignNode::start(command, folder, alive, cookie, epmd))
     }
 
     fn start(
@@ -76,12 +84,11 @@ impl ForeignNode {
         alive: &str,
         cookie: &str,
         epmd: u16,
-    ) -> Result<ForeignNode, Missing> {
+    ) -> ForeignNode {
         let program = command.get_program().to_string_lossy().into_owned();
         command.args([alive, cookie]);
         let env = [("ERL_EPMD_PORT".to_owned(), epmd.to_string())];
-        let running = Running::start(command, &env)
-            .map_err(|error| Missing(format!("{program}: {error}")))?;
+        let running = Running::start(command, &env).or_broken(&program);
         let ready = running
             .stdout
             .wait(0, START, |line| (line == "ready").then_some(()));
@@ -90,11 +97,11 @@ impl ForeignNode {
             "{program} is ready: {:?}",
             running.stderr.all()
         );
-        Ok(ForeignNode {
+        ForeignNode {
             running,
             name: format!("{alive}@localhost"),
             _folder: folder,
-        })
+        }
     }
 
     /// Its full name.

@@ -27,9 +27,11 @@ pub use api_server::{ApiServer, ApiState, SERVICE_LABEL};
 pub use beam::{AskError, BeamNode, BeamOptions};
 pub use beamlink::{Beamlink, BeamlinkOptions};
 pub use certificates::{Certificate, Certificates};
+pub use child::signal;
 pub use docker::Docker;
 pub use epmd::Epmd;
 pub use eventstore::EventStore;
+pub use fixture::gossip_library;
 pub use foreign::ForeignNode;
 pub use impairment::Impairment;
 pub use link::{BlackHole, Link};
@@ -41,4 +43,4 @@ pub use scenario::{
     Change, Comparison, Figure, Guest, Harm, Kind, Names, Outcome, Peer, Scenario, Step, Who,
 };
 pub use scenarios::scenarios;
-pub use skip::{Missing, skip};
+pub use skip::{Missing, installed, skip, used};

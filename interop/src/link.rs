@@ -7,17 +7,16 @@ use std::io::{self, ErrorKind, PipeReader, PipeWriter};
 use std::os::fd::AsFd;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use beamlink_wire::lock::Lock;
 use nix::errno::Errno;
-use nix::poll::{PollFd, PollFlags, ppoll};
-use nix::sys::time::TimeSpec;
+use nix::poll::{PollFd, PollFlags};
 use tappers::{Interface, Tap};
 
 use crate::impairment::{Impairment, Lane};
-use crate::net::{Mac, Namespace, inside, ip};
-use crate::skip::Missing;
-use beamlink_wire::lock::Lock;
+use crate::net::{Mac, Namespace, inside, ip, try_ip};
+use crate::skip::{Missing, OrBroken as _};
 
 /// How many frames are forwarded in one direction before the other one has its turn.
 const TURN: usize = 64;
@@ -56,10 +55,7 @@ impl Link {
         let (near, far) = (format!("a{at}"), format!("b{at}"));
         let taps = inside(bridge, || Ok([tap(&near)?, tap(&far)?]))?;
         let taps = taps.map_err(|error: io::Error| Missing(format!("/dev/net/tun: {error}")))?;
-        let failed = |error| Missing(format!("the relay of {bridge}: {error}"));
-        let (stop, stopped) = io::pipe()
-            .map(|(read, write)| (write, read))
-            .map_err(failed)?;
+        let (stopped, stop) = io::pipe().or_broken("the pipe of a relay");
         let faults = Arc::new(Mutex::new(Faults::default()));
         let relay = Relay {
             taps,
@@ -67,19 +63,21 @@ impl Link {
             faults: Arc::clone(&faults),
         };
         let thread = thread::Builder::new().name(format!("{bridge} link {at}"));
-        let thread = thread.spawn(move || relay.run(&stopped)).map_err(failed)?;
+        let thread = thread
+            .spawn(move || relay.run(&stopped))
+            .or_broken("a relay");
         let link = Link {
             bridge: bridge.to_owned(),
             at,
             faults,
             relay: Some((stop, thread)),
         };
-        link.plug(&near, &far)?;
+        link.plug(&near, &far);
         Ok(link)
     }
 
     /// The cable of the host leads to a bridge for it and the near TAP, the far one to the bridge of all.
-    fn plug(&self, near: &str, far: &str) -> Result<(), Missing> {
+    fn plug(&self, near: &str, far: &str) {
         let ip = |words: &str| {
             let words = words.split(' ');
             ip(&["-n", &self.bridge]
@@ -88,16 +86,16 @@ impl Link {
                 .collect::<Vec<_>>())
         };
         let (own, at) = (self.own_bridge(), self.at);
-        ip(&format!("link add {own} type bridge mcast_snooping 0"))?;
+        ip(&format!("link add {own} type bridge mcast_snooping 0"));
         for (interface, master) in [(near, own.as_str()), (far, "br0")] {
             // Without `addrgenmode none` it would send frames of its own.
             let quiet = "addrgenmode none txqueuelen";
             ip(&format!(
                 "link set {interface} {quiet} {QUEUE_FRAMES} master {master} up"
-            ))?;
+            ));
         }
-        ip(&format!("link set {own} addrgenmode none up"))?;
-        ip(&format!("link set v{at} master {own}")).map(drop)
+        ip(&format!("link set {own} addrgenmode none up"));
+        ip(&format!("link set v{at} master {own}"));
     }
 
     fn own_bridge(&self) -> String {
@@ -133,13 +131,25 @@ impl Drop for Link {
     fn drop(&mut self) {
         // When the bridge is gone already there is nothing to put back.
         let cable = format!("v{}", self.at);
-        let _ = ip(&["-n", &self.bridge, "link", "set", &cable, "master", "br0"]);
+        let _ = try_ip(&["-n", &self.bridge, "link", "set", &cable, "master", "br0"]);
         if let Some((stop, thread)) = self.relay.take() {
             drop(stop);
             let _ = thread.join();
         }
-        let _ = ip(&["-n", &self.bridge, "link", "del", &self.own_bridge()]);
+        let _ = try_ip(&["-n", &self.bridge, "link", "del", &self.own_bridge()]);
     }
+}
+
+/// Waits for `files`, with a timeout that is exact to microseconds.
+#[cfg(target_os = "linux")]
+fn poll(files: &mut [PollFd<'_>], timeout: Option<Duration>) -> nix::Result<i32> {
+    nix::poll::ppoll(files, timeout.map(Into::into), None)
+}
+
+/// Other systems have no namespaces, so no relay runs there.
+#[cfg(not(target_os = "linux"))]
+fn poll(_: &mut [PollFd<'_>], _: Option<Duration>) -> nix::Result<i32> {
+    Err(Errno::ENOSYS)
 }
 
 fn tap(name: &str) -> io::Result<Tap> {
@@ -218,7 +228,7 @@ impl Relay {
         let [host, bridge] = &self.taps;
         let [stopped, host, bridge] = [stopped.as_fd(), host.as_fd(), bridge.as_fd()];
         let mut polled = [stopped, host, bridge].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
-        match ppoll(&mut polled, timeout.map(TimeSpec::from), None) {
+        match poll(&mut polled, timeout) {
             Ok(_) | Err(Errno::EINTR) => Ok(polled[0].any() == Some(false)),
             Err(error) => Err(error),
         }

@@ -8,10 +8,9 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 
-use nix::sched::{CloneFlags, setns};
-
+use crate::child::send;
 use crate::link::Link;
-use crate::skip::Missing;
+use crate::skip::{Missing, OrBroken as _, broken, installed, root};
 
 /// Returns a command that runs in `namespace`, if there is one.
 pub(crate) fn within(namespace: Option<&Namespace>, program: &str) -> Command {
@@ -27,52 +26,58 @@ pub(crate) fn inside<T: Send>(
     work: impl FnOnce() -> T + Send,
 ) -> Result<T, Missing> {
     let path = format!("/run/netns/{namespace}");
-    let missing = |error: &dyn std::error::Error| Missing(format!("{path}: {error}"));
-    let file = File::open(&path).map_err(|error| missing(&error))?;
-    let entered = || setns(&file, CloneFlags::CLONE_NEWNET).map(|()| work());
-    match thread::scope(|scope| scope.spawn(entered).join()) {
-        Ok(done) => done.map_err(|error| missing(&error)),
-        Err(panic) => resume_unwind(panic),
+    let file = File::open(&path).or_broken(&path);
+    let entered = || enter(&file).map(|()| work());
+    let joined = thread::scope(|scope| scope.spawn(entered).join());
+    joined.unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+/// Moves this thread into a network namespace.
+#[cfg(target_os = "linux")]
+fn enter(namespace: &File) -> Result<(), Missing> {
+    nix::sched::setns(namespace, nix::sched::CloneFlags::CLONE_NEWNET).or_broken("setns");
+    Ok(())
+}
+
+#[cfg(not(target_os = "linux"))]
+fn enter(_: &File) -> Result<(), Missing> {
+    Err(Missing("a network namespace needs Linux".to_owned()))
+}
+
+/// Runs `ip`, which must succeed.
+#[track_caller]
+pub(crate) fn ip(arguments: &[&str]) {
+    try_ip(arguments).or_broken(format_args!("ip {}", arguments.join(" ")));
+}
+
+/// Runs `ip`, and returns its output or its complaint.
+pub(crate) fn try_ip(arguments: &[&str]) -> Result<String, String> {
+    let output = Command::new("ip").args(arguments).output();
+    let output = output.map_err(|error| error.to_string())?;
+    let text = |bytes| String::from_utf8_lossy(bytes).trim().to_owned();
+    if output.status.success() {
+        Ok(text(&output.stdout))
+    } else {
+        Err(text(&output.stderr))
     }
 }
 
-pub(crate) fn ip(arguments: &[&str]) -> Result<String, Missing> {
-    run("ip", arguments)
-}
-
 /// Several commands for `namespace`, a line each: to start `ip` costs more than what it does.
-fn ip_all(namespace: &str, lines: &[String]) -> Result<(), Missing> {
-    let missing = |said: &dyn std::fmt::Display| Missing(format!("ip {lines:?}: {said}"));
+fn ip_all(namespace: &str, lines: &[String]) {
+    let what = format!("ip {lines:?}");
     let mut ip = Command::new("ip")
         .args(["-n", namespace, "-batch", "-"])
         .stdin(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
-        .map_err(|error| missing(&error))?;
+        .or_broken(&what);
     if let Some(mut stdin) = ip.stdin.take() {
         let written = stdin.write_all(lines.join("\n").as_bytes());
-        written.map_err(|error| missing(&error))?;
+        written.or_broken(&what);
     }
-    let output = ip.wait_with_output().map_err(|error| missing(&error))?;
-    if output.status.success() {
-        Ok(())
-    } else {
-        Err(missing(&String::from_utf8_lossy(&output.stderr).trim()))
-    }
-}
-
-fn run(program: &str, arguments: &[&str]) -> Result<String, Missing> {
-    let output = Command::new(program).args(arguments).output();
-    let output = output.map_err(|error| Missing(format!("{program}: {error}")))?;
-    if output.status.success() {
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-    } else {
-        let said = String::from_utf8_lossy(&output.stderr);
-        Err(Missing(format!(
-            "{program} {}: {}",
-            arguments.join(" "),
-            said.trim()
-        )))
+    let output = ip.wait_with_output().or_broken(&what);
+    if !output.status.success() {
+        broken(what, String::from_utf8_lossy(&output.stderr).trim());
     }
 }
 
@@ -107,7 +112,7 @@ impl Bridge {
             // No other host can have this address, so duplicate address detection is off.
             ip(&[
                 "-n", &host.name, "addr", "add", &address, "dev", "eth0", "nodad",
-            ])?;
+            ]);
         }
         Ok(made)
     }
@@ -117,35 +122,39 @@ impl Bridge {
         known_by: fn(usize) -> String,
     ) -> Result<(Bridge, Vec<Namespace>), Missing> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
+        root("a network namespace")?;
+        installed("ip")?;
         remove_leftovers();
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let name = format!("{PREFIX}{}x{number}", std::process::id());
-        ip(&["netns", "add", &name])?;
+        // The root of a container usually lacks this right.
+        try_ip(&["netns", "add", &name])
+            .map_err(|error| Missing(format!("no network namespaces: {error}")))?;
         let mut bridge = Bridge {
             name: name.clone(),
             hosts: Vec::new(),
         };
-        ip(&["-n", &name, "link", "add", "br0", "type", "bridge"])?;
-        ip(&["-n", &name, "link", "set", "br0", "up"])?;
+        ip(&["-n", &name, "link", "add", "br0", "type", "bridge"]);
+        ip(&["-n", &name, "link", "set", "br0", "up"]);
         let table = hosts_table(names, known_by);
         let mut namespaces = Vec::new();
         for (at, host) in names.iter().enumerate() {
-            namespaces.push(bridge.connect(host, at, &table)?);
+            namespaces.push(bridge.connect(host, at, &table));
         }
         Ok((bridge, namespaces))
     }
 
-    fn connect(&mut self, host: &str, at: usize, hosts: &str) -> Result<Namespace, Missing> {
+    fn connect(&mut self, host: &str, at: usize, hosts: &str) -> Namespace {
         let namespace = format!("{}n{at}", self.name);
         let inner = format!("v{at}");
-        ip(&["netns", "add", &namespace])?;
+        ip(&["netns", "add", &namespace]);
         self.hosts.push(namespace.clone());
         let mac = mac(at).map(|byte| format!("{byte:02x}")).join(":");
         let cable = [
             format!("link add {inner} type veth peer name eth0 address {mac} netns {namespace}"),
             format!("link set {inner} master br0 up"),
         ];
-        ip_all(&self.name, &cable)?;
+        ip_all(&self.name, &cable);
         let address = address(at);
         let own = [
             format!("addr add {}", on_the_bridge(&address)),
@@ -154,20 +163,20 @@ impl Bridge {
             // Multicast and limited broadcast need a route.
             "route add default dev eth0".to_owned(),
         ];
-        ip_all(&namespace, &own)?;
+        ip_all(&namespace, &own);
         let folder = format!("/etc/netns/{namespace}");
         fs::create_dir_all(&folder)
             .and_then(|()| fs::write(format!("{folder}/hosts"), hosts))
             // No name server: a name that is not in the table fails at once.
             .and_then(|()| fs::write(format!("{folder}/resolv.conf"), ""))
-            .map_err(|error| Missing(format!("{folder}: {error}")))?;
-        Ok(Namespace {
+            .or_broken(&folder);
+        Namespace {
             name: namespace,
             bridge: self.name.clone(),
             at,
             host: host.to_owned(),
             address,
-        })
+        }
     }
 }
 
@@ -212,11 +221,11 @@ impl Drop for Bridge {
 /// Ends the processes that still run in a namespace, such as the EPMD that a BEAM started, and removes it.
 fn remove(namespace: &str) {
     // What is left of a namespace that cannot be removed harms nobody.
-    let pids = ip(&["netns", "pids", namespace]).unwrap_or_default();
-    for pid in pids.split_whitespace() {
-        let _ = run("kill", &["-s", "KILL", pid]);
+    let pids = try_ip(&["netns", "pids", namespace]).unwrap_or_default();
+    for pid in pids.split_whitespace().flat_map(str::parse) {
+        let _ = send(pid, "KILL");
     }
-    let _ = ip(&["netns", "del", namespace]);
+    let _ = try_ip(&["netns", "del", namespace]);
     let _ = fs::remove_dir_all(format!("/etc/netns/{namespace}"));
 }
 
@@ -268,7 +277,7 @@ impl Namespace {
     /// Runs `work` in a thread of its own on this host. The sockets that it opens stay there.
     ///
     /// # Errors
-    /// Where the namespace cannot be entered: it takes root.
+    /// Fails on other systems than Linux.
     pub fn inside<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T, Missing> {
         inside(&self.name, work)
     }
@@ -277,38 +286,29 @@ impl Namespace {
     /// time. Existing connections continue.
     ///
     /// # Errors
-    /// Where there is no `/dev/net/tun`, and what `ip` says.
+    /// Where there is no `/dev/net/tun`.
     pub fn impair(&self, seed: u64) -> Result<Link, Missing> {
         Link::new(&self.bridge, self.at, seed)
     }
 
     /// Returns its hosts file: a line with an address and a name for each host.
-    ///
-    /// # Errors
-    /// When it is gone.
-    pub fn hosts(&self) -> Result<String, Missing> {
+    pub fn hosts(&self) -> String {
         let path = self.hosts_path();
-        fs::read_to_string(&path).map_err(|error| Missing(format!("{path}: {error}")))
+        fs::read_to_string(&path).or_broken(&path)
     }
 
     /// Replaces its hosts file. Programs there read it at their next look-up.
-    ///
-    /// # Errors
-    /// When it cannot be written.
-    pub fn set_hosts(&self, table: &str) -> Result<(), Missing> {
+    pub fn set_hosts(&self, table: &str) {
         let path = self.hosts_path();
         // Written in place, because programs there have this very file mounted.
-        fs::write(&path, table).map_err(|error| Missing(format!("{path}: {error}")))
+        fs::write(&path, table).or_broken(&path);
     }
 
     /// Sets the name server that programs there ask, and their search list. There is none at first.
-    ///
-    /// # Errors
-    /// When the file cannot be written.
-    pub fn set_name_server(&self, address: &str, search: &str) -> Result<(), Missing> {
+    pub fn set_name_server(&self, address: &str, search: &str) {
         let path = format!("/etc/netns/{}/resolv.conf", self.name);
         let text = format!("nameserver {address}\nsearch {search}\n");
-        fs::write(&path, text).map_err(|error| Missing(format!("{path}: {error}")))
+        fs::write(&path, text).or_broken(&path);
     }
 
     fn hosts_path(&self) -> String {
@@ -317,18 +317,15 @@ impl Namespace {
 
     /// Takes the interface down, gives it another address, and takes it up again. The tables of hosts are left as they
     /// are.
-    ///
-    /// # Errors
-    /// What `ip` says.
-    pub fn readdress(&mut self, address: &str) -> Result<(), Missing> {
-        self.link_down()?;
+    pub fn readdress(&mut self, address: &str) {
+        self.link_down();
         let change = [
             "addr flush dev eth0".to_owned(),
             format!("addr add {}", on_the_bridge(address)),
         ];
-        ip_all(&self.name, &change)?;
+        ip_all(&self.name, &change);
         self.address = address.to_owned();
-        self.link_up()
+        self.link_up();
     }
 
     pub(crate) fn mac(&self) -> Mac {
@@ -336,13 +333,9 @@ impl Namespace {
     }
 
     /// Makes this host resolve `host` to `address`, or to its real address if that is `None`.
-    ///
-    /// # Errors
-    /// When the table of hosts cannot be written.
-    pub fn resolve(&self, host: &str, address: Option<&str>) -> Result<(), Missing> {
+    pub fn resolve(&self, host: &str, address: Option<&str>) {
         let path = format!("/etc/netns/{}/hosts", self.name);
-        let wrong = |error| Missing(format!("{path}: {error}"));
-        let table = fs::read_to_string(&path).map_err(wrong)?;
+        let table = fs::read_to_string(&path).or_broken(&path);
         // All lines of a name count, so that the right one is set aside meanwhile.
         const ASIDE: &str = "#was ";
         const WRONG: &str = " #";
@@ -358,26 +351,19 @@ impl Namespace {
             }
             table.push(format!("{address} {host}{WRONG}"));
         }
-        fs::write(&path, table.join("\n") + "\n").map_err(wrong)
+        fs::write(&path, table.join("\n") + "\n").or_broken(&path);
     }
 
     /// Takes the interface down.
-    ///
-    /// # Errors
-    /// What `ip` says.
-    pub fn link_down(&self) -> Result<(), Missing> {
-        ip(&["-n", &self.name, "link", "set", "eth0", "down"]).map(drop)
+    pub fn link_down(&self) {
+        ip(&["-n", &self.name, "link", "set", "eth0", "down"]);
     }
 
     /// Takes the interface up again.
-    ///
-    /// # Errors
-    /// What `ip` says.
-    pub fn link_up(&self) -> Result<(), Missing> {
-        ip(&["-n", &self.name, "link", "set", "eth0", "up"])?;
+    pub fn link_up(&self) {
+        ip(&["-n", &self.name, "link", "set", "eth0", "up"]);
         ip(&[
             "-n", &self.name, "route", "replace", "default", "dev", "eth0",
-        ])
-        .map(drop)
+        ]);
     }
 }

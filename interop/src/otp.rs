@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::net::{Namespace, within};
-use crate::skip::Missing;
+use crate::skip::{self, Missing, installed};
 
 /// Enters a root: how the namespace resolves names, and what the BEAM reads of the kernel, seen from inside; all in a
 /// mount namespace of its own, which ends with it. A fresh root may lack the files to mount over.
@@ -29,7 +29,7 @@ pub(crate) fn rabbitmq() -> Result<PathBuf, Missing> {
         Ok(root)
     } else {
         Err(Missing(
-            "no RabbitMQ: run scripts/install-test-tools".to_owned(),
+            "no RabbitMQ: run scripts/install-test-tools --all".to_owned(),
         ))
     }
 }
@@ -48,23 +48,21 @@ impl Otp {
     /// # Errors
     /// When there is no Elixir.
     pub fn host() -> Result<Otp, Missing> {
-        let version = Command::new("elixir").arg("--version").output();
-        match version {
-            Ok(output) if output.status.success() => Ok(Otp {
-                root: None,
-                name: "host".to_owned(),
-            }),
-            _ => Err(Missing("no elixir on this host".to_owned())),
-        }
+        installed("elixir")?;
+        Ok(Otp {
+            root: None,
+            name: "host".to_owned(),
+        })
     }
 
     /// The OTP of another Debian release: `trixie` (27) or `sid` (29), as `scripts/otp-root` made it.
     ///
     /// # Errors
-    /// When it was not made.
+    /// When it was not made, or this process is not root.
     pub fn of(suite: &str) -> Result<Otp, Missing> {
         let root = cache().join(suite);
         if root.join("usr/bin/elixir").exists() {
+            skip::root(&format!("the OTP of {suite}"))?;
             Ok(Otp {
                 root: Some(root),
                 name: suite.to_owned(),
@@ -76,21 +74,37 @@ impl Otp {
         }
     }
 
-    /// Returns the OTP for a test that runs on one release: that of the Debian suite in `TEST_OTP`, or else this host's own.
+    /// Returns the OTP of this name: `host`, or a suite for [`Otp::of`].
+    ///
+    /// # Errors
+    /// Fails if it is not installed.
+    pub fn named(name: &str) -> Result<Otp, Missing> {
+        match name {
+            "host" => Otp::host(),
+            suite => Otp::of(suite),
+        }
+    }
+
+    /// Returns the releases for a test that repeats on each: those that `TEST_OTP` names, with
+    /// commas between them, or else this host's own.
+    pub fn each() -> Vec<Result<Otp, Missing>> {
+        let names = std::env::var("TEST_OTP").unwrap_or_else(|_| "host".to_owned());
+        names.split(',').map(Otp::named).collect()
+    }
+
+    /// Returns the release for a test that runs on one: the first of [`Otp::each`].
     ///
     /// # Errors
     /// Fails if it is not installed.
     pub fn chosen() -> Result<Otp, Missing> {
-        match std::env::var("TEST_OTP") {
-            Ok(suite) if suite != "host" => Otp::of(&suite),
-            _ => Otp::host(),
-        }
+        Otp::each().swap_remove(0)
     }
 
-    /// Returns all installed ones.
+    /// Returns all installed releases, for benchmarks, and names the others on stderr.
     pub fn all() -> Vec<Otp> {
-        let others = ["trixie", "sid"].map(Otp::of);
-        [Otp::host()].into_iter().chain(others).flatten().collect()
+        let report = |missing: &Missing| eprintln!("SKIPPED an OTP release: {missing}");
+        let all = ["host", "trixie", "sid"].map(Otp::named).into_iter();
+        all.flat_map(|otp| otp.inspect_err(report)).collect()
     }
 
     /// Its version, as `25.2.3`; empty where the installation does not say it.

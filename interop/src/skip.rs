@@ -1,9 +1,11 @@
-//! Reports tests that are skipped because this machine lacks something.
+//! Tells an absent tool from a broken one: the first skips a test, the second fails it.
 
 use std::fmt;
 use std::io::Write as _;
 
-/// What a test needs and this machine does not have.
+/// A tool or privilege that a test needs and this machine does not have.
+///
+/// A tool that is installed and does not work is never `Missing`: the harness panics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Missing(pub String);
 
@@ -13,15 +15,68 @@ impl fmt::Display for Missing {
     }
 }
 
-/// Reports that the test `name` is skipped because of `missing`.
+/// Checks that `program` is in a directory of `PATH`.
+///
+/// # Errors
+/// Fails if it is not.
+pub fn installed(program: &str) -> Result<(), Missing> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let found = std::env::split_paths(&path).any(|directory| directory.join(program).is_file());
+    found
+        .then_some(())
+        .ok_or_else(|| Missing(format!("{program} is not installed")))
+}
+
+/// Checks that this process runs as root, which `purpose` needs.
+pub(crate) fn root(purpose: &str) -> Result<(), Missing> {
+    let is_root = nix::unistd::Uid::effective().is_root();
+    is_root
+        .then_some(())
+        .ok_or_else(|| Missing(format!("{purpose} needs root")))
+}
+
+/// Fails the test because a part of the harness, or a tool that is installed, does not work.
+#[track_caller]
+pub(crate) fn broken(what: impl fmt::Display, error: impl fmt::Display) -> ! {
+    panic!("BROKEN {what}: {error}");
+}
+
+/// Unwraps the result of a step that needs nothing that could be missing.
+pub(crate) trait OrBroken<T> {
+    /// Returns the value, or fails the test and names the step `what`.
+    fn or_broken(self, what: impl fmt::Display) -> T;
+}
+
+impl<T, E: fmt::Display> OrBroken<T> for Result<T, E> {
+    #[track_caller]
+    fn or_broken(self, what: impl fmt::Display) -> T {
+        match self {
+            Ok(value) => value,
+            Err(error) => broken(what, error),
+        }
+    }
+}
+
+/// Reports that the running test, or its part `name`, is skipped because of `missing`.
+/// `scripts/test` repeats these lines at its end.
 ///
 /// # Panics
 /// If `CI` is set, because every test must run there.
 pub fn skip(name: &str, missing: &Missing) {
-    // Written directly to stderr, because the test runner hides what a passing test prints by `eprintln!`.
-    let _ = writeln!(std::io::stderr(), "SKIPPED {name}: {missing}");
+    // The test runner names each thread after its test.
+    let thread = std::thread::current();
+    let test = thread.name().filter(|test| test.contains("::"));
+    let line = format!("SKIPPED {}: {missing}\n", test.unwrap_or(name));
+    // The test runner would hide `eprintln!`. A single write keeps the line whole.
+    let _ = std::io::stderr().write_all(line.as_bytes());
     assert!(
         std::env::var_os("CI").is_none(),
         "nothing may be skipped in CI: {name}: {missing}"
     );
+}
+
+/// Reports whether a test ran against a real library or our stand-in, for the summary of
+/// `scripts/test`.
+pub fn used(library: &str) {
+    let _ = std::io::stderr().write_all(format!("USED {library}\n").as_bytes());
 }

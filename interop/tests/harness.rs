@@ -43,11 +43,24 @@ fn starts_and_answers(otp: &Otp) -> Result<(), Missing> {
 
 #[test]
 fn every_release_starts_and_answers() {
-    for otp in [Otp::host(), Otp::of("trixie"), Otp::of("sid")] {
+    for otp in Otp::each() {
         unless_missing("every_release_starts_and_answers", || {
             starts_and_answers(&otp?)
         });
     }
+}
+
+#[test]
+fn a_beam_that_does_not_boot_fails_the_test() {
+    unless_missing("a_beam_that_does_not_boot_fails_the_test", || {
+        let epmd = Epmd::start(tcp(), None)?;
+        let options = BeamOptions::new(&Otp::host()?, "a@127.0.0.1", "interop", epmd.port());
+        let start = || BeamNode::start(options.erl("-boot nonexistent"));
+        let panic = std::panic::catch_unwind(start).unwrap_err();
+        let message = panic.downcast_ref::<String>().unwrap();
+        assert!(message.contains("did not boot"), "{message}");
+        Ok(())
+    });
 }
 
 fn gossiping<'a>(otp: &Otp, host: &'a Namespace, address: &str) -> BeamOptions<'a> {
@@ -70,7 +83,7 @@ fn three_hosts_mesh(address: &str) -> Result<(), Missing> {
     let _epmds = epmds?;
     let options = hosts.iter().map(|host| gossiping(&otp, host, address));
     let mut nodes = BeamNode::start_all(options.collect()).unwrap();
-    let real = std::env::var_os("LIBCLUSTER_PATH").is_some();
+    let real = ["LIBCLUSTER_PATH", "FIXTURE_HEX"].map(std::env::var_os) != [None, None];
     for node in &mut nodes {
         let loaded = node.value("Code.ensure_loaded?(Cluster.Strategy.Gossip)");
         assert_eq!(loaded, real.to_string());
@@ -81,6 +94,7 @@ fn three_hosts_mesh(address: &str) -> Result<(), Missing> {
 }
 
 #[test]
+#[ignore = "system"]
 fn three_hosts_mesh_by_broadcast() {
     // As ExESDB's .env.cluster has it: a broadcast address, and broadcast_only left at false.
     unless_missing("three_hosts_mesh_by_broadcast", || {
@@ -89,6 +103,7 @@ fn three_hosts_mesh_by_broadcast() {
 }
 
 #[test]
+#[ignore = "system"]
 fn three_hosts_mesh_by_multicast() {
     unless_missing("three_hosts_mesh_by_multicast", || {
         three_hosts_mesh("239.255.0.1")
@@ -150,6 +165,7 @@ fn reaches(from: &Namespace, to: &Namespace, seconds: u32) -> bool {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_pulled_cable_is_felt_until_it_is_back() {
     unless_missing("a_pulled_cable_is_felt_until_it_is_back", || {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
@@ -158,15 +174,16 @@ fn a_pulled_cable_is_felt_until_it_is_back() {
         };
         let _epmd = Epmd::start(EPMD_PORT, Some(other))?;
         assert!(reaches(one, other, 20));
-        one.link_down()?;
+        one.link_down();
         assert!(!reaches(one, other, 2));
-        one.link_up()?;
+        one.link_up();
         assert!(reaches(one, other, 20));
         Ok(())
     });
 }
 
 #[test]
+#[ignore = "system"]
 fn nothing_is_left_of_a_bridge() {
     unless_missing("nothing_is_left_of_a_bridge", || {
         let (bridge, hosts) = Bridge::new(&["node0"])?;

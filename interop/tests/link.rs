@@ -112,6 +112,7 @@ fn retransmitted(host: &Namespace) -> Result<u64, Missing> {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn a_good_wire_is_hardly_felt() {
     unless_missing("a_good_wire_is_hardly_felt", || {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
@@ -133,6 +134,7 @@ fn a_good_wire_is_hardly_felt() {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn a_delay_is_felt_both_ways_until_it_is_lifted() {
     unless_missing("a_delay_is_felt_both_ways_until_it_is_lifted", || {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
@@ -155,6 +157,7 @@ fn a_delay_is_felt_both_ways_until_it_is_lifted() {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn tcp_mends_what_a_bad_wire_does() {
     unless_missing("tcp_mends_what_a_bad_wire_does", || {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
@@ -188,6 +191,7 @@ fn tcp_mends_what_a_bad_wire_does() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_black_hole_swallows_all_until_it_is_lifted() {
     unless_missing("a_black_hole_swallows_all_until_it_is_lifted", || {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
@@ -210,6 +214,7 @@ fn a_black_hole_swallows_all_until_it_is_lifted() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_black_hole_may_swallow_one_way() {
     unless_missing("a_black_hole_may_swallow_one_way", || {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
@@ -237,6 +242,7 @@ fn hears(there: &UdpSocket, here: &UdpSocket, address: &str) -> bool {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_black_hole_between_two_hosts_is_for_them_and_one_way() {
     unless_missing(
         "a_black_hole_between_two_hosts_is_for_them_and_one_way",
@@ -270,6 +276,7 @@ fn a_black_hole_between_two_hosts_is_for_them_and_one_way() {
 }
 
 #[test]
+#[ignore = "system"]
 fn connections_outlive_that_the_wire_comes_and_goes() {
     unless_missing("connections_outlive_that_the_wire_comes_and_goes", || {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;

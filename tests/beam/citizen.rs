@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use interop::{BeamNode, Otp};
 
-use crate::ground::{ENCRYPTED, Ground, LIMIT, lists, logged_nothing, on_ground, ready};
+use crate::harness::{ENCRYPTED, LIMIT, Network, lists, logged_nothing, on_ground, ready};
 
 const ROUNDS: u32 = 15;
 /// A machine that is busy for a moment is looked at again; a guest that costs time costs it each time.
@@ -47,7 +47,7 @@ fn slower(node: &mut BeamNode, before: &BTreeMap<String, u64>) -> BTreeMap<Strin
 /// Three nodes of this OTP release use every cluster service, without beamlink and with it.
 fn none_is_slower_on(otp: Otp) {
     let name = "no_node_is_slower_because_it_is_there";
-    on_ground(name, Ground::new(&["node0"]), |mut ground| {
+    on_ground(name, Network::new(&["node0"]), |mut ground| {
         ground.otp = otp;
         let mut nodes = ground.cluster(3, ENCRYPTED);
         let before: Vec<_> = nodes.iter_mut().map(probe).collect();
@@ -76,6 +76,7 @@ fn none_is_slower_on(otp: Otp) {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn no_node_is_slower_because_it_is_there() {
     match Otp::host() {
         Ok(otp) => none_is_slower_on(otp),
@@ -84,6 +85,7 @@ fn no_node_is_slower_because_it_is_there() {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn no_node_of_a_later_release_is_slower_either() {
     for suite in ["trixie", "sid"] {
         match Otp::of(suite) {
@@ -229,7 +231,7 @@ fn ask(node: &mut BeamNode, question: &str, pattern: &str) {
 fn answers_on(otp: Otp) {
     on_ground(
         "it_answers_as_otp_would",
-        Ground::new(&["node0"]),
+        Network::new(&["node0"]),
         |mut ground| {
             ground.otp = otp;
             let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
@@ -250,6 +252,7 @@ fn answers_on(otp: Otp) {
 }
 
 #[test]
+#[ignore = "system"]
 fn it_answers_as_otp_would() {
     match Otp::host() {
         Ok(otp) => answers_on(otp),
@@ -258,6 +261,7 @@ fn it_answers_as_otp_would() {
 }
 
 #[test]
+#[ignore = "long"]
 fn it_answers_later_releases_alike() {
     for suite in ["trixie", "sid"] {
         match Otp::of(suite) {

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use interop::{BeamNode, BeamOptions, Epmd};
 
-use crate::ground::{
-    COOKIE, ENCRYPTED, EPMD_PORT, Ground, LONG_LIMIT, lists, logged_nothing, on_ground, ready,
+use crate::harness::{
+    COOKIE, ENCRYPTED, EPMD_PORT, LONG_LIMIT, Network, lists, logged_nothing, on_ground, ready,
 };
 
 const HOSTS: &[&str] = &[
@@ -17,7 +17,7 @@ const GUEST: usize = 6;
 const CALM: Duration = Duration::from_millis(6_500);
 
 /// Five nodes and the gateway, each with an EPMD on its host, started one after the other.
-fn cluster(ground: &Ground) -> (Vec<Epmd>, Vec<BeamNode>) {
+fn cluster(ground: &Network) -> (Vec<Epmd>, Vec<BeamNode>) {
     let mut epmds = Vec::new();
     let mut nodes: Vec<BeamNode> = Vec::new();
     for (at, host) in HOSTS.iter().enumerate().take(GUEST) {
@@ -35,9 +35,10 @@ fn cluster(ground: &Ground) -> (Vec<Epmd>, Vec<BeamNode>) {
 }
 
 #[test]
+#[ignore = "system"]
 fn an_exesdb_cluster_takes_us_in_and_loses_nothing() {
     let name = "an_exesdb_cluster_takes_us_in_and_loses_nothing";
-    on_ground(name, Ground::without_epmd(HOSTS), |ground| {
+    on_ground(name, Network::without_epmd(HOSTS), |ground| {
         let (_epmds, mut nodes) = cluster(&ground);
         std::thread::sleep(CALM);
         for node in &mut nodes {
@@ -98,9 +99,10 @@ fn an_exesdb_cluster_takes_us_in_and_loses_nothing() {
 
 /// A restart is a nodedown and a nodeup at every node, and two quick ones would reset their stores.
 #[test]
+#[ignore = "system"]
 fn a_guest_that_is_restarted_again_and_again_resets_no_store() {
     let name = "a_guest_that_is_restarted_again_and_again_resets_no_store";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let (mut nodes, before) = stores(&ground);
         let folder = std::env::temp_dir().join(format!("beamlink-restarts-{}", std::process::id()));
         let options = || {
@@ -140,9 +142,10 @@ fn a_guest_that_is_restarted_again_and_again_resets_no_store() {
 
 /// A container has a new host name at each start, so no node remembers the last life of its guest.
 #[test]
+#[ignore = "system"]
 fn a_guest_that_comes_back_under_new_names_resets_no_store() {
     let name = "a_guest_that_comes_back_under_new_names_resets_no_store";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let (mut nodes, before) = stores(&ground);
         let seen = "Enum.count(Fixture.Nodes.events(), &(elem(&1, 1) == :nodeup and \"#{elem(&1, 2)}\" =~ \"life\"))";
         let begin = Instant::now();
@@ -165,7 +168,7 @@ fn a_guest_that_comes_back_under_new_names_resets_no_store() {
 }
 
 /// Three nodes that have been connected for a while, and what the store of each holds.
-pub(crate) fn stores(ground: &Ground) -> (Vec<BeamNode>, Vec<String>) {
+pub(crate) fn stores(ground: &Network) -> (Vec<BeamNode>, Vec<String>) {
     let exesdb = |at: usize| {
         let options = ground.beam(&format!("ex_esdb{at}"), 0);
         ENCRYPTED.of_beam(options.env("FIXTURE_EXESDB", "on"))

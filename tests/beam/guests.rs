@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use interop::{BeamNode, Beamlink};
 
-use crate::exesdb::stores;
-use crate::ground::{
-    COOKIE, ENCRYPTED, Ground, LONG_LIMIT, is_event, lists, logged_nothing, on_ground, ready,
+use crate::beam::exesdb::stores;
+use crate::harness::{
+    COOKIE, ENCRYPTED, LONG_LIMIT, Network, is_event, lists, logged_nothing, on_ground, ready,
 };
 
 const VISIBLE: &str = r#"Enum.count(Node.list(), &(to_string(&1) =~ "_maint_"))"#;
@@ -17,7 +17,7 @@ fn name(number: usize) -> String {
     format!("zz_maint_{number}@node0")
 }
 
-fn guest(ground: &Ground, number: usize) -> Beamlink {
+fn guest(ground: &Network, number: usize) -> Beamlink {
     let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
     ready(options.args(&["--name", &name(number)]))
 }
@@ -42,9 +42,10 @@ fn expect_no_reset(nodes: &mut [BeamNode], before: &[String]) {
 }
 
 #[test]
+#[ignore = "system"]
 fn four_guests_that_stop_one_after_the_other_reset_no_store() {
     let test = "four_guests_that_stop_one_after_the_other_reset_no_store";
-    on_ground(test, Ground::new(&["node0"]), |ground| {
+    on_ground(test, Network::new(&["node0"]), |ground| {
         let (mut nodes, before) = stores(&ground);
         let guests: Vec<Beamlink> = (0..4).map(|number| guest(&ground, number)).collect();
         expect(&mut nodes, 1, 3);
@@ -69,9 +70,10 @@ fn four_guests_that_stop_one_after_the_other_reset_no_store() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
     let test = "a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit";
-    on_ground(test, Ground::new(&["node0"]), |ground| {
+    on_ground(test, Network::new(&["node0"]), |ground| {
         let (mut nodes, before) = stores(&ground);
         let first = guest(&ground, 0);
         expect(&mut nodes, 1, 0);
@@ -113,9 +115,10 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
 }
 
 #[test]
+#[ignore = "system"]
 fn guests_wait_only_where_a_node_may_get_the_defect() {
     let test = "guests_wait_only_where_a_node_may_get_the_defect";
-    on_ground(test, Ground::new(&["node0"]), |ground| {
+    on_ground(test, Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let guests: Vec<Beamlink> = (0..3).map(|number| guest(&ground, number)).collect();
         expect(&mut nodes, 3, 0);

@@ -5,15 +5,17 @@ use std::time::{Duration, Instant};
 
 use interop::{BeamNode, Beamlink};
 
-use crate::ground::{
-    ENCRYPTED, Gossip, Ground, LIMIT, LONG_LIMIT, is_event, lists, logged_nothing, on_ground, ready,
+use crate::harness::{
+    ENCRYPTED, Gossip, LIMIT, LONG_LIMIT, Network, is_event, lists, logged_nothing, on_ground,
+    ready,
 };
 
 #[test]
+#[ignore = "system"]
 fn it_is_in_every_list_at_once_and_stays() {
     on_ground(
         "it_is_in_every_list_at_once_and_stays",
-        Ground::new(&["node0"]),
+        Network::new(&["node0"]),
         |ground| {
             let mut nodes = ground.cluster(3, ENCRYPTED);
             let begin = Instant::now();
@@ -48,7 +50,7 @@ fn it_is_in_every_list_at_once_and_stays() {
 }
 
 fn joins(name: &str, gossip: Gossip) {
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, gossip);
         let _beamlink = ready(gossip.of_beamlink(ground.beamlink(0)));
         for node in &mut nodes {
@@ -59,6 +61,7 @@ fn joins(name: &str, gossip: Gossip) {
 }
 
 #[test]
+#[ignore = "system"]
 fn it_joins_by_plain_gossip() {
     let plain = Gossip {
         secret: None,
@@ -68,6 +71,7 @@ fn it_joins_by_plain_gossip() {
 }
 
 #[test]
+#[ignore = "system"]
 fn it_joins_by_multicast() {
     let multicast = Gossip {
         address: "239.255.0.1",
@@ -78,6 +82,7 @@ fn it_joins_by_multicast() {
 }
 
 #[test]
+#[ignore = "system"]
 fn it_joins_by_a_broadcast_address_that_is_given_as_multicast() {
     let forgiving = Gossip {
         broadcast_only: false,
@@ -90,6 +95,7 @@ fn it_joins_by_a_broadcast_address_that_is_given_as_multicast() {
 }
 
 #[test]
+#[ignore = "system"]
 fn it_joins_by_limited_broadcast() {
     let limited = Gossip {
         address: "255.255.255.255",
@@ -100,11 +106,12 @@ fn it_joins_by_limited_broadcast() {
 
 /// Three hosts on a bridge; on that of beamlink there is neither Erlang nor EPMD.
 #[test]
+#[ignore = "system"]
 fn it_joins_from_a_host_without_erlang() {
     let name = "it_joins_from_a_host_without_erlang";
     on_ground(
         name,
-        Ground::without_epmd(&["node0", "node1", "rust0"]),
+        Network::without_epmd(&["node0", "node1", "rust0"]),
         |ground| {
             let options = [0, 1].map(|at| ENCRYPTED.of_beam(ground.beam("ex_esdb", at)));
             let mut nodes = BeamNode::start_all(options.into()).unwrap();
@@ -121,9 +128,10 @@ fn it_joins_from_a_host_without_erlang() {
 }
 
 #[test]
+#[ignore = "system"]
 fn elixir_nodes_register_with_our_epmd_and_are_found_there() {
     let name = "elixir_nodes_register_with_our_epmd_and_are_found_there";
-    on_ground(name, Ground::without_epmd(&["node0"]), |ground| {
+    on_ground(name, Network::without_epmd(&["node0"]), |ground| {
         let _beamlink = ready(
             ENCRYPTED
                 .of_beamlink(ground.beamlink(0))
@@ -145,9 +153,10 @@ fn elixir_nodes_register_with_our_epmd_and_are_found_there() {
 }
 
 #[test]
+#[ignore = "system"]
 fn two_of_ours_and_one_elixir_node_are_a_full_mesh() {
     let name = "two_of_ours_and_one_elixir_node_are_a_full_mesh";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(1, ENCRYPTED);
         let first = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));
         let other = ground.beamlink(0).args(&["--name", "zz_maint_other@node0"]);
@@ -168,10 +177,11 @@ fn two_of_ours_and_one_elixir_node_are_a_full_mesh() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_peer_named_by_hand_needs_no_gossip() {
     on_ground(
         "a_peer_named_by_hand_needs_no_gossip",
-        Ground::new(&["node0"]),
+        Network::new(&["node0"]),
         |ground| {
             let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
             let by_hand = ["--no-gossip", "--peer", "ex_esdb@node0", "--exit-when", "1"];
@@ -187,9 +197,10 @@ fn a_peer_named_by_hand_needs_no_gossip() {
 
 /// As in a container whose port is published: its host name leads nowhere.
 #[test]
+#[ignore = "system"]
 fn a_peer_is_reached_by_an_address_apart_from_its_name() {
     let name = "a_peer_is_reached_by_an_address_apart_from_its_name";
-    on_ground(name, Ground::new(&["node0", "rust0"]), |ground| {
+    on_ground(name, Network::new(&["node0", "rust0"]), |ground| {
         let mut options = ground.beam("app", 0);
         options.name = "app@c0ffee".to_owned();
         let mut node = BeamNode::start(options).unwrap();
@@ -203,9 +214,10 @@ fn a_peer_is_reached_by_an_address_apart_from_its_name() {
 
 /// All nodes have one fixed port and no EPMD, and this one does not know their port. So it can ask none before it is seen.
 #[test]
+#[ignore = "system"]
 fn it_is_found_by_nodes_that_it_cannot_dial() {
     let name = "it_is_found_by_nodes_that_it_cannot_dial";
-    on_ground(name, Ground::without_epmd(&["node0", "rust0"]), |ground| {
+    on_ground(name, Network::without_epmd(&["node0", "rust0"]), |ground| {
         let fixed = ENCRYPTED.of_beam(ground.beam("ex_esdb", 0));
         let fixed = fixed.erl("-start_epmd false -erl_epmd_port 9100");
         let mut node = BeamNode::start(fixed).unwrap();
@@ -216,9 +228,10 @@ fn it_is_found_by_nodes_that_it_cannot_dial() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_hidden_node_is_in_no_list_of_visible_ones() {
     let name = "a_hidden_node_is_in_no_list_of_visible_ones";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let hidden = ENCRYPTED
             .of_beamlink(ground.beamlink(0))
@@ -239,10 +252,11 @@ fn a_hidden_node_is_in_no_list_of_visible_ones() {
 
 /// A node that only a peer knows of is met too: `global` meshes its own members only.
 #[test]
+#[ignore = "system"]
 fn it_dials_whom_its_peers_know() {
     on_ground(
         "it_dials_whom_its_peers_know",
-        Ground::new(&["node0"]),
+        Network::new(&["node0"]),
         |ground| {
             let options = ["ex_esdb0", "ex_esdb1"].map(|name| ground.beam(name, 0));
             let mut nodes = BeamNode::start_all(options.into()).unwrap();
@@ -259,6 +273,7 @@ fn it_dials_whom_its_peers_know() {
 
 /// The mark that OTP 25, 27 and 29 are treated alike.
 #[test]
+#[ignore = "long"]
 fn it_joins_nodes_of_every_release() {
     let name = "it_joins_nodes_of_every_release";
     for suite in ["trixie", "sid"] {
@@ -269,7 +284,7 @@ fn it_joins_nodes_of_every_release() {
                 continue;
             }
         };
-        on_ground(name, Ground::new(&["node0"]), |mut ground| {
+        on_ground(name, Network::new(&["node0"]), |mut ground| {
             ground.otp = otp;
             let mut nodes = ground.cluster(2, ENCRYPTED);
             let _beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use interop::{BeamNode, Beamlink};
 use serde_json::Value;
 
-use crate::ground::{ENCRYPTED, Ground, LIMIT, is_event, lists, logged_nothing, on_ground};
+use crate::harness::{ENCRYPTED, LIMIT, Network, is_event, lists, logged_nothing, on_ground};
 
 /// Makes `node` look like one that uses `library`, which registers `name`: the real ones cannot be had here.
 fn pretend(node: &mut BeamNode, library: &str, name: &str) {
@@ -24,10 +24,11 @@ fn warnings(beamlink: &Beamlink) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "system"]
 fn join_warns_once_of_each_library_that_counts_guests() {
     on_ground(
         "join_warns_once_of_each_library_that_counts_guests",
-        Ground::new(&["node0"]),
+        Network::new(&["node0"]),
         |ground| {
             let mut nodes = ground.cluster(2, ENCRYPTED);
             for node in &mut nodes {

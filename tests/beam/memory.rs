@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use interop::Beamlink;
 
-use crate::ground::{ENCRYPTED, Ground, LONG_LIMIT, lists, on_ground};
+use crate::harness::{ENCRYPTED, LONG_LIMIT, Network, lists, on_ground};
 
 /// Calls that a BEAM makes at once. Each is a process here until it is answered.
 const FLOOD: &str = "guest = hd(Node.list()); \
@@ -18,9 +18,10 @@ fn kept(before: u64, peak: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn memory_of_a_burst_is_given_back() {
     let name = "memory_of_a_burst_is_given_back";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(1, ENCRYPTED);
         let guest = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(0)));
         lists(&mut nodes[0], &ground.guest(0), LONG_LIMIT);

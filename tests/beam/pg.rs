@@ -3,8 +3,8 @@
 
 use interop::{BeamNode, BeamOptions, Otp};
 
-use crate::ground::{
-    COOKIE, ENCRYPTED, EPMD_PORT, Ground, LIMIT, LONG_LIMIT, lists, logged_nothing, on_ground,
+use crate::harness::{
+    COOKIE, ENCRYPTED, EPMD_PORT, LIMIT, LONG_LIMIT, Network, lists, logged_nothing, on_ground,
     ready,
 };
 
@@ -24,17 +24,18 @@ const SHAPES: &str = "me = self(); groups = [{:g, [me, me]}, {make_ref(), []}]; 
     for shape <- whole ++ bent, do: send({:fixture_scope, :zz_maint_beamlink@node0}, shape); :sent";
 
 #[test]
+#[ignore = "system"]
 fn scopes_of_every_release_are_whole_beside_a_guest() {
     let name = "scopes_of_every_release_are_whole_beside_a_guest";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         // Each among its own: the scope of an OTP 25 dies of what OTP 29 says to it.
-        for otp in Otp::all() {
-            scopes_are_whole(&ground, &otp);
+        for otp in Otp::each() {
+            on_ground(name, otp, |otp| scopes_are_whole(&ground, &otp));
         }
     });
 }
 
-fn scopes_are_whole(ground: &Ground, otp: &Otp) {
+fn scopes_are_whole(ground: &Network, otp: &Otp) {
     let start = |at: usize| {
         let options = BeamOptions::new(otp, &format!("ex_esdb{at}@node0"), COOKIE, EPMD_PORT);
         ENCRYPTED.of_beam(options.on(&ground.hosts[0]).net_ticktime(4))

@@ -5,8 +5,8 @@ use std::time::Duration;
 use interop::{BeamNode, Beamlink};
 use serde_json::Value;
 
-use crate::ground::{
-    COOKIE, ENCRYPTED, GUEST, Gossip, Ground, LIMIT, LONG_LIMIT, is_event, lists, on_ground, ready,
+use crate::harness::{
+    COOKIE, ENCRYPTED, GUEST, Gossip, LIMIT, LONG_LIMIT, Network, is_event, lists, on_ground, ready,
 };
 
 /// The address of the first host.
@@ -43,10 +43,11 @@ fn both_stay(beamlink: &mut Beamlink, node: &mut BeamNode) {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_wrong_cookie_when_we_dial() {
     on_ground(
         "a_wrong_cookie_when_we_dial",
-        Ground::new(&["node0"]),
+        Network::new(&["node0"]),
         |ground| {
             let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
             let wrong = ground.beamlink(0).env("RELEASE_COOKIE", "wrong");
@@ -69,9 +70,10 @@ fn a_wrong_cookie_when_we_dial() {
 
 /// A node that has a fixed port asks the nodes that it hears, and then dials them: that must not be two errors in their logs.
 #[test]
+#[ignore = "system"]
 fn a_wrong_cookie_when_we_hear_a_node() {
     let name = "a_wrong_cookie_when_we_hear_a_node";
-    on_ground(name, Ground::new(&["node0", "rust0"]), |ground| {
+    on_ground(name, Network::new(&["node0", "rust0"]), |ground| {
         let options = ENCRYPTED.of_beam(ground.beam("ex_esdb", 0));
         let mut node = BeamNode::start(options).unwrap();
         let wrong = ENCRYPTED.of_beamlink(ground.beamlink(1));
@@ -85,10 +87,11 @@ fn a_wrong_cookie_when_we_hear_a_node() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_wrong_cookie_when_we_are_dialled() {
     on_ground(
         "a_wrong_cookie_when_we_are_dialled",
-        Ground::new(&["node0"]),
+        Network::new(&["node0"]),
         |ground| {
             let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
             let wrong = ground.beamlink(0).env("RELEASE_COOKIE", "wrong");
@@ -105,7 +108,7 @@ fn a_wrong_cookie_when_we_are_dialled() {
 }
 
 fn heartbeats(name: &str, theirs: Option<&'static str>, ours: Option<&'static str>, reason: &str) {
-    on_ground(name, Ground::new(&["node0", "rust0"]), |ground| {
+    on_ground(name, Network::new(&["node0", "rust0"]), |ground| {
         let their_gossip = Gossip {
             secret: theirs,
             ..ENCRYPTED
@@ -123,6 +126,7 @@ fn heartbeats(name: &str, theirs: Option<&'static str>, ours: Option<&'static st
 }
 
 #[test]
+#[ignore = "system"]
 fn a_wrong_secret() {
     heartbeats(
         "a_wrong_secret",
@@ -133,6 +137,7 @@ fn a_wrong_secret() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_secret_that_only_they_have() {
     heartbeats(
         "a_secret_that_only_they_have",
@@ -143,6 +148,7 @@ fn a_secret_that_only_they_have() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_secret_that_only_we_have() {
     heartbeats(
         "a_secret_that_only_we_have",
@@ -153,8 +159,9 @@ fn a_secret_that_only_we_have() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_name_that_is_taken() {
-    on_ground("a_name_that_is_taken", Ground::new(&["node0"]), |ground| {
+    on_ground("a_name_that_is_taken", Network::new(&["node0"]), |ground| {
         let mut node = BeamNode::start(ground.beam(GUEST, 0)).unwrap();
         let mut beamlink = Beamlink::start(ground.beamlink(0));
         assert_eq!(
@@ -169,10 +176,11 @@ fn a_name_that_is_taken() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_long_name_among_short_ones() {
     on_ground(
         "a_long_name_among_short_ones",
-        Ground::new(&["node0"]),
+        Network::new(&["node0"]),
         |ground| {
             let mut options = ENCRYPTED.of_beam(ground.beam("ex_esdb", 0));
             options.name = format!("ex_esdb@{HOST}");
@@ -190,9 +198,10 @@ fn a_long_name_among_short_ones() {
 }
 
 #[test]
+#[ignore = "system"]
 fn ports_that_are_closed_silent_or_something_else() {
     let name = "ports_that_are_closed_silent_or_something_else";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
         // Accepted by the kernel, and never answered.
         let silent = "spawn(fn -> {:ok, _} = :gen_tcp.listen(5001, [:binary]); Process.sleep(:infinity) end)";
@@ -226,10 +235,11 @@ fn ports_that_are_closed_silent_or_something_else() {
 }
 
 #[test]
+#[ignore = "system"]
 fn garbage_on_every_port() {
     on_ground(
         "garbage_on_every_port",
-        Ground::without_epmd(&["node0", "rust0"]),
+        Network::without_epmd(&["node0", "rust0"]),
         |ground| {
             let mut node = BeamNode::start(ENCRYPTED.of_beam(ground.beam("ex_esdb", 0))).unwrap();
             let beamlink = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(1)));
@@ -257,10 +267,11 @@ fn garbage_on_every_port() {
 
 /// The name of a real node of another host, as an environment that both share would give it.
 #[test]
+#[ignore = "system"]
 fn the_name_of_a_node_elsewhere() {
     on_ground(
         "the_name_of_a_node_elsewhere",
-        Ground::new(&["node0", "node1", GUEST]),
+        Network::new(&["node0", "node1", GUEST]),
         |ground| {
             let options = vec![ground.beam("ex_esdb", 0), ground.beam("ex_esdb", 1)];
             let mut nodes = BeamNode::start_all(options).unwrap();

@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use interop::{BeamNode, Epmd};
 
-use crate::ground::{
-    ENCRYPTED, EPMD_PORT, Ground, LIMIT, LONG_LIMIT, is_event, lists, on_ground, ready,
+use crate::harness::{
+    ENCRYPTED, EPMD_PORT, LIMIT, LONG_LIMIT, Network, is_event, lists, on_ground, ready,
 };
 
 #[test]
+#[ignore = "system"]
 fn beamlink_is_killed_and_started_again() {
     on_ground(
         "beamlink_is_killed_and_started_again",
-        Ground::new(&["node0"]),
+        Network::new(&["node0"]),
         |ground| {
             let mut nodes = ground.cluster(2, ENCRYPTED);
             let options = || ENCRYPTED.of_beamlink(ground.beamlink(0));
@@ -43,9 +44,10 @@ fn beamlink_is_killed_and_started_again() {
 /// The name stays registered and the sockets open, but nobody answers: the peers must notice, and so must a second
 /// start under the same name.
 #[test]
+#[ignore = "system"]
 fn an_elixir_node_is_killed_and_started_again() {
     let name = "an_elixir_node_is_killed_and_started_again";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));
         for node in &mut nodes {
@@ -66,11 +68,12 @@ fn an_elixir_node_is_killed_and_started_again() {
 }
 
 #[test]
+#[ignore = "system"]
 fn epmd_is_killed_and_another_takes_its_place() {
     let name = "epmd_is_killed_and_another_takes_its_place";
-    on_ground(name, Ground::new(&["node0"]), |mut ground| {
-        ground.epmd.take().unwrap().kill9();
-        ground.epmd = Some(Epmd::start(EPMD_PORT, Some(&ground.hosts[0])).unwrap());
+    on_ground(name, Network::new(&["node0"]), |mut ground| {
+        ground.epmds[0].take().unwrap().kill9();
+        ground.epmds[0] = Some(Epmd::start(EPMD_PORT, Some(&ground.hosts[0])).unwrap());
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let external = ENCRYPTED
             .of_beamlink(ground.beamlink(0))
@@ -79,7 +82,7 @@ fn epmd_is_killed_and_another_takes_its_place() {
         for node in &mut nodes {
             lists(node, &ground.guest(0), LIMIT);
         }
-        ground.epmd.take().unwrap().kill9();
+        ground.epmds[0].take().unwrap().kill9();
         std::thread::sleep(Duration::from_millis(500));
         let host = &ground.hosts[0];
         let epmd = Epmd::start(EPMD_PORT, Some(host)).unwrap();
@@ -100,10 +103,11 @@ fn epmd_is_killed_and_another_takes_its_place() {
 
 /// Mode `auto`: where the EPMD is gone for good, beamlink is the EPMD, and the BEAMs register with it.
 #[test]
+#[ignore = "system"]
 fn epmd_is_killed_and_beamlink_takes_its_place() {
     let name = "epmd_is_killed_and_beamlink_takes_its_place";
-    on_ground(name, Ground::new(&["node0"]), |mut ground| {
-        let epmd = ground.epmd.take();
+    on_ground(name, Network::new(&["node0"]), |mut ground| {
+        let epmd = ground.epmds[0].take();
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let _beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));
         for node in &mut nodes {

@@ -9,7 +9,7 @@ use interop::{BeamNode, BeamOptions, Epmd, Missing, Otp};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use crate::ground::COOKIE;
+use crate::harness::COOKIE;
 
 const LIMIT: Duration = Duration::from_secs(60);
 
@@ -221,6 +221,7 @@ async fn what_we_only_carry_comes_back_unchanged() {
 
 /// OTP 29 has records as terms of their own, and sends them whether we offered that or not.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn records_of_otp_29_come_back_unchanged() {
     let name = "records_of_otp_29_come_back_unchanged";
     let connected = match Otp::of("sid") {

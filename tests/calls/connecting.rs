@@ -8,7 +8,7 @@ use beamlink::term::{Atom, Term};
 use beamlink::{Cookie, NodeName};
 use futures_util::future::join_all;
 
-use crate::ground::{Ground, PEER, peer, with_one};
+use crate::calls::ground::{PEER, Pair, peer, with_one};
 
 const SECONDS: Duration = Duration::from_secs(5);
 
@@ -92,7 +92,7 @@ fn a_monitor_connects_and_comes_before_the_message() {
 #[test]
 fn an_unreachable_node_costs_each_caller_one_set_up_time() {
     let name = "an_unreachable_node_costs_each_caller_one_set_up_time";
-    with_one(name, |ground: &mut Ground| {
+    with_one(name, |ground: &mut Pair| {
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let port = silent.local_addr().unwrap().port();
         let setup = Duration::from_secs(1);

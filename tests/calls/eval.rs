@@ -8,7 +8,7 @@ use beamlink::otp::eval::EvalError;
 use beamlink::otp::logger::Level;
 use beamlink::term::{Term, decode};
 
-use crate::ground::{Ground, peer, with_each};
+use crate::calls::ground::{Pair, peer, with_each};
 
 /// Whatever the code prints comes to us in order, before the value does.
 #[test]
@@ -113,7 +113,7 @@ const SLEEPER: &str = "Process.register(self(), :sleeper); Process.sleep(:infini
 fn a_call_that_ends_early_can_end_its_function() {
     with_each("a_call_that_ends_early_can_end_its_function", |ground| {
         let limit = Duration::from_millis(300);
-        let eval = |ground: &Ground, ends: bool| {
+        let eval = |ground: &Pair, ends: bool| {
             let eval = ground.node().eval_elixir(&peer(), SLEEPER).timeout(limit);
             let eval = if ends { eval.ends_with_call() } else { eval };
             ground.run(eval.run()).unwrap_err()

@@ -5,7 +5,7 @@ use beamlink::otp::erpc::RpcError;
 use beamlink::runtime::{Exit, Process};
 use beamlink::term::Term;
 
-use crate::ground::{Ground, peer, with_one};
+use crate::calls::ground::{Pair, peer, with_one};
 
 const EXITS: &[&str] = &[
     ":normal",
@@ -66,7 +66,7 @@ fn exceptions_and_exits_read_as_in_elixir() {
 }
 
 /// The value of `source`, and what Elixir says of it.
-fn in_elixir(ground: &Ground, kind: &str, source: &str) -> (Term, String) {
+fn in_elixir(ground: &Pair, kind: &str, source: &str) -> (Term, String) {
     let source = format!("reason = {source}; {{reason, Exception.format_banner(:{kind}, reason)}}");
     let peer = peer();
     let evaluated = ground.run(ground.node().eval_elixir(&peer, &source).run());

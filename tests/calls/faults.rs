@@ -14,7 +14,7 @@ use interop::{BeamNode, BeamOptions, Bridge, Impairment, Missing, Namespace, Otp
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 
-use crate::ground::{LIMIT, beside_others};
+use crate::calls::ground::LIMIT;
 
 const OWN: &str = "zz_maint_rust@172.20.0.2";
 const PEER: &str = "app@172.20.0.3";
@@ -224,9 +224,8 @@ fn peer() -> NodeName {
     PEER.parse().unwrap()
 }
 
-/// Runs `test` with each OTP that is here, in a thread on the near host.
+/// Runs `test` with each release of [`Otp::each`], in a thread on the near host.
 fn with_hosts(name: &str, test: impl Fn(&mut Hosts<'_>) + Sync) {
-    let _shared = beside_others();
     let run = |otp: Otp| {
         let (_bridge, hosts) = Bridge::new(&["near", "far"])?;
         let [near, far] = &hosts[..] else {
@@ -234,7 +233,7 @@ fn with_hosts(name: &str, test: impl Fn(&mut Hosts<'_>) + Sync) {
         };
         near.inside(|| Hosts::new(&otp, far).map(|mut hosts| test(&mut hosts)))?
     };
-    for otp in [Otp::host(), Otp::of("trixie"), Otp::of("sid")] {
+    for otp in Otp::each() {
         if let Err(missing) = otp.and_then(run) {
             interop::skip(name, &missing);
         }
@@ -242,6 +241,7 @@ fn with_hosts(name: &str, test: impl Fn(&mut Hosts<'_>) + Sync) {
 }
 
 #[test]
+#[ignore = "system"]
 fn calls_of_a_node_that_is_killed_end_at_once() {
     with_hosts("calls_of_a_node_that_is_killed", |hosts| {
         let mut ends = Ends::default();
@@ -262,6 +262,7 @@ fn calls_of_a_node_that_is_killed_end_at_once() {
 }
 
 #[test]
+#[ignore = "system"]
 fn calls_across_a_cut_end_when_they_should_on_both_sides() {
     with_hosts("calls_across_a_cut", |hosts| {
         let mut ends = Ends::default();
@@ -269,7 +270,7 @@ fn calls_across_a_cut_end_when_they_should_on_both_sides() {
         hosts.rpc(&mut ends, Term::atom("infinity"));
         hosts.be_called(":never");
         let begin = Instant::now();
-        hosts.far.link_down().unwrap();
+        hosts.far.link_down();
         // These have no hope, and end by their own limit before the peer is given up.
         let limit = Duration::from_millis(500);
         let mut short = Ends::default();
@@ -285,7 +286,7 @@ fn calls_across_a_cut_end_when_they_should_on_both_sides() {
         hosts
             .beam()
             .wait_until("Fixture.Waiting.ends()", &down, DEAD);
-        hosts.far.link_up().unwrap();
+        hosts.far.link_up();
         hosts.connect();
         hosts.call(&mut ends, &after(1, 7), NEVER);
         hosts.ended(&mut ends, LIMIT, &["answer 7"]);
@@ -293,6 +294,7 @@ fn calls_across_a_cut_end_when_they_should_on_both_sides() {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn calls_over_a_wire_that_becomes_slow_are_answered() {
     with_hosts("calls_over_a_slow_wire", |hosts| {
         let wire = hosts.far.impair(3).unwrap();

@@ -10,7 +10,7 @@ use beamlink::{Cookie, Node, NodeName};
 use interop::{Epmd, ForeignNode, Missing};
 use tokio::time::timeout;
 
-use crate::ground::{COOKIE, LIMIT};
+use crate::calls::ground::{COOKIE, LIMIT};
 
 type Start = fn(&str, &str, u16) -> Result<ForeignNode, Missing>;
 
@@ -57,6 +57,7 @@ async fn heard(node: &Node, peer: &NodeName) -> (i64, i64, Term) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "system"]
 async fn calls_casts_and_messages_reach_nodes_of_c_and_java() {
     let name = "calls_casts_and_messages_reach_nodes_of_c_and_java";
     with_each(name, async |node, peer, _foreign| {
@@ -79,6 +80,7 @@ async fn calls_casts_and_messages_reach_nodes_of_c_and_java() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "system"]
 async fn links_and_monitors_of_nodes_of_c_and_java_do_what_they_can() {
     let name = "links_and_monitors_of_nodes_of_c_and_java_do_what_they_can";
     with_each(name, async |node, peer, foreign| {
@@ -120,6 +122,7 @@ async fn links_and_monitors_of_nodes_of_c_and_java_do_what_they_can() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "system"]
 async fn functions_run_by_rex_where_there_is_one() {
     with_each(
         "functions_run_by_rex_where_there_is_one",

@@ -7,21 +7,21 @@ use beamlink::otp::erpc::RpcError;
 use beamlink::term::Term;
 use interop::Otp;
 
-use crate::ground::{Ground, LIMIT, beside_others, peer};
+use crate::calls::ground::{LIMIT, Pair, peer};
 
 /// For the frozen one; all others answer in milliseconds.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 #[test]
+#[ignore = "system, alone"]
 fn a_frozen_peer_holds_up_nobody_else() {
     let name = "a_frozen_peer_holds_up_nobody_else";
-    let _shared = beside_others();
-    let mut ground = match Otp::host().and_then(|otp| Ground::new(&otp)) {
+    let mut ground = match Otp::host().and_then(|otp| Pair::new(&otp)) {
         Ok(ground) => ground,
         Err(missing) => return interop::skip(name, &missing),
     };
-    let mut other = ground.another("other@localhost", crate::ground::COOKIE);
-    let frozen = ground.another("frozen@localhost", crate::ground::COOKIE);
+    let mut other = ground.another("other@localhost", crate::calls::ground::COOKIE);
+    let frozen = ground.another("frozen@localhost", crate::calls::ground::COOKIE);
     let [other_name, frozen_name]: [NodeName; 2] = [
         other.name().parse().unwrap(),
         frozen.name().parse().unwrap(),

@@ -1,13 +1,11 @@
-//! The ground: an EPMD, a BEAM with the fixture, and a beamlink node in this process, connected over loopback.
+//! A BEAM with the fixture, and a beamlink node in this process, connected over loopback.
 
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 use std::time::{Duration, Instant};
 
-use beamlink::epmd::EpmdMode;
-use beamlink::node::NodeBuilder;
-use beamlink::{Cookie, Node, NodeName};
-use interop::{BeamNode, BeamOptions, Epmd, Missing, Otp};
-use tokio::runtime::Runtime;
+use beamlink::{Node, NodeName};
+use interop::{BeamNode, BeamOptions, Missing, Otp};
+
+use crate::harness::{Loopback, extends};
 
 pub(crate) const COOKIE: &str = "calls";
 /// Ten times and more what anything here takes.
@@ -17,34 +15,25 @@ pub(crate) const OWN: &str = "zz_maint_rust@localhost";
 /// Its.
 pub(crate) const PEER: &str = "app@localhost";
 
-pub(crate) struct Ground {
+pub(crate) struct Pair {
     pub(crate) beam: BeamNode,
     /// `None` once it goes: it is stopped inside tokio.
     node: Option<Node>,
-    pub(crate) tokio: Runtime,
-    otp: Otp,
-    epmd: Epmd,
+    pub(crate) host: Loopback,
 }
+extends!(Pair, host: Loopback);
 
-impl Ground {
-    pub(crate) fn new(otp: &Otp) -> Result<Ground, Missing> {
-        Ground::ticking(otp, 60)
+impl Pair {
+    pub(crate) fn new(otp: &Otp) -> Result<Pair, Missing> {
+        Pair::ticking(otp, 60)
     }
 
     /// With this `net_ticktime`, in seconds.
-    pub(crate) fn ticking(otp: &Otp, net_ticktime: u32) -> Result<Ground, Missing> {
-        let epmd = Epmd::start(interop::tcp(), None)?;
-        let options = BeamOptions::new(otp, PEER, COOKIE, epmd.port()).net_ticktime(net_ticktime);
-        let beam = BeamNode::start(options)?;
-        let tokio = Runtime::new().unwrap();
-        let node = start(&tokio, &epmd, net_ticktime);
-        let mut ground = Ground {
-            beam,
-            node: Some(node),
-            tokio,
-            otp: otp.clone(),
-            epmd,
-        };
+    pub(crate) fn ticking(otp: &Otp, net_ticktime: u32) -> Result<Pair, Missing> {
+        let host = Loopback::new(otp, COOKIE, LIMIT)?;
+        let beam = BeamNode::start(host.beam_options(PEER).net_ticktime(net_ticktime))?;
+        let node = Some(start(&host, net_ticktime));
+        let mut ground = Pair { beam, node, host };
         ground.connect();
         Ok(ground)
     }
@@ -55,14 +44,9 @@ impl Ground {
             self.tokio.block_on(node.stop());
         }
         let begin = Instant::now();
-        self.node = Some(start(&self.tokio, &self.epmd, 60));
+        self.node = Some(start(&self.host, 60));
         self.connect();
         begin.elapsed()
-    }
-
-    /// Another node of ours on the same host, which is still to be started.
-    pub(crate) fn builder(&self, name: &str) -> NodeBuilder {
-        builder(name, &self.epmd)
     }
 
     /// Another BEAM on the same host.
@@ -90,13 +74,6 @@ impl Ground {
             .expect("it is there until the ground goes")
     }
 
-    /// Runs `future` to its end, which must come.
-    #[track_caller]
-    pub(crate) fn run<T>(&self, future: impl Future<Output = T>) -> T {
-        let limited = async { tokio::time::timeout(LIMIT, future).await };
-        self.tokio.block_on(limited).expect("it ends in time")
-    }
-
     /// Asks the BEAM for the value of an Elixir expression, in which `rust` is our node.
     #[track_caller]
     pub(crate) fn ask(&mut self, expression: &str) -> String {
@@ -119,20 +96,13 @@ impl Ground {
     }
 }
 
-fn start(tokio: &Runtime, epmd: &Epmd, net_ticktime: u32) -> Node {
+fn start(host: &Loopback, net_ticktime: u32) -> Node {
     let net_ticktime = Duration::from_secs(net_ticktime.into());
-    let node = builder(OWN, epmd).net_ticktime(net_ticktime);
-    tokio.block_on(node.start()).unwrap()
+    let node = host.builder(OWN).net_ticktime(net_ticktime);
+    host.tokio.block_on(node.start()).unwrap()
 }
 
-fn builder(name: &str, epmd: &Epmd) -> NodeBuilder {
-    Node::builder(name)
-        .cookie(Cookie::new(COOKIE))
-        .epmd(EpmdMode::External)
-        .epmd_port(epmd.port())
-}
-
-impl Drop for Ground {
+impl Drop for Pair {
     fn drop(&mut self) {
         if let Some(node) = self.node.take() {
             self.tokio.block_on(node.stop());
@@ -151,46 +121,34 @@ pub(crate) fn peer() -> NodeName {
     PEER.parse().unwrap()
 }
 
-/// Runs `test` with each OTP that is here; says loudly what is not.
-pub(crate) fn with_each(name: &str, mut test: impl FnMut(&mut Ground)) {
-    let _shared = beside_others();
-    on_each(name, Ground::new, &mut test);
+/// Runs `test` with each release of [`Otp::each`].
+pub(crate) fn with_each(name: &str, mut test: impl FnMut(&mut Pair)) {
+    on_each(name, Pair::new, &mut test);
 }
 
 /// Runs `test` with the OTP of this host only: for what takes long, and does not depend on the release.
-pub(crate) fn with_one(name: &str, mut test: impl FnMut(&mut Ground)) {
-    let _shared = beside_others();
-    on(&[Otp::host()], name, Ground::new, &mut test);
+pub(crate) fn with_one(name: &str, mut test: impl FnMut(&mut Pair)) {
+    on(&[Otp::host()], name, Pair::new, &mut test);
 }
 
-/// As [`with_each`], with nothing beside it on this machine that is ours, and ticks every second: for what is measured.
-pub(crate) fn alone_with_each(name: &str, mut test: impl FnMut(&mut Ground)) {
-    let _alone = MACHINE.write().unwrap_or_else(PoisonError::into_inner);
-    on_each(name, |otp| Ground::ticking(otp, 4), &mut test);
-}
-
-/// Held by all tests, or by one alone.
-static MACHINE: RwLock<()> = RwLock::new(());
-
-/// Held by a test that others may run beside.
-pub(crate) fn beside_others() -> RwLockReadGuard<'static, ()> {
-    MACHINE.read().unwrap_or_else(PoisonError::into_inner)
+/// As [`with_each`], with a tick every second.
+pub(crate) fn ticking_with_each(name: &str, mut test: impl FnMut(&mut Pair)) {
+    on_each(name, |otp| Pair::ticking(otp, 4), &mut test);
 }
 
 fn on_each(
     name: &str,
-    ground: impl Fn(&Otp) -> Result<Ground, Missing>,
-    test: &mut dyn FnMut(&mut Ground),
+    ground: impl Fn(&Otp) -> Result<Pair, Missing>,
+    test: &mut dyn FnMut(&mut Pair),
 ) {
-    let releases = [Otp::host(), Otp::of("trixie"), Otp::of("sid")];
-    on(&releases, name, ground, test);
+    on(&Otp::each(), name, ground, test);
 }
 
 fn on(
     releases: &[Result<Otp, Missing>],
     name: &str,
-    ground: impl Fn(&Otp) -> Result<Ground, Missing>,
-    test: &mut dyn FnMut(&mut Ground),
+    ground: impl Fn(&Otp) -> Result<Pair, Missing>,
+    test: &mut dyn FnMut(&mut Pair),
 ) {
     for otp in releases {
         match otp.clone().and_then(|otp| ground(&otp)) {

@@ -9,7 +9,7 @@ use beamlink::otp::gen_server::{Answer, CallError, Context, GenServer, ReplyTo};
 use beamlink::runtime::{DialError, Exit, Process, Received, SendError};
 use beamlink::term::Term;
 
-use crate::ground::{PEER, peer, with_one};
+use crate::calls::ground::{PEER, peer, with_one};
 
 const SECONDS: Duration = Duration::from_secs(5);
 
@@ -25,7 +25,7 @@ fn a_handle_does_what_the_node_does_and_does_not_keep_it_alive() {
             let first = handle.events().recv().await;
             assert!(matches!(first, Some(Event::Up { node, .. }) if node == *peer));
             let elsewhere = tokio::spawn(async move {
-                let peer = crate::ground::peer();
+                let peer = crate::calls::ground::peer();
                 let sum = handle.rpc(&peer, "lists", "sum", (vec![1, 2, 3],));
                 let sum: i64 = sum.value().await.unwrap();
                 let echoed = handle.call(("echo", &peer), &sum, SECONDS).await;

@@ -12,7 +12,7 @@ use beamlink::runtime::{Destination, Item, Process, Received, Runtime};
 use beamlink::term::{Term, Typed};
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 
-use crate::ground::{COOKIE, Ground, LIMIT, alone_with_each, peer};
+use crate::calls::ground::{COOKIE, LIMIT, Pair, peer, ticking_with_each};
 
 /// Counts what is allocated: what the system shows may be kept by the allocator for next time.
 #[global_allocator]
@@ -34,8 +34,9 @@ const PACE: Duration = Duration::from_millis(1);
 const IDLE: Duration = Duration::from_millis(600);
 
 #[test]
+#[ignore = "long, alone"]
 fn large_messages_hardly_slow_small_calls() {
-    alone_with_each("large_messages", |ground| {
+    ticking_with_each("large_messages", |ground| {
         let among_beams = MESSAGES.map(|(size, times)| between_beams(ground, size, times));
         let kept = keep(ground);
         let before = memory(ground);
@@ -75,7 +76,7 @@ fn large_messages_hardly_slow_small_calls() {
 /// Small calls go on while `work` runs. Their p99 stays below [`FACTOR`] times what it is while nothing else goes on, or
 /// below [`OF_BEAMS`] times what two BEAMs have between them: when a message is complete a BEAM copies it in one go,
 /// and all others there wait for that, which nobody who talks to it can help.
-fn hardly_felt(ground: &mut Ground, what: &str, among_beams: Duration, work: impl Fn(&mut Ground)) {
+fn hardly_felt(ground: &mut Pair, what: &str, among_beams: Duration, work: impl Fn(&mut Pair)) {
     for attempt in 1..=ATTEMPTS {
         let calls = SmallCalls::start(ground);
         thread::sleep(IDLE);
@@ -97,7 +98,7 @@ fn hardly_felt(ground: &mut Ground, what: &str, among_beams: Duration, work: imp
 
 /// The p99 of small calls from one BEAM to another while the same messages go the way of the calls, or the other way:
 /// the greater of both.
-fn between_beams(ground: &mut Ground, size: usize, times: usize) -> Duration {
+fn between_beams(ground: &mut Pair, size: usize, times: usize) -> Duration {
     let mut other = ground.another("other@localhost", COOKIE);
     let make = format!("Fixture.Keeper.make({size})");
     assert_eq!(other.value(&make), ":ok");
@@ -132,7 +133,7 @@ struct SmallCalls {
 }
 
 impl SmallCalls {
-    fn start(ground: &Ground) -> SmallCalls {
+    fn start(ground: &Pair) -> SmallCalls {
         let stop = Arc::new(AtomicBool::new(false));
         let (done, times) = mpsc::channel();
         let (stopped, tokio) = (stop.clone(), ground.tokio.handle().clone());
@@ -177,7 +178,7 @@ fn made(size: usize) -> Vec<u8> {
 }
 
 /// Sends `binary` to the keeper so many times, each once the one before has arrived.
-fn send(ground: &Ground, binary: &Term, times: usize) {
+fn send(ground: &Pair, binary: &Term, times: usize) {
     let _tokio = ground.tokio.enter();
     let binary = binary.clone();
     let sender = ground.node().spawn(move |mut process: Process| async move {
@@ -198,7 +199,7 @@ fn send(ground: &Ground, binary: &Term, times: usize) {
 type Kept = Arc<Mutex<Vec<bytes::Bytes>>>;
 
 /// What `Fixture.Keeper` is there.
-fn keep(ground: &Ground) -> Kept {
+fn keep(ground: &Pair) -> Kept {
     let _tokio = ground.tokio.enter();
     let kept = Kept::default();
     let keeping = kept.clone();
@@ -222,7 +223,7 @@ fn keep(ground: &Ground) -> Kept {
 }
 
 /// Bytes in use here and at the BEAM.
-fn memory(ground: &mut Ground) -> [usize; 2] {
+fn memory(ground: &mut Pair) -> [usize; 2] {
     let theirs = ground.ask(":erlang.memory(:total)").parse().unwrap();
     let heap = HEAP.stats();
     [heap.bytes_allocated - heap.bytes_deallocated, theirs]

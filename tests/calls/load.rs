@@ -8,7 +8,7 @@ use beamlink::otp::gen_server::{self, Answer, Context, From, GenServer};
 use beamlink::runtime::{Body, Item, Process};
 use beamlink::term::{Atom, Term, Typed};
 
-use crate::ground::{Ground, OWN, peer, with_each};
+use crate::calls::ground::{OWN, Pair, peer, with_each};
 
 const SENDERS: i64 = 50;
 const CALLS: i64 = 2_000;
@@ -62,6 +62,7 @@ impl GenServer for Ledger {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_hundred_thousand_calls_of_elixir_processes_are_answered_in_order() {
     with_each("a_hundred_thousand_calls_of_elixir", |ground| {
         let book = Arc::new(Mutex::new(Book::default()));
@@ -83,6 +84,7 @@ fn a_hundred_thousand_calls_of_elixir_processes_are_answered_in_order() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_hundred_thousand_calls_of_rust_processes_are_answered_in_order() {
     with_each("a_hundred_thousand_calls_of_rust", |ground| {
         let begin = Instant::now();
@@ -99,7 +101,7 @@ fn a_hundred_thousand_calls_of_rust_processes_are_answered_in_order() {
 }
 
 /// Lets [`SENDERS`] processes call the ledger of the BEAM at the same time, and returns the wrong answers.
-async fn send_all(ground: &Ground) -> Vec<String> {
+async fn send_all(ground: &Pair) -> Vec<String> {
     let (wrong, mut all) = tokio::sync::mpsc::unbounded_channel();
     let senders = (1..=SENDERS).map(|sender| {
         let wrong = wrong.clone();

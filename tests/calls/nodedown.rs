@@ -9,7 +9,7 @@ use beamlink::runtime::{Exit, Item, Process, ProcessHandle, Received, SpawnOptio
 use beamlink::term::{Pid, Term};
 use tokio::sync::oneshot;
 
-use crate::ground::{COOKIE, Ground, LIMIT, OWN, alone_with_each};
+use crate::calls::ground::{COOKIE, LIMIT, OWN, Pair, ticking_with_each};
 
 const MANY: usize = 10_000;
 const LOST: &str = "lost@localhost";
@@ -17,8 +17,9 @@ const LOST: &str = "lost@localhost";
 const LONGEST: Duration = Duration::from_secs(1);
 
 #[test]
+#[ignore = "long, alone"]
 fn a_lost_node_is_cleaned_up_without_holding_others_up() {
-    alone_with_each("a_lost_node", |ground| {
+    ticking_with_each("a_lost_node", |ground| {
         let runtime = ground.node().runtime().clone();
         let before = runtime.process_count();
         let mut lost = ground.another(LOST, COOKIE);
@@ -76,7 +77,7 @@ fn their_processes() -> String {
 }
 
 fn spawn<F: Future<Output = Exit> + Send + 'static>(
-    ground: &Ground,
+    ground: &Pair,
     body: impl FnOnce(Process) -> F,
 ) -> ProcessHandle {
     let _tokio = ground.tokio.enter();
@@ -127,7 +128,7 @@ async fn hear(mut process: Process, times: usize) -> Exit {
 }
 
 #[track_caller]
-fn ended_having_heard(ground: &Ground, process: ProcessHandle, expected: &[(&str, usize)]) {
+fn ended_having_heard(ground: &Pair, process: ProcessHandle, expected: &[(&str, usize)]) {
     let expected: BTreeMap<&str, usize> = expected.iter().copied().collect();
     let ended = ground.run(process.ended());
     let expected = Term::from(format!("{expected:?}, 0 left"));

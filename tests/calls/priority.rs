@@ -1,8 +1,8 @@
 //! Priority messages of OTP 28 and later, in both directions, judged by a BEAM of 29. Earlier ones know none: to them they are
 //! messages like any other.
 
-use crate::ground::with_each;
-use crate::worker;
+use crate::calls::ground::with_each;
+use crate::calls::worker;
 
 /// Lets the worker `w` read its mailbox only after everything that `sends` sends has arrived.
 const FILLED: &str = "filled = fn w, sends -> send(w, {:do, self(), {:await, :go}}); send(w, :first); sends.(); send(w, :go); \

@@ -4,8 +4,8 @@
 use beamlink::runtime::{Exit, Process, SendError};
 use beamlink::term::{SerializeError, Term};
 
-use crate::ground::{peer, with_each};
-use crate::worker;
+use crate::calls::ground::{peer, with_each};
+use crate::calls::worker;
 
 /// What the BEAM is asked, and the pattern of the answer. Each question starts with workers of its own.
 const QUESTIONS: &[(&str, &str)] = &[

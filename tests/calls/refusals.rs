@@ -2,10 +2,10 @@
 
 use beamlink::runtime::{MailboxLimit, Overflow, Process, SpawnOptions};
 
-use crate::ground::{Ground, with_each, with_one};
+use crate::calls::ground::{Pair, with_each, with_one};
 
 /// A process named `idle` that never receives, and takes 1 MiB.
-fn idle(ground: &Ground, overflow: Overflow) {
+fn idle(ground: &Pair, overflow: Overflow) {
     let _tokio = ground.tokio.enter();
     let options = SpawnOptions {
         mailbox: MailboxLimit {
@@ -50,6 +50,7 @@ fn a_call_that_finds_a_full_mailbox_is_refused() {
 }
 
 #[test]
+#[ignore = "system"]
 fn each_of_many_calls_to_rex_is_answered() {
     with_one("each_of_many_calls_to_rex_is_answered", |ground| {
         ground.expect(

@@ -6,7 +6,7 @@ use beamlink::otp::registry::RegistryError;
 use beamlink::runtime::{Exit, Process, Received};
 use beamlink::term::{Atom, Term, to_term};
 
-use crate::ground::{LIMIT, peer, with_one};
+use crate::calls::ground::{LIMIT, peer, with_one};
 
 const SECONDS: Duration = Duration::from_secs(5);
 
@@ -80,7 +80,7 @@ fn servers_are_found_by_global_and_by_via() {
 #[test]
 fn a_process_of_ours_keeps_its_global_name() {
     with_one("a_process_of_ours_keeps_its_global_name", |ground| {
-        let mut other = ground.another("other@localhost", crate::ground::COOKIE);
+        let mut other = ground.another("other@localhost", crate::calls::ground::COOKIE);
         ground.expect("Node.connect(:other@localhost)", "true");
         ground.expect(":global.sync()", ":ok");
         let node = ground.node();

@@ -7,14 +7,13 @@ use beamlink::otp::gen_server::CallError;
 use beamlink::term::Term;
 use interop::Otp;
 
-use crate::ground::{Ground, LIMIT, OWN, beside_others, peer, with_one};
+use crate::calls::ground::{LIMIT, OWN, Pair, peer, with_one};
 
 /// Only the defect of ExESDB is a reason to wait.
 #[test]
 fn a_node_that_is_started_again_at_once_does_not_wait() {
     let name = "a_node_that_is_started_again_at_once_does_not_wait";
-    let _shared = beside_others();
-    match Otp::host().and_then(|otp| Ground::new(&otp)) {
+    match Otp::host().and_then(|otp| Pair::new(&otp)) {
         Ok(mut ground) => {
             let took = ground.restart();
             assert!(took < Duration::from_secs(7), "{took:?}");
@@ -27,8 +26,7 @@ fn a_node_that_is_started_again_at_once_does_not_wait() {
 #[test]
 fn a_peer_without_exesdb_is_dialled_again_soon() {
     let name = "a_peer_without_exesdb_is_dialled_again_soon";
-    let _shared = beside_others();
-    match Otp::host().and_then(|otp| Ground::new(&otp)) {
+    match Otp::host().and_then(|otp| Pair::new(&otp)) {
         Ok(mut ground) => {
             // What a peer runs is certain after five seconds.
             std::thread::sleep(Duration::from_secs(6));

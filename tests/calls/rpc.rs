@@ -7,11 +7,11 @@ use beamlink::otp::erpc::RpcError;
 use beamlink::runtime::Process;
 use beamlink::term::{Atom, Term};
 
-use crate::ground::{Ground, peer, with_each};
+use crate::calls::ground::{Pair, peer, with_each};
 
 const METRICS: &str = "Elixir.Metrics";
 
-fn export(ground: &Ground) {
+fn export(ground: &Pair) {
     let node = ground.node();
     node.export(METRICS, "add", |(one, other): (i64, i64)| Ok(one + other));
     node.export(METRICS, "echo", |(term,): (Term,)| Ok(term));
@@ -151,7 +151,7 @@ const QUESTIONS: &[(&str, &str)] = &[
     ),
     (
         "{:badrpc, {:EXIT, {_, [{_, _, _, [_, _, {:rust, name}]}]}}} = :rpc.call(rust, Metrics, :error, [:bad]); to_string(name)",
-        "\"calls::rpc::export::{{closure}}\"",
+        "\"integration::calls::rpc::export::{{closure}}\"",
     ),
     (
         "caught.(fn -> :erpc.call(rust, Metrics, :error, [:bad]) end)",
@@ -387,7 +387,7 @@ fn a_call_to_a_beam_ends_with_a_value_or_the_reason() {
 }
 
 /// A pid that has a name already.
-fn echo_pid(ground: &Ground) -> beamlink::term::Pid {
+fn echo_pid(ground: &Pair) -> beamlink::term::Pid {
     let pid = ground
         .node()
         .rpc(&peer(), "erlang", "whereis", (Atom::from_static("echo"),));

@@ -9,7 +9,7 @@ use beamlink::runtime::{Exit, Item, Process, Received, SpawnOptions};
 use beamlink::term::{Atom, Term};
 use serde::{Deserialize, Serialize};
 
-use crate::ground::{Ground, LIMIT, peer, with_each};
+use crate::calls::ground::{LIMIT, Pair, peer, with_each};
 
 /// A store of numbers by name, with something of everything that a server can do.
 #[derive(Debug, Default, Serialize)]
@@ -145,7 +145,7 @@ impl GenServer for Store {
     }
 }
 
-fn start(ground: &Ground) {
+fn start(ground: &Pair) {
     let started = ground
         .node()
         .start_server(Store::default())

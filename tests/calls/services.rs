@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use crate::ground::{LIMIT, with_each};
+use crate::calls::ground::{LIMIT, with_each};
 
 #[test]
+#[ignore = "long, alone"]
 fn a_service_that_a_peer_ends_is_started_again() {
     with_each("a_service_that_a_peer_ends_is_started_again", |ground| {
         for name in ["net_kernel", "rex", "user", "global_name_server"] {

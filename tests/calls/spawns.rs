@@ -5,8 +5,8 @@ use std::time::Duration;
 use beamlink::runtime::{Process, SpawnOpt};
 use beamlink::term::{Atom, Term};
 
-use crate::ground::{peer, with_each};
-use crate::worker;
+use crate::calls::ground::{peer, with_each};
+use crate::calls::worker;
 
 /// `spawn.(worker, function, arguments, options)` lets a worker spawn a function of Erlang's here, `run.(worker, fun, options)` a fun.
 const SPAWN: &str = "spawn = fn w, f, args, options -> tell.(w, {:spawn, node(), :erlang, f, args, options}) end; \
@@ -153,6 +153,8 @@ fn an_abandoned_spawn_ends() {
         }
         assert_eq!(ground.run(waiting), Ok(0));
         let sleeping = "Enum.count(Process.list(), &(Process.info(&1, :current_function) == {:current_function, {:timer, :sleep, 1}}))";
-        ground.beam.wait_until(sleeping, "0", crate::ground::LIMIT);
+        ground
+            .beam
+            .wait_until(sleeping, "0", crate::calls::ground::LIMIT);
     });
 }

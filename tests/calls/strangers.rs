@@ -12,7 +12,7 @@ use beamlink::runtime::{Process, Received};
 use beamlink::term::{Atom, Pid, Term};
 use bytes::BytesMut;
 
-use crate::ground::{Ground, LIMIT, OWN, PEER, with_each};
+use crate::calls::ground::{LIMIT, OWN, PEER, Pair, with_each};
 
 /// What reached us: messages to the process `open_door`, and runs of `Elixir.Rust.exported/0`.
 #[derive(Debug, Clone, Default)]
@@ -22,7 +22,7 @@ struct Reached {
 }
 
 impl Reached {
-    fn new(ground: &Ground) -> Reached {
+    fn new(ground: &Pair) -> Reached {
         let _tokio = ground.tokio.enter();
         let reached = Reached::default();
         let messages = reached.messages.clone();
@@ -95,7 +95,7 @@ fn a_beam_with_another_cookie_gets_nothing() {
         dialled.expect_err("it has another cookie");
         assert_eq!(stranger.value("Node.list(:connected)"), "[]");
         assert_eq!(reached.count(), [0, 0]);
-        assert_eq!(ground.node().nodes(), [crate::ground::peer()]);
+        assert_eq!(ground.node().nodes(), [crate::calls::ground::peer()]);
     });
 }
 

@@ -15,7 +15,7 @@ use beamlink::term::{Atom, Term};
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use crate::ground::with_one;
+use crate::calls::ground::with_one;
 
 /// How many lists of children and steps are compared.
 const CASES: u64 = 200;

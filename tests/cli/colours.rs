@@ -8,7 +8,7 @@ use std::process::Command;
 use nix::fcntl::OFlag;
 use nix::pty::{PtyMaster, grantpt, posix_openpt, ptsname_r, unlockpt};
 
-use crate::{beamlink, stdout};
+use crate::cli::{beamlink, stdout};
 
 const ESCAPE: char = '\u{1b}';
 

@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::Value;
 
-use crate::{beamlink, stderr, stdout};
+use crate::cli::{beamlink, stderr, stdout};
 
 const STRONG: (&str, &str) = ("RELEASE_COOKIE", "FTYWNOVMJHMXKDRUDLSI");
 const NAME: (&str, &str) = ("BEAMLINK_NAME", "zz_maint_x@node0");

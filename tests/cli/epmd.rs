@@ -7,8 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::beamlink;
-use crate::join::LONG;
+use crate::cli::beamlink;
+use crate::cli::join::LONG;
 
 struct Served(Child, u16);
 
@@ -91,8 +91,7 @@ fn idle_connections_to_the_epmd_keep_nobody_out() {
     // A second of the fault was worth 30 lines.
     thread::sleep(Duration::from_secs(1).saturating_sub(begin.elapsed()));
     drop(idle);
-    let pid = child.id().to_string();
-    assert!(Command::new("kill").arg(&pid).status().unwrap().success());
+    interop::signal(child.id(), "TERM");
     assert!(child.wait().unwrap().success());
     let lines: Vec<String> = log.lines().map_while(Result::ok).collect();
     assert!(lines.len() < 25, "{lines:#?}");

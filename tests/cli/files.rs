@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use interop::Missing;
 use serde_json::Value;
 
-use crate::join::Join;
-use crate::{beamlink, stderr};
+use crate::cli::join::Join;
+use crate::cli::{beamlink, stderr};
 
 /// Whatever is given here is shown as it is.
 const VARIABLE: &str = "BEAMLINK_STATE_DIR";
@@ -64,6 +64,7 @@ fn compose(folder: &Path) -> Result<Vec<String>, Missing> {
 }
 
 #[test]
+#[ignore = "long"]
 fn environment_files_are_read_as_docker_compose_reads_them() {
     let folder = tempfile::tempdir().unwrap();
     for (at, line) in LINES.iter().enumerate() {
@@ -121,10 +122,10 @@ fn a_file_that_does_not_answer_does_not_hold_up_the_node() {
             .unwrap()
             .success()
     );
-    join.signal("-HUP");
+    join.signal("HUP");
     sleep(Duration::from_millis(300));
     let begin = Instant::now();
-    join.signal("-TERM");
+    join.signal("TERM");
     assert!(join.end().0.success());
     // The file is given up after 10 s.
     assert!(

@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::thread;
 
-use crate::join::{Join, LONG};
-use crate::{beamlink, stderr, stdout};
+use crate::cli::join::{Join, LONG};
+use crate::cli::{beamlink, stderr, stdout};
 
 /// A node whose HTTP server listens at the second value.
 pub(crate) fn served() -> (Join, String) {

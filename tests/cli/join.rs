@@ -73,9 +73,7 @@ impl Join {
     }
 
     pub(crate) fn signal(&self, signal: &str) {
-        let pid = self.child.id().to_string();
-        let status = Command::new("kill").args([signal, &pid]).status().unwrap();
-        assert!(status.success());
+        interop::signal(self.child.id(), signal);
     }
 
     /// Its status, and all of its log.
@@ -143,7 +141,7 @@ fn two_nodes_meet_and_part() {
         (&down["node"], &down["reason"]),
         (&"b@127.0.0.1".into(), &"connection_closed".into())
     );
-    a.signal("-TERM");
+    a.signal("TERM");
     let (status, log) = a.end();
     assert_eq!(status.code(), Some(0));
     assert!(
@@ -159,7 +157,7 @@ fn two_nodes_meet_and_part() {
 #[test]
 fn sigint_leaves_with_status_0_and_timeout_with_16() {
     let (join, _) = alone(&["--no-gossip"]);
-    join.signal("-INT");
+    join.signal("INT");
     assert_eq!(join.end().0.code(), Some(0));
     let (join, _) = alone(&["--no-gossip", "--exit-when", "1", "--timeout", "0.2"]);
     assert_eq!(join.end().0.code(), Some(16));
@@ -188,8 +186,8 @@ fn a_taken_http_port_is_found_first() {
     let words = ["join", "--no-gossip", "--epmd", "external", "--http", &http];
     let words = [&words[..], &["--epmd-port", &no_epmd]].concat();
     let vars = [("BEAMLINK_COOKIE", "c"), ("BEAMLINK_STATE_DIR", "none")];
-    let output = crate::beamlink(&words, &vars);
-    let log = crate::stderr(&output);
+    let output = crate::cli::beamlink(&words, &vars);
+    let log = crate::cli::stderr(&output);
     let says = format!("cannot serve HTTP on {http}");
     assert!(log.contains(&says), "{log}");
     assert_eq!(output.status.code(), Some(1));
@@ -214,7 +212,7 @@ fn a_wrong_cookie_is_told_with_the_address_on_both_sides() {
             .starts_with("127.0.0.1:"),
         "{refused}"
     );
-    b.signal("-TERM");
+    b.signal("TERM");
     let log = b.end().1;
     assert!(!log.contains("other_cookie"), "{log}");
 }
@@ -234,7 +232,7 @@ fn garbage_on_the_distribution_port_is_a_few_lines_only() {
     );
     let more = join.during(Duration::from_millis(500));
     assert!(more.len() < 5, "{more:?}");
-    join.signal("-TERM");
+    join.signal("TERM");
     assert_eq!(join.end().0.code(), Some(0));
 }
 
@@ -357,10 +355,7 @@ impl Unread {
     }
 
     fn leaves_when_told(mut self) {
-        let killed = Command::new("kill")
-            .arg(self.child.id().to_string())
-            .status();
-        assert!(killed.unwrap().success());
+        interop::signal(self.child.id(), "TERM");
         let begin = Instant::now();
         let status = loop {
             if let Some(status) = self.child.try_wait().unwrap() {

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use nix::fcntl::OFlag;
 use nix::pty::{PtyMaster, grantpt, posix_openpt, ptsname_r, unlockpt};
 
-use crate::http::served;
-use crate::join::LONG;
+use crate::cli::http::served;
+use crate::cli::join::LONG;
 
 /// `beamlink top` that shows something, and the other side of its terminal.
 fn top(address: &str) -> (Child, PtyMaster) {
@@ -70,8 +70,7 @@ fn it_ends_when_its_terminal_is_gone_and_on_sigterm() {
     assert_eq!(end(child).code(), Some(0));
 
     let (child, mut screen) = top(&address);
-    let pid = child.id().to_string();
-    assert!(Command::new("kill").arg(&pid).status().unwrap().success());
+    interop::signal(child.id(), "TERM");
     let reader = thread::spawn(move || {
         let mut shown = Vec::new();
         // The end of a terminal is an error.

@@ -4,25 +4,25 @@ use std::fs::File;
 use std::io::{Read, pipe};
 use std::process::{Command, Output, Stdio};
 
-use crate::join::Join;
+use crate::cli::join::Join;
 
 const PEER: &str = "zz_peer@127.0.0.1";
 
 /// Something to ask for each command that needs it.
-struct Ground {
+struct Targets {
     _join: Join,
     node: String,
     http: String,
     gossip_port: String,
 }
 
-impl Ground {
-    fn start() -> Ground {
+impl Targets {
+    fn start() -> Targets {
         let (port, http) = (interop::tcp(), interop::tcp());
         let address = format!("127.0.0.1:{http}");
         let join = Join::start(PEER, port, &["--no-gossip", "--http", &address]);
         join.wait("ready");
-        Ground {
+        Targets {
             _join: join,
             node: format!("{PEER}={port}"),
             http: format!("http://{address}/health"),
@@ -93,7 +93,7 @@ fn text(bytes: &[u8]) -> &str {
 
 #[test]
 fn a_full_disk_is_status_19_and_a_closed_pipe_is_no_fault() {
-    let ground = Ground::start();
+    let ground = Targets::start();
     for words in ground.commands() {
         let usual = run(&words, Stdio::piped(), Stdio::piped());
         assert!(!usual.stdout.is_empty(), "{words:?}: {usual:?}");

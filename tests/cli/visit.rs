@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::join::{Join, LONG};
-use crate::{beamlink, stderr, stdout};
+use crate::cli::join::{Join, LONG};
+use crate::cli::{beamlink, stderr, stdout};
 
 const PEER: &str = "zz_peer@127.0.0.1";
 const COOKIE: (&str, &str) = ("RELEASE_COOKIE", "monster_cookie");
@@ -73,7 +73,7 @@ fn a_node_of_ours_is_visited() {
     for words in [&["rpc", &peer, "1"][..], &["rpc", &peer, "--erlang", "1"]] {
         expect(&visit(words), 17, "", "evaluates no code");
     }
-    join.signal("-TERM");
+    join.signal("TERM");
     let (_, log) = join.end();
     let visitors: Vec<&str> = log.lines().filter(|line| line.contains("nodeup")).collect();
     // Each name is an atom there for good: there are 16.
@@ -220,14 +220,7 @@ fn an_epmd_of_ours_knows_no_such_name_12_and_leaves_on_sigterm() {
     );
     let second = beamlink(&["epmd", "--epmd-port", &port], &[]);
     expect(&second, 1, "", "in use");
-    let pid = epmd.0.id().to_string();
-    assert!(
-        Command::new("kill")
-            .args(["-TERM", &pid])
-            .status()
-            .unwrap()
-            .success()
-    );
+    interop::signal(epmd.0.id(), "TERM");
     assert_eq!(epmd.0.wait().unwrap().code(), Some(0));
 }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use interop::{BeamNode, BeamOptions, Bridge, Missing, Namespace, Otp};
 
 use super::ground::{EPMD_PORT, Guest, LIMIT, NameServer, connections};
+use crate::harness::{COOKIE, Network, extends};
 
-const COOKIE: &str = "discovered_by_dns";
 /// One polling period, and the time for which a node must be listed before it is dialled.
 const FOLLOWS: Duration = Duration::from_secs(5 + 3);
 /// For what the machine needs besides.
@@ -19,28 +19,23 @@ fn ipv6(host: &Namespace) -> String {
     format!("fd00:20::{:x}", last.parse::<u8>().unwrap())
 }
 
-struct Ground {
+/// Hosts that share a name server.
+struct Zone {
     server: NameServer,
-    hosts: Vec<Namespace>,
-    otp: Otp,
-    _bridge: Bridge,
+    network: Network,
 }
+extends!(Zone, network: Network);
 
 const HOSTS: [&str; 8] = ["a", "b", "c", "d", "six", "named", "asking", "guest6"];
 
-impl Ground {
-    fn new() -> Result<Ground, Missing> {
-        let otp = Otp::host()?;
-        let (bridge, hosts) = Bridge::ipv6(&HOSTS)?;
-        for host in &hosts {
-            host.set_name_server(hosts[4].address(), "guests")?;
+impl Zone {
+    fn new() -> Result<Zone, Missing> {
+        let network = Network::on(Otp::host()?, Bridge::ipv6(&HOSTS)?);
+        for host in &network.hosts {
+            host.set_name_server(network.address(4), "guests");
         }
-        Ok(Ground {
-            server: NameServer::start(&hosts[4], &[])?,
-            hosts,
-            otp,
-            _bridge: bridge,
-        })
+        let server = NameServer::start(&network.hosts[4], &[])?;
+        Ok(Zone { server, network })
     }
 
     fn guest(&self, at: usize, args: &[&str], env: &[(&str, &str)]) -> Guest {
@@ -49,8 +44,7 @@ impl Ground {
     }
 
     fn beam(&self, at: usize) -> BeamOptions<'_> {
-        let name = format!("app@{}", self.hosts[at].address());
-        BeamOptions::new(&self.otp, &name, COOKIE, EPMD_PORT).on(&self.hosts[at])
+        self.named(&format!("app@{}", self.address(at)), at)
     }
 
     /// Lists the applications on these hosts, and for the guests these addresses, too.
@@ -72,8 +66,9 @@ impl Ground {
 }
 
 #[test]
+#[ignore = "system"]
 fn among_nodes_that_poll_dns() {
-    let ground = match Ground::new() {
+    let ground = match Zone::new() {
         Ok(ground) => ground,
         Err(missing) => return interop::skip("among_nodes_that_poll_dns", &missing),
     };
@@ -169,6 +164,6 @@ fn among_nodes_that_poll_dns() {
 }
 
 /// How many connections each guest has opened.
-fn guests_opened(ground: &Ground) -> [u64; 2] {
+fn guests_opened(ground: &Zone) -> [u64; 2] {
     [5, 6].map(|at| connections(&ground.hosts[at]).0)
 }

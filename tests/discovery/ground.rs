@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
-use std::process::{Child, ChildStderr, Command, Stdio};
+use std::process::{Child, ChildStderr, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -23,12 +23,10 @@ pub(super) struct NameServer {
 impl NameServer {
     /// With these arguments besides.
     pub(super) fn start(host: &Namespace, args: &[String]) -> Result<NameServer, Missing> {
-        let wrong = |error: std::io::Error| Missing(format!("dnsmasq: {error}"));
-        let installed = Command::new("dnsmasq").arg("--version").output();
-        installed.map_err(wrong)?;
-        let folder = tempfile::tempdir().map_err(wrong)?;
+        interop::installed("dnsmasq")?;
+        let folder = tempfile::tempdir().unwrap();
         let table = folder.path().join("hosts");
-        fs::write(&table, "").map_err(wrong)?;
+        fs::write(&table, "").unwrap();
         let mut child = host
             .command("dnsmasq")
             .args([
@@ -42,15 +40,14 @@ impl NameServer {
             .args(args)
             .stderr(Stdio::piped())
             .spawn()
-            .map_err(wrong)?;
+            .unwrap();
         let mut log = BufReader::new(child.stderr.take().unwrap());
         let mut line = String::new();
         // Before that, a signal would end it.
         while !line.contains("started") {
             line.clear();
-            if log.read_line(&mut line).map_err(wrong)? == 0 {
-                return Err(Missing("dnsmasq does not start".to_owned()));
-            }
+            let read = log.read_line(&mut line).unwrap();
+            assert!(read > 0, "dnsmasq does not start");
         }
         Ok(NameServer {
             child,
@@ -69,9 +66,7 @@ impl NameServer {
     }
 
     pub(super) fn signal(&self, name: &str) {
-        let pid = self.child.id().to_string();
-        let status = Command::new("kill").args(["-s", name, &pid]).status();
-        assert!(status.unwrap().success());
+        interop::signal(self.child.id(), name);
     }
 }
 

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use beamlink::discovery::{Kubernetes, StrategyView};
 use beamlink::{Cookie, Node};
-use interop::{ApiServer, SERVICE_LABEL};
-use interop::{BeamNode, BeamOptions, Bridge, Epmd, Missing, Namespace, Otp, skip};
+use interop::{ApiServer, BeamNode, BeamOptions, Epmd, Missing, Namespace, SERVICE_LABEL, skip};
 use tokio::runtime::Runtime;
 
-const COOKIE: &str = "clique";
+use crate::harness::{COOKIE, Network, extends};
+
 /// Ten times what is expected.
 const LIMIT: Duration = Duration::from_secs(40);
 const MASTER: &str = "kubernetes.default.svc.cluster.local";
@@ -73,35 +73,30 @@ fn has_problem(view: &StrategyView, problem: &str) -> bool {
     said.is_some_and(|said| said.contains(problem))
 }
 
-struct Ground {
+/// Hosts for pods, and an API server on the first.
+struct Pods {
     server: ApiServer,
     _folder: tempfile::TempDir,
-    hosts: Vec<Namespace>,
-    _bridge: Bridge,
-    otp: Otp,
+    network: Network,
 }
+extends!(Pods, network: Network);
 
-impl Ground {
-    fn new() -> Result<Ground, Missing> {
-        let otp = Otp::host()?;
-        let (bridge, hosts) = Bridge::new(&[MASTER, "n1", "n2", "n3", "n4", "guest"])?;
+impl Pods {
+    fn new() -> Result<Pods, Missing> {
+        let network = Network::without_epmd(&[MASTER, "n1", "n2", "n3", "n4", "guest"])?;
         let folder = tempfile::tempdir().unwrap();
-        let listener = hosts[0].inside(|| TcpListener::bind("0.0.0.0:443").unwrap())?;
-        let server = ApiServer::start(listener, hosts[0].address(), folder.path())?;
-        Ok(Ground {
+        let listener = network.hosts[0].inside(|| TcpListener::bind("0.0.0.0:443").unwrap())?;
+        let server = ApiServer::start(listener, network.address(0), folder.path())?;
+        Ok(Pods {
             server,
             _folder: folder,
-            hosts,
-            _bridge: bridge,
-            otp,
+            network,
         })
     }
 
     /// A node on the host `at`, which finds others as libcluster does.
     fn beam(&self, at: usize) -> BeamOptions<'_> {
-        let host = &self.hosts[at];
-        let name = format!("app@{}", host.address());
-        let options = BeamOptions::new(&self.otp, &name, COOKIE, 4369).on(host);
+        let options = self.named(&format!("app@{}", self.address(at)), at);
         // Folders of modules: the real libcluster and Jason.
         match std::env::var("KUBERNETES_LIBCLUSTER") {
             Ok(paths) => options.erl(&format!("-pa {paths}")),
@@ -125,14 +120,15 @@ impl Ground {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_guest_follows_what_the_api_lists() {
-    match Ground::new() {
+    match Pods::new() {
         Ok(ground) => follows(&ground),
         Err(missing) => skip("a_guest_follows_what_the_api_lists", &missing),
     }
 }
 
-fn follows(ground: &Ground) {
+fn follows(ground: &Pods) {
     let server = &ground.server;
     (1..=3).for_each(|at| ground.enter(at));
     // One that is not ready is not dialled, and nobody lives there.

@@ -17,6 +17,7 @@ const OURS: &str = "zz_maint_rust@172.20.0.5";
 const LIMIT: Duration = Duration::from_secs(40);
 
 #[test]
+#[ignore = "system"]
 fn a_cluster_of_reckon_db() {
     if let Err(missing) = with_cluster() {
         skip("a_cluster_of_reckon_db", &missing);

@@ -8,7 +8,7 @@ use std::process::{Command, Output};
 use interop::{Beamlink, BeamlinkOptions, Bridge, Missing, Namespace, Otp, Program};
 use serde_json::Value;
 
-use crate::ground::LIMIT;
+use crate::doctor::ground::LIMIT;
 
 /// The last one is for the doctor.
 const HOSTS: &[&str] = &["node0", "node1", "node2", "rust0"];
@@ -65,6 +65,7 @@ fn text<'a>(finding: &'a Value, key: &str) -> &'a str {
 }
 
 #[test]
+#[ignore = "system"]
 fn an_epmd_on_loopback_is_no_missing_one() {
     on_hosts("an_epmd_on_loopback_is_no_missing_one", |hosts| {
         let flags: &[&[&str]] = &[&["-sname", "app@node0", "-setcookie", COOKIE]];
@@ -84,6 +85,7 @@ fn an_epmd_on_loopback_is_no_missing_one() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_cluster_without_epmd_is_healthy() {
     on_hosts("a_cluster_without_epmd_is_healthy", |hosts| {
         let names = ["app@node0", "app@node1", "app@node2"];
@@ -127,6 +129,7 @@ fn a_cluster_without_epmd_is_healthy() {
 }
 
 #[test]
+#[ignore = "system"]
 fn long_names_without_a_dot_are_blamed_and_not_the_right_one() {
     let name = "long_names_without_a_dot_are_blamed_and_not_the_right_one";
     on_hosts(name, |hosts| {
@@ -146,6 +149,7 @@ fn long_names_without_a_dot_are_blamed_and_not_the_right_one() {
 
 /// On a host that is called 192.168.0.1, `erl -sname a` makes a node that nobody can find.
 #[test]
+#[ignore = "system"]
 fn a_host_that_is_a_number_needs_a_long_name() {
     on_hosts("a_host_that_is_a_number_needs_a_long_name", |hosts| {
         let found = doctor(&hosts[DOCTOR], &[], &["a@192"]);
@@ -163,6 +167,7 @@ fn cookie_file(folder: &Path, cookie: &str) -> String {
 }
 
 #[test]
+#[ignore = "system"]
 fn the_cookie_that_fits_is_named() {
     on_hosts("the_cookie_that_fits_is_named", |hosts| {
         let home = tempfile::tempdir().unwrap();
@@ -190,18 +195,19 @@ fn the_cookie_that_fits_is_named() {
 
 /// The boot script of OTP, as `mix release` puts one into each release.
 fn boot_script() -> Result<Vec<u8>, Missing> {
-    let missing = |error: &dyn std::fmt::Display| Missing(format!("start_clean.boot: {error}"));
+    interop::installed("erl")?;
     let print = "io:put_chars(code:root_dir()), halt().";
     let root = Command::new("erl")
         .args(["-noinput", "-eval", print])
         .output();
-    let root = root.map_err(|error| missing(&error))?.stdout;
+    let root = root.unwrap().stdout;
     let script = Path::new(&*String::from_utf8_lossy(&root)).join("bin/start_clean.boot");
-    std::fs::read(script).map_err(|error| missing(&error))
+    Ok(std::fs::read(script).unwrap())
 }
 
 /// A release without `RELEASE_COOKIE` has the cookie that `mix release` made for it.
 #[test]
+#[ignore = "system"]
 fn the_cookie_of_a_release_is_found_on_its_host() {
     let name = "the_cookie_of_a_release_is_found_on_its_host";
     let script = match boot_script() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use interop::BeamNode;
 use serde_json::Value;
 
-use crate::ground::{Cluster, SPARE, on_cluster};
+use crate::doctor::ground::{Cluster, SPARE, on_cluster};
 
 const SIX: usize = 6;
 /// What is promised of six healthy nodes.
@@ -15,6 +15,7 @@ const ROUNDS: usize = 3;
 const MORE_ROUNDS: usize = 9;
 
 #[test]
+#[ignore = "system"]
 fn nothing_is_found_in_a_sound_cluster_and_nothing_is_left_there() {
     let name = "nothing_is_found_in_a_sound_cluster_and_nothing_is_left_there";
     on_cluster(name, |mut cluster| {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use interop::{BeamNode, Beamlink, BeamlinkOptions};
 use serde_json::Value;
 
-use crate::ground::{COOKIE, Cluster, LIMIT, NODES, SECRET, SPARE, on_cluster};
+use crate::doctor::ground::{COOKIE, Cluster, LIMIT, NODES, SECRET, SPARE, on_cluster};
 
 /// The host of the doctor, and of the guest.
 const GUEST: usize = 5;
@@ -139,6 +139,7 @@ fn with_store(cluster: &mut Cluster) -> Beamlink {
 }
 
 #[test]
+#[ignore = "system"]
 fn members_that_do_not_run_a_store_are_counted() {
     on_cluster(
         "members_that_do_not_run_a_store_are_counted",
@@ -186,6 +187,7 @@ fn swarm(cluster: &mut Cluster) {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_part_that_is_cut_off_is_one_finding() {
     on_cluster("a_part_that_is_cut_off_is_one_finding", |mut cluster| {
         joining(&mut cluster);
@@ -210,6 +212,7 @@ fn a_part_that_is_cut_off_is_one_finding() {
 }
 
 #[test]
+#[ignore = "system"]
 fn the_defect_of_exesdb_is_a_hint_whose_command_fixes_it() {
     on_cluster("the_defect_of_exesdb", |cluster| {
         let options = cluster
@@ -251,6 +254,7 @@ fn the_defect_of_exesdb_is_a_hint_whose_command_fixes_it() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_store_that_does_not_run_on_a_new_node_is_starting() {
     on_cluster("a_store_is_starting", |cluster| {
         let mut new = BeamNode::start(cluster.options("ex_esdb", SPARE)).unwrap();

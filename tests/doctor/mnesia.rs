@@ -3,37 +3,28 @@
 use std::process::Output;
 use std::time::Duration;
 
-use interop::{BeamNode, BeamOptions, Bridge, Epmd, Missing, Namespace, Otp, skip};
+use interop::{BeamNode, BeamOptions, Missing, skip};
 use serde_json::Value;
 
-const COOKIE: &str = "rabbits";
-const EPMD_PORT: u16 = 4369;
+use crate::harness::{COOKIE, EPMD_PORT, Network, extends};
+
 const NODES: [&str; 2] = ["rabbit@r1", "rabbit@r2"];
 /// A partition is noticed after `net_ticktime`.
 const LIMIT: Duration = Duration::from_secs(90);
 const RUNNING: &str = "length(:mnesia.system_info(:running_db_nodes))";
 
-struct Ground {
-    hosts: Vec<Namespace>,
+/// Two hosts for RabbitMQ, and one for the doctor.
+struct Rabbits {
+    network: Network,
     data: tempfile::TempDir,
-    otp: Otp,
-    _epmds: Vec<Epmd>,
-    _bridge: Bridge,
 }
+extends!(Rabbits, network: Network);
 
-impl Ground {
-    fn new() -> Result<Ground, Missing> {
-        let otp = Otp::host()?;
-        let (bridge, hosts) = Bridge::new(&["r1", "r2", "rust0"])?;
-        let epmds = hosts[..2]
-            .iter()
-            .map(|host| Epmd::start(EPMD_PORT, Some(host)));
-        Ok(Ground {
-            _epmds: epmds.collect::<Result<_, _>>()?,
-            hosts,
+impl Rabbits {
+    fn new() -> Result<Rabbits, Missing> {
+        Ok(Rabbits {
+            network: Network::without_epmd(&["r1", "r2", "rust0"])?.with_epmds(2)?,
             data: tempfile::tempdir().unwrap(),
-            otp,
-            _bridge: bridge,
         })
     }
 
@@ -49,12 +40,8 @@ impl Ground {
     }
 
     fn beamlink(&self, words: &[&str]) -> Output {
-        let mut command = self.hosts[2].command(env!("CARGO_BIN_EXE_beamlink"));
-        command
-            .args(words)
-            .env_remove("HOME")
-            .env("RELEASE_COOKIE", COOKIE);
-        command.output().unwrap()
+        let mut command = self.command(2, words);
+        command.env("RELEASE_COOKIE", COOKIE).output().unwrap()
     }
 
     /// Runs the doctor with the name of the first node only. Returns the code and the subject of each finding.
@@ -85,8 +72,9 @@ impl Ground {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rabbitmq_that_is_split_or_stopped_is_not_healthy() {
-    let test = Ground::new().and_then(|ground| {
+    let test = Rabbits::new().and_then(|ground| {
         let nodes = vec![ground.node(0, COOKIE)?, ground.node(1, COOKIE)?];
         run(&ground, nodes)
     });
@@ -98,7 +86,7 @@ fn a_rabbitmq_that_is_split_or_stopped_is_not_healthy() {
     }
 }
 
-fn run(ground: &Ground, mut nodes: Vec<BeamNode>) -> Result<(), Missing> {
+fn run(ground: &Rabbits, mut nodes: Vec<BeamNode>) -> Result<(), Missing> {
     assert_eq!(nodes[0].value("Fixture.Rabbit.start([])"), ":ok");
     assert_eq!(nodes[1].value("Fixture.Rabbit.start([:rabbit@r1])"), ":ok");
     nodes[0].wait_until(RUNNING, "2", LIMIT);
@@ -106,11 +94,11 @@ fn run(ground: &Ground, mut nodes: Vec<BeamNode>) -> Result<(), Missing> {
     assert!(ground.is_valid());
 
     // Each loses the other, and both go on.
-    ground.hosts[1].link_down()?;
+    ground.hosts[1].link_down();
     for node in &mut nodes {
         node.wait_until(RUNNING, "1", LIMIT);
     }
-    ground.hosts[1].link_up()?;
+    ground.hosts[1].link_up();
     nodes[0].wait_until("Node.connect(:rabbit@r2)", "true", LIMIT);
     let both = serde_json::json!({"nodes": NODES});
     assert_eq!(ground.findings(), [("mnesia-split".to_owned(), both)]);

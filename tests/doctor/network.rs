@@ -5,9 +5,10 @@ use std::net::TcpStream;
 
 use interop::{BeamNode, Epmd, Namespace};
 
-use crate::ground::{Cluster, LIMIT, on_cluster};
+use crate::doctor::ground::{Cluster, LIMIT, on_cluster};
 
 #[test]
+#[ignore = "system"]
 fn each_fault_of_the_network_is_found_first() {
     on_cluster("each_fault_of_the_network_is_found_first", |mut cluster| {
         gossip(&cluster);
@@ -97,14 +98,14 @@ fn wrong_addresses(cluster: &Cluster) {
     let (doctor, node1) = (&cluster.hosts[5], &cluster.hosts[1]);
     // Another node's host, and nobody's.
     for wrong in [cluster.hosts[4].address(), "172.20.9.9"] {
-        doctor.resolve("node3", Some(wrong)).unwrap();
+        doctor.resolve("node3", Some(wrong));
         cluster.finds("host-resolves-elsewhere", "node3");
     }
-    doctor.resolve("node3", None).unwrap();
-    node1.resolve("node3", Some("172.20.9.9")).unwrap();
+    doctor.resolve("node3", None);
+    node1.resolve("node3", Some("172.20.9.9"));
     let told = cluster.finds("host-resolves-elsewhere", &Cluster::name(1));
     assert_eq!(told.json["findings"][0]["evidence"]["name"], "node3");
-    node1.resolve("node3", None).unwrap();
+    node1.resolve("node3", None);
 }
 
 /// Cuts the two hosts off from each other: existing connections end, and new ones fail.

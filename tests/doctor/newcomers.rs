@@ -2,9 +2,10 @@
 
 use interop::{BeamNode, BeamOptions};
 
-use crate::ground::{Cluster, LIMIT, PATIENTLY, SPARE, on_cluster};
+use crate::doctor::ground::{Cluster, LIMIT, PATIENTLY, SPARE, on_cluster};
 
 #[test]
+#[ignore = "system"]
 fn each_node_that_cannot_join_is_found_first() {
     on_cluster(
         "each_node_that_cannot_join_is_found_first",
@@ -91,13 +92,10 @@ fn tls_only(cluster: &Cluster) {
         ])
         .args(["-keyout", &key, "-out", &cert])
         .output();
-    match made {
-        Ok(output) if output.status.success() => {}
-        _ => {
-            let missing = interop::Missing("no openssl".to_owned());
-            return interop::skip("a TLS-only node", &missing);
-        }
+    if let Err(missing) = interop::installed("openssl") {
+        return interop::skip("a TLS-only node", &missing);
     }
+    assert!(made.as_ref().unwrap().status.success(), "{made:?}");
     let tls = cluster
         .options("ex_esdb", SPARE)
         .env("FIXTURE_GOSSIP", "off")

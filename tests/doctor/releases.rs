@@ -2,9 +2,10 @@
 
 use interop::Otp;
 
-use crate::ground::Cluster;
+use crate::doctor::ground::Cluster;
 
 #[test]
+#[ignore = "long"]
 fn the_same_with_other_releases_of_otp() {
     for suite in ["trixie", "sid"] {
         let mut cluster = match Otp::of(suite).and_then(|otp| Cluster::of(&otp)) {
@@ -17,7 +18,7 @@ fn the_same_with_other_releases_of_otp() {
         assert_eq!(cluster.ask(&[]).findings(), Vec::<String>::new());
         cluster.nodes[3].value("Fixture.Gossip.reconfigure(secret: nil)");
         cluster.finds("plain-heartbeats", &Cluster::name(3));
-        let secret = crate::ground::SECRET;
+        let secret = crate::doctor::ground::SECRET;
         cluster.nodes[3].value(&format!("Fixture.Gossip.reconfigure(secret: {secret:?})"));
         cluster.nodes[4].value(&format!(
             "Fixture.Khepri.answer(nil, :{})",

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use interop::{BeamNode, Beamlink, BeamlinkOptions};
 
-use crate::ground::{COOKIE, Cluster, LIMIT, PATIENTLY, SECRET, SPARE, Told, on_cluster};
+use crate::doctor::ground::{COOKIE, Cluster, LIMIT, PATIENTLY, SECRET, SPARE, Told, on_cluster};
 
 /// Gossip settings of the node that has the fault, the fault, and settings that undo it.
 const GOSSIP: &[(&str, &str, &str)] = &[
@@ -20,6 +20,7 @@ const GOSSIP: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "system"]
 fn each_setting_that_differs_is_found_first() {
     on_cluster("each_setting_that_differs_is_found_first", |mut cluster| {
         let odd = Cluster::name(3);

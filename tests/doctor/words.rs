@@ -221,7 +221,6 @@ fn watching_goes_on_until_told_to_stop() {
             serde_json::from_str(&lines.next().unwrap().unwrap()).unwrap();
         assert_eq!(round["findings"][0]["code"], "epmd-down");
     }
-    let pid = child.id().to_string();
-    Command::new("kill").args(["-INT", &pid]).status().unwrap();
+    interop::signal(child.id(), "INT");
     assert_eq!(child.wait().unwrap().code(), Some(1));
 }

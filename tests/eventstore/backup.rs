@@ -11,9 +11,9 @@ use beamlink::eventstore::{BackupError, Imported, NewEvent, Payload};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::commands::{done, events, output, start};
-use crate::ground::{Ground, eventually, on_ground};
-use crate::{copies, search};
+use crate::eventstore::commands::{done, events, output, start};
+use crate::eventstore::ground::{OpenStore, eventually, on_ground};
+use crate::eventstore::{copies, search};
 
 /// All events and snapshots, as a BEAM reads them.
 const RECORDS: &str = "(any = {:if_name_matches, :any, :undefined}; \
@@ -47,12 +47,12 @@ fn a_store_is_exported_and_imported() {
     );
 }
 
-fn on_leader(ground: &mut Ground, expression: &str) -> String {
+fn on_leader(ground: &mut OpenStore, expression: &str) -> String {
     let leader = ground.leader();
     ground.ask(leader, expression)
 }
 
-fn wipe(ground: &mut Ground) {
+fn wipe(ground: &mut OpenStore) {
     let delete = if ground.cluster.is_real() {
         ":khepri.delete(:reg_gh, [name])"
     } else {
@@ -62,17 +62,17 @@ fn wipe(ground: &mut Ground) {
     assert_eq!(on_leader(ground, &wipe), "[:ok, :ok]");
 }
 
-fn export(ground: &Ground) -> Vec<u8> {
+fn export(ground: &OpenStore) -> Vec<u8> {
     let exported = events(ground, "export -").output().unwrap();
     assert!(exported.status.success(), "{exported:?}");
     exported.stdout
 }
 
-fn import(ground: &Ground, bytes: &[u8]) -> Result<Imported, BackupError> {
+fn import(ground: &OpenStore, bytes: &[u8]) -> Result<Imported, BackupError> {
     ground.run(ground.store.backup().import(Cursor::new(bytes.to_vec())))
 }
 
-fn length(ground: &Ground, stream: &str) -> u64 {
+fn length(ground: &OpenStore, stream: &str) -> u64 {
     let version = ground.run(ground.store.version(stream)).unwrap();
     version.map_or(0, |version| version + 1)
 }
@@ -87,7 +87,7 @@ fn once_at<'a>(records: u64, act: impl FnOnce() + Send + 'a) -> impl Fn(u64, Opt
     }
 }
 
-fn an_empty_store_has_an_export(ground: &mut Ground) {
+fn an_empty_store_has_an_export(ground: &mut OpenStore) {
     assert_eq!(
         import(ground, &export(ground)).unwrap(),
         Imported::default()
@@ -95,7 +95,7 @@ fn an_empty_store_has_an_export(ground: &mut Ground) {
 }
 
 /// Stores 126 events in 5 streams, and 2 snapshots. An export needs several requests for them.
-fn fill(ground: &mut Ground) {
+fn fill(ground: &mut OpenStore) {
     let large = [(); 3].map(|()| NewEvent::new("large", &"x".repeat(600_000)).unwrap());
     ground
         .run(ground.store.append("large", Any, large))
@@ -115,7 +115,7 @@ fn fill(ground: &mut Ground) {
     ground.run(snapshots.save(99, &state)).unwrap();
 }
 
-fn a_wiped_store_gets_the_exact_records_back(ground: &mut Ground) {
+fn a_wiped_store_gets_the_exact_records_back(ground: &mut OpenStore) {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("export").display().to_string();
     on_leader(ground, &format!(":persistent_term.put(:before, {RECORDS})"));
@@ -138,7 +138,7 @@ fn a_wiped_store_gets_the_exact_records_back(ground: &mut Ground) {
     done(ground, &format!("export {file} --force"));
 }
 
-fn a_cut_export_stores_no_gap(ground: &mut Ground) {
+fn a_cut_export_stores_no_gap(ground: &mut OpenStore) {
     let whole = export(ground);
     let cut = &whole[..whole.len() - 9000];
     let mut file = tempfile::NamedTempFile::new().unwrap();
@@ -161,7 +161,7 @@ fn a_cut_export_stores_no_gap(ground: &mut Ground) {
     assert!(export(ground) == whole);
 }
 
-fn two_imports_run_at_once(ground: &mut Ground) {
+fn two_imports_run_at_once(ground: &mut OpenStore) {
     let whole = export(ground);
     wipe(ground);
     let [first, second] = [(); 2].map(|()| {
@@ -174,7 +174,7 @@ fn two_imports_run_at_once(ground: &mut Ground) {
     assert!(export(ground) == whole);
 }
 
-fn other_records_are_not_overwritten(ground: &mut Ground) {
+fn other_records_are_not_overwritten(ground: &mut OpenStore) {
     let whole = export(ground);
     wipe(ground);
     ground.append("long", Any, "newer").unwrap();
@@ -191,7 +191,7 @@ fn other_records_are_not_overwritten(ground: &mut Ground) {
     import(ground, &whole).unwrap();
 }
 
-fn a_reset_fails_the_export_and_the_import(ground: &mut Ground) {
+fn a_reset_fails_the_export_and_the_import(ground: &mut OpenStore) {
     let (whole, store) = (export(ground), ground.store.clone());
     let tokio = ground.tokio.handle().clone();
     // The reset comes between two requests, and then after the last one.
@@ -215,7 +215,7 @@ fn a_reset_fails_the_export_and_the_import(ground: &mut Ground) {
     import(ground, &whole).unwrap();
 }
 
-fn an_export_has_what_the_store_had_at_its_start(ground: &mut Ground) {
+fn an_export_has_what_the_store_had_at_its_start(ground: &mut OpenStore) {
     let (store, tokio) = (ground.store.clone(), ground.tokio.handle().clone());
     let write = || drop(on_leader(ground, "append(\"short\", \"later\")"));
     let backup = store.backup().on_progress(once_at(1, write));
@@ -224,7 +224,7 @@ fn an_export_has_what_the_store_had_at_its_start(ground: &mut Ground) {
     assert_eq!((counts.events, length(ground, "short")), (126, 2));
 }
 
-fn a_failed_export_leaves_no_file(ground: &mut Ground) {
+fn a_failed_export_leaves_no_file(ground: &mut OpenStore) {
     let mut closed = events(ground, "export -").spawn().unwrap();
     drop(closed.stdout.take());
     assert!(output(closed, 19).contains("cannot write the export"));
@@ -252,7 +252,7 @@ fn a_failed_export_leaves_no_file(ground: &mut Ground) {
     assert_eq!(files(directory.path()), 0);
 }
 
-fn a_terminal_gets_progress_and_no_export(ground: &mut Ground) {
+fn a_terminal_gets_progress_and_no_export(ground: &mut OpenStore) {
     let terminal = nix::pty::openpty(None, None).unwrap();
     let slave = || terminal.slave.try_clone().unwrap();
     let refused = events(ground, "export -").stdout(slave()).spawn().unwrap();

@@ -11,7 +11,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::sync::watch;
 
-use crate::ground::{Ground, events, eventually, on_ground, open};
+use crate::eventstore::ground::{OpenStore, events, eventually, on_ground, open};
 
 const TASKS: usize = 20;
 const STREAMS: usize = 50;
@@ -28,11 +28,12 @@ struct Appended {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_event_is_lost_or_doubled() {
     on_ground("no_event_is_lost_or_doubled", &[chaos]);
 }
 
-fn chaos(ground: &mut Ground) {
+fn chaos(ground: &mut OpenStore) {
     let (port, peer) = (
         ground.epmd.port(),
         ground.cluster.members[1].name().to_owned(),
@@ -52,11 +53,11 @@ fn chaos(ground: &mut Ground) {
         ground.tokio.spawn(write(store, task, progress.clone()))
     });
     let writers: Vec<_> = writers.collect();
-    let leader_at = |ground: &mut Ground, events: usize| {
+    let leader_at = |ground: &mut OpenStore, events: usize| {
         eventually(|| (progress.load(Ordering::Relaxed) >= events).then_some(()));
         ground.leader()
     };
-    let kill_workers = |ground: &mut Ground, moments: [usize; 3]| {
+    let kill_workers = |ground: &mut OpenStore, moments: [usize; 3]| {
         for events in moments {
             let leader = leader_at(ground, events);
             ground.ask(leader, "Process.exit(worker(), :kill)");

@@ -10,7 +10,7 @@ use futures_util::TryStreamExt as _;
 use interop::BeamNode;
 use serde::{Deserialize, Serialize};
 
-use crate::ground::{Ground, events, eventually, on_ground, start};
+use crate::eventstore::ground::{OpenStore, events, eventually, on_ground, start};
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct Measured {
@@ -34,13 +34,13 @@ fn a_healthy_store() {
             large_appends_are_complete,
             reckon_db_is_refused,
             the_store_has_the_faults_that_the_client_avoids,
-            crate::commands::the_page_gets_the_number_of_streams,
+            crate::eventstore::commands::the_page_gets_the_number_of_streams,
             a_leader_that_has_left_gets_no_appends,
         ],
     );
 }
 
-fn versions_are_checked(ground: &mut Ground) {
+fn versions_are_checked(ground: &mut OpenStore) {
     let wrong = |expected, current| Err(AppendError::WrongVersion { expected, current });
     let stream = "a/b c$é";
     assert_eq!(ground.run(ground.store.streams()), Ok([].into()));
@@ -67,7 +67,7 @@ fn versions_are_checked(ground: &mut Ground) {
     );
 }
 
-fn an_id_alone_proves_nothing(ground: &mut Ground) {
+fn an_id_alone_proves_nothing(ground: &mut OpenStore) {
     let append = |data: u32| {
         let mut event = NewEvent::new("counted", &data).unwrap();
         event.id = "1".to_owned();
@@ -87,7 +87,7 @@ fn an_id_alone_proves_nothing(ground: &mut Ground) {
     assert_eq!(previous.unwrap(), saved);
 }
 
-fn pages_go_both_ways(ground: &mut Ground) {
+fn pages_go_both_ways(ground: &mut OpenStore) {
     ground.append("pages", Any, "a b c d e").unwrap();
     let ids = |pages: Pages| -> Vec<String> {
         let pages = pages
@@ -101,7 +101,7 @@ fn pages_go_both_ways(ground: &mut Ground) {
     assert!(ids(ground.store.read("missing").backwards()).is_empty());
 }
 
-fn elixir_and_rust_read_each_other(ground: &mut Ground) {
+fn elixir_and_rust_read_each_other(ground: &mut OpenStore) {
     let (leader, data) = (ground.leader(), Measured { degrees: 21 });
     let events = [NewEvent::new("term", &data), NewEvent::json("json", &data)].map(Result::unwrap);
     ground
@@ -120,7 +120,7 @@ fn elixir_and_rust_read_each_other(ground: &mut Ground) {
     }
 }
 
-fn snapshots_are_kept(ground: &mut Ground) {
+fn snapshots_are_kept(ground: &mut OpenStore) {
     let leader = ground.leader();
     ground.ask(leader, r#"GenServer.cast(worker(), {:record_snapshot, :reg_gh, "sum", "pages", 1, %{degrees: 3}})"#);
     ground.run(async {
@@ -142,7 +142,7 @@ fn snapshots_are_kept(ground: &mut Ground) {
     });
 }
 
-fn harmful_requests_are_refused(ground: &mut Ground) {
+fn harmful_requests_are_refused(ground: &mut OpenStore) {
     let workers = ground.ask(0, "Enum.sort(workers())");
     for length in [0, 227] {
         let refused = AppendError::NotStored(StoreError::Name { length, most: 226 });
@@ -177,7 +177,7 @@ fn harmful_requests_are_refused(ground: &mut Ground) {
     assert_eq!(ground.ask(0, "Enum.sort(workers())"), workers);
 }
 
-fn subscriptions_need_no_pushes(ground: &mut Ground) {
+fn subscriptions_need_no_pushes(ground: &mut OpenStore) {
     let (leader, selection) = (ground.leader(), Selection::all().of_type("measured"));
     let end = ground.run(ground.store.end(&selection)).unwrap();
     let mut events = ground.store.subscribe(selection, end.with("lost", 3));
@@ -198,7 +198,7 @@ fn subscriptions_need_no_pushes(ground: &mut Ground) {
     assert_eq!(events.position().next("live"), 3);
 }
 
-fn a_push_is_only_a_hint(ground: &mut Ground) {
+fn a_push_is_only_a_hint(ground: &mut OpenStore) {
     let (leader, interval) = (ground.leader(), Duration::from_secs(60));
     let listeners = r#"Registry.lookup(:ex_esdb_events, "reg_gh:$all")"#;
     ground.wait(leader, &format!("{listeners} == []"));
@@ -224,14 +224,14 @@ fn a_push_is_only_a_hint(ground: &mut Ground) {
     assert_eq!(next.unwrap().unwrap().id, "b");
 }
 
-fn a_stream_that_was_reset_and_has_grown_is_reported(ground: &mut Ground) {
+fn a_stream_that_was_reset_and_has_grown_is_reported(ground: &mut OpenStore) {
     let selection = Selection::stream("reset");
     // Deleting a stream would crash the real khepri once ExESDB has registered its triggers.
-    let overwrite = |ground: &mut Ground, ids: &str| {
+    let overwrite = |ground: &mut OpenStore, ids: &str| {
         let leader = ground.leader();
         ground.ask(leader, &format!(r#"overwrite("reset", ~w({ids}))"#));
     };
-    let resume = |ground: &Ground, json: &str| {
+    let resume = |ground: &OpenStore, json: &str| {
         let position = serde_json::from_str(json).unwrap();
         ground.store.subscribe(selection.clone(), position)
     };
@@ -270,7 +270,7 @@ fn a_stream_that_was_reset_and_has_grown_is_reported(ground: &mut Ground) {
     );
 }
 
-fn large_appends_are_complete(ground: &mut Ground) {
+fn large_appends_are_complete(ground: &mut OpenStore) {
     let large = NewEvent::new("large", &"x".repeat(3 << 20)).unwrap();
     let mut sent = events("a b c");
     for event in &mut sent {
@@ -285,7 +285,7 @@ fn large_appends_are_complete(ground: &mut Ground) {
     assert_eq!(ground.ids("many"), ids.join(" "));
 }
 
-fn reckon_db_is_refused(ground: &mut Ground) {
+fn reckon_db_is_refused(ground: &mut OpenStore) {
     let options = ground.cluster.named("reckon");
     let mut reckon = BeamNode::start(options).unwrap();
     reckon.value("Fixture.EventStore.start_reckon_db()");
@@ -298,7 +298,7 @@ fn reckon_db_is_refused(ground: &mut Ground) {
 
 /// A member leaves at SIGTERM. After its start it leads a store of its own, and deletes that store
 /// when it joins the others.
-fn a_leader_that_has_left_gets_no_appends(ground: &mut Ground) {
+fn a_leader_that_has_left_gets_no_appends(ground: &mut OpenStore) {
     ground.append("left", Any, "a").unwrap();
     let leader = ground.leader();
     ground.ask(leader, "run_alone()");
@@ -308,7 +308,7 @@ fn a_leader_that_has_left_gets_no_appends(ground: &mut Ground) {
 }
 
 /// On the real ExESDB, this shows that the stand-in has the right faults.
-fn the_store_has_the_faults_that_the_client_avoids(ground: &mut Ground) {
+fn the_store_has_the_faults_that_the_client_avoids(ground: &mut OpenStore) {
     let leader = ground.leader();
     ground.wait(leader, r#"loses_events?("raced")"#);
     let requests = [

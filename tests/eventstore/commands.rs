@@ -11,7 +11,7 @@ use interop::{Beamlink, BeamlinkOptions, Program};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::ground::{COOKIE, Ground, LIMIT, eventually, on_ground};
+use crate::eventstore::ground::{COOKIE, LIMIT, OpenStore, eventually, on_ground};
 
 pub(crate) const BEAMLINK: &str = env!("CARGO_BIN_EXE_beamlink");
 
@@ -24,14 +24,19 @@ fn programs_use_the_store() {
             a_stream_is_copied,
             failures_have_a_status_and_a_reason,
             tail_continues_after_ctrl_z,
-            the_examples_keep_accounts,
             a_gateway_is_enough,
         ],
     );
 }
 
+#[test]
+#[ignore = "system"]
+fn the_examples_use_the_store() {
+    on_ground("the_examples_use_the_store", &[the_examples_keep_accounts]);
+}
+
 /// Gives a program the settings of the cluster, and pipes.
-pub(crate) fn prepared<'a>(ground: &Ground, command: &'a mut Command) -> &'a mut Command {
+pub(crate) fn prepared<'a>(ground: &OpenStore, command: &'a mut Command) -> &'a mut Command {
     command
         .env("RELEASE_COOKIE", COOKIE)
         .env("ERL_EPMD_PORT", ground.epmd.port().to_string())
@@ -46,14 +51,14 @@ pub(crate) fn prepared<'a>(ground: &Ground, command: &'a mut Command) -> &'a mut
 }
 
 /// Returns `beamlink events WORDS`.
-pub(crate) fn events(ground: &Ground, words: &str) -> Command {
+pub(crate) fn events(ground: &OpenStore, words: &str) -> Command {
     let mut command = Command::new(BEAMLINK);
     command.arg("events").args(words.split(' '));
     prepared(ground, &mut command).env("BEAMLINK_TIMEOUT", "60");
     command
 }
 
-fn spawn(ground: &Ground, command: &mut Command, input: &str) -> Child {
+fn spawn(ground: &OpenStore, command: &mut Command, input: &str) -> Child {
     let mut child = prepared(ground, command).spawn().unwrap();
     child
         .stdin
@@ -64,7 +69,7 @@ fn spawn(ground: &Ground, command: &mut Command, input: &str) -> Child {
     child
 }
 
-pub(crate) fn start(ground: &Ground, words: &str, input: &str) -> Child {
+pub(crate) fn start(ground: &OpenStore, words: &str, input: &str) -> Child {
     spawn(ground, &mut events(ground, words), input)
 }
 
@@ -78,11 +83,11 @@ pub(crate) fn output(child: Child, status: i32) -> String {
 }
 
 #[track_caller]
-pub(crate) fn done(ground: &Ground, words: &str) -> String {
+pub(crate) fn done(ground: &OpenStore, words: &str) -> String {
     output(start(ground, words, ""), 0)
 }
 
-fn a_stream_is_copied(ground: &mut Ground) {
+fn a_stream_is_copied(ground: &mut OpenStore) {
     let said = done(ground, "append orders placed {:cents,42} --metadata [:ada]");
     assert_eq!(said, "1 stored; orders is at version 0\n");
     output(
@@ -119,7 +124,7 @@ fn a_stream_is_copied(ground: &mut Ground) {
     );
 }
 
-fn failures_have_a_status_and_a_reason(ground: &mut Ground) {
+fn failures_have_a_status_and_a_reason(ground: &mut OpenStore) {
     for (words, input, status, reason) in [
         (
             "append orders t --expect 3",
@@ -143,7 +148,7 @@ fn failures_have_a_status_and_a_reason(ground: &mut Ground) {
     }
 }
 
-fn tail_continues_after_ctrl_z(ground: &mut Ground) {
+fn tail_continues_after_ctrl_z(ground: &mut OpenStore) {
     ground.append("tailed", Any, "a b").unwrap();
     let mut tail = start(ground, "tail --from-start --type a --type c --count 2", "");
     let mut lines = BufReader::new(tail.stdout.take().unwrap())
@@ -168,7 +173,7 @@ fn example(name: &str) -> PathBuf {
     path
 }
 
-fn the_examples_keep_accounts(ground: &mut Ground) {
+fn the_examples_keep_accounts(ground: &mut OpenStore) {
     let (peer, port) = (
         ground.cluster.members[0].name(),
         ground.epmd.port().to_string(),
@@ -201,7 +206,7 @@ fn the_examples_keep_accounts(ground: &mut Ground) {
     assert_eq!(project(4, "account-ada: 5"), 10);
 }
 
-fn a_gateway_is_enough(ground: &mut Ground) {
+fn a_gateway_is_enough(ground: &mut OpenStore) {
     let gateway = ground.cluster.gateway();
     done(
         ground,
@@ -211,7 +216,7 @@ fn a_gateway_is_enough(ground: &mut Ground) {
 }
 
 /// Another test runs this, because the fourth visible node that comes or goes within 6 s empties a real store.
-pub(crate) fn the_page_gets_the_number_of_streams(ground: &mut Ground) {
+pub(crate) fn the_page_gets_the_number_of_streams(ground: &mut OpenStore) {
     let (http, port) = (
         format!("127.0.0.1:{}", interop::tcp()),
         ground.epmd.port().to_string(),
@@ -248,7 +253,7 @@ pub(crate) fn the_page_gets_the_number_of_streams(ground: &mut Ground) {
     );
 }
 
-fn health_names_the_leader(ground: &mut Ground) {
+fn health_names_the_leader(ground: &mut OpenStore) {
     let said = done(ground, "health");
     assert!(
         said.starts_with("reg_gh takes appends") && said.contains("leader"),
@@ -257,7 +262,7 @@ fn health_names_the_leader(ground: &mut Ground) {
 }
 
 /// Needs a store of which one member is left.
-pub(crate) fn health_fails_without_a_quorum(ground: &mut Ground) {
+pub(crate) fn health_fails_without_a_quorum(ground: &mut OpenStore) {
     let said = output(start(ground, "health", ""), 17);
     assert!(
         said.contains("no quorum: 1 of 3") && said.contains("down"),

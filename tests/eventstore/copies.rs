@@ -7,10 +7,10 @@ use beamlink::eventstore::Expected::{Any, NoStream};
 use beamlink::eventstore::NewEvent;
 use serde_json::Value;
 
-use crate::commands::{done, events, output, start};
-use crate::ground::{Ground, eventually};
+use crate::eventstore::commands::{done, events, output, start};
+use crate::eventstore::ground::{OpenStore, eventually};
 
-pub(crate) fn odd_terms_are_copied_exactly(ground: &mut Ground) {
+pub(crate) fn odd_terms_are_copied_exactly(ground: &mut OpenStore) {
     let leader = ground.leader();
     let odd = "[%{event(<<1, 200>>) | event_type: :placed, data_content_type: \"text/plain\"}, \
         %{event(nil) | data: ~s([123456789012345678901]), metadata_content_type: nil}]";
@@ -35,7 +35,7 @@ pub(crate) fn odd_terms_are_copied_exactly(ground: &mut Ground) {
     assert_eq!([&by_lines, &by_library], [&odd; 2]);
 }
 
-pub(crate) fn lines_of_several_streams_need_merge(ground: &mut Ground) {
+pub(crate) fn lines_of_several_streams_need_merge(ground: &mut OpenStore) {
     let lines = done(ground, "read odd --json") + &done(ground, "read by-lines --json");
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.write_all(lines.as_bytes()).unwrap();
@@ -51,7 +51,7 @@ pub(crate) fn lines_of_several_streams_need_merge(ground: &mut Ground) {
     assert!(said.contains("2 stored, then: line 3"), "{said}");
 }
 
-pub(crate) fn tail_says_that_it_has_not_caught_up(ground: &mut Ground) {
+pub(crate) fn tail_says_that_it_has_not_caught_up(ground: &mut OpenStore) {
     let large = [(); 3].map(|()| NewEvent::new("t", &"x".repeat(100_000)).unwrap());
     ground.run(ground.store.append("wide", Any, large)).unwrap();
     let said = done(ground, "tail wide --from-start --count 1");
@@ -67,7 +67,7 @@ pub(crate) fn tail_says_that_it_has_not_caught_up(ground: &mut Ground) {
     });
 }
 
-pub(crate) fn tail_continues_from_its_position(ground: &mut Ground) {
+pub(crate) fn tail_continues_from_its_position(ground: &mut OpenStore) {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("position");
     let tail = |count: u64| {
@@ -92,8 +92,8 @@ pub(crate) fn tail_continues_from_its_position(ground: &mut Ground) {
     assert_eq!(fs::read_to_string(&file).unwrap(), "precious");
 }
 
-pub(crate) fn an_unknown_outcome_prints_the_pending_lines(ground: &mut Ground) {
-    let logs = |ground: &mut Ground, action: &str| {
+pub(crate) fn an_unknown_outcome_prints_the_pending_lines(ground: &mut OpenStore) {
+    let logs = |ground: &mut OpenStore, action: &str| {
         for member in 0..ground.cluster.members.len() {
             ground.ask(member, &format!(":sys.{action}(log())"));
         }

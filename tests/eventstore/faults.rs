@@ -7,7 +7,7 @@ use beamlink::eventstore::{AppendError, Store, StoreError};
 use interop::BeamNode;
 use tokio::task::JoinHandle;
 
-use crate::ground::{Ground, LIMIT, events, eventually, on_ground};
+use crate::eventstore::ground::{LIMIT, OpenStore, events, eventually, on_ground};
 
 #[test]
 fn a_failing_store() {
@@ -20,7 +20,7 @@ fn a_failing_store() {
             nothing_is_sent_without_a_quorum,
             lost_connections_are_made_again,
             the_leader_dies_with_a_request,
-            crate::commands::health_fails_without_a_quorum,
+            crate::eventstore::commands::health_fails_without_a_quorum,
         ],
     );
 }
@@ -28,14 +28,19 @@ fn a_failing_store() {
 type Appending = JoinHandle<Result<u64, AppendError>>;
 
 /// Suspends or resumes the write-ahead logs of all members.
-fn logs(ground: &mut Ground, action: &str) {
+fn logs(ground: &mut OpenStore, action: &str) {
     for member in 0..ground.cluster.members.len() {
         ground.ask(member, &format!(":sys.{action}(log())"));
     }
 }
 
 /// Begins an append, and waits until its events are at the suspended log of the leader.
-fn begin(ground: &mut Ground, store: Store, stream: &'static str, ids: &'static str) -> Appending {
+fn begin(
+    ground: &mut OpenStore,
+    store: Store,
+    stream: &'static str,
+    ids: &'static str,
+) -> Appending {
     let (leader, events) = (ground.leader(), events(ids));
     let held = format!("holds?(log(), {:?})", events[0].id);
     let append = async move { store.append(stream, Any, events).await };
@@ -45,7 +50,7 @@ fn begin(ground: &mut Ground, store: Store, stream: &'static str, ids: &'static 
 }
 
 /// Appends `a`, suspends the logs, and begins an append of `held` and `c`.
-fn hold(ground: &mut Ground, stream: &'static str) -> (usize, Appending) {
+fn hold(ground: &mut OpenStore, stream: &'static str) -> (usize, Appending) {
     ground.append(stream, Any, "a").unwrap();
     logs(ground, "suspend");
     let append = begin(ground, ground.store.clone(), stream, "held c");
@@ -53,7 +58,7 @@ fn hold(ground: &mut Ground, stream: &'static str) -> (usize, Appending) {
 }
 
 /// Appends `x` with a short time limit until the error is the `wanted` one. On a loaded machine the time may be up earlier.
-fn fail(ground: &Ground, stream: &str, wanted: impl Fn(&AppendError) -> bool) {
+fn fail(ground: &OpenStore, stream: &str, wanted: impl Fn(&AppendError) -> bool) {
     let mut limit = Duration::from_millis(250);
     eventually(|| {
         limit *= 2;
@@ -70,7 +75,7 @@ fn fail(ground: &Ground, stream: &str, wanted: impl Fn(&AppendError) -> bool) {
     });
 }
 
-fn a_request_whose_process_is_killed_is_stored_once(ground: &mut Ground) {
+fn a_request_whose_process_is_killed_is_stored_once(ground: &mut OpenStore) {
     let (leader, append) = hold(ground, "lives");
     assert_ne!(ground.ask(leader, "kill_requests()"), "0");
     logs(ground, "resume");
@@ -78,13 +83,13 @@ fn a_request_whose_process_is_killed_is_stored_once(ground: &mut Ground) {
     assert_eq!(ground.ids("lives"), "a held c");
 }
 
-fn an_unknown_outcome_stays_unknown_until_it_is_known(ground: &mut Ground) {
+fn an_unknown_outcome_stays_unknown_until_it_is_known(ground: &mut OpenStore) {
     let retry = Version(0);
     let is_unknown = |error: &AppendError| match error {
         AppendError::Unknown { retry: given, .. } => *given == retry,
         _ => false,
     };
-    let repeat = |ground: &Ground, millis, expected| {
+    let repeat = |ground: &OpenStore, millis, expected| {
         let store = ground.store.with_timeout(Duration::from_millis(millis));
         let append = ground.run(async { store.append("late", expected, events("x")).await });
         append.unwrap_err()
@@ -103,10 +108,14 @@ fn an_unknown_outcome_stays_unknown_until_it_is_known(ground: &mut Ground) {
     assert_eq!(ground.append("late", Any, "x"), Ok(1));
     assert_eq!(ground.append("late", retry, "x"), Ok(1));
     assert_eq!(ground.ids("late"), "a x y");
+    // A timer that fires late would let it send. So no member may confirm the leader.
+    ground.cluster.members.iter().for_each(BeamNode::freeze);
+    std::thread::sleep(Duration::from_millis(100));
     assert!(!repeat(ground, 0, Any).may_be_stored());
+    ground.cluster.members.iter().for_each(BeamNode::thaw);
 }
 
-fn two_requests_for_one_version_do_not_overwrite_each_other(ground: &mut Ground) {
+fn two_requests_for_one_version_do_not_overwrite_each_other(ground: &mut OpenStore) {
     let other = ground.run(Store::open(&ground.node, "reg_gh")).unwrap();
     let (_, first) = hold(ground, "raced");
     // The third event would fit after the two of the first request.
@@ -117,7 +126,7 @@ fn two_requests_for_one_version_do_not_overwrite_each_other(ground: &mut Ground)
     assert_eq!(ground.ids("raced"), "a held c second e f");
 }
 
-fn nothing_is_sent_without_a_quorum(ground: &mut Ground) {
+fn nothing_is_sent_without_a_quorum(ground: &mut OpenStore) {
     let leader = ground.leader();
     let followers = [1, 2].map(|step| &ground.cluster.members[(leader + step) % 3]);
     followers.into_iter().for_each(BeamNode::freeze);
@@ -129,14 +138,14 @@ fn nothing_is_sent_without_a_quorum(ground: &mut Ground) {
     assert_eq!(ground.ids("frozen"), "a");
 }
 
-fn lost_connections_are_made_again(ground: &mut Ground) {
+fn lost_connections_are_made_again(ground: &mut OpenStore) {
     for member in 0..3 {
         ground.ask(member, "Enum.each(Node.list(:hidden), &Node.disconnect/1)");
     }
     assert_eq!(ground.append("cut", Any, "a"), Ok(0));
 }
 
-fn the_leader_dies_with_a_request(ground: &mut Ground) {
+fn the_leader_dies_with_a_request(ground: &mut OpenStore) {
     let (leader, append) = hold(ground, "killed");
     ground.cluster.members.remove(leader).kill9();
     logs(ground, "resume");

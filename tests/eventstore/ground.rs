@@ -5,39 +5,38 @@ use std::time::{Duration, Instant};
 use beamlink::epmd::EpmdMode;
 use beamlink::eventstore::{AppendError, Expected, NewEvent, Store};
 use beamlink::{Cookie, Node};
-use interop::{Epmd, EventStore, Missing};
+use interop::{EventStore, Missing, Otp};
+
+use crate::harness::{Loopback, extends};
 
 pub(crate) const COOKIE: &str = "events";
 /// Ten times and more what a step takes.
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 
-pub(crate) struct Ground {
+pub(crate) struct OpenStore {
     pub(crate) store: Store,
     pub(crate) node: Node,
-    pub(crate) tokio: tokio::runtime::Runtime,
     pub(crate) cluster: EventStore,
-    pub(crate) epmd: Epmd,
+    pub(crate) host: Loopback,
 }
+extends!(OpenStore, host: Loopback);
 
-impl Ground {
-    fn new() -> Result<Ground, Missing> {
-        let epmd = Epmd::start(interop::tcp(), None)?;
-        let cluster = EventStore::start(COOKIE, epmd.port())?;
-        let tokio = tokio::runtime::Runtime::new().unwrap();
-        let (node, store) = tokio.block_on(open("rust", epmd.port(), cluster.members[0].name()));
-        Ok(Ground {
+impl OpenStore {
+    fn new() -> Result<OpenStore, Missing> {
+        let host = Loopback::new(&Otp::chosen()?, COOKIE, 2 * LIMIT)?;
+        let cluster = EventStore::start(COOKIE, host.epmd.port())?;
+        interop::used(if cluster.is_real() {
+            "the real ExESDB"
+        } else {
+            "our stand-in for ExESDB"
+        });
+        let (node, store) = host.run(open("rust", host.epmd.port(), cluster.members[0].name()));
+        Ok(OpenStore {
             store,
             node,
-            tokio,
             cluster,
-            epmd,
+            host,
         })
-    }
-
-    #[track_caller]
-    pub(crate) fn run<T>(&self, future: impl Future<Output = T>) -> T {
-        let limited = async { tokio::time::timeout(2 * LIMIT, future).await };
-        self.tokio.block_on(limited).expect("it ends in time")
     }
 
     /// Evaluates an expression on a member, with the functions of `Fixture.EventStore`.
@@ -127,8 +126,8 @@ pub(crate) fn eventually<T>(mut value: impl FnMut() -> Option<T>) -> T {
 }
 
 /// Runs the checks on one cluster, or reports that the test is skipped.
-pub(crate) fn on_ground(name: &str, checks: &[fn(&mut Ground)]) {
-    match Ground::new() {
+pub(crate) fn on_ground(name: &str, checks: &[fn(&mut OpenStore)]) {
+    match OpenStore::new() {
         Ok(mut ground) => checks.iter().for_each(|check| check(&mut ground)),
         Err(missing) => interop::skip(name, &missing),
     }

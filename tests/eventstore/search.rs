@@ -5,12 +5,12 @@ use std::process::Stdio;
 
 use interop::{BeamNode, BeamOptions, Bridge, Otp};
 
-use crate::commands::{BEAMLINK, events, output};
-use crate::ground::{COOKIE, Ground};
+use crate::eventstore::commands::{BEAMLINK, events, output};
+use crate::eventstore::ground::{COOKIE, OpenStore};
 
 const GROUP: &str = "239.255.0.1";
 
-pub(crate) fn settings_come_from_files(ground: &mut Ground) {
+pub(crate) fn settings_come_from_files(ground: &mut OpenStore) {
     let directory = tempfile::tempdir().unwrap();
     let member = ground.cluster.members[0].name();
     let run = |files: [&str; 2], words: &str, status| {
@@ -34,6 +34,7 @@ pub(crate) fn settings_come_from_files(ground: &mut Ground) {
 }
 
 #[test]
+#[ignore = "system"]
 fn heartbeats_of_the_configured_cluster_lead_to_a_node() {
     let hosts = Otp::host().and_then(|otp| Ok((otp, Bridge::new(&["n0", "n1", "guest"])?)));
     let (otp, (_bridge, hosts)) = match hosts {

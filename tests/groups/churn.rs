@@ -2,8 +2,8 @@
 
 use interop::BeamNode;
 
-use crate::ground::{LIMIT, OWN, on_ground};
-use crate::pubsub::{beams, has_same_scope, knows};
+use crate::groups::ground::{LIMIT, OWN, on_ground};
+use crate::groups::pubsub::{beams, has_same_scope, knows};
 
 const ROUNDS: i64 = 200;
 /// The messages of a round in each direction. They fit into the queue of a subscription.
@@ -18,6 +18,7 @@ fn start_sender(beam: &mut BeamNode) {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn nodes_that_stay_get_each_message_once_and_in_order() {
     on_ground(
         "nodes_that_stay_get_each_message_once_and_in_order",

@@ -1,85 +1,17 @@
-//! An EPMD, BEAMs that come and go, and nodes of this library in this process, on loopback.
+//! Starts and kills the scopes of `pg` and PubSub on BEAMs.
 
 use std::path::Path;
 use std::time::Duration;
 
-use beamlink::epmd::EpmdMode;
-use beamlink::{Cookie, Node, NodeName};
-use interop::{BeamNode, BeamOptions, Epmd, Missing, Otp};
+use interop::{BeamNode, Otp};
+
+pub(crate) use crate::harness::Loopback;
 
 const COOKIE: &str = "groups";
 /// Ten times and more what anything here takes.
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
 /// Our name.
 pub(crate) const OWN: &str = "zz_maint_rust@localhost";
-
-pub(crate) struct Ground {
-    otp: Otp,
-    epmd: Epmd,
-    pub(crate) tokio: tokio::runtime::Runtime,
-}
-
-impl Ground {
-    fn new() -> Result<Ground, Missing> {
-        Ok(Ground {
-            otp: Otp::chosen()?,
-            epmd: Epmd::start(interop::tcp(), None)?,
-            tokio: tokio::runtime::Runtime::new().unwrap(),
-        })
-    }
-
-    /// Starts BEAMs of these names, all at once.
-    pub(crate) fn beams(&self, names: &[&str]) -> Vec<BeamNode> {
-        let options = names.iter().map(|name| {
-            let name = format!("{name}@localhost");
-            BeamOptions::new(&self.otp, &name, COOKIE, self.epmd.port())
-        });
-        BeamNode::start_all(options.collect()).unwrap()
-    }
-
-    pub(crate) fn node(&self, name: &str, hidden: bool) -> Node {
-        let builder = Node::builder(name)
-            .cookie(Cookie::new(COOKIE))
-            .epmd(EpmdMode::External)
-            .epmd_port(self.epmd.port())
-            .hidden(hidden);
-        self.tokio.block_on(builder.start()).unwrap()
-    }
-
-    pub(crate) fn cookie(&self) -> Cookie {
-        Cookie::new(COOKIE)
-    }
-
-    pub(crate) fn epmd_port(&self) -> u16 {
-        self.epmd.port()
-    }
-
-    pub(crate) fn connect(&self, node: &Node, name: &str) {
-        let peer: NodeName = format!("{name}@localhost").parse().unwrap();
-        self.run(node.connect(&peer)).unwrap();
-    }
-
-    /// Runs `future` to its end, which must come.
-    #[track_caller]
-    pub(crate) fn run<T>(&self, future: impl Future<Output = T>) -> T {
-        let limited = async { tokio::time::timeout(LIMIT, future).await };
-        self.tokio.block_on(limited).expect("it ends in time")
-    }
-
-    /// Waits until `value` returns `expected`.
-    #[track_caller]
-    pub(crate) fn until<T: PartialEq + std::fmt::Debug>(&self, value: impl Fn() -> T, expected: T) {
-        let begin = std::time::Instant::now();
-        loop {
-            let value = value();
-            if value == expected {
-                return;
-            }
-            assert!(begin.elapsed() < LIMIT, "{value:?}, not {expected:?}");
-            std::thread::sleep(Duration::from_millis(5));
-        }
-    }
-}
 
 /// Kills the process of a scope, and waits until its supervisor has logged that and started the scope again.
 pub(crate) fn kill_scope(beam: &mut BeamNode, scope: &str) {
@@ -109,6 +41,12 @@ pub(crate) fn start_pubsub(beam: &mut BeamNode, size: usize) {
     }
     let started = beam.value(&format!("Fixture.PubSub.start(MyApp.PubSub, {size})"));
     assert_eq!(started, ":ok");
+    interop::used(
+        match &*beam.value("Code.ensure_loaded?(Phoenix.PubSub.Application)") {
+            "true" => "the real phoenix_pubsub",
+            _ => "our stand-in for phoenix_pubsub",
+        },
+    );
 }
 
 /// Encodes a source file for a line of the control channel.
@@ -128,9 +66,7 @@ fn base64(bytes: &[u8]) -> String {
 }
 
 /// Runs the test, or says that it is skipped, and why.
-pub(crate) fn on_ground(name: &str, test: impl FnOnce(&Ground)) {
-    match Ground::new() {
-        Ok(ground) => test(&ground),
-        Err(missing) => interop::skip(name, &missing),
-    }
+pub(crate) fn on_ground(name: &str, test: impl FnOnce(&Loopback)) {
+    let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LIMIT));
+    crate::harness::on_ground(name, host, |host| test(&host));
 }

@@ -5,7 +5,7 @@ use beamlink::runtime::{Process, Received};
 use beamlink::term::{Atom, Pid, Term};
 use interop::BeamNode;
 
-use crate::ground::{Ground, LIMIT, OWN, kill_scope, on_ground};
+use crate::groups::ground::{LIMIT, Loopback, OWN, kill_scope, on_ground};
 
 fn workers() -> Term {
     Term::atom("workers")
@@ -33,7 +33,7 @@ fn join(beam: &mut BeamNode) {
     assert_eq!(beam.value(joined), ":ok");
 }
 
-fn expect_members(ground: &Ground, groups: &Groups, expected: usize) {
+fn expect_members(ground: &Loopback, groups: &Groups, expected: usize) {
     ground.until(|| groups.members(workers()).len(), expected);
 }
 

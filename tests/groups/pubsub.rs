@@ -7,10 +7,10 @@ use interop::BeamNode;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::ground::{Ground, LIMIT, OWN, kill_scope, on_ground, start_pubsub};
+use crate::groups::ground::{LIMIT, Loopback, OWN, kill_scope, on_ground, start_pubsub};
 
 /// Starts BEAMs with pools of these sizes, which listen to the topic `t`.
-pub(crate) fn beams<const N: usize>(ground: &Ground, pools: [(&str, usize); N]) -> [BeamNode; N] {
+pub(crate) fn beams<const N: usize>(ground: &Loopback, pools: [(&str, usize); N]) -> [BeamNode; N] {
     let beams = ground.beams(&pools.map(|(name, _)| name));
     let mut beams: [BeamNode; N] = beams.try_into().unwrap();
     for (beam, (_, pool)) in beams.iter_mut().zip(pools) {
@@ -42,7 +42,7 @@ fn has_heard(beam: &mut BeamNode, messages: &str) {
 }
 
 #[track_caller]
-pub(crate) fn next<T: DeserializeOwned>(ground: &Ground, topic: &mut Subscription<T>) -> T {
+pub(crate) fn next<T: DeserializeOwned>(ground: &Loopback, topic: &mut Subscription<T>) -> T {
     ground.run(topic.recv()).unwrap().unwrap()
 }
 
@@ -178,7 +178,7 @@ fn a_visitor_publishes_and_subscribes() {
         let [mut a] = beams(ground, [("a", 4)]);
         let peer: NodeName = "a@localhost".parse().unwrap();
         let visit = beamlink::node::Visitor::to(&peer, ground.cookie());
-        let visitor = ground.run(visit.connect(PeerAddress::Epmd(ground.epmd_port())));
+        let visitor = ground.run(visit.connect(PeerAddress::Epmd(ground.epmd.port())));
         let visitor = visitor.unwrap();
         let pubsub = PubSub::new(visitor.runtime(), "MyApp.PubSub").unwrap();
         let mut t = pubsub.subscribe::<i64>("t").unwrap();

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use interop::{BeamlinkOptions, Namespace};
 
-use crate::client::{PORT, answer, connect, get};
-use crate::ground::{COOKIE, ENCRYPTED, Ground, LIMIT, SECRET, lists, on_ground, ready};
+use crate::harness::{COOKIE, ENCRYPTED, LIMIT, Network, SECRET, lists, on_ground, ready};
+use crate::http::client::{PORT, answer, connect, get};
 
 /// `beamlink health` on a host: its status and what it says.
 fn health(host: &Namespace, words: &[&str]) -> (Option<i32>, String) {
@@ -17,9 +17,10 @@ fn health(host: &Namespace, words: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_node_is_ready_while_its_peers_are_up() {
     let name = "a_node_is_ready_while_its_peers_are_up";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let options: BeamlinkOptions<'_> = ground.beamlink(0);
@@ -71,9 +72,10 @@ fn wait_status(host: &Namespace, path: &str, status: u16, limit: Duration) {
 }
 
 #[test]
+#[ignore = "system"]
 fn no_answer_holds_a_secret_and_none_takes_a_body() {
     let name = "no_answer_holds_a_secret_and_none_takes_a_body";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT]));

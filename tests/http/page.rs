@@ -3,9 +3,9 @@
 use interop::{BeamNode, Epmd};
 use serde_json::{Value, json};
 
-use crate::browser::Browser;
-use crate::client::{PORT, get, wait_cluster};
-use crate::ground::{ENCRYPTED, EPMD_PORT, Ground, LONG_LIMIT, lists, on_ground, ready};
+use crate::harness::{ENCRYPTED, EPMD_PORT, LONG_LIMIT, Network, lists, on_ground, ready};
+use crate::http::browser::Browser;
+use crate::http::client::{PORT, get, wait_cluster};
 
 const HOSTS: &[&str] = &["node0", "node1", "node2", "node3", "node4", "rust0"];
 const GUEST: usize = 5;
@@ -15,7 +15,7 @@ const STORE: &str =
     "Fixture.Khepri.answer((for n <- 0..4, do: :\"ex_esdb@node#{n}\"), :ex_esdb@node0)";
 
 /// A node on each host, which global does not take apart when one edge is missing.
-fn cluster(ground: &Ground) -> (Vec<Epmd>, Vec<BeamNode>) {
+fn cluster(ground: &Network) -> (Vec<Epmd>, Vec<BeamNode>) {
     let epmds = ground.hosts[..GUEST].iter();
     let epmds = epmds.map(|host| Epmd::start(EPMD_PORT, Some(host)).unwrap());
     let epmds = epmds.collect();
@@ -32,7 +32,7 @@ fn cluster(ground: &Ground) -> (Vec<Epmd>, Vec<BeamNode>) {
 }
 
 /// The frames from one node to another go nowhere from now on.
-fn cut(ground: &Ground, from: usize, to: usize) {
+fn cut(ground: &Network, from: usize, to: usize) {
     let mut route = ground.hosts[from].command("ip");
     let away = format!("{}/32", ground.hosts[to].address());
     route.args(["route", "add", "blackhole", &away]);
@@ -40,9 +40,10 @@ fn cut(ground: &Ground, from: usize, to: usize) {
 }
 
 #[test]
+#[ignore = "system"]
 fn an_edge_is_cut_and_the_page_shows_it() {
     let name = "an_edge_is_cut_and_the_page_shows_it";
-    on_ground(name, Ground::without_epmd(HOSTS), |ground| {
+    on_ground(name, Network::without_epmd(HOSTS), |ground| {
         let (_epmds, mut nodes) = cluster(&ground);
         let host = &ground.hosts[GUEST];
         let options = ENCRYPTED.of_beamlink(ground.beamlink(GUEST));
@@ -155,9 +156,10 @@ fn reachable_by_keys(browser: &Browser<'_>) {
 }
 
 #[test]
+#[ignore = "system"]
 fn the_policy_of_the_page_is_strict() {
     let name = "the_policy_of_the_page_is_strict";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT]));
         let answer = get(&ground.hosts[0], "/");

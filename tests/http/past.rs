@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::client::{PORT, wait_cluster};
-use crate::ground::{COOKIE, ENCRYPTED, Ground, LIMIT, lists, on_ground, ready};
+use crate::harness::{COOKIE, ENCRYPTED, LIMIT, Network, lists, on_ground, ready};
+use crate::http::client::{PORT, wait_cluster};
 
 fn has_node(cluster: &Value, begin: &str) -> bool {
     let nodes = cluster["nodes"].as_array().unwrap();
@@ -27,9 +27,10 @@ fn entry<'a>(cluster: &'a Value, kind: &str, node: &str) -> Option<&'a Value> {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_loss_has_its_own_time_and_a_visitor_is_not_missed() {
     let name = "a_loss_has_its_own_time_and_a_visitor_is_not_missed";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT, "--net-ticktime", "4"]));

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::browser::Browser;
-use crate::client::PORT;
-use crate::ground::{Ground, on_ground, ready};
+use crate::harness::{Network, on_ground, ready};
+use crate::http::browser::Browser;
+use crate::http::client::PORT;
 
 const OWN: &str = "zz_maint_beamlink@rust0";
 const SIZES: [usize; 5] = [3, 5, 12, 30, 100];
@@ -86,9 +86,10 @@ const FAULTS: &str = "(() => {
 })()";
 
 #[test]
+#[ignore = "system"]
 fn clusters_of_all_sizes_can_be_read() {
     let name = "clusters_of_all_sizes_can_be_read";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let _beamlink = ready(ground.beamlink(0).args(&["--http", PORT]));
         let browser = match Browser::start(&ground.hosts[0], (1280, 1000)) {
             Ok(browser) => browser,

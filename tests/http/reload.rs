@@ -1,29 +1,22 @@
 //! SIGHUP: a new cookie, and a cluster that moves from one gossip secret to another.
 
 use std::fs;
-use std::process::Command;
 
 use interop::{BeamNode, Beamlink};
 
-use crate::ground::{
-    COOKIE, ENCRYPTED, Gossip, Ground, LONG_LIMIT, SECRET, is_event, lists, on_ground, ready,
+use crate::harness::{
+    COOKIE, ENCRYPTED, Gossip, LONG_LIMIT, Network, SECRET, is_event, lists, on_ground, ready,
 };
 
 fn hang_up(beamlink: &Beamlink) {
-    let pid = beamlink.os_pid().to_string();
-    assert!(
-        Command::new("kill")
-            .args(["-HUP", &pid])
-            .status()
-            .unwrap()
-            .success()
-    );
+    beamlink.hang_up();
 }
 
 #[test]
+#[ignore = "system"]
 fn a_new_cookie_counts_for_new_handshakes() {
     let name = "a_new_cookie_counts_for_new_handshakes";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("cookie");
         fs::write(&file, COOKIE).unwrap();
@@ -76,9 +69,10 @@ fn a_new_cookie_counts_for_new_handshakes() {
 }
 
 #[test]
+#[ignore = "system"]
 fn both_secrets_count_while_they_change() {
     let name = "both_secrets_count_while_they_change";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let folder = tempfile::tempdir().unwrap();
         let [new, old] = ["new", "old"].map(|name| folder.path().join(name));
         fs::write(&new, "the_next_secret").unwrap();

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use interop::{Missing, Namespace};
 
-use crate::client::{Answer, PORT, answer, connect, get};
-use crate::ground::{
-    ENCRYPTED, Ground, LIMIT, LONG_LIMIT, lists, logged_nothing, on_ground, ready,
+use crate::harness::{
+    ENCRYPTED, LIMIT, LONG_LIMIT, Network, lists, logged_nothing, on_ground, ready,
 };
+use crate::http::client::{Answer, PORT, answer, connect, get};
 
 /// For how long the node is scraped once a second; `SLOW_SECS` for more of it.
 fn seconds() -> u64 {
@@ -20,9 +20,10 @@ fn seconds() -> u64 {
 }
 
 #[test]
+#[ignore = "system"]
 fn promtool_has_nothing_to_say_against_the_metrics() {
     let name = "promtool_has_nothing_to_say_against_the_metrics";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
@@ -101,9 +102,10 @@ fn number(text: &str, name: &str) -> f64 {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_thousand_slow_clients_delay_neither_ticks_nor_scrapes() {
     let name = "a_thousand_slow_clients_delay_neither_ticks_nor_scrapes";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         // Their net_ticktime is four seconds: they would drop a node whose ticks are late.
         let mut nodes = ground.cluster(2, ENCRYPTED);

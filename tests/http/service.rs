@@ -3,7 +3,7 @@
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
-use crate::ground::{ENCRYPTED, Ground, LIMIT, lists, on_ground, ready};
+use crate::harness::{ENCRYPTED, LIMIT, Network, lists, on_ground, ready};
 
 /// Returns the next line of the messages to systemd. One datagram may hold several.
 fn heard(socket: &UnixDatagram) -> String {
@@ -23,9 +23,10 @@ fn wait_for(socket: &UnixDatagram, wanted: &str) {
 }
 
 #[test]
+#[ignore = "system"]
 fn systemd_hears_that_it_is_ready_lives_and_stops() {
     let name = "systemd_hears_that_it_is_ready_lives_and_stops";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();

@@ -3,10 +3,10 @@
 use interop::{BeamNode, Epmd, Namespace};
 use serde_json::Value;
 
-use crate::client::{PORT, wait_cluster};
-use crate::ground::{
-    COOKIE, ENCRYPTED, EPMD_PORT, Ground, LONG_LIMIT, SECRET, lists, on_ground, ready,
+use crate::harness::{
+    COOKIE, ENCRYPTED, EPMD_PORT, LONG_LIMIT, Network, SECRET, lists, on_ground, ready,
 };
+use crate::http::client::{PORT, wait_cluster};
 
 const HOSTS: &[&str] = &["node0", "node1", "node2", "node3", "rust0"];
 const GUEST: usize = 4;
@@ -16,7 +16,7 @@ fn name(at: usize) -> String {
 }
 
 /// Four nodes with a store, each on a host of its own.
-fn cluster(ground: &Ground) -> (Vec<Epmd>, Vec<BeamNode>) {
+fn cluster(ground: &Network) -> (Vec<Epmd>, Vec<BeamNode>) {
     let epmds = ground.hosts[..GUEST].iter();
     let epmds = epmds.map(|host| Epmd::start(EPMD_PORT, Some(host)).unwrap());
     let epmds = epmds.collect();
@@ -44,7 +44,7 @@ fn answer(node: &mut BeamNode, leader: usize) {
 }
 
 /// Ends the connection between two nodes for good.
-fn cut(ground: &Ground, nodes: &mut [BeamNode], one: usize, other: usize) {
+fn cut(ground: &Network, nodes: &mut [BeamNode], one: usize, other: usize) {
     for (at, from) in [(one, other), (other, one)] {
         let mut filter = ground.hosts[at].command("iptables");
         let source = ground.hosts[from].address();
@@ -76,9 +76,10 @@ fn doctor(host: &Namespace) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_node_and_the_doctor_find_the_same() {
     let test = "a_node_and_the_doctor_find_the_same";
-    on_ground(test, Ground::without_epmd(HOSTS), |ground| {
+    on_ground(test, Network::without_epmd(HOSTS), |ground| {
         let (_epmds, mut nodes) = cluster(&ground);
         let host = &ground.hosts[GUEST];
         let options = ENCRYPTED.of_beamlink(ground.beamlink(GUEST));

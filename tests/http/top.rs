@@ -5,13 +5,14 @@ use std::process::Stdio;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-use crate::client::PORT;
-use crate::ground::{ENCRYPTED, Ground, LIMIT, lists, on_ground, ready};
+use crate::harness::{ENCRYPTED, LIMIT, Network, lists, on_ground, ready};
+use crate::http::client::PORT;
 
 #[test]
+#[ignore = "system"]
 fn top_shows_the_cluster_and_leaves_on_q() {
     let name = "top_shows_the_cluster_and_leaves_on_q";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT, "--net-ticktime", "4"]));

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use interop::{BeamNode, Otp};
 use serde_json::{Value, json};
 
-use crate::ground::{COOKIE, GROUP, Ground, LIMIT, SECRET, objects, on, text};
+use crate::listen::ground::{COOKIE, GROUP, LIMIT, Network, SECRET, objects, on, text};
 
 /// libcluster's own group.
 const DEFAULT_GROUP: &str = "233.252.1.32";
@@ -23,13 +23,14 @@ fn find<'a>(rows: &'a Value, node: &str) -> &'a Value {
 }
 
 #[test]
+#[ignore = "system"]
 fn who_is_heard_with_which_secret_and_where_a_dial_would_go() {
     on("who_is_heard", &["n0", "n1", "n2", "n3", "n4"], |ground| {
         let mut nodes = BeamNode::start_all(vec![
-            ground.beam("good", 0, Some(GROUP), Some(SECRET)),
-            ground.beam("near", 1, Some(GROUP), Some(SECRET)),
-            ground.beam("plain", 3, Some(DEFAULT_GROUP), None),
-            ground.beam("other", 2, Some(GROUP), Some("third_secret")),
+            ground.gossiping("good", 0, Some(GROUP), Some(SECRET)),
+            ground.gossiping("near", 1, Some(GROUP), Some(SECRET)),
+            ground.gossiping("plain", 3, Some(DEFAULT_GROUP), None),
+            ground.gossiping("other", 2, Some(GROUP), Some("third_secret")),
         ])
         .unwrap();
         nodes[0].wait_until("Node.list()", "[:near@n1]", LIMIT);
@@ -39,7 +40,7 @@ fn who_is_heard_with_which_secret_and_where_a_dial_would_go() {
         let words = ["gossip", "listen", "--seconds", "8", "--json"];
         let secrets = ["--secret", "second_secret", "--secret", "third_secret"];
         let listen = |at: usize| {
-            let mut command = ground.command(at, &[&words[..], &secrets[..]].concat());
+            let mut command = ground.exesdb_command(at, &[&words[..], &secrets[..]].concat());
             command.stdout(Stdio::piped()).stderr(Stdio::piped());
             command.spawn().unwrap()
         };
@@ -49,7 +50,7 @@ fn who_is_heard_with_which_secret_and_where_a_dial_would_go() {
         let send = |at: usize, words: &[&str]| {
             let words = [&["gossip", "send"], words].concat();
             let output = ground
-                .command(at, &words)
+                .exesdb_command(at, &words)
                 .env_remove("EX_ESDB_CLUSTER_SECRET")
                 .output();
             assert!(output.unwrap().status.success());
@@ -155,19 +156,20 @@ fn who_is_heard_with_which_secret_and_where_a_dial_would_go() {
 /// A node on the same host would hear every group that the command joins. Two clusters that differ only in their group must
 /// stay separate.
 #[test]
+#[ignore = "system"]
 fn no_node_hears_strangers_because_somebody_listens() {
     let name = "no_node_hears_strangers_because_somebody_listens";
     on(name, &["n0", "n1", "n2"], |ground| {
         let nodes = vec![
-            ground.beam("one", 0, Some(GROUP), None),
-            ground.beam("two", 1, Some(DEFAULT_GROUP), None),
+            ground.gossiping("one", 0, Some(GROUP), None),
+            ground.gossiping("two", 1, Some(DEFAULT_GROUP), None),
         ];
         let mut nodes = BeamNode::start_all(nodes).unwrap();
         for words in [
             &["gossip", "listen", "--seconds", "6"][..],
             &["doctor", "--only", "discovery", "--listen", "6"],
         ] {
-            let mut command = ground.command(0, words);
+            let mut command = ground.exesdb_command(0, words);
             let output = command.env("RELEASE_COOKIE", COOKIE).output().unwrap();
             let said = [text(&output.stdout), text(&output.stderr)].concat();
             assert!(said.contains("not listened to, because "), "{said}");
@@ -176,7 +178,7 @@ fn no_node_hears_strangers_because_somebody_listens() {
 
         // A node that starts later is left alone for as long as it runs.
         let words = ["gossip", "listen", "--seconds", "60"];
-        let mut listener = ground.command(2, &words);
+        let mut listener = ground.exesdb_command(2, &words);
         let mut listener = listener.stdout(Stdio::null()).spawn().unwrap();
         let joins = |group: &str| {
             let shown = ground.hosts[2].command("ip").arg("maddr").output().unwrap();
@@ -190,7 +192,7 @@ fn no_node_hears_strangers_because_somebody_listens() {
             }
         };
         wait(true);
-        let late = BeamNode::start(ground.beam("late", 2, Some(GROUP), None)).unwrap();
+        let late = BeamNode::start(ground.gossiping("late", 2, Some(GROUP), None)).unwrap();
         wait(false);
         assert!(joins(GROUP));
         late.stop();
@@ -201,9 +203,10 @@ fn no_node_hears_strangers_because_somebody_listens() {
 }
 
 #[test]
+#[ignore = "system"]
 fn lines_for_people_and_the_table_at_the_end() {
     on("lines_for_people", &["n0", "n1"], |ground| {
-        let nodes = [ground.beam("good", 1, Some("172.20.255.255"), Some(SECRET))];
+        let nodes = [ground.gossiping("good", 1, Some("172.20.255.255"), Some(SECRET))];
         let _nodes = BeamNode::start_all(nodes.into()).unwrap();
         let output = ground.run(0, &["gossip", "listen", "--seconds", "6"]);
         assert!(output.status.success(), "{output:?}");
@@ -221,11 +224,12 @@ fn lines_for_people_and_the_table_at_the_end() {
 
 /// libcluster accepts the heartbeat: it dials the node in it.
 #[test]
+#[ignore = "system"]
 fn who_is_announced_is_dialled() {
     on("who_is_announced_is_dialled", &["n0", "n1"], |ground| {
         let nodes = vec![
-            ground.beam("quiet", 0, None, None),
-            ground.beam("good", 1, Some(GROUP), Some(SECRET)),
+            ground.gossiping("quiet", 0, None, None),
+            ground.gossiping("good", 1, Some(GROUP), Some(SECRET)),
         ];
         let mut nodes = BeamNode::start_all(nodes).unwrap();
         let output = ground.run(0, &["gossip", "send", "--name", "quiet@n0", "--json"]);
@@ -241,9 +245,10 @@ fn who_is_announced_is_dialled() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_same_with_other_releases_of_otp() {
     for suite in ["trixie", "sid"] {
-        let ground = match Otp::of(suite).and_then(|otp| Ground::new(otp, &["n0", "n1", "n2"])) {
+        let ground = match Otp::of(suite).and_then(|otp| Network::of(otp, &["n0", "n1", "n2"])) {
             Ok(ground) => ground,
             Err(missing) => {
                 interop::skip("the_same_with_other_releases_of_otp", &missing);
@@ -251,9 +256,9 @@ fn the_same_with_other_releases_of_otp() {
             }
         };
         let mut nodes = BeamNode::start_all(vec![
-            ground.beam("good", 0, Some(GROUP), Some(SECRET)),
-            ground.beam("near", 1, Some(GROUP), Some(SECRET)),
-            ground.beam("plain", 1, Some(DEFAULT_GROUP), None),
+            ground.gossiping("good", 0, Some(GROUP), Some(SECRET)),
+            ground.gossiping("near", 1, Some(GROUP), Some(SECRET)),
+            ground.gossiping("plain", 1, Some(DEFAULT_GROUP), None),
         ])
         .unwrap();
         nodes[0].wait_until("Node.list()", "[:near@n1]", LIMIT);

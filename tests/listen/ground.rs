@@ -1,41 +1,21 @@
-//! The ground: hosts on a bridge, Elixir nodes with gossip, and the built command.
+//! Nodes and commands that gossip as ExESDB's variables configure it.
 
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
-use interop::{BeamOptions, Bridge, Missing, Namespace, Otp};
+use interop::BeamOptions;
 use serde_json::Value;
 
-pub(crate) const COOKIE: &str = "reg_greenhouse_clique";
-pub(crate) const SECRET: &str = "dev_cluster_secret_2025";
+use crate::harness::on_ground;
+pub(crate) use crate::harness::{COOKIE, Network, SECRET};
+
 pub(crate) const GROUP: &str = "239.255.0.1";
 /// Ten times what is expected.
 pub(crate) const LIMIT: Duration = Duration::from_secs(50);
 
-pub(crate) struct Ground {
-    pub(crate) hosts: Vec<Namespace>,
-    otp: Otp,
-    // Dropped after the hosts that are connected to it.
-    _bridge: Bridge,
-}
-
-impl Ground {
-    pub(crate) fn new(otp: Otp, hosts: &[&str]) -> Result<Ground, Missing> {
-        let (bridge, hosts) = Bridge::new(hosts)?;
-        Ok(Ground {
-            hosts,
-            otp,
-            _bridge: bridge,
-        })
-    }
-
-    /// A node with this full name on the host `at`.
-    pub(crate) fn named(&self, name: &str, at: usize) -> BeamOptions<'_> {
-        BeamOptions::new(&self.otp, name, COOKIE, 4369).on(&self.hosts[at])
-    }
-
+impl Network {
     /// A node `name` on the host `at`, with gossip to `group` if there is one.
-    pub(crate) fn beam(
+    pub(crate) fn gossiping(
         &self,
         name: &str,
         at: usize,
@@ -55,11 +35,9 @@ impl Ground {
     }
 
     /// `beamlink` with these words on the host `at`, as ExESDB's variables configure it.
-    pub(crate) fn command(&self, at: usize, words: &[&str]) -> Command {
-        let mut command = self.hosts[at].command(env!("CARGO_BIN_EXE_beamlink"));
+    pub(crate) fn exesdb_command(&self, at: usize, words: &[&str]) -> Command {
+        let mut command = self.command(at, words);
         command
-            .args(words)
-            .env_remove("HOME")
             .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", GROUP)
             .env("EX_ESDB_CLUSTER_SECRET", SECRET)
             .stdin(Stdio::null());
@@ -67,20 +45,13 @@ impl Ground {
     }
 
     pub(crate) fn run(&self, at: usize, words: &[&str]) -> Output {
-        self.command(at, words).output().unwrap()
-    }
-
-    pub(crate) fn address(&self, at: usize) -> &str {
-        self.hosts[at].address()
+        self.exesdb_command(at, words).output().unwrap()
     }
 }
 
 /// Runs the test, or says that it is skipped, and why.
-pub(crate) fn on(name: &str, hosts: &[&str], test: impl FnOnce(Ground)) {
-    match Otp::host().and_then(|otp| Ground::new(otp, hosts)) {
-        Ok(ground) => test(ground),
-        Err(missing) => interop::skip(name, &missing),
-    }
+pub(crate) fn on(name: &str, hosts: &[&str], test: impl FnOnce(Network)) {
+    on_ground(name, Network::without_epmd(hosts), test);
 }
 
 pub(crate) fn text(bytes: &[u8]) -> &str {

@@ -7,7 +7,7 @@ use beamlink::doctor::host::{CookieSource, Epmd, Facts, Question, look};
 use beamlink::gossip::Gossip;
 use interop::{BeamNode, Namespace};
 
-use crate::ground::{GROUP, SECRET, on};
+use crate::listen::ground::{GROUP, SECRET, on};
 
 fn gossip(address: &str) -> Gossip {
     Gossip::default().multicast_addr(address.parse().unwrap())
@@ -41,12 +41,13 @@ fn run(host: &Namespace, program: &str, words: &str) {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_healthy_host_yields_no_finding_and_each_fault_its_own() {
     on("a_healthy_host", &["n0", "n1"], |ground| {
         let [n0, n1] = &ground.hosts[..] else {
             unreachable!()
         };
-        let beam = ground.beam("good", 0, Some(GROUP), Some(SECRET));
+        let beam = ground.gossiping("good", 0, Some(GROUP), Some(SECRET));
         let mut beams = BeamNode::start_all(vec![beam]).unwrap();
 
         let cookie = CookieSource {

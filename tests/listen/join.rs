@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use interop::{BeamNode, Beamlink, BeamlinkOptions, Namespace};
 
-use crate::ground::{COOKIE, GROUP, Ground, LIMIT, SECRET, on, text};
+use crate::listen::ground::{COOKIE, GROUP, LIMIT, Network, SECRET, on, text};
 
 /// libcluster's own group.
 const DEFAULT_GROUP: &str = "233.252.1.32";
@@ -32,11 +32,12 @@ fn meet(beamlink: &Beamlink, node: &mut BeamNode) {
 
 /// By default, ExESDB gossips on 239.255.0.1, and other applications on libcluster's group.
 #[test]
+#[ignore = "system"]
 fn the_secret_of_exesdb_alone_leads_to_its_group_and_to_that_of_libcluster() {
     on("the_secret_of_exesdb_alone", &["n0", "n1"], |ground| {
         for group in [GROUP, DEFAULT_GROUP] {
             let mut node =
-                BeamNode::start(ground.beam("app", 0, Some(group), Some(SECRET))).unwrap();
+                BeamNode::start(ground.gossiping("app", 0, Some(group), Some(SECRET))).unwrap();
             let secret = ("EX_ESDB_CLUSTER_SECRET", SECRET);
             let beamlink = join(&ground.hosts[1], &[secret]);
             meet(&beamlink, &mut node);
@@ -47,6 +48,7 @@ fn the_secret_of_exesdb_alone_leads_to_its_group_and_to_that_of_libcluster() {
 
 /// A BEAM hears every group that is joined on its host, and dials the senders there.
 #[test]
+#[ignore = "system"]
 fn no_group_that_the_user_did_not_name_is_joined_beside_a_beam() {
     on(
         "no_group_is_joined_beside_a_beam",
@@ -69,7 +71,7 @@ fn no_group_that_the_user_did_not_name_is_joined_beside_a_beam() {
             let first = join(host, &[secret]);
             wait_until(true);
             let mut node =
-                BeamNode::start(ground.beam("app", 1, Some(GROUP), Some(SECRET))).unwrap();
+                BeamNode::start(ground.gossiping("app", 1, Some(GROUP), Some(SECRET))).unwrap();
             wait_until(false);
             meet(&first, &mut node);
             assert!(first.terminate().unwrap().success());
@@ -83,8 +85,8 @@ fn no_group_that_the_user_did_not_name_is_joined_beside_a_beam() {
 }
 
 /// A node whose `secret` is the empty text encrypts with it.
-fn with_empty_secret(ground: &Ground) -> BeamNode {
-    let mut node = BeamNode::start(ground.beam("app", 0, Some(GROUP), None)).unwrap();
+fn with_empty_secret(ground: &Network) -> BeamNode {
+    let mut node = BeamNode::start(ground.gossiping("app", 0, Some(GROUP), None)).unwrap();
     assert_eq!(
         node.value("Fixture.Gossip.reconfigure(secret: \"\")"),
         ":ok"
@@ -93,6 +95,7 @@ fn with_empty_secret(ground: &Ground) -> BeamNode {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_cluster_whose_secret_is_the_empty_text_is_joined() {
     on("a_cluster_whose_secret_is_empty", &["n0", "n1"], |ground| {
         let mut node = with_empty_secret(&ground);
@@ -104,6 +107,7 @@ fn a_cluster_whose_secret_is_the_empty_text_is_joined() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_node_that_hears_nobody_says_so_and_names_the_doctor() {
     on("a_node_that_hears_nobody", &["n0", "n1"], |ground| {
         let begin = Instant::now();
@@ -117,12 +121,13 @@ fn a_node_that_hears_nobody_says_so_and_names_the_doctor() {
 }
 
 #[test]
+#[ignore = "system"]
 fn the_test_datagram_of_the_doctor_is_not_reported() {
     on("the_test_datagram_of_the_doctor", &["n0", "n1"], |ground| {
         let broadcast = ("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255");
         let beamlink = join(&ground.hosts[1], &[broadcast]);
         beamlink.wait_event(LIMIT, |event| event["event"] == "ready");
-        let mut doctor = ground.command(0, &["doctor", "--only", "host"]);
+        let mut doctor = ground.exesdb_command(0, &["doctor", "--only", "host"]);
         let report = doctor.env(broadcast.0, broadcast.1).output().unwrap();
         assert!(text(&report.stdout).contains("hears itself"), "{report:?}");
         // Only the first datagram of a kind is reported at once, so that must be this one.

@@ -2,24 +2,25 @@
 
 use interop::{BeamNode, Beamlink, BeamlinkOptions};
 
-use crate::ground::{COOKIE, Ground, LIMIT, objects, on};
+use crate::listen::ground::{COOKIE, LIMIT, Network, objects, on};
 
 const SECRET: (&str, &str) = ("RECKON_DB_CLUSTER_SECRET", "a secret of ReckonDB");
 
-fn join(ground: &Ground, arguments: &[&str]) -> Beamlink {
+fn join(ground: &Network, arguments: &[&str]) -> Beamlink {
     let options = BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink")).on(&ground.hosts[1]);
     let options = options.env("RELEASE_COOKIE", COOKIE).args(arguments);
     Beamlink::start(options.env(SECRET.0, SECRET.1))
 }
 
 #[test]
+#[ignore = "system"]
 fn the_commands_hear_reckon_db_and_announce_nothing() {
     on("the_commands_hear_reckon_db", &["n0", "n1"], |ground| {
         let name = format!("app@{}", ground.address(0));
         let mut node = BeamNode::start(ground.named(&name, 0)).unwrap();
         node.value(&format!("Fixture.Reckon.start({:?})", SECRET.1));
         let run = |words: &[&str]| {
-            let mut command = ground.command(1, words);
+            let mut command = ground.exesdb_command(1, words);
             command.env_remove("EX_ESDB_CLUSTER_SECRET");
             command
                 .env("RELEASE_COOKIE", COOKIE)

@@ -49,7 +49,10 @@ pub(crate) struct Collector {
 impl Collector {
     pub(crate) fn start(host: &Namespace, behaviour: Behaviour) -> Collector {
         let listener = host.inside(|| TcpListener::bind("127.0.0.1:0"));
-        let listener = listener.unwrap().unwrap();
+        Collector::at(listener.unwrap().unwrap(), behaviour)
+    }
+
+    pub(crate) fn at(listener: TcpListener, behaviour: Behaviour) -> Collector {
         let port = listener.local_addr().unwrap().port();
         let shared = Arc::new(Mutex::new(Shared {
             behaviour,

@@ -1,11 +1,13 @@
 //! One `erl` that judges: requests and replies are terms in packets over its stdin and stdout.
 
+use std::cell::Cell;
 use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, OnceLock};
 
 use beamlink::term::{Term, decode};
 use bytes::Bytes;
+use interop::Missing;
 
 const SERVER: &str = r#"
     Port = open_port({fd, 0, 1}, [binary, {packet, 4}, eof]),
@@ -38,17 +40,18 @@ pub(crate) struct Beam {
 
 /// Asks the BEAM, or says loudly that there is none and returns `None`.
 pub(crate) fn ask(request: &Term) -> Option<Result<Term, Term>> {
-    static BEAM: OnceLock<Option<Mutex<Beam>>> = OnceLock::new();
-    let beam = BEAM.get_or_init(|| {
-        let beam = Beam::start();
-        if beam.is_none() {
-            let missing = interop::Missing("no erl".to_owned());
-            interop::skip("what is compared with a BEAM", &missing);
+    static BEAM: OnceLock<Result<Mutex<Beam>, Missing>> = OnceLock::new();
+    thread_local!(static REPORTED: Cell<bool> = const { Cell::new(false) });
+    let beam = BEAM.get_or_init(|| Beam::start().map(Mutex::new));
+    match beam {
+        Ok(beam) => Some(beam.lock().unwrap().ask(request)),
+        Err(missing) => {
+            if !REPORTED.replace(true) {
+                interop::skip("the comparison with a BEAM", missing);
+            }
+            None
         }
-        beam.map(Mutex::new)
-    });
-    let mut beam = beam.as_ref()?.lock().unwrap();
-    Some(beam.ask(request))
+    }
 }
 
 /// The answer to a request that must succeed.
@@ -57,9 +60,14 @@ pub(crate) fn tell(request: &Term) -> Option<Term> {
 }
 
 impl Beam {
-    fn start() -> Option<Beam> {
-        let elixir =
-            std::env::var("ELIXIR_EBIN").unwrap_or("/usr/lib/elixir/lib/elixir/ebin".into());
+    fn start() -> Result<Beam, Missing> {
+        interop::installed("elixir")?;
+        let ebin = Command::new("elixir")
+            .args(["-e", "IO.write(Application.app_dir(:elixir, \"ebin\"))"])
+            .output()
+            .unwrap();
+        assert!(ebin.status.success(), "{ebin:?}");
+        let elixir = String::from_utf8(ebin.stdout).unwrap();
         let child = Command::new("erl")
             .args(["-noinput", "-pa", &elixir, "-eval", SERVER])
             // Log lines would stand among the replies.
@@ -68,7 +76,9 @@ impl Beam {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn();
-        child.ok().map(|child| Beam { child })
+        Ok(Beam {
+            child: child.unwrap(),
+        })
     }
 
     fn ask(&mut self, request: &Term) -> Result<Term, Term> {

@@ -62,8 +62,9 @@ fn all_operations(bytes: Bytes) {
 }
 
 macro_rules! deep {
-    ($($name:ident: $before:expr, $after:expr;)*) => {
+    ($($(#[$tier:meta])* $name:ident: $before:expr, $after:expr;)*) => {
         $(#[test]
+        $(#[$tier])*
         fn $name() {
             on_a_small_stack(stringify!($name), || all_operations(bytes(&$before, &$after)));
         })*
@@ -72,18 +73,28 @@ macro_rules! deep {
 
 deep! {
     tuples: [104, 1], [];
+    #[ignore = "long"]
     tuples_with_something_behind: [104, 2], [97, 1];
+    #[ignore = "long"]
     lists: [108, 0, 0, 0, 1], [106];
+    #[ignore = "long"]
     lists_with_something_before: [108, 0, 0, 0, 2, 97, 1], [106];
+    #[ignore = "long"]
     improper_heads: [108, 0, 0, 0, 1], [97, 1];
+    #[ignore = "long"]
     improper_tails: [108, 0, 0, 0, 1, 97, 1, 104, 1], [];
+    #[ignore = "long"]
     map_values: [116, 0, 0, 0, 1, 97, 1], [];
+    #[ignore = "long"]
     map_keys: [116, 0, 0, 0, 1], [97, 1];
+    #[ignore = "long"]
     map_keys_among_others: [116, 0, 0, 0, 2, 97, 1, 97, 1], [97, 1];
+    #[ignore = "long"]
     mixed: [116, 0, 0, 0, 1, 97, 1, 104, 2, 108, 0, 0, 0, 1], [97, 9, 97, 8];
 }
 
 #[test]
+#[ignore = "system"]
 fn a_chain_of_tails_is_one_list() {
     on_a_small_stack("tails", || {
         for (end, proper) in [
@@ -103,6 +114,7 @@ fn a_chain_of_tails_is_one_list() {
 }
 
 #[test]
+#[ignore = "long"]
 fn terms_that_are_built_by_hand() {
     on_a_small_stack("by hand", || {
         let nest: [fn(Term) -> Term; 6] = [

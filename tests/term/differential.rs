@@ -5,10 +5,11 @@ use std::cmp::Ordering;
 use beamlink::term::{BigInt, Map, Term, decode};
 use bytes::Bytes;
 use proptest::prelude::*;
+use proptest::test_runner::FileFailurePersistence;
 
-use crate::beam::{ask, op, tell};
-use crate::roundtrip::checked;
-use crate::strategy::{any_term, identifier, number};
+use crate::term::beam::{ask, op, tell};
+use crate::term::roundtrip::checked;
+use crate::term::strategy::{any_term, identifier, number};
 
 /// What a BEAM makes of our bytes of `term`.
 fn there_and_back(term: &Term) -> Option<Term> {
@@ -73,7 +74,10 @@ fn relatives() -> impl Strategy<Value = (Term, Term)> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1000))]
+    #![proptest_config(ProptestConfig {
+        failure_persistence: Some(Box::new(FileFailurePersistence::WithSource("regressions"))),
+        ..ProptestConfig::with_cases(1000)
+    })]
 
     #[test]
     fn a_beam_reads_what_we_write_and_we_read_what_it_writes(term in any_term()) {

@@ -3,8 +3,8 @@
 use beamlink::term::{Bits, EetfError, Term};
 use proptest::prelude::*;
 
-use crate::beam::{op, tell};
-use crate::strategy::any_term;
+use crate::term::beam::{op, tell};
+use crate::term::strategy::any_term;
 
 fn theirs(term: &Term) -> eetf::Term {
     eetf::Term::try_from(term).unwrap()

@@ -4,7 +4,7 @@ use beamlink::term::{Decoder, Fault, Map, Term, decode, skip};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use crate::strategy::any_term;
+use crate::term::strategy::any_term;
 
 /// Decodes, and checks that `skip` says the same.
 pub(crate) fn checked(bytes: &[u8]) -> Option<Term> {

@@ -3,8 +3,8 @@
 use beamlink::term::Term;
 use proptest::prelude::*;
 
-use crate::beam::{op, tell};
-use crate::strategy::shell_term;
+use crate::term::beam::{op, tell};
+use crate::term::strategy::shell_term;
 
 fn elixir(term: &Term) -> String {
     term.to_elixir().as_in_shell().to_string()

@@ -3,8 +3,8 @@
 use beamlink::term::{BigInt, Term};
 use proptest::prelude::*;
 
-use crate::beam::{op, tell};
-use crate::strategy::{any_term, literal_term};
+use crate::term::beam::{op, tell};
+use crate::term::strategy::{any_term, literal_term};
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1000))]
@@ -131,7 +131,8 @@ fn erlang_by_hand() {
         "1.0E5",
     ] {
         let ours = Term::parse_erlang(text);
-        let Some(answer) = crate::beam::ask(&op("erl_eval", [Term::from(format!("{text}\n."))]))
+        let Some(answer) =
+            crate::term::beam::ask(&op("erl_eval", [Term::from(format!("{text}\n."))]))
         else {
             continue;
         };
@@ -293,7 +294,7 @@ fn elixir_by_hand() {
         ":\"Elixir.Elixir.Foo\"",
     ] {
         let ours = Term::parse_elixir(text);
-        let Some(answer) = crate::beam::ask(&op("elixir_eval", [Term::from(text)])) else {
+        let Some(answer) = crate::term::beam::ask(&op("elixir_eval", [Term::from(text)])) else {
             continue;
         };
         match (ours, answer) {

@@ -6,7 +6,7 @@ use beamlink::term::Term;
 use beamlink::tls::{TlsOptions, TlsVersion, Verify};
 use interop::{Missing, Otp};
 
-use crate::ground::{Ground, LIMIT, OWN, peer};
+use crate::tls::ground::{LIMIT, OWN, TlsHost, peer};
 
 /// A way of using TLS: its name, more options for both roles of the BEAM, and ours.
 struct Way {
@@ -51,7 +51,7 @@ const WAYS: &[Way] = &[
 
 /// Joins, is listed, calls, is called, links, and sends a large message, each in both directions.
 fn takes_part(otp: &Otp, way: &Way) -> Result<(), Missing> {
-    let ground = Ground::new(otp)?;
+    let ground = TlsHost::new(otp)?;
     let own = ground.certificates.host("localhost")?;
     let optfile = ground
         .certificates
@@ -104,8 +104,9 @@ fn takes_part(otp: &Otp, way: &Way) -> Result<(), Missing> {
 
 /// Every way is tried with one release, and every release with one way or more. `TLS_ALL=1` tries each with each.
 #[test]
+#[ignore = "system"]
 fn beamlink_takes_part_however_tls_is_used() {
-    let releases = [Otp::host(), Otp::of("trixie"), Otp::of("sid")];
+    let releases = Otp::each();
     let all = std::env::var_os("TLS_ALL").is_some();
     for (at, way) in WAYS.iter().enumerate() {
         for (number, otp) in releases.iter().enumerate() {

@@ -8,12 +8,12 @@ use beamlink::runtime::PeerAddress;
 use beamlink::{Cookie, NodeName};
 use interop::{BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Missing, Otp};
 
-use crate::ground::{COOKIE, Ground, LIMIT};
+use crate::tls::ground::{COOKIE, LIMIT, TlsHost};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_beamlink");
 
 /// Runs the command as in the container of an application: what it needs is in the environment.
-fn beamlink(ground: &Ground, words: &[&str], flags: &str) -> Output {
+fn beamlink(ground: &TlsHost, words: &[&str], flags: &str) -> Output {
     let mut command = Command::new(BINARY);
     command.args(words).env_clear();
     command.env("RELEASE_COOKIE", COOKIE);
@@ -30,7 +30,7 @@ fn told(output: &Output) -> (Option<i32>, String) {
 #[test]
 fn a_command_uses_tls_as_the_node_beside_it() {
     let tried = Otp::chosen().and_then(|otp| {
-        let ground = Ground::new(&otp)?;
+        let ground = TlsHost::new(&otp)?;
         let (own, verify) = (
             ground.certificates.host("localhost")?,
             "{verify, verify_peer}",
@@ -41,9 +41,9 @@ fn a_command_uses_tls_as_the_node_beside_it() {
             optfile.display()
         );
         // The nodes of other tests on this host have other names.
-        let beam = BeamOptions::new(&otp, "own@localhost", COOKIE, ground.epmd.port());
+        let beam = BeamOptions::new(&otp, "tls_own@localhost", COOKIE, ground.epmd.port());
         let mut beam = BeamNode::start(beam.erl(&flags))?;
-        let rpc = &["rpc", "own@localhost", "1 + 1"];
+        let rpc = &["rpc", "tls_own@localhost", "1 + 1"];
         assert_eq!(
             told(&beamlink(&ground, rpc, &flags)),
             (Some(0), "2\n".into())
@@ -55,14 +55,14 @@ fn a_command_uses_tls_as_the_node_beside_it() {
         beam.wait_until(&format!("Node.connect(:{})", node.name()), "true", LIMIT);
         let (_, load) = told(&beamlink(
             &ground,
-            &["top", "own@localhost", "--json", "-d", "0"],
+            &["top", "tls_own@localhost", "--json", "-d", "0"],
             "",
         ));
         let load: serde_json::Value = serde_json::from_str(&load).unwrap();
         let peer = &load["value"]["peers"][0];
         assert!(peer["sent_bytes_per_second"].is_u64(), "{peer}");
         ground.tokio.block_on(node.stop());
-        let elsewhere = &["ping", "own@127.0.0.1"];
+        let elsewhere = &["ping", "tls_own@127.0.0.1"];
         let (status, error) = told(&beamlink(&ground, elsewhere, ""));
         assert_eq!(status, Some(13), "{error}");
         assert!(
@@ -82,7 +82,7 @@ fn a_command_uses_tls_as_the_node_beside_it() {
 }
 
 /// Returns whether the certificate of the node is for this host.
-fn is_for(ground: &Ground, node: &NodeName, port: u16) -> bool {
+fn is_for(ground: &TlsHost, node: &NodeName, port: u16) -> bool {
     let tls = ground.options().load().unwrap();
     let visit = Visitor::to(node, Cookie::new(COOKIE)).tls(tls);
     let visited = ground
@@ -100,7 +100,7 @@ fn sighup_reads_the_certificates_again() {
 }
 
 fn sighup(otp: &Otp) -> Result<(), Missing> {
-    let ground = Ground::new(otp)?;
+    let ground = TlsHost::new(otp)?;
     let own = ground.certificates.host("other")?;
     let files = [
         &own.certfile,

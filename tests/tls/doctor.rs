@@ -11,10 +11,10 @@ use beamlink::doctor::{Doctor, Finding, Report, Section, Sources};
 use beamlink::gossip::Gossip;
 use interop::{BeamNode, BeamOptions, Missing, Otp};
 
-use crate::ground::{COOKIE, Ground, LIMIT};
+use crate::tls::ground::{COOKIE, LIMIT, TlsHost};
 
 /// Starts a BEAM whose options for TLS are in `optfile`.
-fn beam(ground: &Ground, name: &str, optfile: &Path) -> BeamNode {
+fn beam(ground: &TlsHost, name: &str, optfile: &Path) -> BeamNode {
     let options = BeamOptions::new(&ground.otp, name, COOKIE, ground.epmd.port());
     let optfile = optfile.display();
     let flags = format!("-proto_dist inet_tls -ssl_dist_optfile {optfile}");
@@ -22,7 +22,7 @@ fn beam(ground: &Ground, name: &str, optfile: &Path) -> BeamNode {
 }
 
 /// Examines the nodes that the EPMD of this ground lists, or these.
-fn examine(ground: &Ground, nodes: &[&str], cookie: &str) -> Report {
+fn examine(ground: &TlsHost, nodes: &[&str], cookie: &str) -> Report {
     let place = |place: &str, cookie| CookieSource {
         place: place.to_owned(),
         cookie: Some(Cookie::new(cookie)),
@@ -50,15 +50,15 @@ fn examine(ground: &Ground, nodes: &[&str], cookie: &str) -> Report {
 }
 
 fn sound(otp: &Otp) -> Result<(), Missing> {
-    let ground = Ground::new(otp)?;
+    let ground = TlsHost::new(otp)?;
     let own = ground.certificates.host("localhost")?;
     let verifies = "{verify, verify_peer}, {versions, ['tlsv1.3', 'tlsv1.2']}";
     let optfile = ground
         .certificates
         .optfile("app", &own, verifies, verifies)?;
-    let mut one = beam(&ground, "one@localhost", &optfile);
-    let _two = beam(&ground, "two@localhost", &optfile);
-    one.wait_until("Node.connect(:two@localhost)", "true", LIMIT);
+    let mut one = beam(&ground, "tls_one@localhost", &optfile);
+    let _two = beam(&ground, "tls_two@localhost", &optfile);
+    one.wait_until("Node.connect(:tls_two@localhost)", "true", LIMIT);
 
     // Neither is named: EPMD lists them, and their certificates say for which host they are.
     let report = examine(&ground, &[], COOKIE);
@@ -71,8 +71,8 @@ fn sound(otp: &Otp) -> Result<(), Missing> {
     // The commands take the options of the BEAM beside them.
     let optfile = optfile.display();
     for words in [
-        "doctor --only nodes one@localhost",
-        "validate --expect 2 one@localhost",
+        "doctor --only nodes tls_one@localhost",
+        "validate --expect 2 tls_one@localhost",
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_beamlink"));
         command.args(words.split(' ')).env_clear();
@@ -83,7 +83,7 @@ fn sound(otp: &Otp) -> Result<(), Missing> {
         assert!(output.status.success(), "{words}: {output:?}");
     }
 
-    let report = examine(&ground, &["one@localhost"], "another");
+    let report = examine(&ground, &["tls_one@localhost"], "another");
     let [finding] = report.findings.as_slice() else {
         panic!("{:?}", report.findings);
     };
@@ -93,7 +93,7 @@ fn sound(otp: &Otp) -> Result<(), Missing> {
 
 /// Starts `app` with a good certificate, and three nodes with faults. `late` and `web` can dial `app`, and it cannot dial them.
 fn faulty(otp: &Otp) -> Result<(), Missing> {
-    let ground = Ground::new(otp)?;
+    let ground = TlsHost::new(otp)?;
     let own = &ground.certificates;
     let (none, peer) = ("{verify, verify_none}", "{verify, verify_peer}");
     let good = own.host("localhost")?;
@@ -104,24 +104,24 @@ fn faulty(otp: &Otp) -> Result<(), Missing> {
     let client_only = own.sign("web", extensions, "-days 90")?;
     let web = own.optfile("web", &client_only, none, none)?;
 
-    let mut app = beam(&ground, "app@localhost", &app);
-    let mut late = beam(&ground, "late@localhost", &late);
-    let mut web = beam(&ground, "web@localhost", &web);
-    let plain = BeamOptions::new(otp, "plain@localhost", COOKIE, ground.epmd.port());
+    let mut app = beam(&ground, "tls_app@localhost", &app);
+    let mut late = beam(&ground, "tls_late@localhost", &late);
+    let mut web = beam(&ground, "tls_web@localhost", &web);
+    let plain = BeamOptions::new(otp, "tls_plain@localhost", COOKIE, ground.epmd.port());
     let mut plain = BeamNode::start(plain)?;
     for node in [&mut late, &mut web] {
-        node.wait_until("Node.connect(:app@localhost)", "true", LIMIT);
+        node.wait_until("Node.connect(:tls_app@localhost)", "true", LIMIT);
     }
 
-    let names = ["app", "late", "web", "plain"].map(|name| format!("{name}@localhost"));
+    let names = ["app", "late", "web", "plain"].map(|name| format!("tls_{name}@localhost"));
     let report = examine(&ground, &names.each_ref().map(String::as_str), COOKIE);
     let shown = |finding: &Finding| format!("{} {}", finding.code, finding.subject);
     let found: Vec<String> = report.findings.iter().map(shown).collect();
-    let all = "app@localhost, late@localhost, web@localhost";
+    let all = "tls_app@localhost, tls_late@localhost, tls_web@localhost";
     let mut expected = vec![
-        "plain-only plain@localhost".to_owned(),
-        "certificate-expired late@localhost".to_owned(),
-        "certificate-usage web@localhost".to_owned(),
+        "plain-only tls_plain@localhost".to_owned(),
+        "certificate-expired tls_late@localhost".to_owned(),
+        "certificate-usage tls_web@localhost".to_owned(),
         format!("tls-options-differ {all}"),
     ];
     // OTP 29 allows TLS 1.3 by default.
@@ -131,7 +131,7 @@ fn faulty(otp: &Otp) -> Result<(), Missing> {
     assert_eq!(found, expected);
     // We refuse these two as well, so `app` has asked them.
     for (finding, file) in report.findings[1..3].iter().zip(["late.pem", "web.pem"]) {
-        let refuses = "app@localhost refuses the certificate of ";
+        let refuses = "tls_app@localhost refuses the certificate of ";
         assert!(finding.seen.starts_with(refuses), "{finding}");
         assert!(finding.seen.contains(file), "{finding}");
     }
@@ -150,6 +150,7 @@ fn a_cluster_with_tls_is_examined_as_any_other() {
 }
 
 #[test]
+#[ignore = "system"]
 fn each_fault_names_the_node_and_the_file() {
     let name = "each_fault_names_the_node_and_the_file";
     if let Err(missing) = Otp::chosen().and_then(|otp| faulty(&otp)) {

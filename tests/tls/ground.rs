@@ -1,40 +1,39 @@
-//! The ground: certificates, an EPMD, a BEAM that uses TLS, and the certificates of our node.
+//! Starts BEAMs and nodes of the library that use TLS, with certificates of one authority.
 
 use std::path::Path;
 use std::time::Duration;
 
 use beamlink::cluster::MembershipConfig;
-use beamlink::epmd::EpmdMode;
 use beamlink::tls::{Tls, TlsOptions};
-use beamlink::{Cookie, Node, NodeName};
-use interop::{BeamNode, BeamOptions, Certificates, Epmd, Missing, Otp};
-use tokio::runtime::Runtime;
+use beamlink::{Node, NodeName};
+use interop::{BeamNode, Certificates, Missing, Otp};
+
+use crate::harness::{Loopback, extends};
 
 pub(crate) const COOKIE: &str = "tls";
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 pub(crate) const OWN: &str = "zz_maint_rust@localhost";
-pub(crate) const PEER: &str = "app@localhost";
+/// The command takes its TLS options from any BEAM on this machine with the name that it dials. So
+/// a BEAM that uses TLS needs a name that no other test has.
+pub(crate) const PEER: &str = "tls_peer@localhost";
 
-pub(crate) struct Ground {
+pub(crate) struct TlsHost {
     pub(crate) certificates: Certificates,
-    pub(crate) epmd: Epmd,
-    pub(crate) otp: Otp,
-    pub(crate) tokio: Runtime,
+    host: Loopback,
 }
+extends!(TlsHost, host: Loopback);
 
-impl Ground {
-    pub(crate) fn new(otp: &Otp) -> Result<Ground, Missing> {
-        Ok(Ground {
+impl TlsHost {
+    pub(crate) fn new(otp: &Otp) -> Result<TlsHost, Missing> {
+        Ok(TlsHost {
             certificates: Certificates::new()?,
-            epmd: Epmd::start(interop::tcp(), None)?,
-            otp: otp.clone(),
-            tokio: Runtime::new().unwrap(),
+            host: Loopback::new(otp, COOKIE, LIMIT)?,
         })
     }
 
     /// Starts a BEAM on `localhost` whose options for TLS are in `optfile`. `proto_dist` is `inet_tls` or `inet6_tls`.
     pub(crate) fn beam(&self, proto_dist: &str, optfile: &Path) -> BeamNode {
-        let options = BeamOptions::new(&self.otp, PEER, COOKIE, self.epmd.port());
+        let options = self.beam_options(PEER);
         let optfile = optfile.display();
         let flags = format!("-proto_dist {proto_dist} -ssl_dist_optfile {optfile}");
         BeamNode::start(options.erl(&flags)).unwrap()
@@ -75,12 +74,7 @@ impl Ground {
             spread: short,
             ..MembershipConfig::default()
         };
-        let builder = Node::builder(OWN)
-            .cookie(Cookie::new(COOKIE))
-            .epmd(EpmdMode::External)
-            .epmd_port(self.epmd.port())
-            .membership(membership)
-            .tls(tls);
+        let builder = self.builder(OWN).membership(membership).tls(tls);
         self.tokio.block_on(builder.start()).unwrap()
     }
 }

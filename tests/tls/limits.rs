@@ -8,11 +8,11 @@ use beamlink::cluster::{DownReason, Event};
 use beamlink::tls::TlsVersion;
 use interop::{Missing, Otp, skip};
 
-use crate::ground::{Ground, LIMIT, OWN, peer};
+use crate::tls::ground::{LIMIT, OWN, TlsHost, peer};
 
 /// Runs `test` with one OTP release.
-fn with_one(name: &str, test: impl FnOnce(&Ground) -> Result<(), Missing>) {
-    let tried = Otp::chosen().and_then(|otp| test(&Ground::new(&otp)?));
+fn with_one(name: &str, test: impl FnOnce(&TlsHost) -> Result<(), Missing>) {
+    let tried = Otp::chosen().and_then(|otp| test(&TlsHost::new(&otp)?));
     if let Err(missing) = tried {
         skip(name, &missing);
     }
@@ -20,6 +20,7 @@ fn with_one(name: &str, test: impl FnOnce(&Ground) -> Result<(), Missing>) {
 
 /// TLS 1.2 has no new keys for a long connection. OTP would renegotiate after 2^28 records; here it is after 400.
 #[test]
+#[ignore = "system"]
 fn a_connection_is_made_anew_before_its_keys_are_used_up() {
     with_one(
         "a_connection_is_made_anew_before_its_keys_are_used_up",
@@ -59,6 +60,7 @@ fn a_connection_is_made_anew_before_its_keys_are_used_up() {
 
 /// There are 256 places for handshakes.
 #[test]
+#[ignore = "system"]
 fn clients_that_never_finish_keep_nobody_out() {
     with_one("clients_that_never_finish_keep_nobody_out", |ground| {
         let mut beam = ground.strict_beam("inet_tls", "")?;

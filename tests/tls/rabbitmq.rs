@@ -4,32 +4,27 @@ use std::path::PathBuf;
 use std::process::Output;
 use std::time::Duration;
 
-use interop::{
-    BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Bridge, Certificates, Epmd, Missing,
-    Namespace, Otp, skip,
-};
+use interop::{BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Certificates, Missing, skip};
 
-const COOKIE: &str = "rabbits";
-const EPMD_PORT: u16 = 4369;
+use crate::harness::{COOKIE, Network, extends};
+
 const LIMIT: Duration = Duration::from_secs(60);
 const RUNNING: &str = "length(:mnesia.system_info(:running_db_nodes))";
 
-struct Ground {
-    hosts: Vec<Namespace>,
+/// Two hosts for RabbitMQ and one for the command, each with a certificate.
+struct Rabbits {
+    network: Network,
     /// The option file of each host.
     optfiles: Vec<PathBuf>,
     data: tempfile::TempDir,
     _certificates: Certificates,
-    _epmds: Vec<Epmd>,
-    _bridge: Bridge,
 }
+extends!(Rabbits, network: Network);
 
-impl Ground {
-    fn new() -> Result<Ground, Missing> {
+impl Rabbits {
+    fn new() -> Result<Rabbits, Missing> {
         let names = ["r1", "r2", "rust0"];
-        let (bridge, hosts) = Bridge::new(&names)?;
-        let epmds = hosts[..2].iter();
-        let epmds = epmds.map(|host| Epmd::start(EPMD_PORT, Some(host)));
+        let network = Network::without_epmd(&names)?.with_epmds(2)?;
         let certificates = Certificates::new()?;
         let optfile = |name: &&str| {
             let own = certificates.host(name)?;
@@ -38,33 +33,29 @@ impl Ground {
             let client = "{secure_renegotiate, true}, {verify, verify_peer}";
             certificates.optfile(name, &own, server, client)
         };
-        Ok(Ground {
-            _epmds: epmds.collect::<Result<_, _>>()?,
+        Ok(Rabbits {
             optfiles: names.iter().map(optfile).collect::<Result<_, _>>()?,
-            hosts,
+            network,
             data: tempfile::tempdir().unwrap(),
             _certificates: certificates,
-            _bridge: bridge,
         })
     }
 
     fn rabbit(&self, at: usize) -> Result<BeamOptions<'_>, Missing> {
         let name = format!("rabbit@r{}", at + 1);
         let optfile = self.optfiles[at].display();
-        let options = BeamOptions::new(&Otp::host()?, &name, COOKIE, EPMD_PORT)
-            .on(&self.hosts[at])
+        let options = self
+            .named(&name, at)
             .erl(&format!("-proto_dist inet_tls -ssl_dist_optfile {optfile}"))
             .erl("+sbwt none +sbwtdcpu none +sbwtdio none");
         options.rabbitmq(&self.data.path().join(at.to_string()))
     }
 
     fn beamlink(&self, words: &[&str]) -> Output {
-        let mut command = self.hosts[2].command(env!("CARGO_BIN_EXE_beamlink"));
+        let mut command = self.command(2, words);
         command
-            .args(words)
             .arg("--tls-optfile")
             .arg(&self.optfiles[2])
-            .env_remove("HOME")
             .env("RELEASE_COOKIE", COOKIE);
         command.output().unwrap()
     }
@@ -79,8 +70,9 @@ impl Ground {
 }
 
 #[test]
+#[ignore = "long, alone"]
 fn rabbitmq_over_tls_is_asked_examined_and_joined() {
-    let test = Ground::new().and_then(|ground| {
+    let test = Rabbits::new().and_then(|ground| {
         let nodes = BeamNode::start_all(vec![ground.rabbit(0)?, ground.rabbit(1)?])?;
         run(&ground, nodes);
         Ok(())
@@ -90,7 +82,7 @@ fn rabbitmq_over_tls_is_asked_examined_and_joined() {
     }
 }
 
-fn run(ground: &Ground, mut nodes: Vec<BeamNode>) {
+fn run(ground: &Rabbits, mut nodes: Vec<BeamNode>) {
     assert_eq!(nodes[0].value("Fixture.Rabbit.start([])"), ":ok");
     assert_eq!(nodes[1].value("Fixture.Rabbit.start([:rabbit@r1])"), ":ok");
     nodes[0].wait_until(RUNNING, "2", LIMIT);

@@ -3,9 +3,9 @@
 use interop::Otp;
 use serde_json::Value;
 
-use crate::ground::{Ground, PEER, with_each};
+use crate::visit::ground::{PEER, Target, with_each};
 
-fn json(ground: &Ground, words: &[&str]) -> Value {
+fn json(ground: &Target, words: &[&str]) -> Value {
     let said = ground.command(words, "");
     let lines: Vec<&str> = said.stdout.lines().collect();
     let [line] = lines[..] else {
@@ -258,7 +258,7 @@ fn nodes_and_names() {
 #[test]
 fn a_node_with_a_long_name() {
     let name = "a_node_with_a_long_name";
-    match Otp::host().and_then(|otp| Ground::of(&otp, "app@127.0.0.1")) {
+    match Otp::host().and_then(|otp| Target::of(&otp, "app@127.0.0.1")) {
         Ok(ground) => {
             let words = ["rpc", "app@127.0.0.1", "hd(Node.list(:hidden))"];
             let said = ground.command(&words, "");

@@ -2,11 +2,12 @@
 
 use interop::{Epmd, ForeignNode, Missing};
 
-use crate::ground::{COOKIE, command_at};
+use crate::visit::ground::{COOKIE, command_at};
 
 type Start = fn(&str, &str, u16) -> Result<ForeignNode, Missing>;
 
 #[test]
+#[ignore = "system"]
 fn nodes_of_c_and_java_are_called_cast_and_sent_to() {
     for start in [ForeignNode::in_c as Start, ForeignNode::in_java as Start] {
         let ground = Epmd::start(interop::tcp(), None)

@@ -1,45 +1,46 @@
-//! The ground: an EPMD, a BEAM with the fixture, and the built command.
+//! Runs the built command against a BEAM with the fixture.
 
 use std::io::Write;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
-use interop::{BeamNode, BeamOptions, Epmd, Missing, Otp};
+pub(crate) use interop::signal;
+use interop::{BeamNode, Missing, Otp};
+
+use crate::harness::{Loopback, extends};
 
 pub(crate) const COOKIE: &str = "visit";
 pub(crate) const PEER: &str = "app@localhost";
 /// Ten times and more what a step of a test takes.
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 
-pub(crate) struct Ground {
+pub(crate) struct Target {
     pub(crate) beam: BeamNode,
-    pub(crate) epmd: Epmd,
-    pub(crate) otp: Otp,
+    host: Loopback,
 }
+extends!(Target, host: Loopback);
 
-impl Ground {
-    pub(crate) fn of(otp: &Otp, name: &str) -> Result<Ground, Missing> {
-        Ground::with_ticktime(otp, name, 60)
+impl Target {
+    pub(crate) fn of(otp: &Otp, name: &str) -> Result<Target, Missing> {
+        Target::with_ticktime(otp, name, 60)
     }
 
-    fn with_ticktime(otp: &Otp, name: &str, seconds: u32) -> Result<Ground, Missing> {
-        let epmd = Epmd::start(interop::tcp(), None)?;
-        let options = BeamOptions::new(otp, name, COOKIE, epmd.port());
-        let beam = BeamNode::start(options.net_ticktime(seconds))?;
-        let otp = otp.clone();
-        Ok(Ground { beam, epmd, otp })
+    fn with_ticktime(otp: &Otp, name: &str, seconds: u32) -> Result<Target, Missing> {
+        let host = Loopback::new(otp, COOKIE, LIMIT)?;
+        let beam = BeamNode::start(host.beam_options(name).net_ticktime(seconds))?;
+        Ok(Target { beam, host })
     }
 
     /// Runs `test` with a node that gives up peers which do not tick for four seconds.
-    pub(crate) fn ticking(name: &str, test: impl FnOnce(&mut Ground)) {
-        match Otp::chosen().and_then(|otp| Ground::with_ticktime(&otp, PEER, 4)) {
+    pub(crate) fn ticking(name: &str, test: impl FnOnce(&mut Target)) {
+        match Otp::chosen().and_then(|otp| Target::with_ticktime(&otp, PEER, 4)) {
             Ok(mut ground) => test(&mut ground),
             Err(missing) => interop::skip(name, &missing),
         }
     }
 
     /// Runs `test`. Afterwards the node must have no process that it did not have before, and no visitor.
-    pub(crate) fn leaving_no_process(&mut self, test: impl FnOnce(&mut Ground)) {
+    pub(crate) fn leaving_no_process(&mut self, test: impl FnOnce(&mut Target)) {
         // A node starts these at their first use. It needs the resolver if a shell writes to a visitor that is gone.
         self.beam
             .value("Application.ensure_all_started(:iex); :inet.gethostbyname(:localhost)");
@@ -129,10 +130,10 @@ impl Said {
     }
 }
 
-/// Runs `test` with each OTP that is here; says loudly what is not.
-pub(crate) fn with_each(name: &str, mut test: impl FnMut(&mut Ground)) {
-    for otp in [Otp::host(), Otp::of("trixie"), Otp::of("sid")] {
-        match otp.and_then(|otp| Ground::of(&otp, PEER)) {
+/// Runs `test` with each release of [`Otp::each`].
+pub(crate) fn with_each(name: &str, mut test: impl FnMut(&mut Target)) {
+    for otp in Otp::each() {
+        match otp.and_then(|otp| Target::of(&otp, PEER)) {
             Ok(mut ground) => test(&mut ground),
             Err(missing) => interop::skip(name, &missing),
         }
@@ -140,17 +141,9 @@ pub(crate) fn with_each(name: &str, mut test: impl FnMut(&mut Ground)) {
 }
 
 /// Runs `test` with one OTP release, or says loudly that it is missing.
-pub(crate) fn with_one(name: &str, test: impl FnOnce(&mut Ground)) {
-    match Otp::chosen().and_then(|otp| Ground::of(&otp, PEER)) {
+pub(crate) fn with_one(name: &str, test: impl FnOnce(&mut Target)) {
+    match Otp::chosen().and_then(|otp| Target::of(&otp, PEER)) {
         Ok(mut ground) => test(&mut ground),
         Err(missing) => interop::skip(name, &missing),
     }
-}
-
-/// Sends the signal of this name to a process.
-pub(crate) fn signal(pid: u32, name: &str) {
-    let sent = Command::new("kill")
-        .args(["-s", name, &pid.to_string()])
-        .status();
-    assert!(sent.unwrap().success());
 }

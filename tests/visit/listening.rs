@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, ChildStdout};
 use std::time::{Duration, Instant};
 
-use crate::ground::{Ground, LIMIT, signal};
+use crate::visit::ground::{LIMIT, Target, signal};
 
 pub(crate) struct Listening {
     child: Child,
@@ -13,7 +13,7 @@ pub(crate) struct Listening {
 
 impl Listening {
     /// Starts the command, and waits until the node evaluates `listeners` to 1.
-    pub(crate) fn start(ground: &mut Ground, words: &[&str], listeners: &str) -> Listening {
+    pub(crate) fn start(ground: &mut Target, words: &[&str], listeners: &str) -> Listening {
         let mut child = ground.start(words);
         let stdout = BufReader::new(child.stdout.take().unwrap());
         ground.beam.wait_until(listeners, "1", LIMIT);

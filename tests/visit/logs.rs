@@ -2,12 +2,12 @@
 
 use serde_json::Value;
 
-use crate::ground::{Ground, LIMIT, PEER, with_each, with_one};
-use crate::listening::Listening;
+use crate::visit::ground::{LIMIT, PEER, Target, with_each, with_one};
+use crate::visit::listening::Listening;
 
 const HANDLERS: &str = "length(:logger.get_handler_ids() -- [:fixture])";
 
-fn logs(ground: &mut Ground, options: &[&str]) -> Listening {
+fn logs(ground: &mut Target, options: &[&str]) -> Listening {
     Listening::start(ground, &[&["logs", PEER], options].concat(), HANDLERS)
 }
 

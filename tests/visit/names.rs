@@ -6,7 +6,7 @@ use beamlink::runtime::{PeerAddress, Runtime, RuntimeSettings};
 use beamlink::{Cookie, NodeName};
 use interop::{BeamNode, BeamOptions, Otp};
 
-use crate::ground::{COOKIE, Ground, PEER, with_each};
+use crate::visit::ground::{COOKIE, PEER, Target, with_each};
 
 #[test]
 fn a_node_answers_to_other_names_of_its_host() {
@@ -59,7 +59,7 @@ fn a_node_answers_to_other_names_of_its_host() {
 #[test]
 fn a_node_is_reached_by_an_address_apart_from_its_name() {
     let name = "a_node_is_reached_by_an_address_apart_from_its_name";
-    match Otp::host().and_then(|otp| Ground::of(&otp, "app@c0ffee")) {
+    match Otp::host().and_then(|otp| Target::of(&otp, "app@c0ffee")) {
         Ok(ground) => {
             let listed = ground.command(&["names", "localhost", "--json"], "").stdout;
             let listed: serde_json::Value = serde_json::from_str(&listed).unwrap();
@@ -165,7 +165,7 @@ fn servers_by_global_and_via() {
 fn a_global_server_on_another_node() {
     let name = "a_global_server_on_another_node";
     let started = Otp::host().and_then(|otp| {
-        let ground = Ground::of(&otp, PEER)?;
+        let ground = Target::of(&otp, PEER)?;
         let other = BeamOptions::new(&otp, "other@localhost", COOKIE, ground.epmd.port());
         Ok((ground, BeamNode::start(other)?))
     });
@@ -198,7 +198,7 @@ fn a_global_server_on_another_node() {
 #[test]
 fn a_node_that_stops_before_it_answers() {
     let name = "a_node_that_stops_before_it_answers";
-    match Otp::host().and_then(|otp| Ground::of(&otp, PEER)) {
+    match Otp::host().and_then(|otp| Target::of(&otp, PEER)) {
         Ok(ground) => {
             let halt = ["rpc", PEER, "System.halt()"];
             ground.expect_failure(&halt, 18, &["connection lost before the answer"]);

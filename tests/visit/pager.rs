@@ -4,12 +4,12 @@ use std::io::Read;
 use std::process::{Child, ChildStdout};
 use std::time::{Duration, Instant};
 
-use crate::ground::{Ground, PEER};
+use crate::visit::ground::{PEER, Target};
 
 /// Longer than the node's `net_ticktime` of four seconds, after which it gives up a peer that does not tick.
 const UNREAD: Duration = Duration::from_secs(9);
 
-fn rpc(ground: &Ground, words: &[&str]) -> (Child, ChildStdout) {
+fn rpc(ground: &Target, words: &[&str]) -> (Child, ChildStdout) {
     let mut child = ground.start(&[&["rpc", PEER], words].concat());
     let stdout = child.stdout.take().unwrap();
     (child, stdout)
@@ -25,7 +25,7 @@ fn memory(child: &Child) -> u64 {
 
 /// Reads nothing for a while, then all, and returns what came, and how many visitors the node had just before. It has
 /// nothing to log: a connection that is silent for too long would be.
-fn unread_for_a_while(ground: &mut Ground, words: &[&str]) -> (String, String) {
+fn unread_for_a_while(ground: &mut Target, words: &[&str]) -> (String, String) {
     let (child, mut stdout) = rpc(ground, words);
     let begin = Instant::now();
     let mut greatest = 0;
@@ -47,7 +47,7 @@ fn unread_for_a_while(ground: &mut Ground, words: &[&str]) -> (String, String) {
 /// A process that prints waits for the reader: nothing piles up here, and the connection stays.
 #[test]
 fn who_prints_waits_for_who_reads() {
-    Ground::ticking("who_prints_waits_for_who_reads", |ground| {
+    Target::ticking("who_prints_waits_for_who_reads", |ground| {
         let words = ["for i <- 1..20_000, do: IO.puts(i); :done"];
         let (text, visitors) = unread_for_a_while(ground, &words);
         assert_eq!(visitors, "1", "the node has given the command up");
@@ -66,7 +66,7 @@ fn who_prints_waits_for_who_reads() {
 /// A long value, which is printed at the end.
 #[test]
 fn a_long_answer_waits_for_who_reads() {
-    Ground::ticking("a_long_answer_waits_for_who_reads", |ground| {
+    Target::ticking("a_long_answer_waits_for_who_reads", |ground| {
         let (text, _) = unread_for_a_while(ground, &["String.duplicate(\"x\", 2_000_000)"]);
         assert_eq!(text.len(), 2_000_003, "with its quotes");
     });

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use interop::{BeamNode, BeamOptions};
 use serde_json::{Value, json};
 
-use crate::ground::{COOKIE, Ground, LIMIT, PEER, with_each, with_one};
-use crate::listening::Listening;
+use crate::visit::ground::{COOKIE, LIMIT, PEER, Target, with_each, with_one};
+use crate::visit::listening::Listening;
 
 const LISTEN: &[&str] = &["pubsub", PEER, "MyApp.PubSub", "t"];
 const SUBSCRIBERS: &str = "length(Registry.lookup(MyApp.PubSub, \"t\"))";
 
-fn on_ground(name: &str, test: impl FnOnce(&mut Ground)) {
+fn on_ground(name: &str, test: impl FnOnce(&mut Target)) {
     with_one(name, |ground| {
         start_pubsub(&mut ground.beam);
         test(ground);
@@ -22,7 +22,7 @@ fn start_pubsub(beam: &mut BeamNode) {
     assert_eq!(beam.value("Fixture.PubSub.start(MyApp.PubSub, 2)"), ":ok");
 }
 
-fn listen(ground: &mut Ground, options: &[&str]) -> Listening {
+fn listen(ground: &mut Target, options: &[&str]) -> Listening {
     Listening::start(ground, &[LISTEN, options].concat(), SUBSCRIBERS)
 }
 
@@ -82,6 +82,7 @@ const FLOOD: &str = "text = String.duplicate(\"x\", 20_000); \
     1..2000 |> Task.async_stream(fn _ -> Fixture.PubSub.broadcast(MyApp.PubSub, \"t\", text) end, ordered: false) |> Stream.run()";
 
 #[test]
+#[ignore = "system, alone"]
 fn broadcasts_do_not_wait_for_a_command_that_does_not_read() {
     let name = "broadcasts_do_not_wait_for_a_command_that_does_not_read";
     on_ground(name, |ground| {
@@ -104,6 +105,7 @@ fn broadcasts_do_not_wait_for_a_command_that_does_not_read() {
 }
 
 #[test]
+#[ignore = "system, alone"]
 fn dropped_messages_are_counted() {
     on_ground("dropped_messages_are_counted", |ground| {
         let mut listening = listen(ground, &["--json"]);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::ground::{Ground, PEER, with_each};
+use crate::visit::ground::{PEER, Target, with_each};
 
 const LIMIT: Duration = Duration::from_secs(20);
 
@@ -63,7 +63,7 @@ fn code_ends_with_its_command() {
             }
             let mut child = ground.start(&["rpc", PEER, code]);
             ground.beam.wait_until(is_there, "true", LIMIT);
-            crate::ground::signal(child.id(), signal);
+            crate::visit::ground::signal(child.id(), signal);
             child.wait().unwrap();
             ground
                 .beam
@@ -168,13 +168,14 @@ fn dots_and_comments_at_the_end() {
 }
 
 /// The most memory that the node has had, in MiB.
-fn most_memory(ground: &mut Ground) -> usize {
+fn most_memory(ground: &mut Target) -> usize {
     let most = "[_, kib] = Regex.run(~r/VmHWM:\\s+(\\d+)/, File.read!(\"/proc/self/status\")); String.to_integer(kib) |> div(1024)";
     ground.beam.value(most).parse().unwrap()
 }
 
 /// The node's own text of these took it 1,300 MiB.
 #[test]
+#[ignore = "system"]
 fn a_large_value_costs_the_node_little() {
     with_each("a_large_value_costs_the_node_little", |ground| {
         let before = most_memory(ground);

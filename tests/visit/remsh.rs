@@ -1,8 +1,8 @@
 //! The same keys give the same text in `beamlink remote` and in `iex --remsh`.
 
-use crate::ground::{COOKIE, Ground, PEER};
-use crate::shell::ENDLESS;
-use crate::tmux::{Tmux, with_tmux};
+use crate::visit::ground::{COOKIE, PEER, Target};
+use crate::visit::shell::ENDLESS;
+use crate::visit::tmux::{Tmux, with_tmux};
 
 use Step::{Asks, Completes, Interrupts, Lines};
 
@@ -60,7 +60,7 @@ const STEPS: [Step; 40] = [
     Lines("1 + 1"),
 ];
 
-fn remsh(ground: &Ground) -> Tmux {
+fn remsh(ground: &Target) -> Tmux {
     let mut iex = ground.otp.command(None, "iex");
     iex.args(["--sname", "side@localhost", "--hidden", "--cookie", COOKIE]);
     iex.args([
@@ -133,6 +133,7 @@ fn transcript(tmux: &Tmux, interrupt: impl Fn(&Tmux)) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_shell_reads_as_in_iex_remsh() {
     with_tmux("a_shell_reads_as_in_iex_remsh", |ground| {
         let ours = transcript(&Tmux::beamlink(ground, &["remote", PEER]), |tmux| {

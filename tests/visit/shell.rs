@@ -1,13 +1,13 @@
 //! `beamlink remote`: shells on a node, in a pipe and in a terminal.
 
-use crate::ground::{Ground, PEER, with_one};
-use crate::tmux::{Tmux, with_tmux};
+use crate::visit::ground::{PEER, Target, with_one};
+use crate::visit::tmux::{Tmux, with_tmux};
 
 /// An expression that no evaluator leaves by itself.
 pub(crate) const ENDLESS: &str = "IO.puts(:begun); Enum.each(Stream.cycle([1]), & &1)";
 
 /// Runs `test`. Afterwards the node has the processes that it had before, and has logged nothing.
-fn leaving_nothing(ground: &mut Ground, test: impl FnOnce(&mut Ground)) {
+fn leaving_nothing(ground: &mut Target, test: impl FnOnce(&mut Target)) {
     ground.leaving_no_process(test);
     assert_eq!(ground.beam.log(), "[]");
 }
@@ -64,6 +64,7 @@ fn characters_are_read_from_as_many_lines_as_it_takes() {
 }
 
 #[test]
+#[ignore = "system, alone"]
 fn a_terminal_has_completion_and_interrupts() {
     with_tmux("a_terminal_has_completion_and_interrupts", |ground| {
         leaving_nothing(ground, |ground| {

@@ -3,9 +3,9 @@
 use std::io::Write;
 use std::process::Stdio;
 
-use crate::ground::{Ground, LIMIT, PEER, beamlink, signal};
-use crate::shell::ENDLESS;
-use crate::tmux::{Tmux, with_tmux};
+use crate::visit::ground::{LIMIT, PEER, Target, beamlink, signal};
+use crate::visit::shell::ENDLESS;
+use crate::visit::tmux::{Tmux, with_tmux};
 
 /// The flag of a shell, a line that is typed into it, and what the screen shows once it has taken effect.
 const STATES: [(Option<&str>, &str, &str); 8] = [
@@ -31,7 +31,7 @@ const STATES: [(Option<&str>, &str, &str); 8] = [
     ),
 ];
 
-const ENDINGS: [fn(&mut Ground, Tmux); 5] = [
+const ENDINGS: [fn(&mut Target, Tmux); 5] = [
     |_, tmux| {
         // Ctrl+D leaves at the prompt of the shell only.
         let screen = tmux.wait(|_| true);
@@ -58,7 +58,7 @@ fn signalled(tmux: &Tmux, name: &str) {
 }
 
 /// Ends a shell in each state in each way.
-fn all_endings(ground: &mut Ground) {
+fn all_endings(ground: &mut Target) {
     for end in ENDINGS {
         for (flag, line, shown) in STATES {
             let tmux = Tmux::beamlink(ground, &[&["remote", PEER], flag.as_slice()].concat());
@@ -71,6 +71,7 @@ fn all_endings(ground: &mut Ground) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_hundred_shells_leave_no_process_no_atom_and_no_log_line() {
     with_tmux(
         "a_hundred_shells_leave_no_process_no_atom_and_no_log_line",
@@ -101,8 +102,9 @@ fn a_hundred_shells_leave_no_process_no_atom_and_no_log_line() {
 
 /// The node gives up the connection after `net_ticktime`, and logs that, as for every peer.
 #[test]
+#[ignore = "system"]
 fn a_shell_ends_if_its_command_falls_silent() {
-    Ground::ticking("a_shell_ends_if_its_command_falls_silent", |ground| {
+    Target::ticking("a_shell_ends_if_its_command_falls_silent", |ground| {
         let mut command = beamlink(ground.epmd.port(), &["remote", PEER]);
         let mut silent = None;
         ground.leaving_no_process(|ground| {

@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use interop::Missing;
 
-use crate::ground::{Ground, LIMIT, beamlink, with_one};
+use crate::visit::ground::{LIMIT, Target, beamlink, with_one};
 
 /// Runs `test` with one OTP release, or says loudly that it or `tmux` is missing.
-pub(crate) fn with_tmux(name: &str, test: impl FnOnce(&mut Ground)) {
+pub(crate) fn with_tmux(name: &str, test: impl FnOnce(&mut Target)) {
     match Command::new("tmux").arg("-V").output() {
         Ok(_) => with_one(name, test),
         Err(error) => interop::skip(name, &Missing(format!("tmux: {error}"))),
@@ -22,7 +22,7 @@ pub(crate) struct Tmux {
 }
 
 impl Tmux {
-    pub(crate) fn beamlink(ground: &Ground, words: &[&str]) -> Tmux {
+    pub(crate) fn beamlink(ground: &Target, words: &[&str]) -> Tmux {
         Tmux::start(&beamlink(ground.epmd.port(), words))
     }
 

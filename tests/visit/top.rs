@@ -3,18 +3,18 @@
 use interop::{BeamNode, BeamOptions};
 use serde_json::Value;
 
-use crate::ground::{COOKIE, Ground, LIMIT, PEER, signal, with_each};
-use crate::tmux::{Tmux, with_tmux};
+use crate::visit::ground::{COOKIE, LIMIT, PEER, Target, signal, with_each};
+use crate::visit::tmux::{Tmux, with_tmux};
 
 const MONITOR: &str = ":erlang.system_monitor()";
 
-fn load(ground: &Ground) -> Value {
+fn load(ground: &Target) -> Value {
     let said = ground.command(&["top", PEER, "--json", "--delay", "500ms"], "");
     assert_eq!(said.status, Some(0), "{said:?}");
     serde_json::from_str::<Value>(&said.stdout).unwrap()["value"].take()
 }
 
-fn spawn(ground: &mut Ground, name: &str, body: &str) {
+fn spawn(ground: &mut Target, name: &str, body: &str) {
     ground.beam.value(&format!(
         "Process.register(spawn(fn -> {body} end), {name})"
     ));
@@ -59,6 +59,7 @@ fn the_greatest_of_many_processes_are_found() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_full_connection_is_shown_with_the_processes_that_wait_for_it() {
     with_tmux(
         "a_full_connection_is_shown_with_the_processes_that_wait_for_it",
@@ -92,6 +93,7 @@ fn a_full_connection_is_shown_with_the_processes_that_wait_for_it() {
 }
 
 #[test]
+#[ignore = "system"]
 fn the_system_monitor_stays_with_its_owner() {
     with_tmux("the_system_monitor_stays_with_its_owner", |ground| {
         spawn(ground, ":owner", "Process.sleep(:infinity)");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use beamlink::Cookie;
 use beamlink::runtime::{PeerAddress, Runtime, RuntimeSettings};
 
-use crate::ground::{COOKIE, Ground, PEER, with_each};
+use crate::visit::ground::{COOKIE, PEER, Target, with_each};
 
 /// Each of them once; the node may load code for it.
 const ROUND: &[&[&str]] = &[
@@ -22,11 +22,12 @@ const ROUND: &[&[&str]] = &[
 ];
 
 #[test]
+#[ignore = "long"]
 fn a_thousand_commands_burn_no_atom_and_are_no_nodeup() {
     with_each(
         "a_thousand_commands_burn_no_atom_and_are_no_nodeup",
         |ground| {
-            let round = |ground: &Ground| {
+            let round = |ground: &Target| {
                 for words in ROUND {
                     let said = ground.command(words, "");
                     assert_eq!(said.status, Some(0), "{words:?}: {said:?}");
@@ -120,7 +121,7 @@ fn a_visit_leaves_the_names_of_others_alone() {
             })
         };
         let ask = ["apply", PEER, "-a", "erlang nodes [hidden]", "-o", "json"];
-        let names = |ground: &Ground| -> Vec<String> {
+        let names = |ground: &Target| -> Vec<String> {
             let said = ground.command(&ask, "");
             assert_eq!(said.status, Some(0), "{said:?}");
             serde_json::from_str(&said.stdout).unwrap()

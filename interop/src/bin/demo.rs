@@ -1,4 +1,4 @@
-//! The program of `scripts/demo`: three Elixir nodes that find each other by libcluster's Gossip, and a Rust node in the
+//! The program of `scripts/demo`: three Elixir nodes that find each other by Gossip, and a Rust node in the
 //! `Node.list()` of each. Everything happens on loopback and ends with the demo.
 
 use std::process::ExitCode;
@@ -45,7 +45,6 @@ fn beamlink<'a>(binary: &str, name: &str, epmd_port: u16, gossip_port: u16) -> B
 fn among_elixir(binary: &str, otp: &Otp) -> Result<(), Missing> {
     let (epmd_port, gossip_port) = (interop::tcp(), interop::udp());
     let _epmd = Epmd::start(epmd_port, None)?;
-    println!("Three Elixir nodes, found by libcluster's Gossip (encrypted):");
     let options = (0..3).map(|number| {
         BeamOptions::new(
             otp,
@@ -60,6 +59,8 @@ fn among_elixir(binary: &str, otp: &Otp) -> Result<(), Missing> {
         .env("FIXTURE_MULTICAST_IF", "127.0.0.1")
     });
     let mut nodes = BeamNode::start_all(options.collect())?;
+    let library = interop::gossip_library(&mut nodes[0]);
+    println!("Three Elixir nodes, found by encrypted Gossip ({library}):");
     for node in &mut nodes {
         node.wait_until("length(Node.list())", "2", LIMIT);
     }

@@ -20,7 +20,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use beamlink_wire::lock::Lock;
-use interop::{Comparison, Guest, Missing, Otp, Outcome, Scenario, scenarios};
+use interop::{Comparison, Guest, Otp, Outcome, Scenario, scenarios};
 
 /// Each column: its name, and the releases of its nodes.
 const COLUMNS: [(&str, &[&str]); 4] = [
@@ -161,7 +161,7 @@ fn run_told(scenarios: &[Scenario], cells: &Cells, took: Duration) -> String {
     let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let releases = ["host", "trixie", "sid"]
         .iter()
-        .filter_map(|suite| otp(suite).ok());
+        .filter_map(|suite| Otp::named(suite).ok());
     let releases: Vec<String> = releases.map(|otp| otp.version()).collect();
     let (possible, ran) = (possible(scenarios), cells.len());
     let kept = if possible > ran {
@@ -249,16 +249,9 @@ fn run(scenarios: &[Scenario], binary: &Path) -> Cells {
 }
 
 fn cell(scenario: &Scenario, releases: &[&str], binary: &Path) -> Cell {
-    let otps: Result<Vec<Otp>, _> = releases.iter().map(|suite| otp(suite)).collect();
+    let otps: Result<Vec<Otp>, _> = releases.iter().map(|suite| Otp::named(suite)).collect();
     let run = otps.and_then(|otps| scenario.compare(&otps, Guest::Beamlink(binary)));
     run.map_err(|missing| missing.to_string())
-}
-
-fn otp(suite: &str) -> Result<Otp, Missing> {
-    match suite {
-        "host" => Otp::host(),
-        suite => Otp::of(suite),
-    }
 }
 
 /// A line of the text below the table, which speaks of a scenario in a column.

@@ -119,7 +119,7 @@ impl<'a> Ground<'a> {
             links: BTreeMap::new(),
             epmds: epmds.collect::<Result<BTreeMap<usize, Epmd>, Missing>>()?,
             stale: Vec::new(),
-            hosts_table: hosts[0].hosts()?,
+            hosts_table: hosts[0].hosts(),
             hosts,
             _bridge: bridge,
             guest,
@@ -191,13 +191,13 @@ impl<'a> Ground<'a> {
             }
             Step::Unplugged(all) => {
                 for who in all {
-                    self.hosts[self.at(*who)].link_down()?;
+                    self.hosts[self.at(*who)].link_down();
                     self.away.push(*who);
                 }
             }
             Step::Plugged(all) => {
                 for who in all {
-                    self.hosts[self.at(*who)].link_up()?;
+                    self.hosts[self.at(*who)].link_up();
                     self.returns(*who);
                 }
             }
@@ -225,11 +225,11 @@ impl<'a> Ground<'a> {
                 let kept = self.hosts_table.lines();
                 let kept = kept.filter(|line| !line.ends_with(&format!(" {forgotten}")));
                 let kept: String = kept.map(|line| format!("{line}\n")).collect();
-                self.hosts[self.at(*one)].set_hosts(&kept)?;
+                self.hosts[self.at(*one)].set_hosts(&kept);
             }
             Step::Remembered => {
                 for host in &self.hosts {
-                    host.set_hosts(&self.hosts_table)?;
+                    host.set_hosts(&self.hosts_table);
                 }
             }
             Step::EpmdKilled(who) => {
@@ -342,7 +342,7 @@ impl<'a> Ground<'a> {
             self.hosts[at].host().to_owned(),
         );
         let new = format!("172.20.7.{}", at + 2);
-        self.hosts[at].readdress(&new)?;
+        self.hosts[at].readdress(&new);
         let (before, after) = (format!("{old} {host}\n"), format!("{new} {host}\n"));
         self.hosts_table = self.hosts_table.replace(&before, &after);
         self.happens(&Step::Remembered)

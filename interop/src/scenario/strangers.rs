@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::beam::BeamNode;
 use crate::net::Namespace;
-use crate::skip::Missing;
+use crate::skip::{Missing, broken};
 
 /// The gossip port of libcluster.
 const GOSSIP_PORT: u16 = 45_892;
@@ -70,7 +70,7 @@ pub(super) fn flood(
     packets: &[Vec<u8>],
     time: Duration,
 ) -> Result<usize, Missing> {
-    let failed = |error: std::io::Error| Missing(format!("the forger: {error}"));
+    let failed = |error: std::io::Error| -> Missing { broken("the forger", error) };
     host.inside(|| {
         let socket = UdpSocket::bind(("0.0.0.0", 0)).map_err(failed)?;
         let begin = Instant::now();
@@ -100,7 +100,8 @@ pub(super) struct Door {
 
 impl Door {
     pub(super) fn open(host: &Namespace, port: u16) -> Result<Door, Missing> {
-        let failed = |error: std::io::Error| Missing(format!("port {port}: {error}"));
+        let failed =
+            |error: std::io::Error| -> Missing { broken(format_args!("port {port}"), error) };
         let listener = host.inside(|| {
             let listener = TcpListener::bind(("0.0.0.0", port))?;
             listener.set_nonblocking(true)?;
@@ -143,7 +144,7 @@ impl Drop for Door {
 
 /// Registers the names of [`Names::Stale`] with the EPMD of `host`, until the returned streams are dropped.
 pub(super) fn register_stale(host: &Namespace, epmd_port: u16) -> Result<Vec<TcpStream>, Missing> {
-    let failed = |error: std::io::Error| Missing(format!("stale names: {error}"));
+    let failed = |error: std::io::Error| -> Missing { broken("stale names", error) };
     let registered = host.inside(|| {
         let mut streams = Vec::new();
         for number in 0..PACKETS {

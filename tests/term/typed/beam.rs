@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use super::bytes;
 use super::property::{all, user};
 use super::types::{All, Event, Flat, FlatAtoms, Message, Point, User};
-use crate::beam::{op, tell};
+use crate::term::beam::{op, tell};
 
 /// `value` is what Elixir makes of `elixir`, by Elixir's own `===`, and what Elixir writes is read as `value`. Without a
 /// BEAM nothing is checked.

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::types::{All, Message, Point, Untagged, User};
 use super::{bytes, there_and_back};
-use crate::strategy::{any_term, atom_value, identifier};
+use crate::term::strategy::{any_term, atom_value, identifier};
 
 fn finite() -> impl Strategy<Value = f64> {
     any::<f64>().prop_map(|value| if value.is_finite() { value } else { 0.5 })
@@ -160,6 +160,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "system"]
     fn other_terms_and_damaged_bytes_do_no_harm(
         term in any_term(), all in all(), flips in vec((any::<prop::sample::Index>(), 0u8..8), 0..3)
     ) {

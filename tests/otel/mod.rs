@@ -1,23 +1,21 @@
 //! `join --otlp` towards a collector that this test is, with real nodes.
 
 mod collector;
-#[path = "../beam/ground.rs"]
-mod ground;
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use interop::{Beamlink, BeamlinkOptions};
+use interop::{Beamlink, BeamlinkOptions, Otp};
 use opentelemetry_proto::tonic::metrics::v1::metric::Data;
 use opentelemetry_proto::tonic::trace::v1::status::StatusCode;
 
-use collector::{Behaviour, Collector, text};
-use ground::{
-    COOKIE, ENCRYPTED, Ground, LIMIT, LONG_LIMIT, SECRET, is_event, lists, logged_nothing,
-    on_ground, ready,
+use crate::harness::{
+    COOKIE, ENCRYPTED, LIMIT, LONG_LIMIT, Loopback, Network, SECRET, is_event, lists,
+    logged_nothing, on_ground, ready,
 };
+use collector::{Behaviour, Collector, text};
 
 const TOKEN: &str = "t0psecret-token";
 /// Twice a second of last words, ten times over.
@@ -34,9 +32,10 @@ fn quick(options: BeamlinkOptions<'_>) -> BeamlinkOptions<'_> {
 }
 
 #[test]
+#[ignore = "system"]
 fn metrics_and_spans_reach_a_collector() {
     let name = "metrics_and_spans_reach_a_collector";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let collector = Collector::start(host, Behaviour::Answers);
         let mut nodes = ground.cluster(2, ENCRYPTED);
@@ -117,6 +116,29 @@ fn metrics_and_spans_reach_a_collector() {
     });
 }
 
+#[test]
+fn a_call_from_a_beam_reaches_a_collector_on_loopback() {
+    let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LONG_LIMIT));
+    on_ground("a collector on loopback", host, |host| {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let collector = Collector::at(listener, Behaviour::Answers);
+        let mut nodes = host.beams(&["app"]);
+        let guest = "zz_maint_beamlink@localhost";
+        let options = quick(BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink")))
+            .env("RELEASE_COOKIE", COOKIE)
+            .env("ERL_EPMD_PORT", &host.epmd.port().to_string())
+            .args(&["--name", guest, "--no-gossip", "--peer", "app@localhost"])
+            .args(&["--otlp", &collector.url()]);
+        let _beamlink = Beamlink::start(options);
+        lists(&mut nodes[0], guest, LONG_LIMIT);
+        nodes[0].value(&format!(":rpc.call(:{guest}, :erlang, :node, [])"));
+        collector.wait_span(LONG_LIMIT, |span| span.name == "erlang:node/0");
+        collector.wait_metrics(LONG_LIMIT, |all| {
+            all.whole("beamlink_peers", &[]) == Some(1)
+        });
+    });
+}
+
 /// Names of the metrics at `/metrics`.
 fn scraped_names(host: &interop::Namespace) -> BTreeSet<String> {
     let stream = host.inside(|| TcpStream::connect("127.0.0.1:4000"));
@@ -130,9 +152,8 @@ fn scraped_names(host: &interop::Namespace) -> BTreeSet<String> {
 
 /// Asks it to leave, and waits until it has: within [`LEAVING`].
 fn beamlink_left(beamlink: &Beamlink) -> bool {
-    let pid = beamlink.os_pid().to_string();
-    let killed = std::process::Command::new("kill").arg(&pid).status();
-    assert!(killed.unwrap().success());
+    let pid = beamlink.os_pid();
+    interop::signal(pid, "TERM");
     let begin = Instant::now();
     let running = || {
         let state = std::fs::read_to_string(format!("/proc/{pid}/stat"));
@@ -149,7 +170,7 @@ fn beamlink_left(beamlink: &Beamlink) -> bool {
 }
 
 /// `Node.list()` of real nodes stays whole, calls are answered, and leaving ends in time.
-fn a_collector_harms_nobody(ground: &Ground, collector: &str, complaint: &str) {
+fn a_collector_harms_nobody(ground: &Network, collector: &str, complaint: &str) {
     let mut nodes = ground.cluster(2, ENCRYPTED);
     let options = quick(ENCRYPTED.of_beamlink(ground.beamlink(0)));
     let beamlink = ready(options.args(&["--otlp", collector, "--net-ticktime", "4"]));
@@ -188,26 +209,29 @@ fn a_collector_harms_nobody(ground: &Ground, collector: &str, complaint: &str) {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_dead_collector_harms_nobody() {
     let name = "a_dead_collector_harms_nobody";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         a_collector_harms_nobody(&ground, "http://127.0.0.1:4318", "cannot be reached");
     });
 }
 
 #[test]
+#[ignore = "system"]
 fn a_collector_that_never_answers_harms_nobody() {
     let name = "a_collector_that_never_answers_harms_nobody";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let collector = Collector::start(&ground.hosts[0], Behaviour::Silent);
         a_collector_harms_nobody(&ground, &collector.url(), "did not answer within");
     });
 }
 
 #[test]
+#[ignore = "system"]
 fn a_collector_that_comes_back_is_used_again() {
     let name = "a_collector_that_comes_back_is_used_again";
-    on_ground(name, Ground::new(&["node0"]), |ground| {
+    on_ground(name, Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let collector = Collector::start(host, Behaviour::Refuses);
         let options = quick(ground.beamlink(0));

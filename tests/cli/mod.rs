@@ -1,11 +1,14 @@
 //! The built command from outside: statuses, and what goes to stdout and to stderr.
 
+// nix has `ptsname_r` on Linux only.
+#[cfg(target_os = "linux")]
 mod colours;
 mod config;
 mod epmd;
 mod files;
 mod http;
 mod join;
+#[cfg(target_os = "linux")]
 mod top;
 mod unwritten;
 mod visit;

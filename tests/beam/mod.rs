@@ -2,10 +2,11 @@
 
 mod citizen;
 mod exesdb;
-mod ground;
 mod guests;
 mod join;
 mod libraries;
+mod loopback;
+#[cfg(feature = "jemalloc")]
 mod memory;
 mod pg;
 mod refusals;

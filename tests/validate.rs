@@ -2,43 +2,25 @@
 
 use std::io::{Read, Write};
 use std::net::TcpListener;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
-use interop::{BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Bridge, Missing, Namespace, Otp};
+use interop::{BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Namespace, Otp};
 use serde_json::{Value, json};
 
-const COOKIE: &str = "reg_greenhouse_clique";
+use crate::harness::{COOKIE, Network, on_ground};
+
 const LIMIT: Duration = Duration::from_secs(50);
 
-struct Ground {
-    hosts: Vec<Namespace>,
-    otp: Otp,
-    // Dropped after the hosts that are connected to it.
-    _bridge: Bridge,
-}
-
-impl Ground {
-    fn new(otp: Otp, hosts: &[&str]) -> Result<Ground, Missing> {
-        let (bridge, hosts) = Bridge::new(hosts)?;
-        Ok(Ground {
-            hosts,
-            otp,
-            _bridge: bridge,
-        })
-    }
-
-    fn beam(&self, at: usize) -> BeamOptions<'_> {
-        let host = &self.hosts[at];
-        let name = format!("ex_esdb{at}@{}", host.host());
-        BeamOptions::new(&self.otp, &name, COOKIE, 4369).on(host)
+impl Network {
+    fn member(&self, at: usize) -> BeamOptions<'_> {
+        self.named(&format!("ex_esdb{at}@{}", self.hosts[at].host()), at)
     }
 
     fn validate(&self, words: &[&str]) -> Output {
-        let mut command: Command = self.hosts[0].command(env!("CARGO_BIN_EXE_beamlink"));
-        command.arg("validate").args(words);
-        command.env_remove("HOME").env("RELEASE_COOKIE", COOKIE);
+        let mut command = self.command(0, &["validate"]);
+        command.args(words).env("RELEASE_COOKIE", COOKIE);
         command.env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255");
         command.output().unwrap()
     }
@@ -56,11 +38,8 @@ impl Ground {
     }
 }
 
-fn on(name: &str, hosts: &[&str], test: impl FnOnce(Ground)) {
-    match Otp::host().and_then(|otp| Ground::new(otp, hosts)) {
-        Ok(ground) => test(ground),
-        Err(missing) => interop::skip(name, &missing),
-    }
+fn on(name: &str, hosts: &[&str], test: impl FnOnce(Network)) {
+    on_ground(name, Network::without_epmd(hosts), test);
 }
 
 const PASSED: &str = "passed";
@@ -82,6 +61,7 @@ fn serve(host: &Namespace, status: &'static AtomicU16) {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
     on(
         "a_cluster_that_is_complete",
@@ -89,7 +69,7 @@ fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
         |ground| {
             let gossips = |at| {
                 ground
-                    .beam(at)
+                    .member(at)
                     .env("FIXTURE_GOSSIP", "on")
                     .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255")
             };
@@ -170,10 +150,11 @@ fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
 }
 
 #[test]
+#[ignore = "system"]
 fn a_store_has_one_leader() {
     on("a_store_has_one_leader", &["n0", "n1", "n2"], |ground| {
         let store = |at| {
-            let mut options = ground.beam(at);
+            let mut options = ground.member(at);
             // The fixture takes for members those whose names begin so.
             options.name = format!("ex_esdb@n{at}");
             options
@@ -208,10 +189,11 @@ fn a_store_has_one_leader() {
 }
 
 #[test]
+#[ignore = "system"]
 fn an_edge_that_is_cut_is_named() {
     on("an_edge_that_is_cut", &["n0", "n1", "n2"], |ground| {
         // Without gossip nobody mends it, and without connect_all nobody else does.
-        let apart = |at| ground.beam(at).erl("-connect_all false");
+        let apart = |at| ground.member(at).erl("-connect_all false");
         let mut nodes = BeamNode::start_all((0..3).map(apart).collect()).unwrap();
         for (from, to) in [(0, "ex_esdb1@n1"), (0, "ex_esdb2@n2")] {
             let connect = format!("Node.connect(:{to})");
@@ -234,29 +216,31 @@ fn an_edge_that_is_cut_is_named() {
 /// What is at hand beside the members and is none: a citizen that gossips, a hidden BEAM such as a remote shell, and a node of
 /// another cluster that is heard here.
 #[test]
+#[ignore = "system"]
 fn guests_are_no_members() {
     on("guests_are_no_members", &["n0", "n1"], guests);
 }
 
 #[test]
+#[ignore = "long"]
 fn the_same_with_other_releases_of_otp() {
     for suite in ["trixie", "sid"] {
-        match Otp::of(suite).and_then(|otp| Ground::new(otp, &["n0", "n1"])) {
+        match Otp::of(suite).and_then(|otp| Network::of(otp, &["n0", "n1"])) {
             Ok(ground) => guests(ground),
             Err(missing) => interop::skip("the_same_with_other_releases_of_otp", &missing),
         }
     }
 }
 
-fn guests(ground: Ground) {
+fn guests(ground: Network) {
     let gossips = |at| {
         ground
-            .beam(at)
+            .member(at)
             .env("FIXTURE_GOSSIP", "on")
             .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255")
     };
     let mut nodes = BeamNode::start_all(vec![gossips(0), gossips(1)]).unwrap();
-    let mut shell = ground.beam(1).erl("-hidden");
+    let mut shell = ground.member(1).erl("-hidden");
     shell.name = "shell@n1".to_owned();
     let _shell = BeamNode::start(shell).unwrap();
     let mut stranger = gossips(1);

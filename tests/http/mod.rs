@@ -2,8 +2,6 @@
 
 mod browser;
 mod client;
-#[path = "../beam/ground.rs"]
-mod ground;
 mod health;
 mod page;
 mod past;

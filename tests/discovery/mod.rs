@@ -4,5 +4,6 @@ mod dns;
 mod ground;
 mod hosts;
 mod kubernetes;
+mod loopback;
 mod reckon;
 mod static_binary;

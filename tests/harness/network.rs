@@ -1,5 +1,6 @@
-//! The ground that the tests stand on: hosts on a bridge, an EPMD, Elixir nodes with gossip, and beamlink.
+//! Hosts in network namespaces on a bridge, with EPMDs, Elixir nodes and beamlink. Needs root.
 
+use std::process::Command;
 use std::time::Duration;
 
 use interop::{
@@ -56,41 +57,68 @@ impl Gossip {
     }
 }
 
-/// One host with an EPMD.
-pub(crate) struct Ground {
-    // Dropped before the hosts that it runs on.
-    pub(crate) epmd: Option<Epmd>,
+/// Hosts on a bridge.
+pub(crate) struct Network {
+    /// The EPMDs of the first hosts. They are dropped before the hosts that they run on.
+    pub(crate) epmds: Vec<Option<Epmd>>,
     pub(crate) hosts: Vec<Namespace>,
     pub(crate) otp: Otp,
     _bridge: Bridge,
 }
 
-impl Ground {
+impl Network {
     /// Hosts of these names; the first has a real EPMD.
-    pub(crate) fn new(hosts: &[&str]) -> Result<Ground, Missing> {
-        let mut ground = Ground::without_epmd(hosts)?;
-        ground.epmd = Some(Epmd::start(EPMD_PORT, Some(&ground.hosts[0]))?);
-        Ok(ground)
+    pub(crate) fn new(hosts: &[&str]) -> Result<Network, Missing> {
+        Network::without_epmd(hosts)?.with_epmds(1)
     }
 
-    pub(crate) fn without_epmd(hosts: &[&str]) -> Result<Ground, Missing> {
-        let otp = Otp::host()?;
-        let (bridge, hosts) = Bridge::new(hosts)?;
-        Ok(Ground {
-            epmd: None,
+    pub(crate) fn without_epmd(hosts: &[&str]) -> Result<Network, Missing> {
+        Network::of(Otp::host()?, hosts)
+    }
+
+    /// Creates hosts without EPMDs, whose BEAMs run `otp`.
+    pub(crate) fn of(otp: Otp, hosts: &[&str]) -> Result<Network, Missing> {
+        Ok(Network::on(otp, Bridge::new(hosts)?))
+    }
+
+    /// Takes over a bridge and its hosts.
+    pub(crate) fn on(otp: Otp, (bridge, hosts): (Bridge, Vec<Namespace>)) -> Network {
+        Network {
+            epmds: Vec::new(),
             hosts,
             otp,
             _bridge: bridge,
-        })
+        }
+    }
+
+    /// Starts an EPMD on each of the first `count` hosts.
+    pub(crate) fn with_epmds(mut self, count: usize) -> Result<Network, Missing> {
+        for host in &self.hosts[..count] {
+            self.epmds.push(Some(Epmd::start(EPMD_PORT, Some(host))?));
+        }
+        Ok(self)
+    }
+
+    pub(crate) fn address(&self, at: usize) -> &str {
+        self.hosts[at].address()
+    }
+
+    /// Returns the options of a node with this full name on the host `at`.
+    pub(crate) fn named(&self, name: &str, at: usize) -> BeamOptions<'_> {
+        BeamOptions::new(&self.otp, name, COOKIE, EPMD_PORT).on(&self.hosts[at])
     }
 
     /// A node `name` on the host `at`.
     pub(crate) fn beam(&self, name: &str, at: usize) -> BeamOptions<'_> {
-        let host = &self.hosts[at];
-        let name = format!("{name}@{}", host.host());
-        BeamOptions::new(&self.otp, &name, COOKIE, EPMD_PORT)
-            .on(host)
-            .net_ticktime(4)
+        let name = format!("{name}@{}", self.hosts[at].host());
+        self.named(&name, at).net_ticktime(4)
+    }
+
+    /// Returns `beamlink` with these arguments on the host `at`, without a cookie.
+    pub(crate) fn command(&self, at: usize, arguments: &[&str]) -> Command {
+        let mut command = self.hosts[at].command(env!("CARGO_BIN_EXE_beamlink"));
+        command.args(arguments).env_remove("HOME");
+        command
     }
 
     /// `count` nodes with gossip on the first host.
@@ -147,12 +175,4 @@ pub(crate) fn ready(options: BeamlinkOptions<'_>) -> Beamlink {
     let beamlink = Beamlink::start(options);
     beamlink.wait_event(LIMIT, |event| is_event(event, "ready"));
     beamlink
-}
-
-/// Runs the test, or says that it is skipped, and why.
-pub(crate) fn on_ground(name: &str, ground: Result<Ground, Missing>, test: impl FnOnce(Ground)) {
-    match ground {
-        Ok(ground) => test(ground),
-        Err(missing) => interop::skip(name, &missing),
-    }
 }
