@@ -1,5 +1,8 @@
 //! Makes a release, installs each of its files where there is neither Rust nor Erlang, and joins a cluster from there.
 
+// The packages and their network namespaces are for Linux.
+#![cfg(target_os = "linux")]
+
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
