@@ -62,7 +62,7 @@ impl GenServer for Ledger {
 }
 
 #[test]
-#[ignore = "system"]
+#[ignore = "long"]
 fn a_hundred_thousand_calls_of_elixir_processes_are_answered_in_order() {
     with_each("a_hundred_thousand_calls_of_elixir", |ground| {
         let book = Arc::new(Mutex::new(Book::default()));
@@ -84,7 +84,7 @@ fn a_hundred_thousand_calls_of_elixir_processes_are_answered_in_order() {
 }
 
 #[test]
-#[ignore = "system"]
+#[ignore = "long"]
 fn a_hundred_thousand_calls_of_rust_processes_are_answered_in_order() {
     with_each("a_hundred_thousand_calls_of_rust", |ground| {
         let begin = Instant::now();

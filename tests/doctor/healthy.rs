@@ -15,7 +15,7 @@ const ROUNDS: usize = 3;
 const MORE_ROUNDS: usize = 9;
 
 #[test]
-#[ignore = "system"]
+#[ignore = "system, alone"]
 fn nothing_is_found_in_a_sound_cluster_and_nothing_is_left_there() {
     let name = "nothing_is_found_in_a_sound_cluster_and_nothing_is_left_there";
     on_cluster(name, |mut cluster| {
