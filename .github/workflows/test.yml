@@ -22,11 +22,7 @@ env:
 
 jobs:
   first-tier:
-    strategy:
-      fail-fast: false
-      matrix:
-        system: [ubuntu-24.04, macos-15]
-    runs-on: ${{ matrix.system }}
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
@@ -36,6 +32,7 @@ jobs:
           otp-version: "27"
           elixir-version: "1.18"
       - run: ./scripts/test
+      - run: rustup target add aarch64-apple-darwin && ./scripts/check-macos
 
   # The higher tiers need Debian's packages, and root for namespaces. The third one runs weekly,
   # and for pull requests with the label "all tests".
@@ -58,4 +55,4 @@ jobs:
       - if: >-
           github.event_name == 'schedule'
           || contains(github.event.pull_request.labels.*.name, 'all tests')
-        run: ./scripts/test --all
+        run: ./scripts/install-test-tools --all && ./scripts/test --all

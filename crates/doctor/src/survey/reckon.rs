@@ -125,6 +125,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "system"]
     fn a_host_is_heard() {
         if let Err(missing) = hears_a_host() {
             skip("a_host_is_heard", &missing);

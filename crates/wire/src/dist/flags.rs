@@ -196,6 +196,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "system"]
     fn the_table_is_that_of_dist_hrl() {
         let Some(header) = dist_hrl() else {
             let missing = interop::Missing("no erlang-dev".to_owned());

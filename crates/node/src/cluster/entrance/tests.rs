@@ -201,6 +201,7 @@ async fn a_peer_that_refuses_the_scout_for_its_cookie_may_take_the_node() {
 type Start = fn(&str, &str, u16) -> Result<ForeignNode, Missing>;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "system"]
 async fn nodes_of_c_and_java_are_not_asked() {
     let name = "nodes_of_c_and_java_are_not_asked";
     for start in [ForeignNode::in_c as Start, ForeignNode::in_java as Start] {
