@@ -6,8 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Circles that are allowed: the folder, and the modules in it that import each other. These are servers that call each other.
-const KNOWN: &[(&str, &[&str])] = &[("otp", &["erpc", "gen_server", "logger", "user"])];
+/// Circles that are allowed: the folder, and the modules in it that import each other.
+const KNOWN: &[(&str, &[&str])] = &[
+    // Servers that call each other.
+    ("otp", &["erpc", "gen_server", "logger", "user"]),
+    // A static program resolves names by the DNS client in `discovery`.
+    ("", &["discovery", "http_client", "resolve"]),
+];
 
 /// The names from the root of the crate to a module.
 type Module = Vec<String>;
