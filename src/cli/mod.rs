@@ -14,6 +14,7 @@ mod gossip;
 mod health;
 mod http_get;
 mod join;
+mod limits;
 mod log;
 mod logs;
 mod names;

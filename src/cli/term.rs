@@ -5,9 +5,8 @@ use clap::{Subcommand, ValueEnum};
 use data_encoding::{BASE64, HEXLOWER, HEXLOWER_PERMISSIVE};
 
 use super::exit::Exit;
-use super::settings::stdin;
 use super::visit::{Failure, Format, tell, words};
-use super::{console, foreign};
+use super::{console, foreign, limits};
 
 /// Encode terms as Erlang's External Term Format, and decode them
 #[derive(clap::Args)]
@@ -42,9 +41,6 @@ enum Direction {
         output: Format,
     },
 }
-
-/// What a compressed term may expand to. The bytes are the user's own, so this is more than a peer may ask for.
-const INFLATED: usize = 1 << 30;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Bytes {
@@ -113,7 +109,8 @@ pub(crate) fn run(args: &TermArgs) -> Exit {
 fn input(given: Option<&str>) -> Result<Vec<u8>, Failure> {
     match given {
         Some(given) if given != "-" => Ok(given.as_bytes().to_vec()),
-        _ => stdin().map_err(|error| Failure::usage(format!("stdin: {error}"))),
+        _ => limits::read_all(std::io::stdin().lock())
+            .map_err(|error| Failure::usage(format!("stdin: {error}"))),
     }
 }
 
@@ -131,7 +128,9 @@ fn encode(given: Option<&str>, erlang: bool, to: Bytes) -> Result<Vec<u8>, Failu
 fn decoded(given: Option<&str>, from: Bytes, output: Format) -> Result<Vec<u8>, Failure> {
     let bytes = from.read(input(given)?)?;
     let mut decoder = Decoder::new(bytes.into());
-    let term = decoder.versioned_up_to(INFLATED).map_err(Failure::usage)?;
+    let term = decoder
+        .versioned_up_to(limits::inflated())
+        .map_err(Failure::usage)?;
     if !decoder.remaining().is_empty() {
         let at = decoder.position();
         return Err(Failure::usage(format!("{}, at byte {at}", Fault::Trailing)));

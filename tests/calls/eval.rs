@@ -79,20 +79,16 @@ fn a_beam_evaluates_what_we_send_it() {
             .unwrap();
         assert_eq!(*printed.lock().unwrap(), "[1,2]\n");
         // The forms that we send are what the parser makes of their source.
-        for (source, forms) in [
-            (
-                include_str!("../../crates/node/src/otp/eval/elixir.erl"),
-                include_bytes!("../../crates/node/src/otp/eval/elixir.etf").as_slice(),
-            ),
-            (
-                include_str!("../../crates/node/src/otp/erpc/attended/run.erl"),
-                include_bytes!("../../crates/node/src/otp/erpc/attended/run.etf").as_slice(),
-            ),
-            (
-                include_str!("../../crates/node/src/otp/erpc/attended/watch.erl"),
-                include_bytes!("../../crates/node/src/otp/erpc/attended/watch.etf").as_slice(),
-            ),
+        for name in [
+            "eval/elixir",
+            "erpc/guarded/worker",
+            "erpc/guarded/guard",
+            "job/script",
+            "logger/text",
         ] {
+            let path = format!("{}/crates/node/src/otp/{name}", env!("CARGO_MANIFEST_DIR"));
+            let source = &std::fs::read_to_string(format!("{path}.erl")).unwrap();
+            let forms = std::fs::read(format!("{path}.etf")).unwrap();
             let parsed = format!(
                 "{{ok, Tokens, _}} = erl_scan:string({}), {{ok, Forms}} = erl_parse:parse_exprs(Tokens),
                  [erl_parse:map_anno(fun(_) -> 0 end, Form) || Form <- Forms]",

@@ -5,7 +5,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
 pub(crate) use interop::signal;
-use interop::{BeamNode, Missing, Otp};
+use interop::{BeamNode, BeamOptions, Missing, Otp};
 
 use crate::harness::{Loopback, extends};
 
@@ -26,8 +26,16 @@ impl Target {
     }
 
     fn with_ticktime(otp: &Otp, name: &str, seconds: u32) -> Result<Target, Missing> {
+        Target::with(otp, name, |options| options.net_ticktime(seconds))
+    }
+
+    pub(crate) fn with(
+        otp: &Otp,
+        name: &str,
+        change: impl FnOnce(BeamOptions<'static>) -> BeamOptions<'static>,
+    ) -> Result<Target, Missing> {
         let host = Loopback::new(otp, COOKIE, LIMIT)?;
-        let beam = BeamNode::start(host.beam_options(name).net_ticktime(seconds))?;
+        let beam = BeamNode::start(change(host.beam_options(name)))?;
         Ok(Target { beam, host })
     }
 
@@ -120,7 +128,7 @@ pub(crate) struct Said {
 }
 
 impl Said {
-    fn of(output: &Output) -> Said {
+    pub(crate) fn of(output: &Output) -> Said {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
         Said {
             status: output.status.code(),

@@ -14,9 +14,13 @@ pub(crate) struct Listening {
 impl Listening {
     /// Starts the command, and waits until the node evaluates `listeners` to 1.
     pub(crate) fn start(ground: &mut Target, words: &[&str], listeners: &str) -> Listening {
-        let mut child = ground.start(words);
-        let stdout = BufReader::new(child.stdout.take().unwrap());
+        let listening = Listening::of(ground.start(words));
         ground.beam.wait_until(listeners, "1", LIMIT);
+        listening
+    }
+
+    pub(crate) fn of(mut child: Child) -> Listening {
+        let stdout = BufReader::new(child.stdout.take().unwrap());
         Listening { child, stdout }
     }
 

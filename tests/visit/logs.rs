@@ -1,14 +1,16 @@
-//! `beamlink logs`: what it shows, that no process waits for it, and that its handler always goes.
+//! `beamlink logs`: what it shows, that no process waits for it, and that its filter always goes.
 
-use serde_json::Value;
+use interop::BeamNode;
+use serde_json::{Value, json};
 
 use crate::visit::ground::{LIMIT, PEER, Target, with_each, with_one};
 use crate::visit::listening::Listening;
 
-const HANDLERS: &str = "length(:logger.get_handler_ids() -- [:fixture])";
+const FILTERS: &str = "length(for {:beamlink_logs, _} <- :logger.get_primary_config().filters, \
+    do: 1)";
 
 fn logs(ground: &mut Target, options: &[&str]) -> Listening {
-    Listening::start(ground, &[&["logs", PEER], options].concat(), HANDLERS)
+    Listening::start(ground, &[&["logs", PEER], options].concat(), FILTERS)
 }
 
 fn object(listening: &mut Listening) -> Value {
@@ -37,7 +39,7 @@ fn events_are_shown_from_their_level_up() {
             " [critical]     disk: full",
         ];
         assert_eq!(lines, expected);
-        ground.beam.wait_until(HANDLERS, "0", LIMIT);
+        ground.beam.wait_until(FILTERS, "0", LIMIT);
 
         let mut objects = logs(ground, &["--json"]);
         ground
@@ -59,8 +61,8 @@ fn events_are_shown_from_their_level_up() {
 }
 
 #[test]
-fn the_handler_goes_however_the_command_ends() {
-    with_one("the_handler_goes_however_the_command_ends", |ground| {
+fn the_filter_goes_however_the_command_ends() {
+    with_one("the_filter_goes_however_the_command_ends", |ground| {
         ground
             .beam
             .value(":logger.set_primary_config(:level, :info)");
@@ -71,7 +73,7 @@ fn the_handler_goes_however_the_command_ends() {
                 ground.beam.value(":logger.info(\"one\")");
                 assert!(listening.line().ends_with(" [info] one\n"));
                 listening.signal(signal);
-                ground.beam.wait_until(HANDLERS, "0", LIMIT);
+                ground.beam.wait_until(FILTERS, "0", LIMIT);
                 listening.signal("KILL");
                 let (.., stderr) = listening.end();
                 assert!(stderr.contains("is info, so it discards debug"), "{stderr}");
@@ -103,7 +105,8 @@ fn events_that_a_stopped_command_cannot_take_are_counted() {
                 }
             }
             assert_eq!(shown + missed, EVENTS);
-            assert!((500..1100).contains(&shown), "{shown} are not 1 MiB");
+            // 1 MiB is on its way, and at most as much waits to be formatted.
+            assert!((500..2200).contains(&shown), "{shown}");
             ground.beam.value(":logger.info(\"again\")");
             assert_eq!(object(&mut listening)["message"], "again");
             listening.signal("TERM");
@@ -111,4 +114,97 @@ fn events_that_a_stopped_command_cannot_take_are_counted() {
             assert_eq!(ground.beam.log(), "[]");
         },
     );
+}
+
+#[test]
+fn the_filters_of_the_node_apply_and_metadata_is_shown() {
+    with_each(
+        "the_filters_of_the_node_apply_and_metadata_is_shown",
+        |ground| {
+            let mask = "fn event, _ -> %{event | msg: {:string, \"masked\"}} end";
+            ground.beam.value(&format!(
+                ":logger.add_primary_filter(:mask, {{{mask}, []}})"
+            ));
+            let mut listening = logs(ground, &["--json"]);
+            ground
+                .beam
+                .value(":logger.info(\"secret\", %{request_id: \"F1\", conn: %{a: 1}})");
+            let event = object(&mut listening);
+            assert_eq!(event["message"], "masked");
+            assert_eq!(event["metadata"], json!({"request_id": "F1"}));
+            listening.signal("TERM");
+            assert_eq!(listening.end().0, Some(0));
+        },
+    );
+}
+
+/// Reductions count work, so this does not depend on the speed of the machine.
+#[test]
+fn five_commands_cost_a_caller_what_one_does() {
+    with_each("five_commands_cost_a_caller_what_one_does", |ground| {
+        let cost = |ground: &mut Target| -> u32 {
+            ground
+                .beam
+                .value("Fixture.Witness.log_cost()")
+                .parse()
+                .unwrap()
+        };
+        let alone = cost(ground);
+        let mut all = vec![logs(ground, &["--level", "error"])];
+        let one = cost(ground);
+        all.extend((0..4).map(|_| logs(ground, &["--level", "error"])));
+        let watchers =
+            "length(elem(Process.info(Process.whereis(:beamlink_logs_v1), :monitors), 1))";
+        ground.beam.wait_until(watchers, "5", LIMIT);
+        let five = cost(ground);
+        assert!(
+            one < alone + 250 && five < one + 25,
+            "{alone}, {one}, {five}"
+        );
+        ground.beam.value(":logger.error(\"for all\")");
+        for mut listening in all {
+            assert!(listening.line().ends_with("[error] for all\n"));
+            listening.signal("TERM");
+            assert_eq!(listening.end().0, Some(0));
+        }
+        ground.beam.wait_until(FILTERS, "0", LIMIT);
+    });
+}
+
+#[test]
+fn a_killed_hub_leaves_no_filter_and_fails_the_command() {
+    with_one(
+        "a_killed_hub_leaves_no_filter_and_fails_the_command",
+        |ground| {
+            let listening = logs(ground, &[]);
+            ground
+                .beam
+                .value("Process.exit(Process.whereis(:beamlink_logs_v1), :kill)");
+            assert_eq!(listening.end().0, Some(17));
+            assert_eq!(ground.beam.value(FILTERS), "0");
+        },
+    );
+}
+
+#[test]
+fn the_command_waits_for_a_node_that_restarts() {
+    with_one("the_command_waits_for_a_node_that_restarts", |ground| {
+        let name = "later@localhost";
+        let mut listening = Listening::of(ground.start(&["logs", name, "--wait", "-l", "alert"]));
+        let mut beam = None;
+        for run in ["first", "second"] {
+            drop(beam.take());
+            let beam = beam.insert(BeamNode::start(ground.beam_options(name)).unwrap());
+            beam.wait_until(FILTERS, "1", LIMIT);
+            beam.value(&format!(":logger.alert({run:?})"));
+            assert!(listening.line().ends_with(&format!("[alert] {run}\n")));
+        }
+        listening.signal("TERM");
+        let (status, _, stderr) = listening.end();
+        assert_eq!(status, Some(0));
+        assert!(
+            stderr.contains("is down; its events are missed"),
+            "{stderr}"
+        );
+    });
 }

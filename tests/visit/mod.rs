@@ -3,6 +3,10 @@
 mod commands;
 mod foreign;
 mod ground;
+mod harmless;
+mod inspect;
+mod job;
+mod limits;
 mod listening;
 mod logs;
 mod names;

@@ -229,3 +229,37 @@ fn groups_of_all_releases() {
         ground.expect(&["groups", PEER, "chat"], line);
     });
 }
+
+#[test]
+fn publish_names_a_node_that_stalls() {
+    on_ground("publish_names_a_node_that_stalls", |ground| {
+        let other = BeamNode::start(ground.beam_options("b@localhost")).unwrap();
+        assert_eq!(ground.beam.value("Node.connect(:b@localhost)"), "true");
+        ground
+            .beam
+            .value("Fixture.PubSub.listen(MyApp.PubSub, \"t\")");
+        other.freeze();
+        let publish = ["publish", PEER, "MyApp.PubSub", "t", "--event", "new"];
+        ground.expect_failure(&publish, 17, &["not sent to b@localhost", "others have"]);
+        ground
+            .beam
+            .wait_until("length(Fixture.PubSub.heard(\"t\"))", "1", LIMIT);
+    });
+}
+
+/// 600 MB in all.
+#[test]
+#[ignore = "system, alone"]
+fn large_messages_do_not_pile_up_on_the_node() {
+    on_ground("large_messages_do_not_pile_up_on_the_node", |ground| {
+        let listening = listen(ground, &[]);
+        let peak = "text = :binary.copy(\"x\", 200_000); \
+            Enum.max(for _ <- 1..3000 do \
+              Fixture.PubSub.broadcast(MyApp.PubSub, \"t\", :binary.copy(text)); \
+              div(:erlang.memory(:binary), 1_000_000) end)";
+        let peak: u32 = ground.beam.value(peak).parse().unwrap();
+        assert!(peak < 100, "{peak} MB");
+        listening.signal("KILL");
+        listening.end();
+    });
+}

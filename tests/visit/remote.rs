@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use crate::visit::ground::{PEER, Target, with_each};
+use interop::Otp;
+
+use crate::harness::on_ground;
+use crate::visit::ground::{PEER, Target, signal, with_each, with_one};
 
 const LIMIT: Duration = Duration::from_secs(20);
 
@@ -56,14 +59,14 @@ fn code_ends_with_its_command() {
         Process.sleep(:infinity)";
     with_each("code_ends_with_its_command", |ground| {
         let is_there = "is_pid(Process.whereis(:code)) and is_pid(Process.whereis(:started))";
-        for signal in ["KILL", "TERM", "INT"] {
+        for name in ["KILL", "TERM", "INT"] {
             // As in a shell's background job, whose programs ignore it too.
-            if signal == "INT" && ignores_interrupts() {
+            if name == "INT" && ignores_interrupts() {
                 continue;
             }
             let mut child = ground.start(&["rpc", PEER, code]);
             ground.beam.wait_until(is_there, "true", LIMIT);
-            crate::visit::ground::signal(child.id(), signal);
+            signal(child.id(), name);
             child.wait().unwrap();
             ground
                 .beam
@@ -108,7 +111,7 @@ fn log_events_of_remote_code_are_written_to_stderr() {
             for part in [
                 "[warning] of Elixir\n",
                 "[error] of Erlang\n",
-                "[error] Error in process",
+                "raised an exception",
                 "crashed",
             ] {
                 assert!(said.stderr.contains(part), "{part}: {said:?}");
@@ -200,4 +203,68 @@ fn a_large_value_costs_the_node_little() {
             "{before} MiB before, {after} MiB after"
         );
     });
+}
+
+#[test]
+fn code_can_be_traced_and_keeps_the_flags_of_others() {
+    with_each(
+        "code_can_be_traced_and_keeps_the_flags_of_others",
+        |ground| {
+            ground
+                .beam
+                .value("Process.register(spawn(Process, :sleep, [:infinity]), :tracer)");
+            let trace =
+                |whom| format!("erlang:trace({whom}, true, [send, {{tracer, whereis(tracer)}}])");
+            ground.expect(&["rpc", PEER, "--erlang", &trace("self()")], "1\n");
+            ground.expect(&["rpc", PEER, "--erlang", &trace("new_processes")], "0\n");
+            let flags =
+                "spawn(fun() -> ok end), timer:sleep(100), erlang:trace_info(self(), flags)";
+            ground.expect(&["rpc", PEER, "--erlang", flags], "{flags,[send]}\n");
+            assert_eq!(ground.beam.log(), "[]");
+        },
+    );
+}
+
+#[test]
+fn the_node_enforces_the_time_limit_of_a_frozen_command() {
+    with_one(
+        "the_node_enforces_the_time_limit_of_a_frozen_command",
+        |ground| {
+            let code = "register(code, self()), timer:sleep(infinity)";
+            let mut child = ground.start(&["rpc", PEER, "--timeout", "4s", "--erlang", code]);
+            ground
+                .beam
+                .wait_until("is_pid(Process.whereis(:code))", "true", LIMIT);
+            signal(child.id(), "STOP");
+            ground
+                .beam
+                .wait_until("Process.whereis(:code)", "nil", LIMIT);
+            signal(child.id(), "CONT");
+            assert_eq!(child.wait().unwrap().code(), Some(16));
+        },
+    );
+}
+
+/// Such a node ticks every 150 s, and our own limit is 75 s.
+#[test]
+#[ignore = "long"]
+fn a_long_ticktime_of_the_node_is_adopted() {
+    let slow = |otp| Target::with(&otp, PEER, |options| options.net_ticktime(600));
+    on_ground(
+        "a_long_ticktime_of_the_node_is_adopted",
+        Otp::chosen().and_then(slow),
+        |mut ground| {
+            let code = "register(code, self()), timer:sleep(6000), receive go -> done end";
+            let child = ground.start(&["rpc", PEER, "--erlang", code]);
+            ground
+                .beam
+                .wait_until("is_pid(Process.whereis(:code))", "true", LIMIT);
+            std::thread::sleep(Duration::from_secs(5));
+            ground.beam.freeze();
+            std::thread::sleep(Duration::from_secs(85));
+            ground.beam.thaw();
+            ground.beam.value("send(:code, :go)");
+            assert_eq!(child.wait_with_output().unwrap().stdout, b"done\n");
+        },
+    );
 }

@@ -1,6 +1,8 @@
 //! `beamlink remote`: shells on a node, in a pipe and in a terminal.
 
-use crate::visit::ground::{PEER, Target, with_one};
+use std::io::{BufRead, BufReader};
+
+use crate::visit::ground::{LIMIT, PEER, Target, signal, with_each, with_one};
 use crate::visit::tmux::{Tmux, with_tmux};
 
 /// An expression that no evaluator leaves by itself.
@@ -103,4 +105,118 @@ fn a_terminal_has_completion_and_interrupts() {
             );
         });
     });
+}
+
+#[test]
+fn log_events_and_crashes_are_shown() {
+    with_each("log_events_and_crashes_are_shown", |ground| {
+        let script = "{_, R} = spawn_monitor(fun() -> error(job_crashed) end).\n\
+            receive {'DOWN', R, _, _, _} -> timer:sleep(200) end.\n\
+            logger:error(\"refund ~p\", [42]).\n";
+        let said = ground.command(&["remote", PEER, "--erlang"], script);
+        assert_eq!(said.status, Some(0), "{said:?}");
+        for part in ["job_crashed", "[error] refund 42\n"] {
+            assert!(said.stderr.contains(part), "{said:?}");
+        }
+    });
+}
+
+#[test]
+fn a_process_that_prints_outlives_its_shell() {
+    with_each("a_process_that_prints_outlives_its_shell", |ground| {
+        let script = "Process.register(spawn(fn -> \
+            Enum.each(Stream.interval(1), fn _ -> IO.write(\"\") end) end), :job)\n";
+        assert_eq!(ground.command(&["remote", PEER], script).status, Some(0));
+        let is_home = "Process.sleep(100); Process.info(Process.whereis(:job), :group_leader) \
+            == {:group_leader, Process.whereis(:user)}";
+        assert_eq!(ground.beam.value(is_home), "true");
+    });
+}
+
+#[test]
+fn a_script_that_is_not_run_to_its_end_fails() {
+    with_each("a_script_that_is_not_run_to_its_end_fails", |ground| {
+        let kill = "Process.exit(Process.get(:iex_server), :kill); Process.sleep(60_000)\n";
+        for (flags, script, status, part) in [
+            (
+                &[][..],
+                "if true do\n  IO.puts(1)\n",
+                2,
+                "inside an expression",
+            ),
+            (&[], "1\n\n# a comment\n", 0, ""),
+            (&[], kill, 17, "has exited: :killed"),
+            (&["--erlang"], "X = 1\n", 2, "inside an expression"),
+            (&["--erlang"], "\"open.\n", 2, "inside an expression"),
+            (&["--erlang"], "1.\n\n% a comment\n", 0, ""),
+        ] {
+            let said = ground.command(&[&["remote", PEER], flags].concat(), script);
+            assert_eq!(said.status, Some(status), "{script}: {said:?}");
+            assert!(said.stderr.contains(part), "{script}: {said:?}");
+        }
+    });
+}
+
+#[test]
+fn a_stuck_code_server_is_named() {
+    with_one("a_stuck_code_server_is_named", |ground| {
+        // The first call lets the node load all that the second needs.
+        let stick = "Self = self(), spawn(fun() -> erlang:suspend_process(whereis(code_server)), \
+            Self ! ok, receive after infinity -> ok end end), receive ok -> ok end";
+        for code in ["spawn(fun() -> ok end), ok", stick] {
+            ground.expect(&["rpc", PEER, "--erlang", code], "ok\n");
+        }
+        let mut child = ground.start(&["remote", PEER]);
+        let mut note = String::new();
+        BufReader::new(child.stderr.take().unwrap())
+            .read_line(&mut note)
+            .unwrap();
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert!(note.contains("code_server does not answer"), "{note}");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_terminal_behaves_as_in_a_remote_shell() {
+    with_tmux("a_terminal_behaves_as_in_a_remote_shell", |ground| {
+        let tmux = Tmux::beamlink(ground, &["remote", PEER]);
+        let draws = "IO.write(\"\\e[H\\e[J\"); \
+            spawn(fn -> Process.sleep(500); IO.puts(\"frame#{42}\") end); IO.gets(\"\")";
+        tmux.types(")1>", draws, "Enter");
+        tmux.types("frame42", "token", "Enter");
+        let prints = "IO.write([:binary.copy(\"0123456789\\n\", 2_000_000), \"THE\", \"END\"])";
+        tmux.types(")2>", prints, "Enter");
+        tmux.wait(|screen| screen.contains("\n0123456789\n"));
+        tmux.press("C-c");
+        let screen = tmux.wait(|screen| screen.trim_end().ends_with('>'));
+        assert!(!screen.contains("THEEND"));
+        let kept = std::fs::read_to_string(tmux.folder.path().join("remote_history")).unwrap();
+        assert!(kept.contains("frame") && !kept.contains("token"), "{kept}");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_process_in_pry_goes_on_when_the_shell_is_left() {
+    with_tmux(
+        "a_process_in_pry_goes_on_when_the_shell_is_left",
+        |ground| {
+            for signal_name in ["TERM", "KILL"] {
+                let tmux = Tmux::beamlink(ground, &["remote", PEER]);
+                tmux.wait(|screen| screen.contains(")1>"));
+                let pry =
+                    "spawn(fn -> Process.register(self(), :pried); IEx.Pry.pry([], __ENV__) end)";
+                ground.beam.value(pry);
+                tmux.wait(|screen| screen.contains("Allow?"));
+                tmux.types("", "y", "Enter");
+                tmux.wait(|screen| screen.contains("pry("));
+                signal(tmux.pid(), signal_name);
+                ground
+                    .beam
+                    .wait_until("Process.whereis(:pried)", "nil", LIMIT);
+            }
+        },
+    );
 }

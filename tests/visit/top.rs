@@ -122,3 +122,17 @@ fn the_system_monitor_stays_with_its_owner() {
         assert_eq!(ground.beam.log(), "[]");
     });
 }
+
+#[test]
+#[ignore = "system, alone"]
+fn an_idle_node_is_shown_as_idle() {
+    with_each("an_idle_node_is_shown_as_idle", |ground| {
+        ground
+            .beam
+            .value("Enum.each(1..50_000, fn _ -> spawn(Process, :sleep, [:infinity]) end)");
+        let load = load(ground);
+        let schedulers = load["schedulers"].as_array().unwrap().iter();
+        let busy: f64 = schedulers.filter_map(Value::as_f64).sum();
+        assert!(busy < 0.15, "{busy}");
+    });
+}

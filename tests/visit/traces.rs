@@ -133,13 +133,11 @@ fn a_visit_leaves_the_names_of_others_alone() {
             "{seen:?}"
         );
         others.push(connected(15));
-        // Now the node has to give a name.
         let seen = names(ground);
-        let given = seen
-            .iter()
-            .filter(|name| !is_a_name_of_visits(name))
-            .count();
-        assert_eq!((seen.len(), given), (17, 1), "{seen:?}");
+        assert!(
+            seen.len() == 17 && seen.contains(&"remsh16@localhost".to_owned()),
+            "{seen:?}"
+        );
         let kept = others
             .iter()
             .filter(|(runtime, _)| runtime.peers().len() == 1)

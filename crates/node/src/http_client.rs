@@ -70,7 +70,11 @@ pub fn send(
             stream,
             has_written: false,
         });
-        let (mut sender, connection) = http1::handshake(stream).await?;
+        let (mut sender, connection) = http1::Builder::new()
+            // Health endpoints are often written by hand.
+            .ignore_invalid_headers_in_responses(true)
+            .handshake(stream)
+            .await?;
         let mut response = pin!(async {
             let response = sender
                 .send_request(request.map(Full::<Bytes>::from))
@@ -166,6 +170,15 @@ mod tests {
         let whole = answered(answer, ReadBody::UpTo(3)).await;
         assert_eq!(whole.body.unwrap(), b"abc");
         assert_eq!(answered(answer, ReadBody::UpTo(2)).await.body, None);
+    }
+
+    #[tokio::test]
+    async fn a_malformed_header_is_ignored() {
+        let answer = "HTTP/1.1 200 OK\r\nno colon\r\nA b : c\r\nContent-Length: 2\r\n\r\nok";
+        assert_eq!(
+            answered(answer, ReadBody::UpTo(2)).await.body.unwrap(),
+            b"ok"
+        );
     }
 
     #[tokio::test]

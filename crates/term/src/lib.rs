@@ -122,9 +122,11 @@ pub use fields::Fields;
 pub use id::{Pid, Port, Reference};
 pub use num_bigint::BigInt;
 pub use number::Float;
+#[doc(hidden)]
+pub use skip::count;
 pub use skip::skip;
 #[doc(hidden)]
-pub use text::{Exception, ExitReason};
+pub use text::{Exception, ExitReason, StructTexts};
 pub use text::{ParseError, Text, is_hidden};
 pub use typed::{
     DeserializeError, DeserializeFault, Typed, as_atom, as_binary, as_integer, atom_keys, charlist,

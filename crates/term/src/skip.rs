@@ -22,7 +22,7 @@ pub fn skip(bytes: &[u8]) -> Result<usize, DecodeError> {
 }
 
 /// How many terms there are in the one at the begin of `bytes`, itself and the characters of texts included.
-pub(super) fn count(bytes: &[u8]) -> Result<u64, DecodeError> {
+pub fn count(bytes: &[u8]) -> Result<u64, DecodeError> {
     let mut cursor = Cursor::new(bytes, 0);
     let (mut owed, mut counted) = (1, 1);
     while owed > 0 {

@@ -1,7 +1,5 @@
 //! `beamlink logs`: the log events of a node, as they happen.
-//!
-//! The handler is a filter that `relay.erl` evaluates. `logger_std_h` could write to one of our processes, but the node logs an
-//! error if that process is gone before the handler.
+//! `watch.erl` collects them there.
 
 mod entry;
 
@@ -9,8 +7,9 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
-use beamlink::otp::logger::Level;
-use beamlink::term::{Atom, Term};
+use beamlink::otp::job::Job;
+use beamlink::otp::logger::{self, Level};
+use beamlink::term::{Atom, StructTexts, Term};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use jiff::tz::TimeZone;
 
@@ -18,7 +17,6 @@ use super::console;
 use super::settings::Visit;
 use super::terminal::is_in_colour;
 use super::visit::follow::Follow;
-use super::visit::script::Script;
 use super::visit::{AT_ONCE, Answer, Command, Failure, Target};
 use entry::Entry;
 
@@ -33,6 +31,9 @@ pub(crate) struct LogsArgs {
     /// Show only events of this level or a more severe one [default: everything that the node logs]
     #[arg(short, long, ignore_case = true, value_parser = levels())]
     level: Option<Level>,
+    /// Wait for the node if it is not running, and whenever it restarts
+    #[arg(short, long)]
+    wait: bool,
     #[command(flatten)]
     follow: Follow,
 }
@@ -51,6 +52,10 @@ impl Command for LogsArgs {
         &self.target
     }
 
+    fn waits(&self) -> bool {
+        self.wait
+    }
+
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
         self.follow.timed_out(limit)
     }
@@ -59,10 +64,17 @@ impl Command for LogsArgs {
         if let Some(wanted) = self.level {
             check_level(visitor, wanted, settings.timeout.unwrap_or(AT_ONCE)).await?;
         }
-        let level = Term::atom(self.level.map_or("all", Level::as_str));
-        let script = Script::new(include_str!("relay.erl")).bind("Level", level);
+        let wanted = Level::ALL
+            .into_iter()
+            .filter(|level| Some(*level) >= self.level);
+        let job = Job::builder(include_str!("watch.erl"))
+            .bind("TextCode", logger::text_code())
+            .bind(
+                "Wanted",
+                Term::list(wanted.map(|level| Term::atom(level.as_str()))),
+            );
         let (zone, in_colour) = (TimeZone::system(), is_in_colour(&io::stdout()));
-        let show = |entry: &Term| {
+        let show = |entry: &Term, _: &StructTexts| {
             let entry = Entry::read(entry);
             if settings.json {
                 entry.json(visitor.peer())
@@ -70,7 +82,9 @@ impl Command for LogsArgs {
                 entry.text(&zone, in_colour)
             }
         };
-        self.follow.run(visitor, settings, &script, &show).await
+        self.follow
+            .run(visitor, settings, &job, &show, self.wait)
+            .await
     }
 }
 

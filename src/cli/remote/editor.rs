@@ -20,6 +20,7 @@ use rustyline::validate::Validator;
 use rustyline::{Config, Context, Editor, ExternalPrinter, Helper};
 
 use super::leader::Input;
+use super::output::Output;
 use super::shell::Completion;
 use super::text;
 use crate::cli::{console, foreign};
@@ -39,6 +40,14 @@ pub(super) struct Question {
     pub(super) is_secret: bool,
     /// Whether a space at the beginning is an indentation. Otherwise it keeps the line out of the history.
     pub(super) is_continued: bool,
+    /// Whether it is a line for the shell. Answers to programs are not kept.
+    pub(super) is_for_shell: bool,
+}
+
+impl Question {
+    fn is_answer(&self) -> bool {
+        self.is_secret || !self.is_for_shell
+    }
 }
 
 /// A question of the editor: how the text left of the cursor can go on.
@@ -48,9 +57,11 @@ pub(super) type Tab = (String, Sender<Completion>);
 pub(super) struct Terminal {
     questions: Sender<Question>,
     /// Texts that are printed above the line that is being typed.
-    above: Sender<(String, Box<dyn FnOnce() + Send>)>,
+    above: Sender<(Output, Box<dyn FnOnce() + Send>)>,
     /// Whether the line that is being typed is a password. This can change while it is typed.
     is_secret: Arc<AtomicBool>,
+    /// Whether that line stays out of the history.
+    is_answer: Arc<AtomicBool>,
     before: Termios,
 }
 
@@ -79,14 +90,15 @@ impl Terminal {
         }));
         let mut printer = editor.create_external_printer()?;
         let (questions, asked) = mpsc::channel();
-        let (above, texts) = mpsc::channel::<(String, Box<dyn FnOnce() + Send>)>();
-        let secret = is_secret.clone();
-        thread::spawn(move || edit(editor, history.as_ref(), &asked, &secret, typed));
+        let (above, texts) = mpsc::channel::<(Output, Box<dyn FnOnce() + Send>)>();
+        let is_answer = Arc::new(AtomicBool::new(false));
+        let answer = is_answer.clone();
+        thread::spawn(move || edit(editor, history.as_ref(), &asked, &answer, typed));
         // The printer may wait until the next line is typed. Nothing else may wait for it.
         thread::spawn(move || {
             for (text, printed) in texts {
                 // Without a terminal, the session ends.
-                let _ = printer.print(text);
+                let _ = text.write(|part| printer.print(part.to_owned()));
                 printed();
             }
         });
@@ -94,6 +106,7 @@ impl Terminal {
             questions,
             above,
             is_secret,
+            is_answer,
             before,
         })
     }
@@ -101,6 +114,8 @@ impl Terminal {
     /// Lets the user type a line.
     pub(super) fn ask(&self, question: Question) {
         self.is_secret.store(question.is_secret, Ordering::Relaxed);
+        self.is_answer
+            .store(question.is_answer(), Ordering::Relaxed);
         // The thread ends with the process.
         let _ = self.questions.send(question);
     }
@@ -110,11 +125,13 @@ impl Terminal {
         // What is typed already stays secret.
         self.is_secret
             .fetch_or(question.is_secret, Ordering::Relaxed);
-        self.print_above(question.prompt, || ());
+        self.is_answer
+            .fetch_or(question.is_answer(), Ordering::Relaxed);
+        self.print_above(question.prompt.into(), || ());
     }
 
     /// Prints `text` while a line is being typed, and then calls `printed`.
-    pub(super) fn print_above(&self, text: String, printed: impl FnOnce() + Send + 'static) {
+    pub(super) fn print_above(&self, text: Output, printed: impl FnOnce() + Send + 'static) {
         let _ = self.above.send((text, Box::new(printed)));
     }
 
@@ -130,7 +147,7 @@ fn edit(
     mut editor: Editor<Help, FileHistory>,
     history: Option<&PathBuf>,
     questions: &Receiver<Question>,
-    is_secret: &AtomicBool,
+    is_answer: &AtomicBool,
     typed: impl Fn(Input),
 ) {
     if let Some(file) = history {
@@ -154,7 +171,7 @@ fn edit(
                 if !is_continued {
                     is_private = line.starts_with(' ');
                 }
-                let is_kept = !is_private && !is_secret.load(Ordering::Relaxed);
+                let is_kept = !is_private && !is_answer.load(Ordering::Relaxed);
                 if is_kept && editor.add_history_entry(&line).unwrap_or_default() {
                     // The line counts also if it cannot be kept.
                     let _ = history.map(|file| editor.append_history(file));

@@ -10,14 +10,18 @@ use super::shell::Shell;
 
 /// Something that has happened.
 pub(super) enum Event {
-    /// The node has answered the request for a shell.
-    Started(Result<Option<Shell>, RpcError>),
+    /// The shell runs.
+    Started(Shell),
+    /// The shell has exited with this reason and the node has cleaned up, or the job has failed.
+    Exited(Result<Term, RpcError>),
     /// The text of this request is printed.
     Printed(Job),
     /// The function for this request has returned a value, or has failed.
     Called(Job, Option<Term>),
     /// The user has typed something, or a line has been read from the pipe.
     Typed(Input),
+    /// Stdin cannot be read.
+    Unreadable(std::io::Error),
     /// The user has pressed Tab.
     Tab(Tab),
     /// Stdout takes no more.

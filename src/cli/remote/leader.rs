@@ -50,6 +50,8 @@ pub(super) struct Ask<'a> {
     pub(super) is_secret: bool,
     /// Whether the line continues an expression that has begun in an earlier one.
     pub(super) is_continued: bool,
+    /// Whether the shell wants it, and not code that the shell runs.
+    pub(super) is_for_shell: bool,
 }
 
 /// The columns and rows of the terminal.
@@ -68,6 +70,9 @@ pub(super) struct Leader {
     readers: Vec<Job>,
     /// Complete lines that nobody has read yet.
     lines: String,
+    shell: Option<Pid>,
+    /// Whether the input has ended inside an expression.
+    is_unfinished: bool,
 }
 
 #[derive(Debug)]
@@ -82,6 +87,9 @@ struct Request {
 #[derive(Debug)]
 struct Read {
     prompt: String,
+    is_for_shell: bool,
+    /// Whether the parser was told that the input has ended.
+    is_at_end: bool,
     how: How,
 }
 
@@ -107,6 +115,8 @@ impl Default for Leader {
             last: 0,
             readers: Vec::new(),
             lines: String::new(),
+            shell: None,
+            is_unfinished: false,
         }
     }
 }
@@ -115,6 +125,32 @@ impl Leader {
     /// Sets whether lines are returned as binaries, as Elixir wants them, or as lists of characters, as Erlang does.
     pub(super) fn return_binaries(&mut self, binary: bool) {
         self.binary = binary;
+    }
+
+    /// Sets the process of the shell.
+    pub(super) fn set_shell(&mut self, shell: Pid) {
+        self.shell = Some(shell);
+    }
+
+    /// Returns whether the input has ended inside an expression, which was not evaluated.
+    pub(super) fn is_unfinished(&self) -> bool {
+        self.is_unfinished
+    }
+
+    /// Tells all readers that the terminal is gone, as its exit would.
+    pub(super) fn terminate(&mut self) -> Vec<Effect> {
+        self.readers.clear();
+        let reading = self
+            .open
+            .extract_if(.., |_, request| request.read.is_some());
+        reading
+            .map(|(_, it)| Effect::Answer(it.from, it.reply_as, error("terminated")))
+            .collect()
+    }
+
+    /// Returns whether a request waits for its output to be formatted or written.
+    pub(super) fn is_printing(&self) -> bool {
+        self.open.values().any(|request| request.read.is_none())
     }
 
     /// Handles a message to the group leader. `size` is that of the terminal, if there is one.
@@ -166,6 +202,7 @@ impl Leader {
                 if is_end(result) {
                     return vec![Effect::Leave];
                 }
+                self.is_unfinished |= read.is_at_end && read.is_for_shell;
                 // The atom `eof` at the end.
                 let rest = chardata::unicode(rest).unwrap_or_default();
                 self.lines.insert_str(0, &rest);
@@ -202,11 +239,20 @@ impl Leader {
                 }
             }
             Input::End => {
+                // Erlang's scanner also continues after a comment, so its result decides.
+                let is_inside = self
+                    .wanted()
+                    .is_some_and(|ask| ask.is_for_shell && ask.is_continued);
+                self.is_unfinished |= is_inside && self.binary;
                 let Some(job) = self.readers.pop() else {
                     return Vec::new();
                 };
-                let how = self.open.get(&job).and_then(|open| open.read.as_ref());
-                match how.map(|read| read.how.clone()) {
+                let read = self.open.get_mut(&job).and_then(|open| open.read.as_mut());
+                let how = read.map(|read| {
+                    read.is_at_end = true;
+                    read.how.clone()
+                });
+                match how {
                     Some(How::Until { state, .. }) if state == start() => vec![Effect::Leave],
                     Some(How::Until { state, function }) => {
                         vec![get_until(job, state, Term::atom("eof"), function)]
@@ -237,6 +283,7 @@ impl Leader {
             from: &request.from,
             prompt: &read.prompt,
             is_secret: read.how == How::Password || !self.echo,
+            is_for_shell: read.is_for_shell || self.shell.as_ref() == Some(&request.from),
             // IEx joins the lines itself, and has another prompt then.
             is_continued: match &read.how {
                 How::Until { state, .. } if *state != start() => true,
@@ -411,9 +458,7 @@ fn read(head: &str, rest: &[Term]) -> Option<Read> {
             (prompt, How::Until { state, function })
         }
         ("get_password", _) => {
-            let prompt = String::new();
-            let how = How::Password;
-            return Some(Read { prompt, how });
+            return Some(Read::new(String::new(), How::Password));
         }
         _ => return None,
     };
@@ -421,7 +466,26 @@ fn read(head: &str, rest: &[Term]) -> Option<Read> {
         Term::Atom(prompt) => prompt.as_str().to_owned(),
         chars => chardata::unicode(chars).unwrap_or_default(),
     };
-    Some(Read { prompt, how })
+    Some(Read::new(prompt, how))
+}
+
+impl Read {
+    fn new(prompt: String, how: How) -> Read {
+        // Most shells read through another process, so only the prompt tells: `(app@host)1> `,
+        // `iex(app@host)1> ` or `pry(1)> `.
+        let counted = plain(&prompt);
+        let counted = counted.trim_end().strip_suffix('>').unwrap_or_default();
+        let is_for_shell = counted.contains('(')
+            && counted
+                .trim_end_matches(')')
+                .ends_with(|letter: char| letter.is_ascii_digit());
+        Read {
+            prompt,
+            is_for_shell,
+            is_at_end: false,
+            how,
+        }
+    }
 }
 
 /// Returns the prompt for the further lines of an expression, as `shell:default_multiline_prompt/1` does.

@@ -4,6 +4,7 @@ mod editor;
 mod event;
 mod history;
 mod leader;
+mod output;
 mod screen;
 mod session;
 mod shell;
@@ -47,6 +48,7 @@ impl Command for RemoteArgs {
         export_shell(visitor, &known);
         let (peer, elixir) = (visitor.peer().clone(), !self.erlang);
         let (tell, told) = oneshot::channel();
+        // IEx links to its group leader.
         let options = SpawnOptions {
             trap_exit: true,
             ..SpawnOptions::default()
@@ -58,7 +60,6 @@ impl Command for RemoteArgs {
                 let _ = tell.send(session::run(process, peer, elixir, known).await);
             });
         let end = told.await;
-        // The node ends the shell when it hears that the leader has ended.
         leader.ended().await;
         end.unwrap_or_else(|_| Err(Failure::remote("the session has ended by itself")))?;
         Ok(Answer::done())

@@ -1,18 +1,22 @@
 //! I/O: where lines come from and output goes: a terminal with its line editor, or pipes.
 
-use std::io::{self, BufRead, IsTerminal, Read};
+use std::io::{self, BufRead, IsTerminal};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Sender};
 use std::thread;
 
+use beamlink::otp::logger::LogEvent;
 use ratatui::crossterm::terminal;
 
 use super::editor::{Question, Terminal};
 use super::event::{Event, Events};
 use super::history;
 use super::leader::{Ask, Input, Job, Size};
+use super::output::Output;
 use super::text;
-use crate::cli::console;
 use crate::cli::terminal::is_in_colour;
+use crate::cli::{console, foreign, limits};
 use crate::encoding::in_utf8;
 
 /// How the shells begin their first line, which a pipe does not get.
@@ -21,17 +25,22 @@ const BANNERS: [&str; 2] = ["Interactive Elixir (", "Eshell V"];
 /// A prompt of more bytes is dropped. Programs that show their progress write without a newline for long.
 const LONGEST_PROMPT: usize = 4096;
 
+/// Stands for output that no request waits for.
+const NO_JOB: Job = 0;
+
 pub(super) struct Screen {
     /// Where lines are typed; otherwise they are read from stdin.
     terminal: Option<Terminal>,
     stdin: Sender<()>,
-    stdout: Sender<(Job, String)>,
+    stdout: Sender<(Job, Output)>,
     events: Events,
     /// The request for which a line is being read.
     asked: Option<Job>,
     has_asked: bool,
     /// What was printed behind the last newline. The line editor draws it again, as a part of its prompt.
     unfinished: String,
+    /// Shared with all output since the last Ctrl+C.
+    is_interrupted: Arc<AtomicBool>,
 }
 
 impl Screen {
@@ -45,6 +54,7 @@ impl Screen {
             asked: None,
             has_asked: false,
             unfinished: String::new(),
+            is_interrupted: Arc::default(),
         }
     }
 
@@ -74,6 +84,7 @@ impl Screen {
             prompt: shown(ask.prompt),
             is_secret: ask.is_secret,
             is_continued: ask.is_continued,
+            is_for_shell: ask.is_for_shell,
         };
         if before.is_some() {
             terminal.ask_instead(question);
@@ -89,6 +100,32 @@ impl Screen {
         self.asked = None;
     }
 
+    /// Discards the output that is not written yet.
+    pub(super) fn interrupt(&mut self) {
+        std::mem::take(&mut self.is_interrupted).store(true, Ordering::Relaxed);
+        self.unfinished.clear();
+    }
+
+    /// Prints a log event: on the terminal, or else to stderr.
+    pub(super) fn log(&mut self, event: &LogEvent) {
+        let text = event.text.trim_end();
+        if self.terminal.is_none() {
+            return console::log(event.level, text);
+        }
+        self.print(
+            NO_JOB,
+            &format!("[{}] {}\n", event.level, foreign::lines(text)),
+        );
+    }
+
+    fn output(&self, text: String) -> Output {
+        let is_interrupted = self.is_interrupted.clone();
+        Output {
+            text,
+            is_interrupted,
+        }
+    }
+
     /// Prints `text`, and then sends [`Event::Printed`].
     pub(super) fn print(&mut self, job: Job, text: &str) {
         let Some(terminal) = &self.terminal else {
@@ -99,26 +136,27 @@ impl Screen {
                 (false, false) => text::plain(text),
             };
             // The thread ends with the process.
-            let _ = self.stdout.send((job, text));
+            let _ = self.stdout.send((job, self.output(text)));
             return;
         };
         let text = shown(text);
         if self.asked.is_some() {
             let events = self.events.clone();
-            terminal.print_above(text, move || {
+            terminal.print_above(self.output(text), move || {
                 // Nobody waits for it once the session has ended.
                 let _ = events.send(Event::Printed(job));
             });
             return;
         }
-        match text.rfind(['\n', '\r']) {
-            Some(end) => text[end + 1..].clone_into(&mut self.unfinished),
+        // A prompt that clears the screen would erase all that is printed above it.
+        match text::last_line(&text) {
+            Some(line) => line.clone_into(&mut self.unfinished),
             None => self.unfinished.push_str(&text),
         }
         if self.unfinished.len() > LONGEST_PROMPT {
             self.unfinished.clear();
         }
-        let _ = self.stdout.send((job, text));
+        let _ = self.stdout.send((job, self.output(text)));
     }
 }
 
@@ -155,43 +193,51 @@ fn terminal(events: &Events) -> Option<Terminal> {
 fn reader(events: Events) -> Sender<()> {
     let (ask, asked) = mpsc::channel();
     thread::spawn(move || {
-        let mut lines = None;
+        let mut input = None;
         for () in asked {
-            // A line that cannot be read is the last one.
-            let input = match lines.get_or_insert_with(|| stdin().split(b'\n')).next() {
-                Some(Ok(line)) => {
-                    let line = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(&line));
-                    Input::Lines(format!("{line}\n"))
+            let event = match next_line(&mut input) {
+                Ok(line) if line.is_empty() => Event::Typed(Input::End),
+                Ok(line) => {
+                    let line = line.strip_suffix(b"\n").unwrap_or(&line);
+                    let line = String::from_utf8_lossy(line.strip_suffix(b"\r").unwrap_or(line));
+                    Event::Typed(Input::Lines(format!("{line}\n")))
                 }
-                _ => Input::End,
+                Err(error) => Event::Unreadable(error),
             };
-            let _ = events.send(Event::Typed(input));
+            let _ = events.send(event);
         }
     });
     ask
 }
 
+/// Reads a line of stdin, which is opened at the first call.
+fn next_line(input: &mut Option<Box<dyn BufRead>>) -> io::Result<Vec<u8>> {
+    match input {
+        Some(input) => limits::read_line(input),
+        None => limits::read_line(input.insert(stdin()?)),
+    }
+}
+
 /// Returns stdin as UTF-8 without a byte-order mark. Input in UTF-16 is read to its end first.
-fn stdin() -> Box<dyn BufRead> {
+fn stdin() -> io::Result<Box<dyn BufRead>> {
     let mut stdin = io::stdin().lock();
     match stdin.fill_buf() {
         Ok([0xef, 0xbb, 0xbf, ..]) => stdin.consume(3),
         Ok([0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [_, 0, ..] | [0, ..]) => {
-            let mut bytes = Vec::new();
-            let _ = stdin.read_to_end(&mut bytes);
-            return Box::new(io::Cursor::new(in_utf8(bytes.into())));
+            let bytes = limits::read_all(stdin)?;
+            return Ok(Box::new(io::Cursor::new(in_utf8(bytes.into()))));
         }
         _ => {}
     }
-    Box::new(stdin)
+    Ok(Box::new(stdin))
 }
 
 /// Starts a thread that writes to stdout. The process that prints waits for it, and the connection does not.
-fn writer(events: Events) -> Sender<(Job, String)> {
-    let (print, texts) = mpsc::channel::<(Job, String)>();
+fn writer(events: Events) -> Sender<(Job, Output)> {
+    let (print, texts) = mpsc::channel::<(Job, Output)>();
     thread::spawn(move || {
         for (job, text) in texts {
-            let written = console::try_print_bytes(text.as_bytes());
+            let written = text.write(|part| console::try_print_bytes(part.as_bytes()));
             let event = written.map_or(Event::Closed, |()| Event::Printed(job));
             let _ = events.send(event);
         }

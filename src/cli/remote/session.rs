@@ -2,12 +2,16 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use beamlink::NodeName;
 use beamlink::otp::erpc::RpcError;
+use beamlink::otp::job::Report;
+use beamlink::otp::logger;
 use beamlink::runtime::{Item, Process, Received};
-use beamlink::term::{Pid, Reference, Term};
+use beamlink::term::{Pid, Reference, StructTexts, Term};
 use tokio::sync::mpsc::{self, UnboundedReceiver};
+use tokio::sync::oneshot;
 
 use super::editor::Tab;
 use super::event::{Event, Events};
@@ -16,7 +20,10 @@ use super::screen::Screen;
 use super::shell::{self, Shell};
 use crate::cli::exit::Exit;
 use crate::cli::signals::{Hangup, Signals};
-use crate::cli::visit::Failure;
+use crate::cli::visit::{Failure, Format};
+
+/// How long the command waits for the node to clean up. After that the node does it alone.
+const LEAVING: Duration = Duration::from_secs(5);
 
 pub(super) struct Session {
     process: Process,
@@ -29,6 +36,8 @@ pub(super) struct Session {
     known: Arc<OnceLock<Pid>>,
     /// The monitors of processes that wait for a line. IEx ends one whose line it no longer needs.
     readers: HashMap<Pid, Reference>,
+    /// Whether the job of the shell is over.
+    has_exited: bool,
 }
 
 /// What ends a session.
@@ -52,6 +61,7 @@ pub(super) async fn run(
         events,
         known,
         readers: HashMap::new(),
+        has_exited: false,
     };
     session.run(elixir, more).await
 }
@@ -61,32 +71,89 @@ impl Session {
         let failed = |error| Failure::new(Exit::NotStarted, error);
         let mut signals = Signals::new().map_err(failed)?;
         let mut hangup = Hangup::new().map_err(failed)?;
-        self.start(elixir);
-        loop {
+        let stop = self.start(elixir);
+        let end = loop {
             let ended = tokio::select! {
                 received = self.process.receive() => self.received(received).await,
                 Some(event) = more.recv() => self.event(event).await,
                 signal = signals.next() => match signal {
                     "SIGINT" if self.screen.is_terminal() => self.interrupt().await,
-                    _ => Some(Ok(())),
+                    _ => Some(self.signalled(signal)),
                 },
-                () = hangup.next() => Some(Ok(())),
+                () = hangup.next() => Some(self.signalled("SIGHUP")),
             };
             if let Some(end) = ended {
-                return end;
+                break end;
             }
             self.ask();
+        };
+        drop(stop);
+        tokio::select! {
+            _ = tokio::time::timeout(LEAVING, self.leave(more)) => {}
+            _ = signals.next() => {}
+        }
+        if end.is_ok() && self.leader.is_unfinished() && !self.screen.is_terminal() {
+            let message = "the input ends inside an expression, which was not evaluated";
+            return Err(Failure::usage(message));
+        }
+        end
+    }
+
+    /// Starts the shell. It is stopped when the result is dropped.
+    fn start(&self, elixir: bool) -> oneshot::Sender<()> {
+        let (runtime, peer) = (self.process.runtime().clone(), self.peer.clone());
+        let (own, events) = (self.process.pid().clone(), self.events.clone());
+        let (stop, mut stopped) = oneshot::channel();
+        tokio::spawn(async move {
+            let running = async {
+                let (shell, mut job) = tokio::select! {
+                    started = shell::start(&runtime, &peer, &own, elixir) => started?,
+                    _ = &mut stopped => return Ok(Term::atom("normal")),
+                };
+                // Nobody waits for events once the session is over.
+                let _ = events.send(Event::Started(shell));
+                loop {
+                    tokio::select! {
+                        report = job.next() => if let Report::Done(reason) = report? {
+                            return Ok(reason);
+                        },
+                        _ = &mut stopped => break,
+                    }
+                }
+                job.stop().await;
+                Ok(Term::atom("normal"))
+            };
+            let _ = events.send(Event::Exited(running.await));
+        });
+        stop
+    }
+
+    /// Serves the processes that outlive the shell until the node has given them its own group
+    /// leader. They would crash if a request got no answer.
+    async fn leave(&mut self, mut more: UnboundedReceiver<Event>) {
+        while !self.has_exited || self.process.waiting() > 0 || self.leader.is_printing() {
+            // Erlang's shell could halt the node. IEx releases a process that waits in IEx.pry.
+            if self.shell.as_ref().is_some_and(|shell| shell.is_elixir) {
+                let answers = self.leader.terminate();
+                self.perform(answers).await;
+            }
+            tokio::select! {
+                received = self.process.receive() => self.received(received).await,
+                Some(event) = more.recv() => match event {
+                    Event::Closed => return,
+                    event => self.event(event).await,
+                },
+            };
         }
     }
 
-    fn start(&self, elixir: bool) {
-        let (runtime, peer) = (self.process.runtime().clone(), self.peer.clone());
-        let (own, events) = (self.process.pid().clone(), self.events.clone());
-        tokio::spawn(async move {
-            let started = shell::start(&runtime, &peer, &own, elixir).await;
-            // Nobody waits for it once the session has ended.
-            let _ = events.send(Event::Started(started));
-        });
+    /// A signal is a way to leave a terminal, but it cuts a script short.
+    fn signalled(&self, signal: &str) -> End {
+        if self.screen.is_terminal() {
+            return Ok(());
+        }
+        let message = format!("{signal} has stopped the shell before the end of its input");
+        Err(Failure::new(Exit::Timeout, message))
     }
 
     async fn received(&mut self, received: Received) -> Option<End> {
@@ -94,15 +161,12 @@ impl Session {
             Received::Message(body) => {
                 // A message that cannot be decoded is not a request.
                 let message = body.term().ok()?;
+                if let Some(event) = logger::event(&self.process, &message).await {
+                    self.screen.log(&event);
+                    return None;
+                }
                 let effects = self.leader.message(message, self.screen.size());
                 self.perform(effects).await
-            }
-            Received::Exit { from, reason } if self.is_shell(&from) => {
-                Some(if reason.as_atom() == Some("noconnection") {
-                    Err(RpcError::NoConnection(self.peer.clone()).into())
-                } else {
-                    Ok(())
-                })
             }
             Received::Down { item, .. } => {
                 if let Item::Pid(reader) = item {
@@ -115,26 +179,50 @@ impl Session {
         }
     }
 
+    /// Returns how the session ends after its job has.
+    fn exited(&self, result: Result<Term, RpcError>) -> End {
+        let peer = &self.peer;
+        match result {
+            Ok(reason) if reason.as_atom() == Some("normal") => Ok(()),
+            Ok(reason) => {
+                let structs = StructTexts::opaque(std::slice::from_ref(&reason));
+                let reason = Format::Elixir.write_with(&reason, &structs);
+                Err(Failure::remote(format!(
+                    "the shell on {peer} has exited: {reason}"
+                )))
+            }
+            Err(RpcError::Undefined { .. } | RpcError::RunsNoCode(_)) => Err(Failure::remote(
+                format!("{peer} has no shell, as it is no BEAM"),
+            )),
+            Err(error) => Err(error.into()),
+        }
+    }
+
     async fn event(&mut self, event: Event) -> Option<End> {
         let size = self.screen.size();
         let effects = match event {
-            Event::Started(Ok(Some(shell))) => {
-                self.process.link(&shell.pid);
+            Event::Started(shell) => {
+                self.leader.set_shell(shell.pid.clone());
                 // It is set only here.
                 let _ = self.known.set(shell.pid.clone());
                 self.leader.return_binaries(shell.is_elixir);
                 self.shell = Some(shell);
                 return None;
             }
-            Event::Started(Ok(None) | Err(RpcError::Undefined { .. })) => {
-                let message = format!("{} has no shell, as it is no BEAM", self.peer);
-                return Some(Err(Failure::remote(message)));
+            Event::Exited(result) => {
+                self.has_exited = true;
+                return Some(self.exited(result));
             }
-            Event::Started(Err(error)) => return Some(Err(error.into())),
+            Event::Unreadable(error) => {
+                return Some(Err(Failure::usage(format!("stdin: {error}"))));
+            }
             Event::Printed(job) => self.leader.printed(job, size),
             Event::Called(job, value) => self.leader.called(job, value, size),
             Event::Typed(input) => {
                 self.screen.typed();
+                if input == Input::Interrupted {
+                    self.screen.interrupt();
+                }
                 self.leader.input(input, size)
             }
             Event::Tab(tab) => {
@@ -176,6 +264,7 @@ impl Session {
 
     /// Ctrl+C while no line is being typed: ends what the shell evaluates.
     async fn interrupt(&mut self) -> Option<End> {
+        self.screen.interrupt();
         if self.leader.wanted().is_some() {
             let effects = self.leader.input(Input::Interrupted, self.screen.size());
             return self.perform(effects).await;
@@ -190,7 +279,8 @@ impl Session {
 
     /// Asks the user for the line that is wanted.
     fn ask(&mut self) {
-        let Some(ask) = self.leader.wanted() else {
+        // Until the language is known, a line could be returned in the wrong form.
+        let Some(ask) = self.leader.wanted().filter(|_| self.shell.is_some()) else {
             return;
         };
         if !self.readers.contains_key(ask.from) {
@@ -211,9 +301,5 @@ impl Session {
             // The editor may have given up.
             let _ = answer.send(completion);
         });
-    }
-
-    fn is_shell(&self, pid: &Pid) -> bool {
-        self.shell.as_ref().is_some_and(|shell| shell.pid == *pid)
     }
 }

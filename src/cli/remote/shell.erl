@@ -1,42 +1,38 @@
-% Starts a shell on this node, and a process that ends it once our group leader is gone, even if code is being evaluated then.
-% The group leader is a process of beamlink. Returns {elixir | erlang, Shell}.
-Leader = group_leader(),
+% Starts a shell: IEx if Elixir is true and the node has it. Sends {elixir | erlang, Shell}, and
+% returns the exit reason of the shell. Our group leader is the terminal.
+Worker = self(),
 HasElixir = Elixir andalso element(1, code:ensure_loaded('Elixir.IEx')) =:= module,
-code:ensure_loaded(iex),
-% Registered, so that IEx.pry finds the shell. On other values of on_eof, the end of the input would halt the node.
-Options = [{register, true}, {on_eof, stop_evaluator}],
-Before = {erlang, node, []},
-{Language, Shell} =
-  case {HasElixir, erlang:function_exported(iex, start, 2)} of
-    {true, true} -> {elixir, iex:start(Options, Before)};
-    {true, false} -> {elixir, 'Elixir.IEx':start(Options, Before)};
-    {false, _} -> {erlang, shell:start()}
-  end,
-% IEx does not end an evaluator that is busy, and Erlang's shell does not end one that traps exits.
-IsEvaluator = fun(Process) ->
-  erlang:process_info(Process, group_leader) =:= {group_leader, Leader} andalso
-    case erlang:process_info(Process, [parent, dictionary]) of
-      [{parent, Shell}, _] when Language =:= erlang -> true;
-      [_, {dictionary, Dictionary}] ->
-        case lists:keyfind('$initial_call', 1, Dictionary) of
-          {_, {'Elixir.IEx.Evaluator', _, _}} -> true;
-          _ -> false
-        end;
-      undefined -> false
-    end
+Children = fun(Parents, Pids) ->
+    [Pid || Pid <- Pids, {parent, Parent} <- [process_info(Pid, parent)],
+            lists:member(Parent, Parents)]
 end,
-spawn(fun() ->
-  erlang:monitor(process, Leader),
-  Monitor = erlang:monitor(process, Shell),
-  receive
-    % IEx ends by itself then, and lets a process go on that waits in IEx.pry. Erlang's shell does not end.
-    {'DOWN', _, _, Leader, _} when Language =:= elixir ->
-      receive {'DOWN', Monitor, _, _, _} -> ok after 2000 -> ok end;
-    {'DOWN', _, _, _, _} -> ok
-  end,
-  exit(Shell, kill),
-  % A node can have a million processes: others go first.
-  process_flag(priority, low),
-  [exit(Process, kill) || Process <- processes(), IsEvaluator(Process)]
-end),
-{Language, Shell}.
+% An evaluator can outlive its shell: IEx does not stop one that is busy, and Erlang's shell does
+% not stop one that traps exits.
+Stop = fun(Shells, Led) ->
+    Before = Led(),
+    Pried = [Pid || Pid <- Before -- Children(Shells, Before),
+                    {dictionary, Dictionary} <- [process_info(Pid, dictionary)],
+                    {iex_server, Server} <- Dictionary, lists:member(Server, Shells)],
+    % IEx notices that its terminal is gone, and lets a process go on that waits in IEx.pry.
+    [receive {'DOWN', Ref, _, _, _} -> ok after 2000 -> ok end
+     || Pried =/= [], Pid <- Shells, Ref <- [monitor(process, Pid)]],
+    [exit(Pid, kill) || Pid <- Shells],
+    [exit(Pid, kill) || Pid <- Children(Shells, Led())]
+end,
+% A shell that is only starting must not live on either: it would read the node's own console.
+OnExit(fun(Led) -> Stop(Children([Worker], Led()), Led) end),
+code:ensure_loaded(iex),
+% Registered, so that IEx.pry finds the shell. With another on_eof, the end of the input would
+% halt the node.
+Options = [{register, true}, {on_eof, stop_evaluator}],
+Nothing = {erlang, node, []},
+{Language, Shell} =
+    case {HasElixir, erlang:function_exported(iex, start, 2)} of
+        {true, true} -> {elixir, iex:start(Options, Nothing)};
+        {true, false} -> {elixir, 'Elixir.IEx':start(Options, Nothing)};
+        {false, _} -> {erlang, shell:start()}
+    end,
+OnExit(fun(Led) -> Stop([Shell], Led) end),
+Monitor = monitor(process, Shell),
+Send([{Language, Shell}]),
+receive {'DOWN', Monitor, _, _, Reason} -> Reason end.

@@ -5,13 +5,17 @@ use std::time::Duration;
 use beamlink::NodeName;
 use beamlink::otp::chardata;
 use beamlink::otp::erpc::{self, Request, RpcError};
+use beamlink::otp::job::{Job, Report};
 use beamlink::runtime::Runtime;
 use beamlink::term::{Atom, Pid, Term};
 
-use crate::cli::visit::script::Script;
+use crate::cli::console;
 
 /// The longest that a node may take to start a shell or to complete a word. Elixir may have to load modules first.
 const PATIENCE: Duration = Duration::from_secs(30);
+
+/// How long a shell may take to start before the user is told why.
+const SLOW_START: Duration = Duration::from_secs(2);
 
 /// A shell that runs on a node.
 #[derive(Debug, Clone, PartialEq)]
@@ -32,23 +36,40 @@ pub(super) async fn call(
     erpc::call(runtime, request.timeout(PATIENCE).group_leader(leader)).await
 }
 
-/// Starts IEx if `elixir` is wanted and `peer` has it, otherwise the shell of Erlang. Returns `None` if the node answers in another
-/// way than a BEAM does.
+/// Starts IEx if `elixir` is wanted and `peer` has it, otherwise Erlang's shell. The job returns
+/// the exit reason of the shell.
 pub(super) async fn start(
     runtime: &Runtime,
     peer: &NodeName,
     leader: &Pid,
     elixir: bool,
-) -> Result<Option<Shell>, RpcError> {
-    let script = Script::new(include_str!("shell.erl")).bind("Elixir", elixir);
-    let started = script.run(runtime, peer, Some(leader), PATIENCE).await?;
-    Ok(match started.as_tuple() {
-        Some([language, Term::Pid(pid)]) => Some(Shell {
-            pid: pid.clone(),
-            is_elixir: language.as_atom() == Some("elixir"),
-        }),
-        _ => None,
-    })
+) -> Result<(Shell, Job), RpcError> {
+    let starting = async {
+        let job = Job::builder(include_str!("shell.erl")).bind("Elixir", elixir);
+        let mut job = job.group_leader(leader).start(runtime, peer).await?;
+        if let Report::Items(items) = job.next().await?
+            && let Some([language, Term::Pid(pid)]) = items.first().and_then(Term::as_tuple)
+        {
+            let (pid, is_elixir) = (pid.clone(), language.as_atom() == Some("elixir"));
+            return Ok((Shell { pid, is_elixir }, job));
+        }
+        Err(RpcError::RunsNoCode(peer.clone()))
+    };
+    let waiting = async {
+        tokio::time::sleep(SLOW_START).await;
+        let [module, function] = ["code", "root_dir"].map(Atom::from_static);
+        let request = Request::new(peer, &module, &function, Vec::new()).timeout(SLOW_START / 2);
+        if let Err(RpcError::Timeout(_)) = erpc::call(runtime, request).await {
+            console::note(format_args!(
+                "waiting for {peer}: its code_server does not answer, so it cannot load a shell"
+            ));
+        }
+        tokio::time::sleep(PATIENCE).await;
+    };
+    tokio::select! {
+        started = starting => started,
+        () = waiting => Err(RpcError::Timeout(PATIENCE)),
+    }
 }
 
 /// How a word can go on.

@@ -29,6 +29,20 @@ pub(super) fn for_terminal(text: &str, colours: bool) -> String {
     shown
 }
 
+/// Returns what follows the last line break or movement of the cursor, if `text` has one.
+pub(super) fn last_line(text: &str) -> Option<&str> {
+    let line = text.rfind(['\n', '\r']).map(|end| end + 1);
+    let (mut begin, mut at) = (line, line.unwrap_or(0));
+    for part in parts(&text[at..]) {
+        let (Part::Text(text) | Part::Sequence(text)) = part;
+        at += text.len();
+        if matches!(part, Part::Sequence(sequence) if !sequence.ends_with('m')) {
+            begin = Some(at);
+        }
+    }
+    begin.map(|begin| &text[begin..])
+}
+
 /// Returns `text` without colours and movements, for a file or a pipe.
 pub(super) fn plain(text: &str) -> String {
     let parts = parts(text).filter_map(|part| match part {
@@ -38,6 +52,7 @@ pub(super) fn plain(text: &str) -> String {
     parts.collect()
 }
 
+#[derive(Clone, Copy)]
 enum Part<'a> {
     Text(&'a str),
     /// `ESC [`, parameters, and a letter.
@@ -81,6 +96,11 @@ mod tests {
         assert_eq!(for_terminal(text, true), text);
         assert_eq!(for_terminal(text, false), "red ä\n\u{1b}[H\u{1b}[2Jtop\r\n");
         assert_eq!(plain(text), "red ä\ntop\r\n");
+        assert_eq!(
+            last_line("a\n\u{1b}[H\u{1b}[Jb\u{1b}[1mc"),
+            Some("b\u{1b}[1mc")
+        );
+        assert_eq!(last_line("a\u{1b}[1m"), None);
         // A title, a question that the terminal would answer, its state, and half a sequence.
         for hostile in [
             "\u{1b}]0;title\u{7}",

@@ -14,8 +14,6 @@ use crate::lock::Lock;
 
 /// No file with settings or a secret is larger.
 const LARGEST: u64 = 1 << 20;
-/// The most that is read from stdin, which may bring code or a term.
-const LARGEST_STDIN: u64 = 64 << 20;
 /// A user may have to type a passphrase first, as for `<(pass show cookie)`.
 const LIMIT: Duration = Duration::from_secs(10);
 
@@ -121,19 +119,6 @@ fn up_to(largest: u64, source: impl Read) -> io::Result<Option<Zeroizing<Vec<u8>
     let mut bytes = Zeroizing::new(Vec::new());
     source.take(largest + 1).read_to_end(&mut bytes)?;
     Ok(Some(bytes).filter(|bytes| bytes.len() as u64 <= largest))
-}
-
-/// Reads stdin to its end, up to 64 MiB, and waits for as long as its writer takes.
-///
-/// # Errors
-/// What the system says, or that there is more.
-pub(crate) fn stdin() -> io::Result<Vec<u8>> {
-    match up_to(LARGEST_STDIN, io::stdin().lock())? {
-        Some(mut bytes) => Ok(std::mem::take(&mut *bytes)),
-        None => Err(io::Error::other(
-            "there are more than 64 MiB, which is the most that is read",
-        )),
-    }
 }
 
 #[cfg(test)]

@@ -51,7 +51,6 @@ pub(crate) use discover::{Discover, Way};
 pub(crate) use doctor::{DoctorFlags, Examine};
 pub(crate) use error::SettingsError;
 pub(crate) use events::{Events, Search};
-pub(crate) use file::stdin;
 pub(crate) use flags::{Flags, Only, with_dashed_secrets};
 pub(crate) use gossip::{Heartbeat, HeartbeatFlags, Listen, ListenFlags};
 pub(crate) use peer::Peer;

@@ -1,6 +1,8 @@
 //! I/O: what a command found out, on stdout; what went wrong, on stderr. With `--json` all of it is one object on stdout.
 
-use beamlink::term::Term;
+use beamlink::node::Visitor;
+use beamlink::otp::inspect::Inspector;
+use beamlink::term::{StructTexts, Term};
 use clap::ValueEnum;
 use serde::Serialize;
 use serde_json::Value;
@@ -15,11 +17,11 @@ use crate::cli::{console, foreign};
 /// How a value is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// As a term of Elixir
+    /// A raw Elixir term, with the fields that Inspect hides
     Elixir,
-    /// As a term of Erlang
+    /// A raw Erlang term
     Erlang,
-    /// As JSON
+    /// The raw term as JSON
     Json,
     /// Lists of maps, of keyword lists and of tuples in columns
     Table,
@@ -28,16 +30,37 @@ pub(crate) enum Format {
 impl Format {
     /// The text of `term`, without a line end behind it.
     pub(crate) fn write(self, term: &Term) -> String {
+        self.write_with(term, &StructTexts::default())
+    }
+
+    /// Does the same, but writes `structs` in Elixir and in tables.
+    pub(crate) fn write_with(self, term: &Term, structs: &StructTexts) -> String {
         match self {
-            Format::Elixir => term.to_elixir().as_in_shell().to_string(),
+            Format::Elixir => term.to_elixir().as_in_shell().with(structs).to_string(),
             Format::Erlang => term.to_erlang().as_in_shell().to_string(),
             Format::Json => foreign::safe_json(&json::json(term).to_string()),
-            Format::Table => match table::table(term) {
+            Format::Table => match table::table(term, structs) {
                 Some(table) => table.trim_end().to_owned(),
-                None => term.to_elixir().as_in_shell().to_string(),
+                None => Format::Elixir.write_with(term, structs),
             },
         }
     }
+}
+
+/// Asks the node for the text of the structs in `terms` that may hide fields.
+pub(super) async fn structs(visitor: &Visitor, terms: &[Term]) -> Result<StructTexts, Failure> {
+    let mut inspector = Inspector::default();
+    let texts = inspector
+        .texts(visitor.runtime(), visitor.peer(), terms)
+        .await;
+    texts.map_err(|error| {
+        let Failure { exit, message, .. } = error.into();
+        let message = format!(
+            "the node has answered, but could not inspect the structs in the answer: {message}; \
+             --json shows raw terms"
+        );
+        Failure::new(exit, message)
+    })
 }
 
 /// What a command found out.
@@ -90,13 +113,24 @@ impl Answer {
         self
     }
 
-    /// As JSON for `--json`, and else as `format` says: only one of them is made, for the term may be large.
-    pub(crate) fn written(term: &Term, format: Format, as_json: bool) -> Answer {
-        if as_json {
-            Answer::new("", json::json(term))
-        } else {
-            Answer::new(format.write(term), Value::Null)
-        }
+    /// Returns a value of the node as JSON for `--json`, and else as `format` says. Only one of
+    /// them is made, because it may be large. What `Inspect` hides stays hidden unless the user has
+    /// asked for a raw term.
+    pub(crate) async fn written(
+        visitor: &Visitor,
+        term: &Term,
+        format: Option<Format>,
+        as_json: bool,
+    ) -> Result<Answer, Failure> {
+        let text = match format {
+            _ if as_json => return Ok(Answer::new("", json::json(term))),
+            None | Some(Format::Table) => {
+                let structs = structs(visitor, std::slice::from_ref(term)).await?;
+                format.unwrap_or(Format::Elixir).write_with(term, &structs)
+            }
+            Some(raw) => raw.write(term),
+        };
+        Ok(Answer::new(text, Value::Null))
     }
 }
 

@@ -4,7 +4,7 @@ use beamlink::node::Visitor;
 use beamlink::term::{Atom, Term};
 
 use super::printed::Printed;
-use super::rpc::{explained, log, read_line};
+use super::rpc::{explained, log};
 use super::{AS_LONG_AS_IT_TAKES, Answer, Command, Failure, Format, Target, words};
 use crate::cli::settings::Visit;
 
@@ -29,9 +29,9 @@ pub(crate) struct ApplyArgs {
     /// All three in one, the arguments as terms of Erlang, as erl_call takes them
     #[arg(short, long, value_name = "M F A", conflicts_with = "module")]
     apply: Option<String>,
-    /// How the value is written
-    #[arg(short, long, value_enum, default_value = "elixir")]
-    output: Format,
+    /// Output format [default: Elixir, without the fields that Inspect hides]
+    #[arg(short, long, value_enum)]
+    output: Option<Format>,
     #[arg(skip)]
     called: Option<Called>,
     #[arg(skip)]
@@ -75,16 +75,16 @@ impl Command for ApplyArgs {
         };
         let rpc = visitor.rpc(&called.module, &called.function, called.arguments);
         let rpc = rpc
-            .timeout(AS_LONG_AS_IT_TAKES)
+            .timeout(settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES))
             .ends_with_call()
             .output(self.printed.print(settings.json))
             .log(log)
-            .input(read_line);
-        let Some(result) = self.printed.while_read(rpc.into_future()).await else {
+            .input(self.printed.read());
+        let Some(result) = self.printed.while_read(rpc.into_future()).await? else {
             return Ok(Answer::done());
         };
         match result {
-            Ok(value) => Ok(Answer::written(&value, self.output, settings.json)),
+            Ok(value) => Answer::written(visitor, &value, self.output, settings.json).await,
             Err(error) => Err(explained(visitor, error).await),
         }
     }

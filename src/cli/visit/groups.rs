@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use beamlink::node::Visitor;
-use beamlink::term::{Atom, Pid, Term};
+use beamlink::otp::job::Job;
+use beamlink::term::{Atom, Pid, StructTexts, Term};
 use serde_json::{Value, json};
 
 use super::json::json as as_json;
-use super::{AT_ONCE, Answer, Command, Failure, Target, aligned, words};
+use super::{AT_ONCE, Answer, Command, Failure, Format, Target, aligned, answer, words};
 use crate::cli::settings::Visit;
 
 const SCOPES: &str = include_str!("groups.erl");
@@ -35,18 +36,20 @@ impl Command for GroupsArgs {
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         // As a binary: the node would keep an unknown atom for good.
-        let wanted = self.wanted.as_ref().map_or_else(
-            || "all".to_owned(),
-            |scope| Term::from(scope.as_str()).to_erlang().to_string(),
-        );
-        let source = format!("Wanted = {wanted}, {SCOPES}");
-        let limit = settings.timeout.unwrap_or(AT_ONCE);
-        let eval = visitor.eval_erlang(&source).timeout(limit);
-        let found = eval.without_text().run().await?.value;
+        let wanted = self.wanted.as_ref().map(|scope| Term::from(scope.as_str()));
+        let job = Job::builder(SCOPES)
+            .bind("Wanted", wanted.unwrap_or_else(|| Term::atom("all")))
+            .timeout(settings.timeout.unwrap_or(AT_ONCE));
+        let found = job.run(visitor.runtime(), visitor.peer()).await?;
         let [scopes, groups] = found.as_tuple().unwrap_or_default() else {
             return Err(Failure::remote("the node's answer is not understood"));
         };
-        let groups = rows(groups);
+        let structs = if settings.json {
+            StructTexts::default()
+        } else {
+            answer::structs(visitor, std::slice::from_ref(groups)).await?
+        };
+        let groups = rows(groups, &structs);
         if let Some(wanted) = &self.wanted {
             let scopes = scopes.as_list().unwrap_or_default();
             if !scopes.contains(&Term::Atom(wanted.clone())) {
@@ -78,22 +81,15 @@ fn shown(term: &Term) -> String {
 struct Group {
     scope: Term,
     name: Term,
+    shown_name: String,
     members: BTreeMap<String, Vec<String>>,
 }
 
 /// Reads `[{Scope, [{Group, Pids}]}]`, and sorts it as it is shown.
-fn rows(scopes: &Term) -> Vec<Group> {
+fn rows(scopes: &Term, structs: &StructTexts) -> Vec<Group> {
     let mut rows = Vec::new();
-    let pairs = |term: &Term| -> Vec<(Term, Term)> {
-        let pairs = term.as_list().unwrap_or_default().iter();
-        let pair = |pair: &Term| match pair.as_tuple()? {
-            [key, value] => Some((key.clone(), value.clone())),
-            _ => None,
-        };
-        pairs.filter_map(pair).collect()
-    };
     for (scope, groups) in pairs(scopes) {
-        for (name, pids) in pairs(&groups) {
+        for (name, pids) in pairs(groups) {
             let mut members: BTreeMap<String, Vec<String>> = BTreeMap::new();
             let pids = pids.as_list().unwrap_or_default().iter();
             for pid in pids.filter_map(Term::as_pid) {
@@ -103,13 +99,22 @@ fn rows(scopes: &Term) -> Vec<Group> {
             let scope = scope.clone();
             rows.push(Group {
                 scope,
-                name,
+                name: name.clone(),
+                shown_name: Format::Elixir.write_with(name, structs),
                 members,
             });
         }
     }
-    rows.sort_by_cached_key(|row| (shown(&row.scope), shown(&row.name)));
+    rows.sort_by_cached_key(|row| (shown(&row.scope), row.shown_name.clone()));
     rows
+}
+
+fn pairs(term: &Term) -> impl Iterator<Item = (&Term, &Term)> {
+    let pairs = term.as_list().unwrap_or_default().iter();
+    pairs.filter_map(|pair| match pair.as_tuple()? {
+        [key, value] => Some((key, value)),
+        _ => None,
+    })
 }
 
 /// The pid as its own node shows it, and as `send` and `call` take it.
@@ -124,7 +129,7 @@ impl Group {
         let line = |(node, pids): (&String, &Vec<String>)| {
             vec![
                 shown(&self.scope),
-                shown(&self.name),
+                self.shown_name.clone(),
                 node.clone(),
                 pids.join(" "),
             ]
@@ -149,7 +154,10 @@ mod tests {
     fn members_are_sorted_by_node() {
         let pids = "[#Pid<'b@h',7,0,1>, #Pid<'a@h',8,1,1>, #Pid<'b@h',9,0,1>]";
         let found = format!("[{{pg, [{{{{room, 1}}, {pids}}}]}}]");
-        let rows = rows(&Term::parse_erlang(&found).unwrap());
+        let rows = rows(
+            &Term::parse_erlang(&found).unwrap(),
+            &StructTexts::default(),
+        );
         let lines: Vec<_> = rows.iter().flat_map(Group::lines).collect();
         assert_eq!(
             aligned(&lines),

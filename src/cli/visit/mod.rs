@@ -11,7 +11,6 @@ mod ping;
 mod printed;
 mod pubsub;
 mod rpc;
-pub(crate) mod script;
 mod server;
 mod table;
 pub(crate) mod words;
@@ -22,7 +21,7 @@ use std::time::Duration;
 
 use beamlink::dist::Flags;
 use beamlink::node::Visitor;
-use beamlink::runtime::{PeerAddress, Runtime};
+use beamlink::runtime::{DownReason, PeerAddress, Runtime};
 
 pub(crate) use answer::{Answer, Format, refused, tell};
 pub(crate) use apply::ApplyArgs;
@@ -37,10 +36,10 @@ pub(crate) use table::aligned;
 
 use printed::Printed;
 
-use super::console;
 use super::exit::Exit;
 use super::output::{LogFormat, start_log};
 use super::settings::{Surroundings, Visit, VisitFlags};
+use super::{console, limits};
 
 /// The longest that a step of the connection set-up may take, as in a BEAM (`net_setuptime`).
 const SETUP_TIME: Duration = Duration::from_secs(7);
@@ -50,6 +49,9 @@ pub(crate) const AT_ONCE: Duration = Duration::from_secs(5);
 
 /// For code that may run for as long as it needs: a year.
 const AS_LONG_AS_IT_TAKES: Duration = Duration::from_secs(31_536_000);
+
+/// The pause between two attempts to reach a node that is not there.
+const RETRY: Duration = Duration::from_millis(500);
 
 /// Which node, and how to reach it.
 #[derive(clap::Args)]
@@ -82,6 +84,11 @@ pub(crate) trait Command {
         None
     }
 
+    /// Whether it waits for a node that is not there.
+    fn waits(&self) -> bool {
+        false
+    }
+
     /// What it means that `--timeout` has passed.
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
         Err(Failure::timeout(limit))
@@ -107,7 +114,15 @@ pub(crate) fn run(mut command: impl Command) -> Exit {
         return tell(Err(failure), settings.json);
     }
     let answer = async {
-        let visited = async { command.run(&arrive(&settings).await?, &settings).await };
+        let visited = async {
+            let visitor = if command.waits() {
+                wait_for(&settings).await?
+            } else {
+                arrive(&settings).await?
+            };
+            let result = command.run(&visitor, &settings).await;
+            result.map_err(|failure| with_cause(failure, &visitor))
+        };
         let visited = within(&settings, visited).await;
         let visited = visited.unwrap_or_else(|limit| command.timed_out(limit));
         match command.printed() {
@@ -116,6 +131,20 @@ pub(crate) fn run(mut command: impl Command) -> Exit {
         }
     };
     in_tokio(settings.json, pin!(answer))
+}
+
+/// Replaces the failure if we have closed the connection because a message was too large.
+pub(crate) fn with_cause(failure: Failure, visitor: &Visitor) -> Failure {
+    if visitor.take_down_reason() != Some(DownReason::MessageTooLarge) {
+        return failure;
+    }
+    let (peer, terms) = (visitor.peer(), limits::text());
+    let bytes = limits::exceeded(limits::message());
+    let message = format!(
+        "a message of {peer} was refused; the code there may have finished. It has more than \
+         {terms} terms, or {bytes}"
+    );
+    Failure::new(Exit::Lost, message)
 }
 
 /// Starts the log, and prints the warnings of the settings.
@@ -147,6 +176,23 @@ pub(crate) async fn arrive(settings: &Visit) -> Result<Visitor, Failure> {
     Ok(visitor)
 }
 
+/// Connects to the node of `settings` as soon as it is there.
+async fn wait_for(settings: &Visit) -> Result<Visitor, Failure> {
+    let mut has_told = false;
+    loop {
+        match arrive(settings).await {
+            Err(failure) if !matches!(failure.exit, Exit::Cookie | Exit::Flags | Exit::Usage) => {
+                if !std::mem::replace(&mut has_told, true) {
+                    let (peer, why) = (&settings.peer.node, failure.message);
+                    console::note(format_args!("waiting for {peer}: {why}"));
+                }
+                tokio::time::sleep(RETRY).await;
+            }
+            result => return result,
+        }
+    }
+}
+
 /// Connects to the node of `settings`.
 async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
     let peer = &settings.peer;
@@ -164,7 +210,9 @@ async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
         visit = visit.tls(tls.clone());
     }
     let visitor = visit.connect(address).await;
-    visitor.map_err(|error| Failure::connecting(error, settings))
+    let visitor = visitor.map_err(|error| Failure::connecting(error, settings))?;
+    visitor.runtime().limit_messages(limits::message());
+    Ok(visitor)
 }
 
 /// Whether the node that is visited can spawn processes, as every BEAM can: nodes in C and Java cannot.

@@ -1,12 +1,15 @@
-//! What remote code prints.
+//! What remote code prints and reads.
 
 use std::future::Future;
+use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::Notify;
 
-use crate::cli::console;
+use super::Failure;
+use crate::cli::exit::Exit;
+use crate::cli::{console, limits};
 use crate::lock::Lock;
 
 /// What the remote code prints: to stdout at once, or kept for the one object of `--json`.
@@ -16,8 +19,9 @@ pub(crate) struct Printed {
     kept: Arc<Mutex<Option<String>>>,
     /// Whether something went to stdout.
     out: Arc<AtomicBool>,
-    /// Told when stdout takes no more.
-    closed: Arc<Notify>,
+    /// Notified when the code must stop: stdout is closed, or `failure` is set.
+    stop: Arc<Notify>,
+    failure: Arc<Mutex<Option<Failure>>>,
 }
 
 impl Printed {
@@ -27,22 +31,53 @@ impl Printed {
         let printed = self.clone();
         move |text| {
             if let Some(kept) = &mut *printed.lock() {
-                return kept.push_str(text);
+                if kept.len() + text.len() <= limits::message() {
+                    return kept.push_str(text);
+                }
+                let more = limits::exceeded(limits::message());
+                let message = format!("the code was stopped: for --json, it has printed {more}");
+                return printed.fail(Failure::new(Exit::Unwritten, message));
             }
             printed.out.store(true, Ordering::Relaxed);
             // As it is, colours included.
             if console::try_print_bytes(text.as_bytes()).is_err() {
-                printed.closed.notify_one();
+                printed.stop.notify_one();
             }
         }
     }
 
-    /// Waits for `work`. Returns `None` as soon as nobody reads what its code prints: then the work is dropped, which ends the code.
-    pub(super) async fn while_read<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+    /// Returns the function that reads a line of stdin for the code.
+    pub(super) fn read(&self) -> impl FnMut() -> Option<String> + Send + 'static {
+        let printed = self.clone();
+        move || match limits::read_line(io::stdin().lock()) {
+            Ok(line) => (!line.is_empty()).then(|| String::from_utf8_lossy(&line).into_owned()),
+            Err(error) => {
+                printed.fail(Failure::usage(format!("stdin: {error}")));
+                // The code must not take this for the end of its input.
+                loop {
+                    std::thread::park();
+                }
+            }
+        }
+    }
+
+    fn fail(&self, failure: Failure) {
+        self.failure.lock().unpoisoned().get_or_insert(failure);
+        self.stop.notify_one();
+    }
+
+    /// Waits for `work`. Returns `None` as soon as nobody reads what its code prints, and fails if
+    /// its input or output exceeds a limit. The work is dropped then, which stops the code.
+    pub(super) async fn while_read<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> Result<Option<T>, Failure> {
         tokio::select! {
             biased;
-            () = self.closed.notified() => None,
-            result = work => Some(result),
+            () = self.stop.notified() => {
+                self.failure.lock().unpoisoned().take().map_or(Ok(None), Err)
+            }
+            result = work => Ok(Some(result)),
         }
     }
 
@@ -51,7 +86,7 @@ impl Printed {
     }
 
     pub(super) fn kept(&self) -> Option<String> {
-        self.lock().clone()
+        self.lock().take()
     }
 
     pub(super) fn is_out(&self) -> bool {

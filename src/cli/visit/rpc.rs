@@ -1,18 +1,19 @@
 //! `beamlink rpc`: code that a node evaluates.
 
-use std::io::{self, BufRead};
+use std::io;
 
 use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::otp::eval::EvalError;
 use beamlink::otp::logger::LogEvent;
-use beamlink::term::{Atom, Term};
+use beamlink::term::{Atom, StructTexts, Term};
 use serde_json::Value;
 
 use super::printed::Printed;
 use super::{AS_LONG_AS_IT_TAKES, Answer, Command, Failure, Format, Target};
-use crate::cli::console;
-use crate::cli::settings::{Visit, stdin};
+use crate::cli::settings::Visit;
+use crate::cli::{console, limits};
+use crate::encoding::in_utf8;
 
 /// Evaluate an expression on a node
 ///
@@ -27,7 +28,7 @@ pub(crate) struct RpcArgs {
     /// The code is Erlang
     #[arg(long)]
     erlang: bool,
-    /// How the value is written; without it as the node's inspect/2 or ~tp shows it
+    /// Output format [default: as the node's inspect/2 or ~tp shows the value]
     #[arg(short, long, value_enum)]
     output: Option<Format>,
     #[arg(skip)]
@@ -49,8 +50,9 @@ impl Command for RpcArgs {
     fn check(&mut self) -> Result<(), Failure> {
         if self.expression.as_deref().is_none_or(|text| text == "-") {
             let failed = |error: &dyn std::fmt::Display| Failure::usage(format!("stdin: {error}"));
-            let read = stdin().map_err(|error| failed(&error))?;
-            let text = String::from_utf8(read).map_err(|error| failed(&error))?;
+            let read = limits::read_all(io::stdin().lock()).map_err(|error| failed(&error))?;
+            let text =
+                String::from_utf8(in_utf8(read.into()).to_vec()).map_err(|error| failed(&error))?;
             self.expression = Some(text);
             self.is_piped = true;
         }
@@ -68,17 +70,17 @@ impl Command for RpcArgs {
             visitor.eval_elixir(source)
         };
         let mut eval = eval
-            .timeout(AS_LONG_AS_IT_TAKES)
+            .timeout(settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES))
             .ends_with_call()
             .output(self.printed.print(settings.json))
             .log(log);
         if !self.is_piped {
-            eval = eval.input(read_line);
+            eval = eval.input(self.printed.read());
         }
         if settings.json || self.output.is_some() {
             eval = eval.without_text();
         }
-        let Some(evaluated) = self.printed.while_read(eval.run()).await else {
+        let Some(evaluated) = self.printed.while_read(eval.run()).await? else {
             return Ok(Answer::done());
         };
         match evaluated {
@@ -86,12 +88,10 @@ impl Command for RpcArgs {
                 for warning in &evaluated.warnings {
                     console::warning(warning);
                 }
-                Ok(match (self.output, settings.json) {
-                    (None, false) => Answer::new(evaluated.shown, Value::Null),
-                    (format, json) => {
-                        Answer::written(&evaluated.value, format.unwrap_or(Format::Elixir), json)
-                    }
-                })
+                if self.output.is_none() && !settings.json {
+                    return Ok(Answer::new(evaluated.shown, Value::Null));
+                }
+                Answer::written(visitor, &evaluated.value, self.output, settings.json).await
             }
             Err(EvalError::Rpc(RpcError::Undefined { module, .. }))
                 if module.as_str() == "Elixir.Code" =>
@@ -120,20 +120,12 @@ pub(super) fn log(event: &LogEvent) {
     console::log(event.level, &event.text);
 }
 
-/// Reads a line of stdin for remote code.
-pub(super) fn read_line() -> Option<String> {
-    let mut line = Vec::new();
-    let read = io::stdin().lock().read_until(b'\n', &mut line);
-    let line = String::from_utf8_lossy(&line).into_owned();
-    read.is_ok_and(|length| length > 0).then_some(line)
-}
-
 /// What went wrong in the remote code, in the words of its language: `** (ArithmeticError) …` where the node has Elixir.
 pub(super) async fn explained(visitor: &Visitor, error: RpcError) -> Failure {
     let (kind, reason, stack) = match &error {
         RpcError::Error { reason, stack } => ("error", reason, own_frames(stack)),
         RpcError::Throw(reason) => ("throw", reason, Term::nil()),
-        RpcError::Exit(reason) => ("exit", reason, Term::nil()),
+        RpcError::Exit(reason) | RpcError::Signal(reason) => ("exit", reason, Term::nil()),
         RpcError::Undefined { .. } => {
             return Failure::remote(format!("{}: {error}", visitor.peer()));
         }
@@ -146,9 +138,20 @@ pub(super) async fn explained(visitor: &Visitor, error: RpcError) -> Failure {
     let arguments = vec![Term::atom(kind), reason.clone(), stack];
     let words = visitor.rpc(&module, &function, arguments);
     match words.value::<String>().await {
+        Ok(words) if matches!(error, RpcError::Signal(_)) => {
+            let words = words.trim_start_matches("** (exit) ");
+            Failure::remote(format!("the process that ran it was ended: {words}"))
+        }
         Ok(words) => failed(visitor, &words),
-        Err(_) => failed(visitor, &error),
+        Err(RpcError::Undefined { .. }) => failed(visitor, &error),
+        Err(_) => failed(visitor, &format!("** ({kind}) {}", opaque(reason))),
     }
+}
+
+/// Writes a term that an Elixir node could not, without the fields of its structs.
+pub(super) fn opaque(term: &Term) -> String {
+    let structs = StructTexts::opaque(std::slice::from_ref(term));
+    Format::Elixir.write_with(term, &structs)
 }
 
 pub(super) fn failed(visitor: &Visitor, words: &impl ToString) -> Failure {

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use beamlink::NodeName;
 use beamlink::node::Visitor;
-use beamlink::otp::erpc::{self, Request};
+use beamlink::otp::erpc::{self, Request, RpcError};
 use beamlink::otp::gen_server::{self, CallError};
 use beamlink::runtime::{Item, Process, Received, Runtime, SpawnOptions};
 use beamlink::term::{Atom, Term};
 use tokio::sync::oneshot;
 
-use super::rpc::{explained, failed};
+use super::rpc::{explained, failed, opaque};
 use super::{AT_ONCE, Answer, Command, Failure, Format, Target, words};
 use crate::cli::settings::Visit;
 
@@ -19,9 +19,9 @@ use crate::cli::settings::Visit;
 pub(crate) struct CallArgs {
     #[command(flatten)]
     message: Message,
-    /// How the answer is written
-    #[arg(short, long, value_enum, default_value = "elixir")]
-    output: Format,
+    /// Output format [default: Elixir, without the fields that Inspect hides]
+    #[arg(short, long, value_enum)]
+    output: Option<Format>,
 }
 
 /// Cast a message to a GenServer
@@ -85,7 +85,7 @@ impl Command for CallArgs {
             let patience = Term::from(u32::try_from(patience).unwrap_or(u32::MAX));
             let arguments = vec![pid, request, patience];
             let answer = by_peer(visitor, ("gen_server", "call"), arguments, limit).await?;
-            return Ok(Answer::of(&answer, self.output));
+            return Answer::written(visitor, &answer, self.output, settings.json).await;
         }
         let called = gen_server::call(visitor.runtime(), server, &request, limit).await;
         let answer = match called {
@@ -94,7 +94,7 @@ impl Command for CallArgs {
             Err(error) => return Err(error.into()),
         };
         let answer = answer.term().map_err(Failure::remote)?;
-        Ok(Answer::of(&answer, self.output))
+        Answer::written(visitor, &answer, self.output, settings.json).await
     }
 }
 
@@ -130,7 +130,8 @@ async fn exited(visitor: &Visitor, reason: Term) -> Failure {
     let words = visitor.rpc(&module, &function, vec![reason.clone()]);
     match words.value::<String>().await {
         Ok(words) => failed(visitor, &format!("the server ended: {words}")),
-        Err(_) => CallError::Exit(reason).into(),
+        Err(RpcError::Undefined { .. } | RpcError::RunsNoCode(_)) => CallError::Exit(reason).into(),
+        Err(_) => failed(visitor, &format!("the server ended: {}", opaque(&reason))),
     }
 }
 

@@ -3,9 +3,9 @@
 
 use std::collections::HashMap;
 
-use beamlink::term::Term;
+use beamlink::term::{StructTexts, Term};
 
-use crate::cli::foreign;
+use crate::cli::{foreign, limits};
 
 type Row = Vec<(Option<String>, String)>;
 
@@ -13,20 +13,24 @@ type Row = Vec<(Option<String>, String)>;
 const MOST_EMPTY: usize = 16;
 
 /// Returns `None` if the term does not consist of rows.
-pub(crate) fn table(term: &Term) -> Option<String> {
+pub(crate) fn table(term: &Term, structs: &StructTexts) -> Option<String> {
     let term = match term.as_tuple() {
         Some([ok, rows]) if ok.as_atom() == Some("ok") => rows,
         _ => term,
     };
-    if is_one_value(term) {
+    if is_one_value(term, structs) {
         return None;
     }
     let rows: Vec<Row> = match pairs(term) {
         Some(pairs) => {
-            let row = |(key, value)| vec![(None, cell(key)), (None, cell(value))];
+            let row = |(key, value)| vec![(None, cell(key, structs)), (None, cell(value, structs))];
             pairs.into_iter().map(row).collect()
         }
-        None => term.as_list()?.iter().map(row).collect::<Option<_>>()?,
+        None => term
+            .as_list()?
+            .iter()
+            .map(|term| row(term, structs))
+            .collect::<Option<_>>()?,
     };
     let mut columns: Vec<String> = Vec::new();
     let mut places: HashMap<String, usize> = HashMap::new();
@@ -62,27 +66,28 @@ pub(crate) fn table(term: &Term) -> Option<String> {
 }
 
 /// Whether `term` is a list or map for the BEAM, but one value for people: text, a date, a range, a set.
-fn is_one_value(term: &Term) -> bool {
+fn is_one_value(term: &Term, structs: &StructTexts) -> bool {
     let may_be = match term {
         Term::List(list) => matches!(list.first(), Some(Term::Int(_))),
+        Term::Map(map) if structs.get(map).is_some() => return true,
         Term::Map(map) => map.get_atom("__struct__").is_some(),
         _ => false,
     };
-    may_be && !shown(term).starts_with(['[', '%'])
+    may_be && !shown(term, structs).starts_with(['[', '%'])
 }
 
-fn shown(term: &Term) -> String {
-    term.to_elixir().as_in_shell().to_string()
+fn shown(term: &Term, structs: &StructTexts) -> String {
+    term.to_elixir().as_in_shell().with(structs).to_string()
 }
 
 /// Names and text stand as they are.
-fn cell(term: &Term) -> String {
+fn cell(term: &Term, structs: &StructTexts) -> String {
     let text = match term {
         Term::Atom(atom) => Some(atom.as_str()),
         Term::Binary(bytes) => std::str::from_utf8(bytes).ok(),
         _ => None,
     };
-    text.map_or_else(|| shown(term), str::to_owned)
+    text.map_or_else(|| shown(term, structs), str::to_owned)
 }
 
 /// A map, or a list of pairs whose first part is an atom.
@@ -101,8 +106,9 @@ fn pair(term: &Term) -> Option<(&Term, &Term)> {
     }
 }
 
-fn row(term: &Term) -> Option<Row> {
-    if is_one_value(term) {
+fn row(term: &Term, structs: &StructTexts) -> Option<Row> {
+    let cell = |term| cell(term, structs);
+    if is_one_value(term, structs) {
         return Some(vec![(None, cell(term))]);
     }
     if let Some(pairs) = pairs(term) {
@@ -129,6 +135,10 @@ pub(crate) fn aligned(lines: &[Vec<String>]) -> String {
             }
         }
     }
+    if widths.iter().sum::<usize>().saturating_mul(lines.len()) > limits::message() {
+        // The blanks alone would exhaust the memory.
+        widths.fill(0);
+    }
     let mut text = String::new();
     for line in lines {
         let mut written = String::new();
@@ -147,6 +157,10 @@ pub(crate) fn aligned(lines: &[Vec<String>]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn table(term: &Term) -> Option<String> {
+        super::table(term, &StructTexts::default())
+    }
 
     fn lines(term: &str) -> Option<Vec<String>> {
         let text = table(&Term::parse_elixir(term).unwrap())?;

@@ -87,9 +87,9 @@ impl From<&runtime::DownReason> for DownReason {
             runtime::DownReason::Disconnected => DownReason::Disconnect,
             runtime::DownReason::Replaced => DownReason::Replaced,
             runtime::DownReason::KeysUsedUp => DownReason::KeysUsedUp,
-            runtime::DownReason::Protocol(_) | runtime::DownReason::OutboxOverflow => {
-                DownReason::ProtocolError
-            }
+            runtime::DownReason::Protocol(_)
+            | runtime::DownReason::OutboxOverflow
+            | runtime::DownReason::MessageTooLarge => DownReason::ProtocolError,
         }
     }
 }

@@ -182,7 +182,7 @@ impl Link {
             return Ok(block.clone());
         }
         let term = script::parse(&self.runtime, node, script, limit).await?;
-        let block = Term::tuple([Term::atom("block"), Term::Int(0), term]);
+        let block = script::block(term);
         let mut scripts = self.scripts.lock().unpoisoned();
         Ok(scripts.entry(script).or_insert(block).clone())
     }

@@ -2,23 +2,29 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::task::JoinHandle;
 
-use crate::otp::erpc::{Request, Rpc};
+use crate::dist::Flags;
+use crate::lock::Lock;
+use crate::otp::erpc::{self, Request, Rpc, RpcError};
 use crate::otp::eval::Eval;
 use crate::runtime::{
-    DialError, HandshakeFailure, PeerAddress, PeerEvent, Runtime, Stream, VisitSettings, reach,
+    DialError, DownReason, HandshakeFailure, PeerAddress, PeerEvent, Runtime, Stream,
+    VisitSettings, reach,
 };
 use crate::term::{Atom, Term};
 use crate::tls::Tls;
 use crate::{Cookie, NodeName, otp};
 
-/// A hidden node that is connected to one peer, and called `remsh0` to `remsh15`, as remote shells are. Monitors of visible
-/// nodes do not hear of it, and libraries that watch hidden nodes too exclude such names. It has no listener and no entry
-/// in EPMD. Dropping it ends the connection.
+/// A hidden node that is connected to one peer, and called `remsh` and a number, as remote
+/// shells are. Monitors of visible nodes do not hear of it, and libraries that watch hidden nodes
+/// too exclude such names. It has no listener and no entry in EPMD, and adopts a longer
+/// `net_ticktime` of the peer. Dropping it closes the connection.
 ///
 /// ```no_run
 /// use beamlink::{Cookie, node::Visitor, runtime::PeerAddress};
@@ -34,8 +40,8 @@ pub struct Visitor {
     runtime: Runtime,
     peer: NodeName,
     functions: otp::Functions,
-    /// Nobody reads the events, but the runtime needs a receiver.
-    _events: UnboundedReceiver<PeerEvent>,
+    events: Mutex<UnboundedReceiver<PeerEvent>>,
+    ticktime: JoinHandle<()>,
 }
 
 /// A visit that is about to be made.
@@ -134,10 +140,11 @@ impl Visitor {
         let connected = runtime.peers().into_iter().next();
         let peer = connected.map_or(peer, |connected| connected.name);
         Visitor {
+            ticktime: tokio::spawn(follow_ticktime(runtime.clone(), peer.clone())),
             runtime,
             peer,
             functions,
-            _events: events,
+            events: Mutex::new(events),
         }
     }
 
@@ -177,6 +184,16 @@ impl Visitor {
         &self.functions
     }
 
+    /// Returns why the connection was closed, once.
+    #[doc(hidden)]
+    pub fn take_down_reason(&self) -> Option<DownReason> {
+        let mut events = self.events.lock().unpoisoned();
+        std::iter::from_fn(|| events.try_recv().ok()).find_map(|event| match event {
+            PeerEvent::Down { reason, .. } => Some(reason),
+            _ => None,
+        })
+    }
+
     /// Calls `module:function(arguments…)` on the peer, as `:erpc.call/5` does.
     pub fn rpc(&self, module: &Atom, function: &Atom, arguments: Vec<Term>) -> Rpc<'_> {
         let request = Request::new(&self.peer, module, function, arguments);
@@ -194,8 +211,38 @@ impl Visitor {
     }
 }
 
+/// Asks for the `net_ticktime` of `peer` after two seconds, which spares short visits the call, and
+/// then every minute, because it can change.
+async fn follow_ticktime(runtime: Runtime, peer: NodeName) {
+    let [module, function] = ["net_kernel", "get_net_ticktime"].map(Atom::from_static);
+    let mut pause = Duration::from_secs(2);
+    while runtime.peer_can(peer.atom(), Flags::SPAWN) {
+        tokio::time::sleep(pause).await;
+        let request = Request::new(&peer, &module, &function, Vec::new()).timeout(Duration::MAX);
+        let answer = match erpc::call(&runtime, request).await {
+            Ok(answer) => answer,
+            // Its process table is full.
+            Err(RpcError::NotStarted(_)) => {
+                pause = Duration::from_secs(20);
+                continue;
+            }
+            Err(_) => return,
+        };
+        // `Seconds` or `{ongoing_change_to, Seconds}`
+        let seconds = answer
+            .as_tuple()
+            .and_then(<[Term]>::last)
+            .unwrap_or(&answer);
+        if let Some(seconds) = seconds.as_int().and_then(|it| u32::try_from(it).ok()) {
+            runtime.adopt_ticktime(&peer, Duration::from_secs(seconds.into()));
+        }
+        pause = Duration::from_secs(60);
+    }
+}
+
 impl Drop for Visitor {
     fn drop(&mut self) {
+        self.ticktime.abort();
         self.runtime.stop();
     }
 }

@@ -8,6 +8,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::erpc::{Request, Rpc, RpcError, forms, is_brief, parts, raised};
+use super::inspect::Inspector;
 use super::logger::LogEvent;
 use super::user::{self, Streams};
 use crate::NodeName;
@@ -25,6 +26,7 @@ pub struct Evaluated {
     pub value: Term,
     /// The value as `inspect/2` of Elixir, or `~tp` of Erlang, shows it. A value of more than 10,000 elements, or of more than 50
     /// levels, is written here as [`Term::to_elixir`] or [`Term::to_erlang`] does: its text could take the peer a gigabyte.
+    /// In Elixir, the peer still writes each struct that has its own `Inspect`.
     /// Empty after [`Eval::without_text`].
     pub shown: String,
     /// What the compiler warns of (Elixir 1.15 or later; before that it goes to the peer's stderr).
@@ -256,7 +258,11 @@ impl Code<'_> {
         }
         let by = shown::by(value);
         match self.language {
-            Language::Elixir if by != shown::By::Peer => Ok(value.to_elixir().to_string()),
+            Language::Elixir if by != shown::By::Peer => {
+                let (mut inspector, terms) = (Inspector::default(), std::slice::from_ref(value));
+                let structs = inspector.texts(self.runtime, &self.peer, terms).await?;
+                Ok(value.to_elixir().with(&structs).to_string())
+            }
             Language::Elixir => {
                 let arguments = vec![value.clone(), limits()];
                 match self.rpc("Elixir.Kernel", "inspect", arguments).await {

@@ -7,18 +7,21 @@ use std::fmt;
 use std::time::Duration;
 
 use super::chardata;
-use super::erpc::{self, Request};
+use super::erpc::{self, guarded};
 use super::gen_server::{Asked, next};
 use super::user::flush;
 use crate::NodeName;
 use crate::runtime::{Destination, Process};
-use crate::term::{Atom, Map, Term};
+use crate::term::{Atom, Map, StructTexts, Term};
 
 /// The name to which OTP sends log events for another node.
 pub(super) const NAME: &str = "logger_proxy";
 
 /// The target of what is logged here for remote code (crate `tracing`).
 pub const TARGET: &str = "beamlink::remote";
+
+/// `logger/text.erl`, parsed.
+const TEXT: &[u8] = include_bytes!("logger/text.etf");
 
 /// How long a peer may take to format an event.
 const FORMAT_LIMIT: Duration = Duration::from_secs(5);
@@ -147,7 +150,8 @@ fn parts(message: &Term) -> Option<(Level, &[Term], &Map)> {
 }
 
 /// The log event in `message`, if it is one that is to be shown. Its own node formats it.
-pub(super) async fn event(process: &Process, message: &Term) -> Option<LogEvent> {
+#[doc(hidden)]
+pub async fn event(process: &Process, message: &Term) -> Option<LogEvent> {
     let (level, said, meta) = parts(message)?;
     if level <= Level::Info && is_progress(meta) {
         return None;
@@ -160,9 +164,21 @@ pub(super) async fn event(process: &Process, message: &Term) -> Option<LogEvent>
     Some(LogEvent {
         level,
         node: node.as_str().to_owned(),
-        // Without the node, its message is better than none.
-        text: text.unwrap_or_else(|| Term::list(said.iter().cloned()).to_erlang().to_string()),
+        text: text.unwrap_or_else(|| unformatted(said)),
     })
+}
+
+/// Returns a message that its node did not format, without the fields of its structs.
+fn unformatted(said: &[Term]) -> String {
+    let said = [Term::list(said.iter().cloned())];
+    let structs = StructTexts::opaque(&said);
+    said[0].to_erlang().with(&structs).to_string()
+}
+
+/// Returns a parsed expression whose value is the message of the log event `Event`.
+#[doc(hidden)]
+pub fn text_code() -> Term {
+    guarded::expression(TEXT)
 }
 
 /// Whether the event says that a supervisor has started something. Nodes do not show these unless they are set to.
@@ -197,20 +213,11 @@ async fn formatted(
         pair("msg", message),
         pair("meta", Term::Map(meta.clone())),
     ];
-    let settings = [
-        pair("single_line", Term::from(false)),
-        pair("template", Term::list([Term::atom("msg")])),
-    ];
-    let arguments = vec![
-        Term::Map(event.into_iter().collect()),
-        Term::Map(settings.into_iter().collect()),
-    ];
-    let (module, function) = (
-        Atom::from_static("logger_formatter"),
-        Atom::from_static("format"),
-    );
     let peer = NodeName::new(node.as_str()).ok()?;
-    let request = Request::new(&peer, &module, &function, arguments).timeout(FORMAT_LIMIT);
-    let text = erpc::call(process, request).await.ok()?;
+    let event = Term::tuple([Term::atom("Event"), Term::Map(event.into_iter().collect())]);
+    let request = guarded::evaluation(&peer, text_code(), Term::list([event]));
+    let text = erpc::call(process, request.timeout(FORMAT_LIMIT))
+        .await
+        .ok()?;
     chardata::unicode(&text)
 }

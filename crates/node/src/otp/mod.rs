@@ -14,6 +14,9 @@ mod functions;
 pub mod gen_server;
 mod global;
 mod inbox;
+#[doc(hidden)]
+pub mod inspect;
+pub mod job;
 mod kept;
 mod live_dashboard;
 pub mod logger;

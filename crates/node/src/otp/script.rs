@@ -30,6 +30,11 @@ pub async fn parse(
     Ok(term)
 }
 
+/// Joins parsed expressions into the one that `erl_eval:expr/5` takes.
+pub(crate) fn block(expressions: Term) -> Term {
+    Term::tuple([Term::atom("block"), Term::Int(0), expressions])
+}
+
 /// Returns the second argument of `erl_eval:exprs/2`. The values are never parsed as code.
 pub fn bindings(variables: impl IntoIterator<Item = (&'static str, Term)>) -> Term {
     let mut variables: Vec<_> = variables.into_iter().collect();

@@ -13,7 +13,7 @@ mod usage;
 
 use std::fmt;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -142,6 +142,8 @@ struct Core {
     claim: OnceLock<Claim>,
     /// Set while a reader looks for an answer without sleeping, because only one may do so. Always set in visits, where none may.
     busy: AtomicBool,
+    /// See [`Runtime::limit_messages`].
+    largest_message: AtomicUsize,
     next_pid: AtomicU64,
     next_reference: AtomicU64,
     next_unlink: AtomicU64,
@@ -207,6 +209,7 @@ impl Runtime {
             ticked: AtomicU64::new(0),
             claim: OnceLock::new(),
             busy: AtomicBool::new(false),
+            largest_message: AtomicUsize::new(usize::MAX),
             next_pid: AtomicU64::new(1),
             next_reference: AtomicU64::new(1),
             next_unlink: AtomicU64::new(1),
@@ -277,6 +280,22 @@ impl Runtime {
     /// Returns the certificates of this node, if it uses TLS.
     pub fn tls(&self) -> Option<Tls> {
         self.0.common.tls.get().cloned()
+    }
+
+    /// Closes a connection on which a message has more bytes, or more than a sixteenth as many
+    /// terms. A decoded term takes 40 bytes, even if it arrives in one.
+    #[doc(hidden)]
+    pub fn limit_messages(&self, bytes: usize) {
+        self.0.largest_message.store(bytes, Ordering::Relaxed);
+    }
+
+    fn largest_message(&self) -> usize {
+        self.0.largest_message.load(Ordering::Relaxed)
+    }
+
+    /// Returns how many terms a message may have.
+    pub(crate) fn most_terms(&self) -> usize {
+        self.largest_message() / 16
     }
 
     /// Returns how long ago this runtime was started.

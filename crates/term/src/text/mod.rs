@@ -11,11 +11,13 @@ mod hidden;
 mod parse;
 mod print;
 mod special;
+mod structs;
 
 #[doc(hidden)]
 pub use exception::{Exception, ExitReason};
 pub use hidden::is_hidden;
 pub use parse::ParseError;
+pub use structs::StructTexts;
 
 use std::fmt;
 
@@ -34,6 +36,17 @@ pub struct Text<'a> {
     term: &'a Term,
     syntax: Syntax,
     shell: bool,
+    structs: Option<&'a StructTexts>,
+}
+
+impl<'a> Text<'a> {
+    /// Writes these strings in place of their structs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with(self, structs: &'a StructTexts) -> Self {
+        let structs = Some(structs);
+        Text { structs, ..self }
+    }
 }
 
 impl Text<'_> {
@@ -90,6 +103,7 @@ impl Term {
             term: self,
             syntax: Syntax::Erlang,
             shell: false,
+            structs: None,
         }
     }
 
@@ -105,6 +119,7 @@ impl Term {
             term: self,
             syntax: Syntax::Elixir,
             shell: false,
+            structs: None,
         }
     }
 

@@ -48,14 +48,22 @@ enum Shape {
     Members,
 }
 
-pub(super) fn print(text: &Text<'_>, f: &mut Formatter<'_>) -> fmt::Result {
+pub(super) fn print<'a>(text: &Text<'a>, f: &mut Formatter<'_>) -> fmt::Result {
     let syntax = text.syntax;
     let style = Style {
         shell: text.shell,
         charlists: text.shell,
     };
     let mut levels: SmallVec<[Level<'_>; 8]> = SmallVec::new();
-    begin(text.term, syntax, style, &mut levels, f)?;
+    let begin = |term: &'a Term, style, levels: &mut _, f: &mut Formatter<'_>| {
+        if let (Term::Map(map), Some(structs)) = (term, text.structs)
+            && let Some(text) = structs.get(map)
+        {
+            return f.write_str(text);
+        }
+        begin(term, syntax, style, levels, f)
+    };
+    begin(text.term, style, &mut levels, f)?;
     while let Some(level) = levels.last_mut() {
         if level.module == Some(level.next) {
             level.next += 2;
@@ -75,10 +83,10 @@ pub(super) fn print(text: &Text<'_>, f: &mut Formatter<'_>) -> fmt::Result {
             (Term::Tuple(pair), _, true) => {
                 if let [Term::Atom(key), value] = &**pair {
                     print_key(key, f)?;
-                    begin(value, syntax, style, &mut levels, f)?;
+                    begin(value, style, &mut levels, f)?;
                 }
             }
-            (part, ..) => begin(part, syntax, style, &mut levels, f)?,
+            (part, ..) => begin(part, style, &mut levels, f)?,
         }
     }
     Ok(())

@@ -79,6 +79,11 @@ impl Assembly {
         }
     }
 
+    /// Returns the bytes of all unfinished signals.
+    pub(super) fn held(&self) -> usize {
+        self.held
+    }
+
     /// Whether fragments are missing.
     pub(super) fn is_waiting(&self) -> bool {
         !self.unfinished.is_empty()

@@ -194,6 +194,12 @@ impl FrameDecoder {
         self.assembly.arrived(length)
     }
 
+    /// Returns the bytes of all signals of which fragments are missing.
+    #[doc(hidden)]
+    pub fn held(&self) -> usize {
+        self.assembly.held()
+    }
+
     /// Whether fragments of large signals are still to come: heads are worth to be read alone, then.
     pub fn expects_fragments(&self) -> bool {
         self.assembly.is_waiting()

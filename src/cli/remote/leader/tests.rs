@@ -151,3 +151,24 @@ fn requests_are_answered_in_turn() {
     assert_eq!(leader.message(term("{io_request, 1}"), SIZE), []);
     assert_eq!(leader.message(term("hello"), SIZE), []);
 }
+
+#[test]
+fn the_shell_is_told_from_code_that_reads() {
+    for (id, prompt, expected) in [
+        (2, "iex(app@localhost)12> ", true),
+        (2, "(app@localhost)1> ", true),
+        (2, "pry(1)> ", true),
+        (1, "custom> ", true),
+        (2, "API token: ", false),
+        (2, "token (2FA)> ", false),
+        (2, "", false),
+    ] {
+        let mut leader = Leader::default();
+        leader.set_shell(pid(1));
+        leader.message(
+            request(id, &format!("{{get_line, unicode, {prompt:?}}}")),
+            SIZE,
+        );
+        assert_eq!(leader.wanted().unwrap().is_for_shell, expected, "{prompt}");
+    }
+}

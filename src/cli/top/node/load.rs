@@ -1,6 +1,6 @@
 //! What a node did between two samples. `--json` writes these types as they are.
 
-use beamlink::term::Term;
+use beamlink::term::{StructTexts, Term};
 use serde::Serialize;
 
 use super::sample::{self, Memory, Sample, Socket};
@@ -105,7 +105,7 @@ impl Process {
 }
 
 fn schedulers(before: &Sample, now: &Sample) -> Vec<f64> {
-    let [before, now] = [before, now].map(|sample| sample.schedulers.iter().flatten());
+    let [before, now] = [&before.schedulers_after, &now.schedulers].map(|it| it.iter().flatten());
     let shares = before
         .zip(now)
         .map(|(&(_, was_active, was_total), &(_, active, total))| {
@@ -165,5 +165,7 @@ fn name(term: &Term) -> String {
         };
     }
     let label = term.as_list().and_then(<[Term]>::first);
-    label.unwrap_or(term).to_elixir().to_string()
+    let label = label.unwrap_or(term);
+    let structs = StructTexts::opaque(std::slice::from_ref(label));
+    label.to_elixir().with(&structs).to_string()
 }

@@ -14,13 +14,13 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use beamlink::node::Visitor;
-use beamlink::term::from_term;
+use beamlink::otp::job::{Job, Report};
+use beamlink::term::{Term, from_term};
 use serde_json::json;
 use tokio::sync::oneshot;
 
 use super::{SHORTEST_DELAY, ending, screen};
 use crate::cli::settings::Visit;
-use crate::cli::visit::script::{Relay, Relayed, Script};
 use crate::cli::visit::{Answer, Command, Failure, Target};
 use load::Load;
 use sample::Sample;
@@ -63,22 +63,24 @@ impl Command for TopNode {
 
 struct Sampler<'a> {
     node: &'a str,
-    relay: Relay<'a>,
+    job: Job,
     last: Sample,
 }
 
 impl Sampler<'_> {
     async fn start(visitor: &Visitor) -> Result<Sampler<'_>, Failure> {
-        let script = Script::new(include_str!("sampler.erl")).bind("Most", MOST);
-        let (node, mut relay) = (visitor.peer().as_str(), Relay::new(visitor, script));
-        let last = sample(node, &mut relay).await?;
-        Ok(Sampler { node, relay, last })
+        let job = Job::builder(include_str!("sampler.erl")).bind("Most", MOST);
+        let mut job = job.start(visitor.runtime(), visitor.peer()).await?;
+        let node = visitor.peer().as_str();
+        let last = sample(node, &mut job).await?;
+        Ok(Sampler { node, job, last })
     }
 
     /// Waits for `delay`, and returns what the node did since the last sample.
     async fn load_after(&mut self, delay: Duration) -> Result<Load, Failure> {
         tokio::time::sleep(delay).await;
-        let now = sample(self.node, &mut self.relay).await?;
+        self.job.send(Term::atom("sample"));
+        let now = sample(self.node, &mut self.job).await?;
         let before = std::mem::replace(&mut self.last, now);
         Ok(Load::between(self.node, &before, &self.last))
     }
@@ -89,11 +91,11 @@ impl Sampler<'_> {
     }
 }
 
-async fn sample(node: &str, relay: &mut Relay<'_>) -> Result<Sample, Failure> {
-    let Relayed::Batch(sample) = relay.next().await? else {
+async fn sample(node: &str, job: &mut Job) -> Result<Sample, Failure> {
+    let Report::Items(mut samples) = job.next().await? else {
         return Err(Failure::remote(format!("{node} has stopped measuring")));
     };
-    from_term(&sample)
+    from_term(&samples.pop().unwrap_or_else(Term::nil))
         .map_err(|error| Failure::remote(format!("cannot read the figures of {node}: {error}")))
 }
 

@@ -14,6 +14,8 @@ pub(super) struct Sample {
     pub(super) memory: Option<Memory>,
     /// The number, the active time and the total time of each scheduler that is online.
     pub(super) schedulers: Option<Vec<(u64, u64, u64)>>,
+    /// The same once the sample is taken. The time until then is our own work.
+    pub(super) schedulers_after: Option<Vec<(u64, u64, u64)>>,
     /// The length of each scheduler's queue, then those of the queues for dirty CPU and dirty I/O jobs.
     pub(super) run_queues: Vec<u64>,
     /// Whether the sampler is the system monitor of the node.

@@ -1,8 +1,7 @@
-% Sends a sample of this node to Reader, a process on another node, and another one each time that Reader sends its pid.
+% Sends a sample of this node, and another one for each message `sample`.
 % sample.rs describes a sample. The node resets scheduler_wall_time and the system monitor when this process ends.
 % Evaluated code is slow, so only compiled functions of lists and maps run for each process of the node.
-[begin
-    Monitor = monitor(process, Reader),
+begin
     erlang:system_flag(scheduler_wall_time, true),
     % A node has one system monitor. It stays with its owner, also if that owner comes after us.
     erlang:system_monitor() =:= undefined andalso erlang:system_monitor(self(), [busy_dist_port]),
@@ -67,41 +66,57 @@
         #{node => Node, controller => Controller, socket => Traffic, buffered => Buffered, suspensions => Suspensions}
     end,
 
-    % Waits until Reader asks. Returns how often each controller has suspended a process, and for which one each process waited.
+    % Waits for the command. Returns how often each controller has suspended a process, and for which one each process waited.
     Wait = fun Wait(Counts, Waited) ->
         receive
-            Reader -> {Counts, Waited};
+            sample -> {Counts, Waited};
             {monitor, Pid, busy_dist_port, Controller} ->
                 More = if map_size(Waited) < Most -> Waited#{Pid => Controller}; true -> Waited end,
                 Wait(Counts#{Controller => maps:get(Controller, Counts, 0) + 1}, More);
-            {'DOWN', Monitor, process, _, _} -> exit(normal);
             _ -> Wait(Counts, Waited)
         end
     end,
+    Schedulers = fun() ->
+        Online = erlang:system_info(schedulers_online),
+        Try(fun() -> lists:sublist(lists:sort(erlang:statistics(scheduler_wall_time)), Online) end)
+    end,
+    NodeMemory = fun() ->
+        {memory, Own} = process_info(self(), memory),
+        All = maps:from_list(erlang:memory([total, processes, binary, ets, code, atom])),
+        All#{total := map_get(total, All) - Own, processes := map_get(processes, All) - Own}
+    end,
     Loop = fun Loop(Before, {Counts, Waited}) ->
         Uptime = erlang:convert_time_unit(erlang:monotonic_time() - erlang:system_info(start_time), native, microsecond),
-        {Now, Chosen} = Scan(lists:delete(self(), processes()), Before, #{}, [[], [], [], []]),
+        % The scan must not count as the node's load, so the load is read before it.
+        Active = Schedulers(),
+        RunQueues = erlang:statistics(run_queue_lengths_all),
+        Used = Try(NodeMemory),
+        Everyone = lists:delete(self(), processes()),
+        % The heap has the reductions of each process twice.
+        Words = 8388608 + 100 * length(Everyone),
+        process_flag(max_heap_size, #{size => Words, kill => true, error_logger => false}),
+        {Now, Chosen} = Scan(Everyone, Before, #{}, [[], [], [], []]),
         Described = [
             Try(fun() -> Describe(Pid, map_get(Pid, Now) - maps:get(Pid, Before, 0), maps:get(Pid, Waited, undefined)) end)
             || Pid <- lists:usort(Chosen ++ maps:keys(Waited))
         ],
-        Online = erlang:system_info(schedulers_online),
-        Reader ! {self(), #{
+        Send([#{
             uptime => Uptime,
             otp => list_to_binary(erlang:system_info(otp_release)),
             counts => list_to_tuple([{erlang:system_info(Count), erlang:system_info(Limit)}
                 || {Count, Limit} <- [{process_count, process_limit}, {port_count, port_limit}, {atom_count, atom_limit}]]),
-            memory => Try(fun() -> maps:from_list(erlang:memory([total, processes, binary, ets, code, atom])) end),
-            schedulers => Try(fun() -> lists:sublist(lists:sort(erlang:statistics(scheduler_wall_time)), Online) end),
-            run_queues => erlang:statistics(run_queue_lengths_all),
+            memory => Used,
+            schedulers => Active,
+            schedulers_after => Schedulers(),
+            run_queues => RunQueues,
             has_monitor => Try(fun() -> element(1, erlang:system_monitor()) end) =:= self(),
             processes => lists:filter(fun erlang:is_map/1, Described),
             peers => [Peer(Node, Controller, maps:get(Controller, Counts, 0))
-                || {Node, Controller} <- erlang:system_info(dist_ctrl), Node =/= node(Reader)]
-        }},
+                || {Node, Controller} <- erlang:system_info(dist_ctrl), Node =/= node(Owner)]
+        }]),
         % The monitor reports a suspension only when it begins.
         Still = [Pid || #{pid := Pid, status := suspended} <- Described],
         Loop(Now, Wait(#{}, maps:with(Still, Waited)))
     end,
     Loop(#{}, {#{}, #{}})
-end || _ <- [once]].
+end.

@@ -15,6 +15,7 @@ fn sample(seconds: u64) -> Sample {
     let text = format!(
         "%{{uptime: {seconds}000000, otp: \"27\", counts: {{{{50, 100}}, {{1, 100}}, {{9, 10}}}}, memory: nil, \
          schedulers: [{{1, {seconds}, {seconds}}}, {{2, 0, {seconds}}}], run_queues: [3, 4, 1, 2], has_monitor: true, processes: [], \
+         schedulers_after: [{{1, {seconds}, {seconds}}}, {{2, 0, {seconds}}}], \
          peers: [%{{node: :\"new@h\", controller: {seconds}, socket: {socket}, buffered: nil, suspensions: 0}}, \
                  %{{node: :\"slow@h\", controller: :port, socket: {socket}, buffered: 4000, suspensions: 7}}]}}"
     );

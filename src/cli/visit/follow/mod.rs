@@ -7,15 +7,22 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
-use beamlink::otp::erpc::RpcError;
-use beamlink::term::Term;
+use beamlink::otp::inspect::Inspector;
+use beamlink::otp::job::{JobBuilder, Report};
+use beamlink::term::{StructTexts, Term};
+use futures_util::FutureExt as _;
 
-use super::script::{Relay, Relayed, Script};
-use super::{Answer, Failure};
+use super::rpc::explained;
+use super::{Answer, Failure, wait_for};
+use crate::cli::console;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
-use printer::Printer;
+use printer::{Printer, Show};
+
+/// How many reports are collected for one write, if so many have arrived. Each has up to 64 KiB,
+/// unless it is a single item.
+const BATCH: usize = 16;
 
 /// When such a command ends by itself.
 #[derive(clap::Args)]
@@ -42,16 +49,15 @@ impl Follow {
         }
     }
 
-    /// Runs `script`, and prints `show` of each message. `show` must escape what a terminal would act on.
-    ///
-    /// A batch is a list of `[Message]`, and of numbers of dropped messages. A script that cannot keep up returns `[Dropped]` or
-    /// is killed by its `max_heap_size`, and is started again.
+    /// Runs `job`, and prints `show` of each item. If the command `waits`, it starts the job again
+    /// when a lost node is back.
     pub(crate) async fn run(
         &self,
         visitor: &Visitor,
         settings: &Visit,
-        script: &Script,
-        show: &dyn Fn(&Term) -> String,
+        job: &JobBuilder,
+        show: Show<'_>,
+        waits: bool,
     ) -> Result<Answer, Failure> {
         let not_started = |error| Failure::new(Exit::NotStarted, error);
         let mut signals = Signals::new().map_err(not_started)?;
@@ -60,38 +66,77 @@ impl Follow {
         let mut later = None;
         loop {
             let visitor = later.as_ref().unwrap_or(visitor);
+            let peer = visitor.peer().clone();
             tokio::select! {
-                printed = print(visitor, script, &mut printer) => break printed?,
+                printed = print(visitor, job, settings.json, &mut printer) => match printed {
+                    Err(failure) if waits && failure.exit == Exit::Lost => {}
+                    printed => break printed?,
+                },
                 _ = signals.next() => break,
-                _ = suspend.recv() => {}
+                _ = suspend.recv() => match suspend::until_continued(visitor, settings).await {
+                    Ok(visitor) => {
+                        later = Some(visitor);
+                        continue;
+                    }
+                    Err(_) if waits => {}
+                    Err(failure) => return Err(failure),
+                },
             }
-            later = Some(suspend::until_continued(visitor, settings).await?);
+            console::note(format_args!(
+                "{peer} is down; its events are missed until it is back"
+            ));
+            tokio::select! {
+                visitor = wait_for(settings) => later = Some(visitor?),
+                _ = signals.next() => break,
+            }
+            console::note(format_args!("{peer} is back"));
         }
         Ok(Answer::printed())
     }
 }
 
-/// Prints batches until all wanted messages are printed, or nobody reads them.
+/// Prints the items of the job until all wanted ones are printed, or nobody reads them.
 async fn print(
     visitor: &Visitor,
-    script: &Script,
+    job: &JobBuilder,
+    is_raw: bool,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
-    let mut relay = Relay::new(visitor, script.clone());
+    let (runtime, peer) = (visitor.runtime(), visitor.peer());
+    let mut job = job.start(runtime, peer).await?;
+    let mut inspector = Inspector::default();
     loop {
-        let (batch, has_ended) = match relay.next().await {
-            Ok(Relayed::Batch(batch)) => (batch, false),
-            Ok(Relayed::Ended(dropped)) => (dropped, true),
-            Err(RpcError::Signal(reason)) if reason.as_atom() == Some("killed") => {
-                (Term::list([Term::from(1)]), true)
-            }
-            Err(error) => return Err(error.into()),
+        let mut items: Vec<Term> = Vec::new();
+        let mut report = Some(job.next().await);
+        let mut collected = 0;
+        while let Some(Ok(Report::Items(more))) = &mut report {
+            items.append(more);
+            collected += 1;
+            // The job passes on one report at a time.
+            tokio::task::yield_now().await;
+            report = (collected < BATCH)
+                .then(|| job.next().now_or_never())
+                .flatten();
+        }
+        let structs = if is_raw {
+            StructTexts::default()
+        } else {
+            let structs = inspector.texts(runtime, peer, &items).await;
+            structs.unwrap_or_else(|_| StructTexts::opaque(&items))
         };
-        if !printer.print(&batch).await {
+        let missed = match report {
+            Some(Ok(Report::Dropped(count))) => count,
+            _ => 0,
+        };
+        if !printer.print(&items, &structs, missed).await {
             return Ok(());
         }
-        if has_ended {
-            relay = Relay::new(visitor, script.clone());
+        match report {
+            Some(Err(error)) => return Err(explained(visitor, error).await),
+            Some(Ok(Report::Done(_))) => {
+                return Err(Failure::remote(format!("{peer} has stopped")));
+            }
+            _ => {}
         }
     }
 }

@@ -1,16 +1,19 @@
-//! The messages of a relay on stdout. A thread of its own writes them, so that the connection goes on while nobody reads.
+//! The messages of a job on stdout. A thread of its own writes them, so that the connection goes on while nobody reads.
 
 use std::fmt::Write as _;
 use std::io;
 
-use beamlink::term::Term;
+use beamlink::term::{StructTexts, Term};
 use serde_json::json;
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use crate::cli::console;
 
+/// Returns the line for a message. It must escape what a terminal would act on.
+pub(crate) type Show<'a> = &'a dyn Fn(&Term, &StructTexts) -> String;
+
 pub(super) struct Printer<'a> {
-    show: &'a dyn Fn(&Term) -> String,
+    show: Show<'a>,
     as_json: bool,
     /// How many more messages are wanted. `None` for all.
     left: Option<u64>,
@@ -18,11 +21,7 @@ pub(super) struct Printer<'a> {
 }
 
 impl Printer<'_> {
-    pub(super) fn new(
-        show: &dyn Fn(&Term) -> String,
-        as_json: bool,
-        count: Option<u64>,
-    ) -> Printer<'_> {
+    pub(super) fn new(show: Show<'_>, as_json: bool, count: Option<u64>) -> Printer<'_> {
         Printer {
             show,
             as_json,
@@ -31,20 +30,27 @@ impl Printer<'_> {
         }
     }
 
-    /// Prints a batch, a list of `[Message]` and of numbers of missed messages. Returns false if no more is wanted.
-    pub(super) async fn print(&mut self, batch: &Term) -> bool {
+    /// Prints messages, and how many were missed after them. Returns false if no more is wanted.
+    pub(super) async fn print(
+        &mut self,
+        batch: &[Term],
+        structs: &StructTexts,
+        missed: u64,
+    ) -> bool {
         // The batch before, if this future was dropped while it was written.
         if !self.is_written().await {
             return false;
         }
-        let (text, missed) = self.lines(batch);
+        let (text, missed) = self.lines(batch, structs, missed);
         self.writing = Some(spawn_blocking(move || {
+            console::try_print_bytes(text.as_bytes())?;
             if missed > 0 {
                 console::warning(format_args!(
-                    "at least {missed} messages were missed, because they came faster than they could be printed"
+                    "{missed} messages were missed, because they came faster than they could be \
+                     printed, or were too large"
                 ));
             }
-            console::try_print_bytes(text.as_bytes())
+            Ok(())
         }));
         self.is_written().await && self.left != Some(0)
     }
@@ -60,27 +66,21 @@ impl Printer<'_> {
     }
 
     /// The lines for stdout, and how many messages were missed if that is not in them.
-    fn lines(&mut self, batch: &Term) -> (String, u64) {
-        let (mut text, mut missed) = (String::new(), 0);
-        for entry in batch.as_list().unwrap_or_default() {
+    fn lines(&mut self, batch: &[Term], structs: &StructTexts, missed: u64) -> (String, u64) {
+        let mut text = String::new();
+        for message in batch {
             if self.left == Some(0) {
                 break;
             }
-            let line = match entry {
-                Term::Int(number) if self.as_json => json!({ "missed": number }).to_string(),
-                Term::Int(number) => {
-                    missed += number.unsigned_abs();
-                    continue;
-                }
-                entry => {
-                    let Some([message]) = entry.as_list() else {
-                        continue;
-                    };
-                    self.left = self.left.map(|left| left - 1);
-                    (self.show)(message)
-                }
-            };
-            let _ = writeln!(text, "{line}");
+            self.left = self.left.map(|left| left - 1);
+            let _ = writeln!(text, "{}", (self.show)(message, structs));
+        }
+        if missed == 0 || self.left == Some(0) {
+            return (text, 0);
+        }
+        if self.as_json {
+            let _ = writeln!(text, "{}", json!({ "missed": missed }));
+            return (text, 0);
         }
         (text, missed)
     }
@@ -92,10 +92,13 @@ mod tests {
 
     #[test]
     fn messages_are_lines_and_missed_ones_are_counted() {
-        let batch = Term::parse_erlang("[[one], 3, [two], [not_wanted]]").unwrap();
-        let show = |message: &Term| message.to_erlang().to_string();
-        let lines = |as_json| Printer::new(&show, as_json, Some(2)).lines(&batch);
-        assert_eq!(lines(false), ("one\ntwo\n".to_owned(), 3));
-        assert_eq!(lines(true), ("one\n{\"missed\":3}\ntwo\n".to_owned(), 0));
+        let batch = ["one", "two"].map(Term::atom);
+        let show = |message: &Term, _: &StructTexts| message.to_erlang().to_string();
+        let lines = |as_json, count| {
+            Printer::new(&show, as_json, Some(count)).lines(&batch, &StructTexts::default(), 3)
+        };
+        assert_eq!(lines(false, 3), ("one\ntwo\n".to_owned(), 3));
+        assert_eq!(lines(true, 3), ("one\ntwo\n{\"missed\":3}\n".to_owned(), 0));
+        assert_eq!(lines(true, 1), ("one\n".to_owned(), 0));
     }
 }

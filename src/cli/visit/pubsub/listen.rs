@@ -1,20 +1,20 @@
 //! `beamlink pubsub`: the messages on a topic.
 //!
 //! Phoenix sends each broadcast to the subscribers of other nodes before it serves its own, and waits if a connection is full. So
-//! this command does not join as a node. A small process on the node subscribes, and passes messages on only when it is asked
-//! (`relay.erl`): a command that is stopped, or whose output nobody reads, delays nobody.
+//! this command does not join as a node. A job on the node subscribes (`subscribe.erl`), and drops
+//! what a stopped command, or one whose output nobody reads, has no room for.
 
 use std::time::Duration;
 
 use beamlink::node::Visitor;
-use beamlink::term::{Atom, Term};
+use beamlink::otp::job::Job;
+use beamlink::term::{Atom, StructTexts, Term};
 use serde_json::{Value, json};
 
 use super::{BROADCAST, check_name};
 use crate::cli::foreign;
 use crate::cli::settings::Visit;
 use crate::cli::visit::follow::Follow;
-use crate::cli::visit::script::Script;
 use crate::cli::visit::{AT_ONCE, Answer, Command, Failure, Format, Target, json, words};
 
 /// Show the messages on a topic of Phoenix.PubSub
@@ -54,19 +54,21 @@ impl Command for PubsubArgs {
             return Err(Failure::usage("give a PubSub and a topic"));
         };
         check_name(visitor, name, settings.timeout.unwrap_or(AT_ONCE)).await?;
-        let script = Script::new(include_str!("relay.erl"))
+        let job = Job::builder(include_str!("subscribe.erl"))
             .bind("PubSub", Term::Atom(name.clone()))
             .bind("Topic", self.topic.as_str());
-        let show = |message: &Term| line(&self.topic, message, settings.json);
-        self.follow.run(visitor, settings, &script, &show).await
+        let show = |message: &Term, structs: &StructTexts| {
+            line(&self.topic, message, structs, settings.json)
+        };
+        self.follow.run(visitor, settings, &job, &show, false).await
     }
 }
 
-fn line(topic: &str, message: &Term, as_json: bool) -> String {
+fn line(topic: &str, message: &Term, structs: &StructTexts, as_json: bool) -> String {
     if as_json {
         foreign::safe_json(&object(topic, message).to_string())
     } else {
-        foreign::lines(&Format::Elixir.write(message)).into_owned()
+        foreign::lines(&Format::Elixir.write_with(message, structs)).into_owned()
     }
 }
 
@@ -96,8 +98,8 @@ mod tests {
             ),
         ] {
             let message = Term::parse_elixir(text).unwrap();
-            assert_eq!(line("t", &message, false), text);
-            assert_eq!(line("t", &message, true), object);
+            assert_eq!(line("t", &message, &StructTexts::default(), false), text);
+            assert_eq!(line("t", &message, &StructTexts::default(), true), object);
         }
     }
 }

@@ -166,29 +166,43 @@ impl Command for PublishArgs {
             let others = call(visitor, ("erlang", "nodes"), Vec::new(), limit).await?;
             nodes.extend_from_slice(others.as_list().unwrap_or_default());
         }
-        let nodes = match message {
-            Message::Plain(_) => nodes.into_iter().map(|node| (node, false)).collect(),
-            Message::Event(_) => with_phoenix(visitor, nodes, limit).await?,
+        let has_phoenix = match message {
+            Message::Plain(_) => vec![Some(false); nodes.len()],
+            Message::Event(_) => ask_for_phoenix(visitor, &nodes, limit).await?,
         };
         let worker = worker(name)?;
-        let sending = nodes.into_iter().map(async |(node, has_phoenix)| {
-            let to = Term::tuple([Term::Atom(worker.clone()), node.clone()]);
-            let forward = message.forward(&self.topic, has_phoenix);
-            // The node must neither connect to others for us, nor wait for them.
-            let options = ["noconnect", "nosuspend"].map(Term::atom);
-            let arguments = vec![to, forward, Term::list(options)];
-            let sent = call(visitor, ("erlang", "send"), arguments, limit).await?;
-            Ok::<_, Failure>((sent.as_atom() == Some("nosuspend")).then_some(node))
-        });
-        let busy = try_join_all(sending).await?;
-        let busy: Vec<_> = busy.iter().flatten().filter_map(Term::as_atom).collect();
-        if busy.is_empty() {
+        let sending = nodes
+            .iter()
+            .zip(has_phoenix)
+            .map(async |(node, has_phoenix)| {
+                let refused = |why| Ok(Some(format!("{}, because {why}", node.to_erlang())));
+                // A guess would crash its worker or hide the event from its channels.
+                let Some(has_phoenix) = has_phoenix else {
+                    return refused(
+                        "it did not say in time whether it has Phoenix (see --timeout)",
+                    );
+                };
+                let to = Term::tuple([Term::Atom(worker.clone()), node.clone()]);
+                let forward = message.forward(&self.topic, has_phoenix);
+                // The node must neither connect to others for us, nor wait for them.
+                let options = ["noconnect", "nosuspend"].map(Term::atom);
+                let arguments = vec![to, forward, Term::list(options)];
+                match call(visitor, ("erlang", "send"), arguments, limit)
+                    .await?
+                    .as_atom()
+                {
+                    Some("nosuspend") => refused("the connection to it is full"),
+                    Some("noconnect") => refused("it is no longer connected"),
+                    _ => Ok::<_, Failure>(None),
+                }
+            });
+        let refused: Vec<String> = try_join_all(sending).await?.into_iter().flatten().collect();
+        if refused.is_empty() {
             return Ok(Answer::done());
         }
         Err(Failure::remote(format!(
-            "not sent to {}, because the connection of {} to it is full; the others have the message",
-            busy.join(", "),
-            visitor.peer()
+            "not sent to {}; the others have the message",
+            refused.join("; nor to ")
         )))
     }
 }
@@ -209,12 +223,12 @@ async fn check_adapter(visitor: &Visitor, name: &Atom, limit: Duration) -> Resul
     Ok(())
 }
 
-/// Returns the nodes that answer, and whether each has Phoenix.
-async fn with_phoenix(
+/// Returns for each node whether it has Phoenix, or `None` if it does not answer.
+async fn ask_for_phoenix(
     visitor: &Visitor,
-    nodes: Vec<Term>,
+    nodes: &[Term],
     limit: Duration,
-) -> Result<Vec<(Term, bool)>, Failure> {
+) -> Result<Vec<Option<bool>>, Failure> {
     // A node that does not answer must not end our own call.
     let millis = u32::try_from((limit / 2).as_millis()).unwrap_or(u32::MAX);
     let arguments = vec![
@@ -226,9 +240,8 @@ async fn with_phoenix(
     ];
     let answers = call(visitor, ("erpc", "multicall"), arguments, limit).await?;
     let answers = answers.as_list().unwrap_or_default();
-    let known = nodes.into_iter().zip(answers);
-    Ok(known
-        .filter_map(|(node, answer)| Some((node, has_phoenix(answer)?)))
+    Ok((0..nodes.len())
+        .map(|at| has_phoenix(answers.get(at)?))
         .collect())
 }
 

@@ -12,7 +12,7 @@ use tracing::field::Empty;
 
 use super::execute::{execute_plainly, leader};
 use super::request::{Request, RpcError};
-use super::{attended, rex};
+use super::{guarded, rex};
 use crate::NodeName;
 use crate::otp::logger::LogEvent;
 use crate::otp::user::Streams;
@@ -67,7 +67,8 @@ impl<'a> Rpc<'a> {
 
     /// Lets the peer end the function if this call ends early: by its time limit, because the future is dropped, or because the
     /// connection is lost. Unless set, the function goes on, as with `:erpc.call/5`. Processes that it has started live on in
-    /// both cases; with this setting, they print and log on their own node after the call.
+    /// both cases; with this setting, they print and log on their own node after the call. To find
+    /// them, the peer reads the group leader of each of its processes.
     pub fn ends_with_call(mut self) -> Rpc<'a> {
         self.is_attended = true;
         self
@@ -147,7 +148,7 @@ async fn execute(caller: &impl Caller, request: Request) -> Result<Term, RpcErro
         return rex::call(caller, request, &leader).await;
     }
     if request.is_attended {
-        return attended::call(caller, request).await;
+        return guarded::call(caller, request).await;
     }
     execute_plainly(caller, request).await
 }

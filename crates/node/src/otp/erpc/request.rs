@@ -38,7 +38,7 @@ pub enum RpcError {
     #[error("the process that ran it was ended: {}", ExitReason(.0))]
     Signal(Term),
     /// The peer did not start it: `notsup`, `system_limit`, ….
-    #[error("the peer did not start it: {}", .0.as_str())]
+    #[error("the peer did not start it: {}{}", .0.as_str(), advice(.0))]
     NotStarted(Atom),
     /// The peer is not a BEAM, and has no `rex` that would run functions.
     #[error("{0} runs no code: it is not a BEAM, and its rex does not answer")]
@@ -55,6 +55,13 @@ pub enum RpcError {
     /// The answer cannot be decoded, or has another type than the wanted one.
     #[error("the answer is not understood: {0}")]
     Answer(DeserializeError),
+}
+
+fn advice(reason: &Atom) -> &'static str {
+    match reason.as_str() {
+        "system_limit" => " (its process table is full, or nearly)",
+        _ => "",
+    }
 }
 
 impl RpcError {
@@ -119,18 +126,5 @@ impl Request {
     pub(crate) fn attended(mut self) -> Request {
         self.is_attended = true;
         self
-    }
-
-    /// The call of another function in place of this one.
-    pub(super) fn instead(&self, module: &Atom, function: &Atom, arguments: Vec<Term>) -> Request {
-        Request {
-            module: module.clone(),
-            function: function.clone(),
-            arguments,
-            peer: self.peer.clone(),
-            limit: self.limit,
-            group_leader: self.group_leader.clone(),
-            is_attended: false,
-        }
     }
 }

@@ -64,6 +64,9 @@ pub enum DownReason {
     /// The peer does not read: more than 64 MiB waited for it.
     #[error("outbox overflow: the peer does not read what it asks for")]
     OutboxOverflow,
+    /// The peer sent a message that the memory limit of the command does not allow.
+    #[error("the peer sent a message that is too large")]
+    MessageTooLarge,
 }
 
 /// An established connection.
@@ -85,7 +88,8 @@ pub(crate) struct Connection {
     last_write: AtomicU64,
     bytes_received: AtomicU64,
     bytes_sent: AtomicU64,
-    clock: LivenessClock,
+    /// `net_ticktime`, in milliseconds.
+    ticktime: AtomicU64,
     /// When the runtime was started.
     started: Instant,
     /// Whether the runtime has removed this connection.
@@ -119,7 +123,7 @@ impl Connection {
             last_write: AtomicU64::new(now),
             bytes_received: AtomicU64::new(0),
             bytes_sent: AtomicU64::new(0),
-            clock: LivenessClock::new(net_ticktime),
+            ticktime: AtomicU64::new(millis(net_ticktime)),
             down: AtomicBool::new(false),
             started,
             closing: OnceLock::new(),
@@ -313,7 +317,12 @@ impl Connection {
     pub(super) fn liveness(&self, now: Duration) -> Liveness {
         let last_frame = Duration::from_millis(self.last_frame.load(Ordering::Relaxed));
         let last_write = Duration::from_millis(self.last_write.load(Ordering::Relaxed));
-        self.clock.judge(now, last_frame, last_write)
+        let ticktime = Duration::from_millis(self.ticktime.load(Ordering::Relaxed));
+        LivenessClock::new(ticktime).judge(now, last_frame, last_write)
+    }
+
+    pub(super) fn set_ticktime(&self, ticktime: Duration) {
+        self.ticktime.store(millis(ticktime), Ordering::Relaxed);
     }
 
     /// Lets the peer know that this node is alive: by what is queued, or else by a tick.

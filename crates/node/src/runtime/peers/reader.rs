@@ -17,6 +17,7 @@ use super::outbox::others_first;
 use super::stream::ReadHalf;
 use crate::dist::{Frame, FrameDecoder, FrameLimits};
 use crate::runtime::Runtime;
+use crate::term::count;
 
 /// How many bytes one read takes.
 const READ_SIZE: usize = 64 * 1024;
@@ -55,7 +56,7 @@ pub(super) async fn read_all(
     loop {
         let signals = match reader.dispatch().await {
             Ok(signals) => signals,
-            Err(error) => return DownReason::Protocol(error),
+            Err(reason) => return reason,
         };
         if connection.closing().is_some() {
             return DownReason::Disconnected;
@@ -88,7 +89,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     /// Dispatches all complete frames, and writes what the processes that they wake reply. Returns the number of signals.
-    async fn dispatch(&mut self) -> Result<usize, String> {
+    async fn dispatch(&mut self) -> Result<usize, DownReason> {
         self.connection.begin_dispatch();
         let dispatched = self.dispatch_frames();
         // A single process that was woken writes its reply itself. If there are several, one write carries all replies.
@@ -102,12 +103,16 @@ impl Reader<'_> {
     }
 
     /// Dispatches all complete frames. Returns the number of signals, and how many of them may have woken a process.
-    fn dispatch_frames(&mut self) -> Result<(usize, usize), String> {
+    fn dispatch_frames(&mut self) -> Result<(usize, usize), DownReason> {
         let mut completed = false;
         let (mut signals, mut woken) = (0, 0);
         loop {
             let frame = self.decoder.next(&mut self.buffer);
-            let Some(frame) = frame.map_err(|error| error.to_string())? else {
+            let frame = frame.map_err(|error| DownReason::Protocol(error.to_string()))?;
+            let Some(frame) = frame else {
+                if self.buffer.len() + self.decoder.held() > self.runtime.largest_message() {
+                    return Err(DownReason::MessageTooLarge);
+                }
                 break;
             };
             completed = true;
@@ -115,6 +120,13 @@ impl Reader<'_> {
                 break;
             }
             if let Frame::Signal(control, payload) = frame {
+                let most = self.runtime.most_terms();
+                if let Some(payload) = &payload
+                    && payload.len() > most
+                    && count(&payload.bytes()).is_ok_and(|terms| terms > most as u64)
+                {
+                    return Err(DownReason::MessageTooLarge);
+                }
                 signals += 1;
                 woken += usize::from(payload.is_some());
                 self.runtime.route(self.connection, control, payload);

@@ -43,6 +43,13 @@ impl Runtime {
         self.uptime().saturating_sub(last)
     }
 
+    /// Waits for `peer` as long as its own `net_ticktime` allows, if that is longer than ours.
+    pub(crate) fn adopt_ticktime(&self, peer: &NodeName, ticktime: Duration) {
+        if let Some(connection) = self.connection(peer.atom()) {
+            connection.set_ticktime(ticktime.max(self.settings().net_ticktime));
+        }
+    }
+
     /// Ends a connection whose keys are almost used up. The membership connects it again.
     fn renew(&self, renewals: &mut Renewals) {
         if self.0.claim.get().is_some() {

@@ -39,7 +39,7 @@ impl Runtime {
     /// Connects to `peer` as a hidden node without a listener, and returns the runtime of that node and the events of
     /// its connection.
     ///
-    /// The node is called `remsh0` to `remsh15`. If all of these names are taken, the peer gives it another one.
+    /// The node is called `remsh0` to `remsh15`, or up to `remsh255` if these are taken.
     ///
     /// # Errors
     /// See [`DialError`].
@@ -165,7 +165,7 @@ impl Visit<'_> {
     async fn establish(&self, wire: Wire, port: u16) -> Result<Established, DialError> {
         let begin = Instant::now();
         let mut established = self.try_names(Some(wire), port).await;
-        // All names are taken, and the peer assigns none, as other beamlink nodes do not. So wait until another visit ends.
+        // All names are taken, so wait until another visit has finished.
         while begin.elapsed() < self.settings.setup_time
             && let Err(DialError::Handshake(failure)) = &established
             && failure.error == HandshakeError::Alive
@@ -176,10 +176,12 @@ impl Visit<'_> {
         established
     }
 
-    /// Tries our names one after the other. If none is free, lets the peer assign one.
+    /// Tries our names one after the other.
     async fn try_names(&self, mut wire: Option<Wire>, port: u16) -> Result<Established, DialError> {
         let mut refusal = HandshakeError::Alive;
-        for number in visit_name::numbers(port) {
+        let mut was_closed = false;
+        let mut numbers = visit_name::numbers(port);
+        while let Some(number) = numbers.next() {
             // The name is too long for an atom if the host has almost 255 characters.
             let name = NodeName::new(&format!("remsh{number}@{}", self.host));
             let Some(name) = name.ok().filter(|name| name != self.peer) else {
@@ -192,12 +194,14 @@ impl Visit<'_> {
                 Some(wire) => wire,
                 None => self.connect_again().await?,
             };
-            refusal = match self.shake_hands_as(name, wire).await {
-                Ok(established) => {
-                    let claim = Some(claim);
+            refusal = match self.shake_hands_as(name.clone(), wire).await {
+                Ok((creation, connected, wire)) => {
                     return Ok(Established {
+                        name,
+                        creation,
+                        connected,
+                        wire,
                         claim,
-                        ..established
                     });
                 }
                 Err(error) => error,
@@ -205,20 +209,17 @@ impl Visit<'_> {
             match refusal {
                 // Another visit has this name.
                 HandshakeError::Alive | HandshakeError::Nok => {}
-                // A BEAM closes the connection if the cookie is wrong, but also if another node shakes hands under the same
-                // name. No other node has a name that the peer assigns, so the next attempt shows which of the two it was.
-                HandshakeError::Closed(_) | HandshakeError::CookieRefused => break,
-                _ => return Err(self.failed(refusal)),
+                // A BEAM closes the connection if the cookie is wrong, but also if another node
+                // shakes hands under the same name. One more attempt shows which of the two it was.
+                HandshakeError::Closed(_) | HandshakeError::CookieRefused if !was_closed => {
+                    was_closed = true;
+                    // Visits that have collided must not choose the same name again.
+                    numbers.nth(rand::random_range(0..8));
+                }
+                _ => break,
             }
         }
-        let given = async {
-            let wire = match wire.take() {
-                Some(wire) => wire,
-                None => self.connect_again().await.ok()?,
-            };
-            self.shake_hands_nameless(wire).await.ok()
-        };
-        given.await.ok_or_else(|| self.failed(refusal))
+        Err(self.failed(refusal))
     }
 
     async fn connect_again(&self) -> Result<Wire, DialError> {
@@ -227,57 +228,28 @@ impl Visit<'_> {
         Ok(Wire::new(stream, limit))
     }
 
+    /// Runs the handshake, and returns our creation. `Alive` means that another node has `name`.
     async fn shake_hands_as(
         &self,
         name: NodeName,
-        wire: Wire,
-    ) -> Result<Established, HandshakeError> {
+        mut wire: Wire,
+    ) -> Result<(u32, Connected, Wire), HandshakeError> {
+        // It distinguishes this visit from earlier ones with the same name.
+        let creation = rand::random_range(4..=u32::MAX);
         let local = Local {
             name,
-            // It distinguishes this visit from earlier ones with the same name.
-            creation: rand::random_range(4..=u32::MAX),
+            creation,
             flags: Flags::OFFERED_HIDDEN,
             cookie: self.settings.cookie.clone(),
         };
         let challenge = self.challenges.pose();
-        let begun = Initiator::new(local, self.peer.clone(), challenge.number());
-        self.shake(begun, wire).await
-    }
-
-    /// Lets the peer assign a name (NAME_ME). A BEAM assigns the same names again and again.
-    async fn shake_hands_nameless(&self, wire: Wire) -> Result<Established, HandshakeError> {
-        let challenge = self.challenges.pose();
-        let begun = Initiator::nameless(
-            &self.host,
-            Flags::OFFERED_HIDDEN,
-            self.settings.cookie.clone(),
-            self.peer.clone(),
-            challenge.number(),
-        );
-        self.shake(begun, wire).await
-    }
-
-    /// Runs the handshake. If the peer answers that our name is connected already, another visit has that name.
-    async fn shake(
-        &self,
-        (mut machine, first): (Initiator, Vec<u8>),
-        mut wire: Wire,
-    ) -> Result<Established, HandshakeError> {
+        let (mut machine, first) = Initiator::new(local, self.peer.clone(), challenge.number());
         if self.any_host {
             machine.accept_any_host();
         }
         let is_ours = |challenge| self.challenges.contains(challenge);
         let connected = shake(&mut machine, &first, &mut wire, || false, is_ours).await?;
-        match (connected, machine.name()) {
-            (Some(connected), Some((name, creation))) => Ok(Established {
-                name: name.clone(),
-                creation,
-                connected,
-                wire,
-                claim: None,
-            }),
-            _ => Err(HandshakeError::Alive),
-        }
+        Ok((creation, connected.ok_or(HandshakeError::Alive)?, wire))
     }
 
     /// Starts the runtime of the node that was established.
@@ -296,9 +268,7 @@ impl Visit<'_> {
         }
         // This flag keeps the reader from looking for answers without sleeping: for a single answer that costs more than it gains.
         runtime.0.busy.store(true, Ordering::Relaxed);
-        if let Some(claim) = established.claim {
-            let _ = runtime.0.claim.set(claim);
-        }
+        let _ = runtime.0.claim.set(established.claim);
         let verdict = runtime.table().dial(&established.connected.peer);
         if let DialVerdict::Go(id) = verdict {
             let (stream, rest) = established.wire.into_parts();
@@ -314,6 +284,6 @@ struct Established {
     creation: u32,
     connected: Connected,
     wire: Wire,
-    /// Keeps other visits of this machine from using the name. `None` if the peer assigned it.
-    claim: Option<Claim>,
+    /// Keeps other visits of this machine from using the name.
+    claim: Claim,
 }

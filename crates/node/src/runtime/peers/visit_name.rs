@@ -1,14 +1,17 @@
-//! The names of visits: `remsh0` to `remsh15`.
+//! The names of visits: `remsh0` to `remsh255`.
 //!
 //! Libraries that also watch hidden nodes (Cachex, libring, Swarm) exclude names that begin with `remsh`, as remote shells
-//! have them. There are only 16, because a BEAM keeps the atom of each name forever.
+//! have them. A BEAM keeps the atom of each name forever, so the first 16 are preferred.
 
 use std::io;
 
 use crate::NodeName;
 
-/// The number of names.
+/// The number of preferred names.
 const NAMES: u16 = 16;
+
+/// The number of all names.
+const ALL: u16 = 256;
 
 /// Returns the numbers of all names in the order in which a connection from the local port `port` tries them.
 ///
@@ -16,7 +19,9 @@ const NAMES: u16 = 16;
 /// with the same name.
 pub(super) fn numbers(port: u16) -> impl Iterator<Item = u16> {
     let first = port / 2 + port % 2 * (NAMES / 2);
-    (0..NAMES).map(move |at| (first + at) % NAMES)
+    (0..NAMES)
+        .map(move |at| (first + at) % NAMES)
+        .chain(NAMES..ALL)
 }
 
 /// Keeps the other visits of this machine from using the same name at the same node, until it is dropped.
@@ -90,7 +95,7 @@ mod tests {
         }
         let mut all: Vec<u16> = numbers(u16::MAX).collect();
         all.sort_unstable();
-        assert_eq!(all, (0..NAMES).collect::<Vec<_>>());
+        assert_eq!(all, (0..ALL).collect::<Vec<_>>());
     }
 
     #[cfg(target_os = "linux")]

@@ -1,0 +1,158 @@
+//! Code that a peer runs beside a guard, which kills it and cleans up if we go away or its time is
+//! over. Nothing is installed on the peer: it evaluates `guarded/worker.erl` and `guard.erl`.
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+
+use super::execute::{execute_plainly, leader, raised};
+use super::request::{Request, RpcError};
+use crate::NodeName;
+use crate::runtime::Caller;
+use crate::term::{Atom, Pid, Term, decode};
+
+/// The two files as the peer's parser returns them, in the External Term Format. To parse them
+/// would take longer than anything else. `scripts/parse-erlang.escript` generates them.
+const WORKER: &[u8] = include_bytes!("guarded/worker.etf");
+const GUARD: &[u8] = include_bytes!("guarded/guard.etf");
+
+/// Ten years. The timers of a BEAM do not take every duration.
+const LONGEST: Duration = Duration::from_secs(315_360_000);
+
+/// Functions of OTP and Elixir that many short commands call. They end at once and start and log nothing, so they need no
+/// guard.
+const BRIEF: &[(&str, &[&str])] = &[
+    (
+        "erlang",
+        &[
+            "get_cookie",
+            "memory",
+            "node",
+            "nodes",
+            "process_info",
+            "processes",
+            "registered",
+            "statistics",
+            "system_info",
+            "system_time",
+            "whereis",
+        ],
+    ),
+    ("Elixir.Kernel", &["node", "self"]),
+    ("Elixir.Node", &["get_cookie", "list", "self"]),
+];
+
+/// Whether `module:function` is one of these.
+pub(in crate::otp) fn is_brief(module: &Atom, function: &Atom) -> bool {
+    let mut known = BRIEF.iter().filter(|(name, _)| *name == module.as_str());
+    known.any(|(_, functions)| functions.contains(&function.as_str()))
+}
+
+/// Calls the function of `request` until its group leader exits. A peer that cannot evaluate
+/// Erlang, such as another beamlink, is called as usual.
+pub(super) async fn call(caller: &impl Caller, request: Request) -> Result<Term, RpcError> {
+    if is_brief(&request.module, &request.function) {
+        return execute_plainly(caller, request).await;
+    }
+    let leader = leader(caller, request.group_leader.clone());
+    let work = Term::tuple([
+        Term::Atom(request.module.clone()),
+        Term::Atom(request.function.clone()),
+        Term::list(request.arguments.iter().cloned()),
+    ]);
+    match run(
+        caller,
+        &request.peer,
+        &leader,
+        Some(&leader),
+        request.limit,
+        work,
+    )
+    .await
+    {
+        // Nothing has run: what the function raises comes as a value.
+        Err(RpcError::Undefined { .. }) => execute_plainly(caller, request).await,
+        Err(RpcError::Error { reason, stack }) => {
+            let called = (&request.module, &request.function, request.arguments.len());
+            Err(raised(reason, stack, called))
+        }
+        result => result,
+    }
+}
+
+/// Lets `peer` do `work`, which `worker.erl` describes, while `owner` lives and for at most `limit`.
+pub(in crate::otp) async fn run(
+    caller: &impl Caller,
+    peer: &NodeName,
+    owner: &Pid,
+    leader: Option<&Pid>,
+    limit: Duration,
+    work: Term,
+) -> Result<Term, RpcError> {
+    let millis = i64::try_from(limit.min(LONGEST).as_millis()).unwrap_or(0);
+    // In the order of their names, as `erl_eval` wants them.
+    let variables = [
+        ("GuardCode", expression(GUARD)),
+        (
+            "Leader",
+            leader.cloned().map_or(Term::atom("none"), Term::Pid),
+        ),
+        ("Owner", Term::Pid(owner.clone())),
+        ("Timeout", Term::Int(millis + 1)),
+        ("Work", work),
+    ];
+    let variables = variables.map(|(name, value)| Term::tuple([Term::atom(name), value]));
+    let mut request = evaluation(peer, expression(WORKER), Term::list(variables));
+    request.group_leader = leader.cloned();
+    let begin = Instant::now();
+    let answer = match tokio::time::timeout(limit, execute_plainly(caller, request)).await {
+        Ok(Ok(answer)) => answer,
+        // There is no room for the guard.
+        Ok(Err(RpcError::Error { reason, .. })) if reason.as_atom() == Some("system_limit") => {
+            return Err(RpcError::NotStarted(Atom::from_static("system_limit")));
+        }
+        Ok(Err(error)) if begin.elapsed() < limit => return Err(error),
+        _ => return Err(RpcError::Timeout(limit)),
+    };
+    match parts(answer).map_err(parts) {
+        Ok([_ok, value]) => Ok(value),
+        Err(Ok([class, reason, stack])) => Err(match class.as_atom() {
+            Some("throw") => RpcError::Throw(reason),
+            Some("exit") => RpcError::Exit(reason),
+            _ => RpcError::Error { reason, stack },
+        }),
+        Err(Err(answer)) => Err(RpcError::Signal(answer)),
+    }
+}
+
+/// Returns the call that evaluates a parsed expression, and returns nothing but its value.
+pub(in crate::otp) fn evaluation(peer: &NodeName, expression: Term, variables: Term) -> Request {
+    let [module, function] = ["erl_eval", "expr"].map(Atom::from_static);
+    let options = ["none", "none", "value"].map(Term::atom);
+    let arguments = [expression, variables].into_iter().chain(options).collect();
+    Request::new(peer, &module, &function, arguments)
+}
+
+/// Reads constant forms, and returns the last expression.
+pub(in crate::otp) fn expression(encoded: &'static [u8]) -> Term {
+    match forms(encoded) {
+        Term::List(forms) => forms.into_vec().pop().unwrap_or_else(Term::nil),
+        other => other,
+    }
+}
+
+/// Reads constant forms.
+pub(in crate::otp) fn forms(encoded: &'static [u8]) -> Term {
+    // The tests read them all.
+    decode(Bytes::from_static(encoded)).unwrap_or_else(|_| Term::nil())
+}
+
+/// The elements of a tuple of `N`, or the term itself if it is something else. The terms are moved: they may be large.
+pub(in crate::otp) fn parts<const N: usize>(term: Term) -> Result<[Term; N], Term> {
+    match term {
+        Term::Tuple(tuple) if tuple.len() == N => {
+            <[Term; N]>::try_from(tuple.into_vec()).map_err(Term::tuple)
+        }
+        other => Err(other),
+    }
+}

@@ -1,0 +1,64 @@
+% Waits until Worker is done. Kills it if Owner, a process on another node, exits or sends `stop`,
+% or after Timeout ms. Then cleans up. This process never waits for Owner, and spawns nothing.
+begin
+    group_leader(Home, self()),
+    process_flag(priority, high),
+    monitor(process, Owner),
+    monitor(process, Worker),
+    erlang:send_after(Timeout, self(), stop),
+    Report = fun(Reported) ->
+        Dropped = atomics:get(Counters, 2),
+        Options = [nosuspend, noconnect],
+        case Dropped > Reported andalso erlang:send(Owner, {items, Dropped, 0, []}, Options) of
+            ok -> Dropped;
+            _ -> Reported
+        end
+    end,
+    Wait = fun Wait(Reported) ->
+        receive
+            {read, Bytes} -> atomics:sub(Counters, 1, Bytes), Wait(Reported);
+            done -> done;
+            stop -> stop;
+            {'DOWN', _, _, _, _} -> stop
+        after 500 -> Wait(Report(Reported))
+        end
+    end,
+    Wait(0) =:= stop andalso begin
+        Monitor = monitor(process, Worker),
+        exit(Worker, kill),
+        receive {'DOWN', Monitor, _, _, _} -> ok end
+    end,
+    process_flag(priority, normal),
+    Report(0),
+
+    % Only a trace could tell whether Worker has spawned, and a process has only one tracer. So
+    % this reads the group leader of each process, with compiled functions and in parts.
+    Find = fun
+        Find([]) -> [];
+        Find(Pids) ->
+            Part = lists:sublist(Pids, 2000),
+            Keys = lists:duplicate(length(Part), group_leader),
+            Answers = lists:zipwith(fun erlang:process_info/2, Part, Keys),
+            Wanted = {group_leader, Leader},
+            [Pid || lists:member(Wanted, Answers),
+                    {Pid, Answer} <- lists:zip(Part, Answers), Answer =:= Wanted]
+                ++ Find(lists:nthtail(length(Part), Pids))
+    end,
+    Led = fun() -> Find(processes()) end,
+    Last = fun Last(Before) -> receive {on_exit, Fun} -> Last(Fun) after 0 -> Before end end,
+    catch (Last(fun(_) -> ok end))(Led),
+
+    % Processes that live on would crash at their next output, and their log events would be lost.
+    % They may spawn meanwhile.
+    Adopt = fun Adopt() ->
+        case [catch group_leader(Home, Pid) || Pid <- Led(), Pid =/= Worker] of
+            [] -> ok;
+            _ -> Adopt()
+        end
+    end,
+    Leader =/= none andalso begin
+        Adopt(),
+        % Log events for Leader pass through logger_proxy, so they are sent once it has answered.
+        catch logger_olp:info(logger_proxy)
+    end
+end.

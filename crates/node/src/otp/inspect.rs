@@ -1,0 +1,84 @@
+//! Asks a peer for the text of structs that have their own `Inspect`, which may hide fields.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use super::erpc::RpcError;
+use super::job::{Job, JobBuilder};
+use crate::NodeName;
+use crate::dist::Flags;
+use crate::runtime::Runtime;
+use crate::term::{Atom, StructTexts, Term, from_term};
+
+/// How many structs one job inspects.
+const BATCH: usize = 2000;
+
+/// How long one job may take.
+const LIMIT: Duration = Duration::from_secs(30);
+
+/// Remembers which modules of a peer have their own `Inspect`.
+#[derive(Debug, Default)]
+pub struct Inspector {
+    is_custom: HashMap<Atom, bool>,
+}
+
+impl Inspector {
+    /// Returns the peer's text for each such struct in `terms`. Asks nothing if there is no struct.
+    ///
+    /// # Errors
+    /// Fails if a job does. The terms must then not be shown raw.
+    pub async fn texts(
+        &mut self,
+        runtime: &Runtime,
+        peer: &NodeName,
+        terms: &[Term],
+    ) -> Result<StructTexts, RpcError> {
+        // Nodes in C and Java have no Inspect.
+        if !runtime.peer_can(peer.atom(), Flags::SPAWN) {
+            return Ok(StructTexts::default());
+        }
+        let mut unknown = HashSet::new();
+        StructTexts::find(terms, |module| {
+            if !self.is_custom.contains_key(module) {
+                unknown.insert(module.clone());
+            }
+            false
+        });
+        if !unknown.is_empty() {
+            let modules: Vec<Atom> = unknown.into_iter().collect();
+            let asked = Term::list(modules.iter().cloned().map(Term::Atom));
+            let job = job(include_str!("inspect/custom.erl")).bind("Modules", asked);
+            let answers = match answer(job, runtime, peer).await {
+                // Nor has another beamlink.
+                Err(RpcError::Undefined { .. }) => {
+                    vec![false; modules.len()]
+                }
+                answers => answers?,
+            };
+            self.is_custom.extend(modules.into_iter().zip(answers));
+        }
+        let structs = StructTexts::find(terms, |module| self.is_custom.get(module) != Some(&false));
+        let mut texts = StructTexts::default();
+        for batch in structs.chunks(BATCH) {
+            let asked = Term::list(batch.iter().map(|map| Term::Map((*map).clone())));
+            let job = job(include_str!("inspect/texts.erl")).bind("Structs", asked);
+            let answers: Vec<String> = answer(job, runtime, peer).await?;
+            for (map, text) in batch.iter().zip(answers) {
+                texts.insert(map, text);
+            }
+        }
+        Ok(texts)
+    }
+}
+
+fn job(source: &'static str) -> JobBuilder {
+    Job::builder(source).timeout(LIMIT)
+}
+
+async fn answer<T: serde::de::DeserializeOwned>(
+    job: JobBuilder,
+    runtime: &Runtime,
+    peer: &NodeName,
+) -> Result<Vec<T>, RpcError> {
+    from_term(&job.run(runtime, peer).await?).map_err(RpcError::Answer)
+}

@@ -1,0 +1,314 @@
+//! Erlang code that runs on a peer within limits, and leaves the peer as it was.
+//!
+//! The peer evaluates the code, so it needs OTP 25 or later and loads no module of ours. Two
+//! processes run there: a worker, and a guard that never waits for us. The guard kills the worker
+//! and cleans up when the [`Job`] is stopped or dropped, its time is over, or the connection is
+//! lost. [`Rpc::ends_with_call`](super::erpc::Rpc::ends_with_call) uses the same guard.
+//!
+//! The code can use these variables:
+//!
+//! | variable | |
+//! |---|---|
+//! | `Send(Items)` | sends a list without waiting. Drops it while 1 MiB is unread |
+//! | `Dropped(Count)` | adds to the number of dropped items |
+//! | `ReceiveAll()` | waits for a message, and returns all that wait, at most once a millisecond |
+//! | `OnExit(Fun)` | sets what the guard calls at the end, in place of an earlier `Fun` |
+//! | `Owner` | the pid of our side |
+//! | `Sender(Pid, Atomics)` | returns a function like `Send` for another process |
+//!
+//! `Fun` gets a function that lists the processes with the [group leader](JobBuilder::group_leader)
+//! of the job. An item of more than 8 MiB is always dropped.
+//!
+//! ```no_run
+//! use beamlink::node::Visitor;
+//! use beamlink::otp::job::{Job, Report};
+//!
+//! # async fn example(visitor: Visitor) -> Result<(), beamlink::Error> {
+//! let code = "net_kernel:monitor_nodes(true), (fun Loop() -> Send(ReceiveAll()), Loop() end)().";
+//! let mut job = Job::builder(code).start(visitor.runtime(), visitor.peer()).await?;
+//! while let Report::Items(events) = job.next().await? {
+//!     println!("{events:?}");
+//! }
+//! # Ok(())
+//! # }
+//! ```
+
+use std::pin::pin;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+
+use super::erpc::{RpcError, guarded, parts};
+use super::script;
+use crate::NodeName;
+use crate::runtime::{Destination, Process, ProcessHandle, Received, Runtime, SpawnOptions};
+use crate::term::{Pid, Term};
+
+/// `job/script.erl`, parsed.
+const SCRIPT: &[u8] = include_bytes!("job/script.etf");
+
+/// How long a peer may take to parse the code, and again to start it.
+const START_LIMIT: Duration = Duration::from_secs(30);
+
+/// The size of the largest item, encoded.
+const LARGEST_ITEM: usize = 8 << 20;
+
+/// Code that runs on a peer. Dropping this stops it.
+#[derive(Debug)]
+pub struct Job {
+    runtime: Runtime,
+    owner: Owner,
+    remote: Remote,
+    reports: mpsc::Receiver<Result<Report, RpcError>>,
+}
+
+/// Our process, which the guard monitors.
+#[derive(Debug)]
+struct Owner(ProcessHandle);
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        self.0.exit(Term::atom("kill"));
+    }
+}
+
+#[derive(Debug)]
+struct Remote {
+    guard: Pid,
+    worker: Pid,
+}
+
+/// What a [`Job`] has done next.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Report {
+    /// It has sent these items.
+    Items(Vec<Term>),
+    /// It has dropped so many items here.
+    Dropped(u64),
+    /// It has returned this value, and the peer has cleaned up.
+    Done(Term),
+}
+
+/// The code and the limits of a [`Job`].
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct JobBuilder {
+    source: &'static str,
+    variables: Vec<(Term, Term)>,
+    timeout: Duration,
+    max_heap_size: u64,
+    group_leader: Option<Pid>,
+}
+
+impl JobBuilder {
+    /// Binds a variable. The value travels as a term, so it is never parsed as code.
+    pub fn bind(mut self, name: &'static str, value: impl Into<Term>) -> JobBuilder {
+        self.variables.push((Term::atom(name), value.into()));
+        self
+    }
+
+    /// Sets a time limit, which the peer enforces even if this program is frozen. There is none by
+    /// default.
+    pub fn timeout(mut self, limit: Duration) -> JobBuilder {
+        self.timeout = limit;
+        self
+    }
+
+    /// Sets how many bytes of heap the worker may have before the peer kills it. The default is
+    /// 256 MiB.
+    pub fn max_heap_size(mut self, bytes: u64) -> JobBuilder {
+        self.max_heap_size = bytes;
+        self
+    }
+
+    /// Sends the output and the log events of the code to `leader`. By default they stay on the
+    /// peer. Processes that outlive the job get the peer's own group leader; to find them, the
+    /// guard reads the group leader of each process once.
+    pub fn group_leader(mut self, leader: &Pid) -> JobBuilder {
+        self.group_leader = Some(leader.clone());
+        self
+    }
+
+    /// Starts the code on `peer`.
+    ///
+    /// # Errors
+    /// Fails for a syntax error, if the peer is not a connected BEAM or has room for fewer than
+    /// nine processes, and if it does not answer for 30 s or the time limit of the job.
+    pub async fn start(&self, runtime: &Runtime, peer: &NodeName) -> Result<Job, RpcError> {
+        let limit = self.timeout.min(START_LIMIT);
+        let script = script::block(script::parse(runtime, peer, self.source, limit).await?);
+        let number = |number: u64| Term::Int(i64::try_from(number).unwrap_or(i64::MAX));
+        let largest = LARGEST_ITEM.min(runtime.most_terms());
+        let variables = [
+            ("HeapBytes", number(self.max_heap_size)),
+            ("LargestItem", number(largest as u64)),
+            ("Script", script),
+            (
+                "Variables",
+                Term::Map(self.variables.iter().cloned().collect()),
+            ),
+        ];
+        let variables = variables.map(|(name, value)| (Term::atom(name), value));
+        let variables = Term::Map(variables.into_iter().collect());
+        let work = Term::tuple([guarded::expression(SCRIPT), variables]);
+
+        let (report, mut reports) = mpsc::channel(1);
+        let (start, started) = oneshot::channel();
+        let (peer, leader, timeout) = (peer.clone(), self.group_leader.clone(), self.timeout);
+        let owner = runtime.spawn_handle(SpawnOptions::default(), async move |process| {
+            let (runtime, own) = (process.runtime().clone(), process.pid().clone());
+            let running = guarded::run(&runtime, &peer, &own, leader.as_ref(), timeout, work);
+            let reader = Reader {
+                process,
+                start: Some(start),
+                report,
+                guard: None,
+                dropped: 0,
+            };
+            reader.run(running).await;
+        });
+        let owner = Owner(owner);
+        match tokio::time::timeout(limit, started).await {
+            Ok(Ok(remote)) => Ok(Job {
+                runtime: runtime.clone(),
+                owner,
+                remote,
+                reports,
+            }),
+            Ok(Err(_)) => Err(reports
+                .recv()
+                .await
+                .and_then(Result::err)
+                .unwrap_or_else(gone)),
+            Err(_) => Err(RpcError::Timeout(limit)),
+        }
+    }
+
+    /// Runs the code on `peer`, and returns the value of its last expression. Items are discarded.
+    ///
+    /// # Errors
+    /// See [`JobBuilder::start`] and [`Job::next`].
+    pub async fn run(&self, runtime: &Runtime, peer: &NodeName) -> Result<Term, RpcError> {
+        let mut job = self.start(runtime, peer).await?;
+        loop {
+            if let Report::Done(value) = job.next().await? {
+                return Ok(value);
+            }
+        }
+    }
+}
+
+impl Job {
+    /// Describes a job. `source` is one or more Erlang expressions, with a dot after the last.
+    pub fn builder(source: &'static str) -> JobBuilder {
+        JobBuilder {
+            source,
+            variables: Vec::new(),
+            timeout: Duration::MAX,
+            max_heap_size: 256 << 20,
+            group_leader: None,
+        }
+    }
+
+    /// Waits for the next report. Nothing is lost if the future is dropped.
+    ///
+    /// # Errors
+    /// Fails if the code raises, its time is over, or the connection is lost. A worker that exceeds
+    /// its heap limit gives [`RpcError::Signal`] with `killed`, and a job that has finished gives it
+    /// with `noproc`.
+    pub async fn next(&mut self) -> Result<Report, RpcError> {
+        self.reports.recv().await.unwrap_or_else(|| Err(gone()))
+    }
+
+    /// Sends a message to the worker, without waiting.
+    pub fn send(&self, message: Term) {
+        self.send_to(&self.remote.worker, message);
+    }
+
+    /// Stops the code, and waits until the peer has cleaned up or the connection is lost.
+    pub async fn stop(mut self) {
+        self.send_to(&self.remote.guard, Term::atom("stop"));
+        while self.reports.recv().await.is_some() {}
+    }
+
+    fn send_to(&self, pid: &Pid, message: Term) {
+        let to = Destination::Pid(pid.clone());
+        self.runtime.answer(self.owner.0.pid(), &to, message);
+    }
+}
+
+fn gone() -> RpcError {
+    RpcError::Signal(Term::atom("noproc"))
+}
+
+/// Turns the messages of the peer into reports.
+struct Reader {
+    process: Process,
+    start: Option<oneshot::Sender<Remote>>,
+    report: mpsc::Sender<Result<Report, RpcError>>,
+    /// Set while the guard lives.
+    guard: Option<Pid>,
+    /// How many dropped items were reported.
+    dropped: u64,
+}
+
+impl Reader {
+    async fn run(mut self, running: impl Future<Output = Result<Term, RpcError>>) {
+        let mut running = pin!(running);
+        let result = loop {
+            tokio::select! {
+                biased;
+                received = self.process.receive() => self.handle(received).await,
+                result = &mut running => break result,
+            }
+        };
+        while let Some(received) = self.process.try_receive() {
+            self.handle(received).await;
+        }
+        // The guard of a killed worker is still cleaning up. A frozen one would never finish.
+        while self.guard.is_some() && !matches!(result, Err(RpcError::Timeout(_))) {
+            let received = self.process.receive().await;
+            self.handle(received).await;
+        }
+        self.tell(result.map(Report::Done)).await;
+    }
+
+    async fn handle(&mut self, received: Received) {
+        let message = match received {
+            Received::Message(body) => body.term().unwrap_or_else(|_| Term::nil()),
+            Received::Down { .. } => return self.guard = None,
+            _ => return,
+        };
+        match parts(message).map_err(parts) {
+            Ok([_items, Term::Int(dropped), size, Term::List(items)]) => {
+                // The guard reports the total, too, so it can arrive twice.
+                let more = dropped.unsigned_abs().saturating_sub(self.dropped);
+                if more > 0 {
+                    self.dropped += more;
+                    self.tell(Ok(Report::Dropped(more))).await;
+                }
+                if !items.is_empty() {
+                    self.tell(Ok(Report::Items(items.into_vec()))).await;
+                }
+                if let Some(guard) = self.guard.clone() {
+                    let (to, read) = (guard.into(), Term::tuple([Term::atom("read"), size]));
+                    self.process.runtime().answer(self.process.pid(), &to, read);
+                }
+            }
+            Err(Ok([_started, Term::Pid(guard), Term::Pid(worker)])) => {
+                if let Some(start) = self.start.take() {
+                    self.process.monitor((&guard).into());
+                    self.guard = Some(guard.clone());
+                    // This fails if the caller has given up, and then this process is killed.
+                    let _ = start.send(Remote { guard, worker });
+                }
+            }
+            _ => {}
+        }
+    }
+
+    async fn tell(&mut self, report: Result<Report, RpcError>) {
+        // This fails if the job was dropped, and then this process is killed.
+        let _ = self.report.send(report).await;
+    }
+}

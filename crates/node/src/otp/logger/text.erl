@@ -1,0 +1,45 @@
+% Returns the message of the log event Event as UTF-8, cut after about 8,000 characters.
+% Erlang's formatter would show the fields that Inspect hides, so Elixir formats structs.
+begin
+    #{level := Level, msg := Message, meta := Meta} = Event,
+    HasStruct = element(1, Message) =/= string
+        andalso erlang:module_loaded(elixir)
+        andalso (erlang:external_size(Message) > 1048576
+                 orelse binary:match(term_to_binary(Message), <<"__struct__">>) =/= nomatch),
+    Text = HasStruct andalso try
+        Inspect = fun(Term) -> 'Elixir.Kernel':inspect(Term, [{pretty, true}]) end,
+        Part = fun
+            (#{control_char := Char, args := [Term | _]})
+              when Char =:= $p; Char =:= $P; Char =:= $w; Char =:= $W -> Inspect(Term);
+            (#{} = Other) -> io_lib:build_text([Other], [{chars_limit, 8192}]);
+            (Char) -> Char
+        end,
+        Format = fun({String, Arguments}) ->
+            lists:map(Part, io_lib:scan_format(String, Arguments))
+        end,
+        {Kind, Data} = case Message of
+            {report, #{label := Label, report := Inner} = Outer} when map_size(Outer) =:= 2 ->
+                {report, {Label, Inner}};
+            {report, #{label := {error_logger, _}, format := Control, args := Terms}} ->
+                {format, {Control, Terms}};
+            {report, Outer} ->
+                {report, {logger, Outer}};
+            _ ->
+                {format, Message}
+        end,
+        case {catch 'Elixir.Logger.Translator':translate(info, Level, Kind, Data), Message, Meta} of
+            {Translated, _, _} when element(1, Translated) =:= ok -> element(2, Translated);
+            {_, {report, Report}, #{report_cb := Callback}} when is_function(Callback, 1) ->
+                Format(Callback(Report));
+            {_, {report, Report}, _} -> Inspect(Report);
+            _ -> Format(Message)
+        end
+    catch _:_ -> "an event that Elixir cannot format"
+    end,
+    Shown = case Text of
+        false -> Event;
+        _ -> Event#{msg := {string, Text}}
+    end,
+    Options = #{template => [msg], single_line => false, chars_limit => 8192, max_size => 16384},
+    unicode:characters_to_binary(logger_formatter:format(Shown, Options))
+end.

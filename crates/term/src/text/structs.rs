@@ -1,0 +1,80 @@
+//! Strings that are written in place of structs, because only a node knows what their `Inspect`
+//! hides.
+
+use std::collections::HashMap;
+
+use super::{calendar, special};
+use crate::{Atom, Map, Term};
+
+/// The strings for some structs of a term. They are found by address, so the term must neither
+/// move nor change.
+#[derive(Debug, Default)]
+pub struct StructTexts(HashMap<usize, String>);
+
+impl StructTexts {
+    /// Returns the outermost structs in `terms` whose module `is_wanted` accepts. Dates, times,
+    /// ranges and sets hide nothing, and are passed over.
+    pub fn find(terms: &[Term], mut is_wanted: impl FnMut(&Atom) -> bool) -> Vec<&Map> {
+        let mut found = Vec::new();
+        let mut open = vec![terms.iter()];
+        while let Some(parts) = open.last_mut() {
+            match parts.next() {
+                None => drop(open.pop()),
+                Some(Term::Map(map)) if module(map).is_some_and(&mut is_wanted) => found.push(map),
+                Some(term) => open.push(term.parts().iter()),
+            }
+        }
+        found
+    }
+
+    /// Returns strings that hide all fields of each struct in `terms`: `#Module<...>`.
+    pub fn opaque(terms: &[Term]) -> StructTexts {
+        let mut texts = StructTexts::default();
+        for map in StructTexts::find(terms, |_| true) {
+            if let Some(module) = map.get_atom("__struct__") {
+                texts.insert(map, format!("#{}<...>", module.to_elixir()));
+            }
+        }
+        texts
+    }
+
+    /// Sets the string for a struct.
+    pub fn insert(&mut self, map: &Map, text: String) {
+        self.0.insert(std::ptr::from_ref(map).addr(), text);
+    }
+
+    /// Returns the string for a struct.
+    pub fn get(&self, map: &Map) -> Option<&str> {
+        self.0
+            .get(&std::ptr::from_ref(map).addr())
+            .map(String::as_str)
+    }
+}
+
+fn module(map: &Map) -> Option<&Atom> {
+    let Term::Atom(module) = map.get_atom("__struct__")? else {
+        return None;
+    };
+    let is_known = calendar::write(map).is_some()
+        || special::as_range(map).is_some()
+        || special::as_set(map).is_some();
+    (!is_known).then_some(module)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn structs_are_hidden_wherever_they_are() {
+        let text = "{[a: %A{x: %B{}}], %{%C{k: 1} => MapSet.new([%D{}])}, [1..2 | %E{}]}";
+        let terms = [Term::parse_elixir(text).unwrap()];
+        let texts = StructTexts::opaque(&terms);
+        assert_eq!(
+            terms[0].to_elixir().as_in_shell().with(&texts).to_string(),
+            "{[a: #A<...>], %{#C<...> => MapSet.new([#D<...>])}, [1..2 | #E<...>]}"
+        );
+        let inner = StructTexts::find(&terms, |module| module.as_str() == "Elixir.B");
+        assert_eq!(inner.len(), 1);
+    }
+}

@@ -1,0 +1,79 @@
+//! How large an input may be. The limits follow the memory limit of this process, because a
+//! failed allocation aborts it, and in a container may kill the node beside it.
+
+use std::fs;
+use std::io::{self, BufRead, Read as _};
+use std::sync::OnceLock;
+
+use rustix::process::{Resource, getrlimit};
+
+/// The limit of a message if memory has none.
+const LARGEST: usize = 1 << 30;
+
+/// Where a container finds its limit: cgroup v2, and v1.
+const CGROUP: [&str; 2] = [
+    "/sys/fs/cgroup/memory.max",
+    "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+];
+
+/// Returns how many bytes a message of a node may have. Its text can be six times as long, and is
+/// copied before it is printed.
+pub(crate) fn message() -> usize {
+    static BYTES: OnceLock<usize> = OnceLock::new();
+    *BYTES.get_or_init(|| {
+        let limits = [Resource::As, Resource::Data].map(|resource| getrlimit(resource).current);
+        let cgroup = CGROUP.map(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
+        let memory = limits.into_iter().chain(cgroup).flatten().min();
+        let memory = memory.and_then(|bytes| usize::try_from(bytes).ok());
+        memory.map_or(LARGEST, |bytes| LARGEST.min(bytes / 32))
+    })
+}
+
+/// Returns how many terms a message may have, and how many bytes a text: each can become a term.
+pub(crate) fn text() -> usize {
+    message() / 16
+}
+
+/// Returns the size to which a compressed term may expand.
+pub(crate) fn inflated() -> usize {
+    if message() < LARGEST { text() } else { LARGEST }
+}
+
+/// Returns `more than N bytes`, and what to do if a memory limit is the reason.
+pub(crate) fn exceeded(limit: usize) -> String {
+    let advice = if message() < LARGEST {
+        "; raise the memory limit of this command (ulimit -v, or its container) to allow more"
+    } else {
+        ""
+    };
+    format!("more than the limit of {limit} bytes{advice}")
+}
+
+/// Reads all of `input`.
+///
+/// # Errors
+/// Fails if it cannot be read, or is longer than [`text`].
+pub(crate) fn read_all(input: impl BufRead) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    input.take(text() as u64 + 1).read_to_end(&mut bytes)?;
+    checked(bytes, "it")
+}
+
+/// Reads a line with its newline. It is empty at the end of the input.
+///
+/// # Errors
+/// As for [`read_all`].
+pub(crate) fn read_line(input: impl BufRead) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    input
+        .take(text() as u64 + 1)
+        .read_until(b'\n', &mut bytes)?;
+    checked(bytes, "a line")
+}
+
+fn checked(bytes: Vec<u8>, what: &str) -> io::Result<Vec<u8>> {
+    if bytes.len() > text() {
+        return Err(io::Error::other(format!("{what} has {}", exceeded(text()))));
+    }
+    Ok(bytes)
+}
