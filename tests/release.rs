@@ -192,7 +192,6 @@ fn mix_fetches_the_archive(release: &Release, name: &str) {
 }
 
 #[test]
-#[ignore = "long, alone"]
 fn the_mix_project_has_the_version_of_the_crate() {
     let project = fs::read_to_string(Path::new(CHECKOUT).join("elixir/mix.exs")).unwrap();
     assert!(project.contains(&format!("version: \"{VERSION}\"")));

@@ -137,7 +137,15 @@ fn visit(
                     }
                 }
             });
-            ground.beam.value("Fixture.Witness.until_left()");
+            // With no free slot, OTP 25 stops at the next connection. The doctor makes several, and
+            // code that prints makes the node dial its killed command.
+            let is_passive = ["logs", "pubsub", "top"]
+                .iter()
+                .any(|it| words.starts_with(it));
+            let free = if is_passive { 0 } else { 20 };
+            ground
+                .beam
+                .value(&format!("Fixture.Witness.until_left({free})"));
         });
     }
     for child in children {

@@ -106,10 +106,7 @@ impl Session {
         let (stop, mut stopped) = oneshot::channel();
         tokio::spawn(async move {
             let running = async {
-                let (shell, mut job) = tokio::select! {
-                    started = shell::start(&runtime, &peer, &own, elixir) => started?,
-                    _ = &mut stopped => return Ok(Term::atom("normal")),
-                };
+                let (shell, mut job) = shell::start(&runtime, &peer, &own, elixir).await?;
                 // Nobody waits for events once the session is over.
                 let _ = events.send(Event::Started(shell));
                 loop {

@@ -2,7 +2,7 @@
 begin
     Words = HeapBytes div erlang:system_info(wordsize),
     process_flag(max_heap_size, #{size => Words, kill => true, error_logger => false}),
-    Owner ! {started, Guard, self()},
+    erlang:send(Owner, {started, Guard, self()}, [noconnect]),
     % Returns a function that sends a list to To, or adds its length to the second counter if To
     % is 1 MiB behind. To subtracts the size of each message from the first counter.
     Sender = fun(To, Window) ->

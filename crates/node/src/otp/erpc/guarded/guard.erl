@@ -3,7 +3,11 @@
 begin
     group_leader(Home, self()),
     process_flag(priority, high),
-    monitor(process, Owner),
+    % A monitor would dial a node that is gone, which stops a node with a full process table.
+    case lists:member(node(Owner), nodes([this, connected])) of
+        true -> monitor(process, Owner);
+        false -> self() ! stop
+    end,
     monitor(process, Worker),
     erlang:send_after(Timeout, self(), stop),
     Report = fun(Reported) ->
