@@ -127,7 +127,17 @@ fn visit(
     };
     let mut children: Vec<Child> = (0..count).map(start).collect();
     if let Some(name) = ending {
-        wait_for_visits(ground, &mut children);
+        // With no free slot, OTP 25 stops at the next connection. The doctor makes several, and
+        // code that prints makes the node dial its killed command.
+        let is_passive = ["logs", "pubsub", "top"]
+            .iter()
+            .any(|it| words.starts_with(it));
+        let (begun, free) = if is_passive {
+            ("Fixture.Witness.jobs()", 0)
+        } else {
+            ("length(Node.list(:hidden))", 20)
+        };
+        wait_until_begun(ground, begun, &mut children);
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 std::thread::sleep(Duration::from_millis(300));
@@ -137,12 +147,6 @@ fn visit(
                     }
                 }
             });
-            // With no free slot, OTP 25 stops at the next connection. The doctor makes several, and
-            // code that prints makes the node dial its killed command.
-            let is_passive = ["logs", "pubsub", "top"]
-                .iter()
-                .any(|it| words.starts_with(it));
-            let free = if is_passive { 0 } else { 20 };
             ground
                 .beam
                 .value(&format!("Fixture.Witness.until_left({free})"));
@@ -163,20 +167,16 @@ fn visit(
     );
 }
 
-/// Waits until each command is connected or has exited.
-fn wait_for_visits(ground: &mut Target, children: &mut [Child]) {
+/// Waits until each command has exited, or is counted by the expression `begun`.
+fn wait_until_begun(ground: &mut Target, begun: &str, children: &mut [Child]) {
     let begin = Instant::now();
     loop {
-        let visitors: usize = ground
-            .beam
-            .value("length(Node.list(:hidden))")
-            .parse()
-            .unwrap();
+        let visitors: usize = ground.beam.value(begun).parse().unwrap();
         let statuses = children.iter_mut().map(|child| child.try_wait().unwrap());
         if visitors >= statuses.filter(Option::is_none).count() {
             return;
         }
-        assert!(begin.elapsed() < LIMIT, "only {visitors} have connected");
+        assert!(begin.elapsed() < LIMIT, "only {visitors} have begun");
         std::thread::sleep(Duration::from_millis(20));
     }
 }

@@ -11,10 +11,11 @@ use tokio::task::JoinHandle;
 
 use crate::dist::Flags;
 use crate::lock::Lock;
-use crate::otp::erpc::{self, Request, Rpc, RpcError};
+use crate::otp::erpc::{Request, Rpc};
 use crate::otp::eval::Eval;
+use crate::otp::gen_server;
 use crate::runtime::{
-    DialError, DownReason, HandshakeFailure, PeerAddress, PeerEvent, Runtime, Stream,
+    DialError, DownReason, HandshakeFailure, Item, PeerAddress, PeerEvent, Runtime, Stream,
     VisitSettings, reach,
 };
 use crate::term::{Atom, Term};
@@ -212,29 +213,24 @@ impl Visitor {
 }
 
 /// Asks for the `net_ticktime` of `peer` after two seconds, which spares short visits the call, and
-/// then every minute, because it can change.
+/// then every minute, because it can change. Unlike an rpc, this needs no process there.
 async fn follow_ticktime(runtime: Runtime, peer: NodeName) {
-    let [module, function] = ["net_kernel", "get_net_ticktime"].map(Atom::from_static);
     let mut pause = Duration::from_secs(2);
+    // Nodes in C and Java would hand the request to their application.
     while runtime.peer_can(peer.atom(), Flags::SPAWN) {
         tokio::time::sleep(pause).await;
-        let request = Request::new(&peer, &module, &function, Vec::new()).timeout(Duration::MAX);
-        let answer = match erpc::call(&runtime, request).await {
-            Ok(answer) => answer,
-            // Its process table is full.
-            Err(RpcError::NotStarted(_)) => {
-                pause = Duration::from_secs(20);
-                continue;
-            }
-            Err(_) => return,
+        let (server, request) = (Item::from(("net_kernel", &peer)), Term::atom("ticktime"));
+        let answer = gen_server::call(&runtime, server, &request, Duration::MAX).await;
+        let Some(answer) = answer.ok().and_then(|answer| answer.term().ok()) else {
+            return;
         };
-        // `Seconds` or `{ongoing_change_to, Seconds}`
-        let seconds = answer
+        // `Milliseconds` or `{ongoing_change_to, Milliseconds}`
+        let millis = answer
             .as_tuple()
             .and_then(<[Term]>::last)
             .unwrap_or(&answer);
-        if let Some(seconds) = seconds.as_int().and_then(|it| u32::try_from(it).ok()) {
-            runtime.adopt_ticktime(&peer, Duration::from_secs(seconds.into()));
+        if let Some(millis) = millis.as_int().and_then(|it| u32::try_from(it).ok()) {
+            runtime.adopt_ticktime(&peer, Duration::from_millis(millis.into()));
         }
         pause = Duration::from_secs(60);
     }

@@ -309,6 +309,11 @@ impl Runtime {
         Arc::strong_count(&self.0)
     }
 
+    /// Returns whether this is the runtime of a visit.
+    pub(crate) fn is_visit(&self) -> bool {
+        self.0.claim.get().is_some()
+    }
+
     /// Returns whether [`Runtime::stop`] was called.
     pub(crate) fn is_stopped(&self) -> bool {
         *self.changes()

@@ -1,8 +1,14 @@
 //! One call by `erpc:execute_call/4`: the peer starts a process for it, whose exit reason has the result.
 
+use std::time::Duration;
+
 use super::request::{Request, RpcError};
 use crate::runtime::{CallEnd, Caller, SendError};
 use crate::term::{Atom, Pid, Reference, Term};
+
+/// How long a visit stays after the peer has failed to spawn. The peer sends its log event about
+/// that to our node. If we were gone, it would dial us, and stop for lack of a process.
+const LINGER: Duration = Duration::from_millis(500);
 
 /// Calls the function by itself.
 pub(super) async fn execute_plainly(
@@ -42,7 +48,12 @@ pub(super) async fn execute_plainly(
         CallEnd::Down(reason) | CallEnd::Answer(reason) => reason
             .term()
             .map_err(|error| RpcError::Answer(error.into()))?,
-        CallEnd::NotSpawned(error) => return Err(RpcError::NotStarted(error)),
+        CallEnd::NotSpawned(error) => {
+            if error.as_str() == "system_limit" && runtime.is_visit() {
+                tokio::time::sleep(LINGER).await;
+            }
+            return Err(RpcError::NotStarted(error));
+        }
         CallEnd::NoConnection => return Err(RpcError::NoConnection(peer)),
     };
     match outcome(tag.as_ref(), reason) {

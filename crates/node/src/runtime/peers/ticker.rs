@@ -52,7 +52,7 @@ impl Runtime {
 
     /// Ends a connection whose keys are almost used up. The membership connects it again.
     fn renew(&self, renewals: &mut Renewals) {
-        if self.0.claim.get().is_some() {
+        if self.is_visit() {
             // Nobody would connect a visit again.
             return;
         }
