@@ -16,8 +16,8 @@
 //! | `Owner` | the pid of our side |
 //! | `Sender(Pid, Atomics)` | returns a function like `Send` for another process |
 //!
-//! `Fun` gets a function that lists the processes with the [group leader](JobBuilder::group_leader)
-//! of the job. An item of more than 8 MiB is always dropped.
+//! `Fun` runs at high priority. It gets a function that lists the processes with the
+//! [group leader](JobBuilder::group_leader) of the job. An item of more than 8 MiB is always dropped.
 //!
 //! ```no_run
 //! use beamlink::node::Visitor;

@@ -32,11 +32,11 @@ begin
         exit(Worker, kill),
         receive {'DOWN', Monitor, _, _, _} -> ok end
     end,
-    process_flag(priority, normal),
     Report(0),
 
     % Only a trace could tell whether Worker has spawned, and a process has only one tracer. So
-    % this reads the group leader of each process, with compiled functions and in parts.
+    % this reads the group leader of each process, with compiled functions. It keeps its
+    % priority, or an overloaded node would take minutes, and pauses after each 2 ms of work.
     Find = fun
         Find([]) -> [];
         Find(Pids) ->
@@ -44,9 +44,11 @@ begin
             Keys = lists:duplicate(length(Part), group_leader),
             Answers = lists:zipwith(fun erlang:process_info/2, Part, Keys),
             Wanted = {group_leader, Leader},
-            [Pid || lists:member(Wanted, Answers),
-                    {Pid, Answer} <- lists:zip(Part, Answers), Answer =:= Wanted]
-                ++ Find(lists:nthtail(length(Part), Pids))
+            Found = [Pid || lists:member(Wanted, Answers),
+                            {Pid, Answer} <- lists:zip(Part, Answers), Answer =:= Wanted],
+            Rest = lists:nthtail(length(Part), Pids),
+            Rest =/= [] andalso receive after 1 -> ok end,
+            Found ++ Find(Rest)
     end,
     Led = fun() -> Find(processes()) end,
     Last = fun Last(Before) -> receive {on_exit, Fun} -> Last(Fun) after 0 -> Before end end,
