@@ -10,7 +10,7 @@ use super::settings::{ServeEpmd, ServeFlags, Surroundings};
 use super::signals::Signals;
 use super::visit::{Failure, tell};
 
-/// Serve as the EPMD of this host until SIGTERM or SIGINT
+/// Serve as the EPMD of this host until SIGTERM, SIGINT or `epmd -kill`
 #[derive(clap::Args)]
 pub(crate) struct EpmdArgs {
     #[command(flatten)]
@@ -49,14 +49,14 @@ pub(crate) fn run(args: &EpmdArgs) -> Exit {
     }
 }
 
-/// The signal that ended it.
+/// Returns what has stopped it.
 async fn serve(settings: ServerSettings) -> Result<&'static str, NotServed> {
     let mut signals = Signals::new()?;
     let server = EpmdServer::bind(settings)?;
     tracing::info!("ready: EPMD on port {}", server.port());
     service::ready();
     tokio::select! {
-        never = server.run() => never,
+        () = server.run_until_killed() => Ok("epmd -kill"),
         signal = signals.next() => Ok(signal),
     }
 }

@@ -1,6 +1,6 @@
 //! The addresses on which our EPMD listens, both that of `beamlink epmd` and that of `beamlink join`.
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::net::UnixDatagram;
 use std::process::{Child, Command, Stdio};
@@ -48,6 +48,26 @@ impl Drop for Served {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
+}
+
+#[test]
+fn kill_stops_an_epmd_without_nodes() {
+    let mut served = Served::start(&["epmd"], ("ERL_EPMD_ADDRESS", "127.0.0.1"));
+    let ask = |request: &[u8]| {
+        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, served.1)).unwrap();
+        let mut reply = [0; 2];
+        stream.write_all(request).unwrap();
+        stream.read_exact(&mut reply).unwrap();
+        (reply, stream)
+    };
+    let (_, registration) = ask(b"\0\x0ex\x12\x34M\0\0\x06\0\x05\0\x01a\0\0");
+    assert_eq!(&ask(b"\0\x01k").0, b"NO");
+    drop(registration);
+    let begin = Instant::now();
+    while &ask(b"\0\x01k").0 != b"OK" {
+        assert!(begin.elapsed() < LONG, "it refuses");
+    }
+    assert!(served.0.wait().unwrap().success());
 }
 
 /// As in a container whose limit cannot be raised.

@@ -81,6 +81,10 @@ impl Registry {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.active.is_empty()
+    }
+
     /// The node that has this name.
     pub fn lookup(&self, name: &str) -> Option<&NodeEntry> {
         self.active.get(name).map(|slot| &slot.entry)

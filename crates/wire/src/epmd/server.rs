@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use rustix::process::{Resource, getrlimit};
 use socket2::{Domain, Socket, Type};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -125,6 +126,8 @@ struct Shared {
     idle_limit: Duration,
     connections: AtomicU64,
     complaints: Throttle,
+    /// Set if KILL may stop this server.
+    killed: OnceLock<Notify>,
 }
 
 impl EpmdServer {
@@ -158,6 +161,7 @@ impl EpmdServer {
                 idle_limit: settings.idle_limit,
                 connections: AtomicU64::new(OURSELVES + 1),
                 complaints: Throttle::new(),
+                killed: OnceLock::new(),
             }),
             max_local: share(settings.max_local, MAX_NODES, files / 4),
             max_remote: share(settings.max_remote, MAX_REMOTE, files / 8),
@@ -190,6 +194,16 @@ impl EpmdServer {
                 },
                 Some(_) = open.all.join_next() => {}
             }
+        }
+    }
+
+    /// Answers until a client on this host sends KILL (`epmd -kill`) while no node is registered.
+    #[doc(hidden)]
+    pub async fn run_until_killed(self) {
+        let shared = Arc::clone(&self.shared);
+        tokio::select! {
+            () = shared.killed.get_or_init(Notify::new).notified() => {}
+            never = self.run() => never,
         }
     }
 
@@ -323,6 +337,15 @@ async fn converse(
 ) -> Result<Option<Held>, Gone> {
     stream.set_nodelay(true)?;
     let body = read_request(stream).await?;
+    if let Some(killed) = shared.killed.get()
+        && asker.local
+        && Request::decode(&body) == Ok(Request::Kill)
+        && shared.registry().is_empty()
+    {
+        stream.write_all(b"OK").await?;
+        killed.notify_one();
+        return Ok(None);
+    }
     let mut answer = shared.answer(&body, asker);
     if matches!(answer, Answer::Taken { .. }) {
         sleep(TAKEN_PATIENCE).await;

@@ -1,6 +1,6 @@
 //! Answers the requests to an EPMD: which client may request what, and what happens to the connection. It does no I/O.
 
-use super::codec::{CodecError, Request};
+use super::codec::{CodecError, CodecFault, Request};
 use super::registry::Registry;
 use super::reply::{AliveReply, PortReply};
 
@@ -64,7 +64,12 @@ pub fn answer(
 ) -> Answer {
     let request = match Request::decode(body) {
         Ok(request) => request,
-        Err(error) => return Answer::Refuse(error.into()),
+        Err(error) => {
+            let reply = overlong_name(body, &error).filter(|_| asker.local);
+            return reply.map_or(Answer::Refuse(error.into()), |it| {
+                Answer::Reply(it.encode())
+            });
+        }
     };
     let host_only = match request {
         Request::PortPlease2(_) | Request::Names => None,
@@ -109,6 +114,16 @@ pub fn answer(
         Request::Dump => Answer::Reply(registry.dump(epmd_port)),
         Request::Kill => Answer::Reply(b"NO".to_vec()),
         Request::Stop(name) => Answer::Refuse(Refusal::Stop(name)),
+    }
+}
+
+/// Returns the reply to an ALIVE2 whose name is too long. epmd refuses it like one that is taken.
+fn overlong_name(body: &[u8], error: &CodecError) -> Option<AliveReply> {
+    match (body, &error.fault) {
+        ([b'x', _, _, _, _, high, low, ..], CodecFault::NameLength(_)) => {
+            Some(AliveReply::refused(u16::from_be_bytes([*high, *low]) >= 6))
+        }
+        _ => None,
     }
 }
 

@@ -24,6 +24,33 @@ fn alive(name: &str, highest_version: u16) -> Request {
 }
 
 #[test]
+fn an_overlong_name_is_refused_with_an_answer() {
+    let request = |length: u16| {
+        let name = vec![b'a'; length.into()];
+        [
+            &b"x\0\x01M\0\0\x06\0\x05"[..],
+            &length.to_be_bytes(),
+            &name,
+            &[0, 0],
+        ]
+        .concat()
+    };
+    for length in [256, 1500] {
+        let ask = |asker| {
+            answer(
+                &mut Registry::default(),
+                &request(length),
+                asker,
+                4369,
+                1000,
+            )
+        };
+        assert_eq!(ask(HERE), Answer::Reply(b"v\x01\0\0\0\x63".to_vec()));
+        assert!(matches!(ask(ELSEWHERE), Answer::Refuse(_)));
+    }
+}
+
+#[test]
 fn only_this_host_changes_anything() {
     let mut registry = Registry::default();
     let stop = Request::Stop("a".into());
