@@ -132,7 +132,7 @@ pub(super) fn system_info(runtime: &Runtime, item: &Term) -> Result<Term, BadArg
 }
 
 /// What a BEAM reports, in its order; only the whole is known here.
-const MEMORY: [&str; 9] = [
+pub(super) const MEMORY: [&str; 9] = [
     "total",
     "processes",
     "processes_used",

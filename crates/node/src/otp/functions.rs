@@ -13,7 +13,7 @@ use std::time::Instant;
 use tracing::Instrument as _;
 use tracing::field::Empty;
 
-use super::{SPANS, erlang, live_dashboard};
+use super::{SPANS, erlang, live_dashboard, observer_backend};
 use crate::lock::Lock;
 use crate::runtime::{Process, catch_panic};
 use crate::term::{Atom, Term};
@@ -203,10 +203,11 @@ impl Functions {
         }
         let (module, function, _) = key;
         let runtime = process.runtime();
-        let answer = if module.as_str() == live_dashboard::MODULE {
-            live_dashboard::call(runtime, function.as_str(), &arguments).map(Ok)
-        } else {
-            erlang::call(runtime, module.as_str(), function.as_str(), &arguments)
+        let name = function.as_str();
+        let answer = match module.as_str() {
+            live_dashboard::MODULE => live_dashboard::call(runtime, name, &arguments).map(Ok),
+            observer_backend::MODULE => observer_backend::call(runtime, name, &arguments).map(Ok),
+            module => erlang::call(runtime, module, name, &arguments),
         };
         match answer {
             Some(Ok(value)) => Outcome::Value(value),

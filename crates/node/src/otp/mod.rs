@@ -21,6 +21,7 @@ mod kept;
 mod live_dashboard;
 pub mod logger;
 mod net_kernel;
+mod observer_backend;
 pub mod pg;
 pub mod pubsub;
 pub mod registry;

@@ -19,11 +19,19 @@ pub(super) async fn run(mut process: Process, functions: Functions) {
         let (asked, size) = next_sized(&mut process).await;
         match asked {
             Asked::Call(call, request) => {
-                if let Some(applied) = block_call(request, size) {
+                if let Some(applied) = applied(request, &["block_call", "call"], size) {
                     reply_by(&process, &functions, applied, ReplyTo::Call(call));
                 }
             }
-            Asked::Cast(_) => {}
+            Asked::Cast(request) => {
+                if let Some(applied) = applied(request, &["cast"], size) {
+                    // A cast has no sender. Its group leader is usually on the same node.
+                    let own = process.runtime().name().atom();
+                    let node = applied.leader.as_ref().map_or(own, |leader| &leader.node);
+                    let nobody = ReplyTo::Nobody(node.clone());
+                    reply_by(&process, &functions, applied, nobody);
+                }
+            }
             Asked::Info(message) => plain(&process, &functions, message, size),
         }
     }
@@ -38,16 +46,17 @@ struct Applied {
     size: usize,
 }
 
-/// `rpc:block_call`: `{block_call, M, F, A, GroupLeader}`. It blocks no other caller here.
-fn block_call(request: Term, size: usize) -> Option<Applied> {
+/// Reads `{Kind, M, F, A, GroupLeader}`, if `Kind` is among `kinds`. A `block_call` blocks no other
+/// caller here.
+fn applied(request: Term, kinds: &[&str], size: usize) -> Option<Applied> {
     let Term::Tuple(parts) = request else {
         return None;
     };
     let [head, module, function, arguments, leader] =
         <[Term; 5]>::try_from(parts.into_vec()).ok()?;
-    let is_call = matches!(head.as_atom(), Some("block_call" | "call"));
+    let is_wanted = head.as_atom().is_some_and(|kind| kinds.contains(&kind));
     let leader = leader.as_pid().cloned();
-    is_call.then_some(Applied {
+    is_wanted.then_some(Applied {
         leader,
         function: [module, function, arguments],
         size,
@@ -75,7 +84,7 @@ fn plain(process: &Process, functions: &Functions, message: Term, size: usize) {
         }
         // What C nodes, `erl_call` and `ei_rpc` send.
         Some([head, ..]) if head.as_atom() == Some("call") => {
-            if let Some(applied) = block_call(request, size) {
+            if let Some(applied) = applied(request, &["call"], size) {
                 reply_by(process, functions, applied, ReplyTo::Rex(from));
             }
         }
@@ -87,6 +96,8 @@ fn plain(process: &Process, functions: &Functions, message: Term, size: usize) {
 enum ReplyTo {
     Call(Call),
     Rex(Pid),
+    /// A cast, with the node whose limits it counts against.
+    Nobody(Atom),
 }
 
 impl ReplyTo {
@@ -94,6 +105,7 @@ impl ReplyTo {
         match self {
             ReplyTo::Call(call) => &call.from().node,
             ReplyTo::Rex(from) => &from.node,
+            ReplyTo::Nobody(node) => node,
         }
     }
 
@@ -101,6 +113,7 @@ impl ReplyTo {
     fn refuse(self, rex: &Process, reason: Term) {
         let refusal = value_or_badrpc(Outcome::Exit(reason));
         match self {
+            ReplyTo::Nobody(_) => {}
             ReplyTo::Call(call) => call.answer(rex, &refusal),
             ReplyTo::Rex(from) => {
                 let reply = Term::tuple([Term::atom("rex"), refusal]);
@@ -124,6 +137,7 @@ fn reply_by(rex: &Process, functions: &Functions, applied: Applied, to: ReplyTo)
         let pid = process.pid().clone();
         let result = value_or_badrpc(functions.apply(process, function).await);
         match answered {
+            ReplyTo::Nobody(_) => {}
             ReplyTo::Call(call) => sent(call.reply(&runtime, &pid, &result).await),
             ReplyTo::Rex(from) => {
                 let reply = Term::tuple([Term::atom("rex"), result]);

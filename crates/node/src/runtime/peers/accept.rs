@@ -163,9 +163,13 @@ async fn handshake(
     let local = runtime.local();
     let offered = local.flags;
     let mut machine = Acceptor::new(local, challenge.number());
+    // The client may connect to other nodes under this name, so it must be unique in the cluster.
+    let assigned = format!("remsh_{:016x}", rand::random::<u64>());
+    machine.assign(assigned, rand::random_range(4..=u32::MAX));
     let mut attempt = None;
     let result = accept(runtime, offered, &mut wire, &mut machine, &mut attempt).await;
-    let peer = machine.peer().cloned();
+    // An assigned name says nothing about the peer.
+    let peer = machine.peer().filter(|_| !machine.is_nameless()).cloned();
     let error = match result {
         Ok(connected) => {
             let (stream, rest) = wire.into_parts();
@@ -180,10 +184,8 @@ async fn handshake(
     drop(attempt);
     let is_harmless = match (&peer, &error) {
         (Some(peer), HandshakeError::Closed(_)) => runtime.table().is_up_or_dialled(peer),
-        // A health check, or a peer that has given up its attempt.
+        // A health check, a peer that has given up its attempt, or one that asks for our name.
         (None, HandshakeError::Closed(_)) => wire.is_empty(),
-        // The peer, such as `beamlink ping`, connects again under a name of its own.
-        (_, HandshakeError::Nameless) => true,
         _ => false,
     };
     if is_harmless {

@@ -1,7 +1,7 @@
 //! The side that is dialled.
 
 use super::error::{HandshakeError, Stage};
-use super::message::{Reader, challenge_ack, send_challenge, send_status};
+use super::message::{Reader, challenge_ack, send_challenge, send_named, send_status};
 use super::{Connected, Local, digest, digest_is_right};
 use crate::dist::Flags;
 use crate::{Cookie, NodeName};
@@ -46,6 +46,8 @@ pub enum AcceptProgress {
 pub struct Acceptor {
     local: Local,
     challenge: u32,
+    /// The name before the `@` and the creation for an initiator that asks for them.
+    assigned: Option<(String, u32)>,
     state: State,
 }
 
@@ -63,8 +65,22 @@ impl Acceptor {
         Acceptor {
             local,
             challenge,
+            assigned: None,
             state: State::Name,
         }
+    }
+
+    /// Sets the name before the `@` and the creation for an initiator that asks for a name
+    /// (NAME_ME). No other node may have this name. Without it such an initiator is refused.
+    #[doc(hidden)]
+    pub fn assign(&mut self, name: String, creation: u32) {
+        self.assigned = Some((name, creation));
+    }
+
+    /// Returns whether the initiator has asked for a name.
+    #[doc(hidden)]
+    pub fn is_nameless(&self) -> bool {
+        self.local.flags.contains(Flags::NAME_ME)
     }
 
     /// Uses this cookie for the initiator, whose name is known once the machine asks for a [`Decision`].
@@ -99,9 +115,12 @@ impl Acceptor {
         let mut reader = Reader::new(message, self.stage());
         match &self.state {
             State::Name | State::Deciding(_) => {
-                let named = reader.name()?;
+                let mut named = reader.name()?;
                 if named.flags.contains(Flags::NAME_ME) {
-                    return Err(HandshakeError::Nameless);
+                    let (name, creation) = self.assigned.take().ok_or(HandshakeError::Nameless)?;
+                    // It has sent only its host.
+                    (named.name, named.creation) = (format!("{name}@{}", named.name), creation);
+                    self.local.flags = self.local.flags | Flags::NAME_ME;
                 }
                 let malformed = |_| HandshakeError::Malformed {
                     stage: Stage::Name,
@@ -160,11 +179,12 @@ impl Acceptor {
                 self.state = State::AliveReply(hello.clone());
                 return Ok(vec![send_status("alive")]);
             }
-            Decision::Ok => "ok",
-            Decision::OkSimultaneous => "ok_simultaneous",
+            _ if self.is_nameless() => send_named(hello.name.as_str(), hello.creation),
+            Decision::Ok => send_status("ok"),
+            Decision::OkSimultaneous => send_status("ok_simultaneous"),
         };
         self.state = State::Reply(hello.clone());
-        Ok(vec![send_status(status), self.send_challenge()])
+        Ok(vec![status, self.send_challenge()])
     }
 
     fn send_challenge(&self) -> Vec<u8> {

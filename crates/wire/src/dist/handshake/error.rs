@@ -80,7 +80,7 @@ pub enum HandshakeError {
     /// It answered with a status that no release sends.
     #[error("unknown status {0:?}")]
     UnknownStatus(String),
-    /// It asked us for a name, which we give to nobody.
+    /// It asked for a name, and the [`Acceptor`](super::Acceptor) has none. A node always has one.
     #[error("it has no name (NAME_ME), and we give none")]
     Nameless,
     /// We asked it for a name, and it gave none.

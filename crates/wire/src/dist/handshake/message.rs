@@ -52,6 +52,13 @@ pub(super) fn send_status(status: &str) -> Vec<u8> {
     [b"s", status.as_bytes()].concat()
 }
 
+pub(super) fn send_named(name: &str, creation: u32) -> Vec<u8> {
+    let mut message = send_status("named:");
+    put_name(name, &mut message);
+    message.extend(creation.to_be_bytes());
+    message
+}
+
 pub(super) fn challenge_reply(challenge: u32, digest: [u8; 16]) -> Vec<u8> {
     [&b"r"[..], &challenge.to_be_bytes(), &digest].concat()
 }

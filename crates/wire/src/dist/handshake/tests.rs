@@ -240,7 +240,7 @@ fn a_name_on_another_host_or_none_is_no_name() {
 }
 
 #[test]
-fn we_give_no_names() {
+fn an_acceptor_without_a_name_to_assign_refuses_a_nameless_node() {
     let mut acceptor = Acceptor::new(local("b@x", "c"), 1);
     let first = message::send_name("x", Flags::OFFERED_HIDDEN | Flags::NAME_ME, 0);
     let error = acceptor.receive(&first).unwrap_err();
