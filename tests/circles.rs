@@ -10,8 +10,6 @@ use std::path::{Path, PathBuf};
 const KNOWN: &[(&str, &[&str])] = &[
     // Servers that call each other.
     ("otp", &["erpc", "gen_server", "logger", "user"]),
-    // A static program resolves names by the DNS client in `discovery`.
-    ("", &["discovery", "http_client", "resolve"]),
 ];
 
 /// The names from the root of the crate to a module.

@@ -143,10 +143,13 @@ fn the_manifest_lets_the_pod_list_endpoints_and_nothing_else() {
     assert_eq!(binding["roleRef"]["name"], role["metadata"]["name"]);
     assert_eq!(&binding["subjects"][0]["name"], account);
     let rules = role["rules"].as_vec().unwrap();
-    assert_eq!(rules.len(), 1);
-    let granted = ["apiGroups", "resources", "verbs"].map(|key| strings(&rules[0][key]));
-    let wanted = ["discovery.k8s.io", "endpointslices", "list"];
-    assert_eq!(granted, wanted.map(|only| [only]));
+    let granted =
+        |rule: &Yaml| ["apiGroups", "resources", "verbs"].map(|key| strings(&rule[key]).join(","));
+    let wanted = [
+        ["discovery.k8s.io", "endpointslices", "list"],
+        ["", "endpoints", "list"],
+    ];
+    assert_eq!(Vec::from_iter(rules.iter().map(granted)), wanted);
 }
 
 /// The nodes of the application take every pod behind their service for one of them.
@@ -157,8 +160,7 @@ fn the_manifest_keeps_beamlink_out_of_the_application_s_service() {
     let selector = arguments
         .iter()
         .find_map(|argument| argument.strip_prefix("--discover=kubernetes="));
-    let (label, _) = selector.unwrap().split_once(',').unwrap();
-    let (name, value) = label.split_once('=').unwrap();
+    let (name, value) = selector.unwrap().split_once('=').unwrap();
     for own in [manifest.pod(), manifest.kind("Service")] {
         assert!(own["metadata"]["labels"][name].is_badvalue(), "{own:?}");
     }
@@ -189,6 +191,8 @@ fn the_manifest_starts_what_there_is() {
     );
 
     let container = &pod["spec"]["containers"][0];
+    let image = concat!("beamlink:", env!("CARGO_PKG_VERSION"));
+    assert_eq!(container["image"].as_str(), Some(image));
     let folder = tempfile::tempdir().unwrap();
     let cookie = folder.path().join("cookie");
     fs::write(&cookie, "not_so_secret").unwrap();

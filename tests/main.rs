@@ -8,6 +8,7 @@ mod beam;
 mod calls;
 mod circles;
 mod cli;
+mod clients;
 mod deploy;
 mod discovery;
 mod doctor;

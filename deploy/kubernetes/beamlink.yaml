@@ -7,6 +7,9 @@
 # where `app` is the headless service of the BEAM nodes. Give their pods the label `beam-cluster: app`, too: the network policy at
 # the end lets in nobody else.
 #
+# The image is in no registry. Load it from the archive of the release (`docker load`), push it to
+# yours, and change `image` below.
+#
 # One replica, always: two nodes of one name cannot be in a cluster.
 
 # The only right is to list the addresses behind services.
@@ -23,6 +26,10 @@ metadata:
 rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
+    verbs: [list]
+  # Add `pods` for `mode=pods`. That right also reveals the environment variables of all pods.
+  - apiGroups: [""]
+    resources: [endpoints]
     verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -80,13 +87,13 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: beamlink
-          image: beamlink:latest
+          image: beamlink:0.1.0
+          imagePullPolicy: IfNotPresent
           args:
             - join
             - --name=zz_maint_beamlink@$(POD_NAME).beamlink.$(POD_NAMESPACE).svc.cluster.local
-            # For nodes of a StatefulSet, such as app@app-0.app.default.svc.cluster.local. Without `mode=hostname` it finds those of a
-            # Deployment, such as app@10.0.0.7.
-            - --discover=kubernetes=beam-cluster=app,mode=hostname
+            # Each node says its name: app@10.0.0.7, or app@app-0.app.default.svc.cluster.local.
+            - --discover=kubernetes=beam-cluster=app
             # The networks of most clusters carry neither broadcast nor multicast.
             - --no-gossip
             - --dist-port=9100

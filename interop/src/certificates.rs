@@ -34,7 +34,7 @@ impl Certificates {
         let folder = folder.or_broken("a directory for certificates");
         let certificates = Certificates { folder };
         certificates.openssl(
-            "req -newkey rsa:2048 -nodes -x509 -days 30 -subj /CN=ca -keyout ca.key -out ca.pem",
+            "req -newkey rsa:2048 -nodes -x509 -days 90 -subj /CN=ca -keyout ca.key -out ca.pem",
         )?;
         Ok(certificates)
     }

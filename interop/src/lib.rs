@@ -36,7 +36,7 @@ pub use foreign::ForeignNode;
 pub use impairment::Impairment;
 pub use link::{BlackHole, Link};
 pub use net::{Bridge, Namespace};
-pub use otp::Otp;
+pub use otp::{Otp, kubernetes};
 pub use ports::{tcp, udp};
 pub use program::Program;
 pub use scenario::{

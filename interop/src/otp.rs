@@ -34,6 +34,20 @@ pub(crate) fn rabbitmq() -> Result<PathBuf, Missing> {
     }
 }
 
+/// Returns the directory with the programs of Kubernetes, etcd and CoreDNS.
+///
+/// # Errors
+/// Fails if they are not installed.
+pub fn kubernetes() -> Result<PathBuf, Missing> {
+    let programs = cache().join("kubernetes/bin");
+    let missing = || Missing("no Kubernetes: run scripts/install-test-tools --all".to_owned());
+    programs
+        .join("kube-apiserver")
+        .exists()
+        .then_some(programs)
+        .ok_or_else(missing)
+}
+
 /// An installed OTP with Elixir.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Otp {

@@ -17,9 +17,10 @@ use super::exit::Exit;
 use super::export::Exports;
 use super::log::Scribe;
 use super::output::{self, Notice, Output, start_log_with};
+use super::own_name;
 use super::reload::reload;
 use super::service;
-use super::settings::{Flags, Settings, Way};
+use super::settings::{Flags, Settings};
 use super::signals::{Hangup, Signals};
 use super::visit::{Failure, tell};
 use crate::http::{HttpServer, Limits, View};
@@ -137,27 +138,12 @@ struct HttpNotServed {
     error: io::Error,
 }
 
-/// Returns the name of the node. If its host is an address, it is the one under which the nodes behind a DNS name reach us.
-async fn name(settings: &Settings) -> String {
-    let name = &settings.name;
-    if settings.host_is_address && settings.peers.is_empty() {
-        for discover in &settings.discover {
-            if let Way::Dns(dns) = &discover.way
-                && let Some(address) = dns.own_address().await
-            {
-                return format!("{}@{address}", name.name());
-            }
-        }
-    }
-    name.to_string()
-}
-
 async fn start(settings: &Settings) -> Result<Node, StartError> {
     let at_guest_limit = match settings.force_visible {
         true => AtGuestLimit::StayVisible,
         false => AtGuestLimit::HideUntilFree,
     };
-    let mut builder = Node::builder(&name(settings).await)
+    let mut builder = Node::builder(&own_name::choose(settings).await)
         .cookie(settings.cookie.clone())
         .epmd(settings.epmd)
         .epmd_port(settings.epmd_port)

@@ -19,6 +19,7 @@ mod log;
 mod logs;
 mod names;
 mod output;
+mod own_name;
 mod pages;
 mod reload;
 mod remote;

@@ -33,9 +33,10 @@ fn dns_finds_a_node() {
     finds(":ok", |node| node.discover(Dns::new("localhost.")));
 }
 
+/// As for libcluster's `LocalEpmd`. The node has another host in its name.
 #[test]
-fn a_list_of_hosts_finds_a_node() {
-    finds(":ok", |node| node.discover(Hosts::new(["127.0.0.1"])));
+fn a_list_of_hosts_finds_a_node_under_the_name_that_it_says() {
+    finds(":ok", |node| node.discover(Hosts::new(["localhost"])));
 }
 
 #[test]

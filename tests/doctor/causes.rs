@@ -106,6 +106,13 @@ fn a_cluster_without_epmd_is_healthy() {
         );
         assert_eq!(String::from_utf8_lossy(&count.stdout), "2\n", "{count:?}");
 
+        let flags = [("ERL_FLAGS", "-erl_epmd_port 6789")];
+        assert_eq!(doctor(from, &flags, &names[..1]), Vec::<Value>::new());
+        let found = doctor(from, &flags, &["--discover", "hosts=node1,node2"]);
+        assert_eq!(found, Vec::<Value>::new());
+        // The command line of the node has the port.
+        assert_eq!(doctor(&hosts[0], &[], &names[..1]), Vec::<Value>::new());
+
         // Nothing says which port it is.
         let silent = beamlink(from, &[], &["ping", names[0]]);
         let said = String::from_utf8_lossy(&silent.stderr);
@@ -227,5 +234,54 @@ fn the_cookie_of_a_release_is_found_on_its_host() {
         assert_eq!(found[0]["code"], "cookie-mismatch");
         let remedy = format!("--cookie-file {}", releases.join("COOKIE").display());
         assert!(text(&found[0], "remedy").ends_with(&remedy), "{found:?}");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn the_node_that_cannot_resolve_its_peers_is_named() {
+    on_hosts("the_node_that_cannot_resolve_its_peers_is_named", |hosts| {
+        let start = |at: usize, meet: &str| {
+            let name = format!("app@{}", HOSTS[at]);
+            erl(
+                &hosts[at],
+                &[&["-sname", &name, "-setcookie", COOKIE, "-eval", meet]],
+                &[],
+            )
+        };
+        let _nodes = [
+            start(0, "ok."),
+            start(1, "pong = net_adm:ping(app@node0)."),
+            start(2, "ok."),
+        ];
+        let (names, table) = (["app@node0", "app@node2"], hosts[2].hosts());
+        let apart = doctor(&hosts[DOCTOR], &[], &names);
+        assert_eq!(apart[0]["code"], "partitioned");
+        assert!(text(&apart[0], "remedy").contains("nothing tells them to connect"));
+        assert!(
+            apart
+                .iter()
+                .all(|finding| !finding.to_string().contains("firewall"))
+        );
+
+        hosts[2].set_hosts("");
+        let found = doctor(&hosts[DOCTOR], &[], &names);
+        assert_eq!(found[0]["code"], "host-unresolved");
+        assert_eq!(found[0]["subject"]["node"], "app@node2");
+        hosts[2].set_hosts(&table);
+        assert_eq!(
+            doctor(&hosts[DOCTOR], &[], &names),
+            apart,
+            "nothing has changed"
+        );
+
+        // Only the doctor cannot resolve node1.
+        hosts[DOCTOR].set_hosts(&table.replace("node1", "other"));
+        let found = doctor(&hosts[DOCTOR], &[], &names[..1]);
+        assert_eq!(found.len(), 1);
+        assert_eq!(
+            [&found[0]["code"], &found[0]["severity"]],
+            ["host-unresolved", "hint"]
+        );
     });
 }

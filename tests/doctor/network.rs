@@ -120,19 +120,30 @@ fn part(cluster: &mut Cluster, one: usize, other: usize) {
     }
 }
 
+/// Returns the finding with `code`, after the one about the port that `node` cannot reach.
+#[track_caller]
+fn after_the_cause(cluster: &Cluster, node: usize, code: &str) -> serde_json::Value {
+    let told = cluster.finds("epmd-silent", &Cluster::name(node));
+    assert!(
+        told.json["findings"][0]["remedy"]
+            .to_string()
+            .contains("firewall")
+    );
+    assert_eq!(told.json["findings"][1]["code"], code);
+    told.json["findings"][1].clone()
+}
+
 fn edges(cluster: &mut Cluster) {
     part(cluster, 1, 3);
-    let told = cluster.finds("missing-edge", &Cluster::name(1));
+    let subject = after_the_cause(cluster, 1, "missing-edge")["subject"].to_string();
     assert!(
-        told.json["findings"][0]["subject"]
-            .to_string()
-            .contains("node3")
+        subject.contains("node1") && subject.contains("node3"),
+        "{subject}"
     );
     for (one, other) in [(1, 4), (2, 3), (2, 4)] {
         part(cluster, one, other);
     }
-    let told = cluster.finds("overlapping-partition", &Cluster::name(1));
-    let seen = told.json["findings"][0]["seen"].to_string();
+    let seen = after_the_cause(cluster, 1, "overlapping-partition")["seen"].to_string();
     assert!(
         seen.contains("ex_esdb@node0 is connected to all of them"),
         "{seen}"
@@ -140,7 +151,8 @@ fn edges(cluster: &mut Cluster) {
     for (one, other) in [(0, 3), (0, 4)] {
         part(cluster, one, other);
     }
-    cluster.finds("partitioned", &Cluster::name(3));
+    let subject = after_the_cause(cluster, 3, "partitioned")["subject"].to_string();
+    assert!(subject.contains("node3"), "{subject}");
     for host in &cluster.hosts[..5] {
         filter(host, "-F INPUT");
     }

@@ -1,11 +1,13 @@
 //! The two places where tests start nodes: [`Loopback`], which needs no root, and a [`Network`] of
 //! namespaces. The crate `interop` provides the processes.
 
+mod differential;
 mod loopback;
 mod network;
 
 use interop::Missing;
 
+pub(crate) use differential::{Report, pick, restart, with_seeds};
 pub(crate) use loopback::Loopback;
 pub(crate) use network::{
     COOKIE, ENCRYPTED, EPMD_PORT, GUEST, Gossip, LIMIT, LONG_LIMIT, Network, SECRET, is_event,

@@ -8,6 +8,7 @@ use beamlink::runtime::PeerAddress;
 use beamlink::{Cookie, NodeName};
 use interop::{BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Missing, Otp};
 
+use crate::harness::Loopback;
 use crate::tls::ground::{COOKIE, LIMIT, TlsHost};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_beamlink");
@@ -27,6 +28,31 @@ fn told(output: &Output) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8(text).unwrap())
 }
 
+/// A self-signed certificate that all nodes share may be for any host, unless `verify` is set.
+fn one_certificate_for_all(ground: &TlsHost) -> Result<(), Missing> {
+    let files = &ground.certificates;
+    files.openssl("req -x509 -key ca.key -subj /CN=all -out all.pem")?;
+    let path = |file: &str| files.folder().join(file);
+    let (pem, key, optfile) = (path("all.pem"), path("ca.key"), path("all.conf"));
+    let role = format!("[{{certfile, {pem:?}}}, {{keyfile, {key:?}}}, {{cacertfile, {pem:?}}}]");
+    fs::write(
+        &optfile,
+        format!("[{{server, {role}}}, {{client, {role}}}]."),
+    )
+    .unwrap();
+    let tls = beamlink::tls::TlsOptions::from_optfile(&optfile).unwrap();
+    let name = "zz_maint_all@localhost";
+    let node = ground.builder(name).hidden(true).tls(tls.load().unwrap());
+    let node = ground.run(node.start()).unwrap();
+    let ping = ["ping", name, "--tls-optfile", optfile.to_str().unwrap()];
+    assert_eq!(told(&beamlink(ground, &ping, "")).0, Some(0));
+    let full = [&ping[..], &["--tls-verify", "full"]].concat();
+    let (_, error) = told(&beamlink(ground, &full, ""));
+    assert!(error.contains("it is not for localhost"), "{error}");
+    ground.run(node.stop());
+    Ok(())
+}
+
 #[test]
 fn a_command_uses_tls_as_the_node_beside_it() {
     let tried = Otp::chosen().and_then(|otp| {
@@ -40,7 +66,6 @@ fn a_command_uses_tls_as_the_node_beside_it() {
             "-proto_dist inet_tls -ssl_dist_optfile {}",
             optfile.display()
         );
-        // The nodes of other tests on this host have other names.
         let beam = BeamOptions::new(&otp, "tls_own@localhost", COOKIE, ground.epmd.port());
         let mut beam = BeamNode::start(beam.erl(&flags))?;
         let rpc = &["rpc", "tls_own@localhost", "1 + 1"];
@@ -62,6 +87,38 @@ fn a_command_uses_tls_as_the_node_beside_it() {
         let peer = &load["value"]["peers"][0];
         assert!(peer["sent_bytes_per_second"].is_u64(), "{peer}");
         ground.tokio.block_on(node.stop());
+        // `--tls-verify full` beats the options of the node.
+        let other = ground.certificates.host("other")?;
+        let any_host = format!("{verify}, {{server_name_indication, disable}}");
+        let lenient = ground
+            .certificates
+            .optfile("lenient", &other, verify, &any_host)?;
+        let tls = beamlink::tls::TlsOptions::from_optfile(&lenient)
+            .unwrap()
+            .load()
+            .unwrap();
+        let name = "zz_maint_other@localhost";
+        let other = ground
+            .run(ground.builder(name).hidden(true).tls(tls).start())
+            .unwrap();
+        let ping = ["ping", name, "--tls-optfile", lenient.to_str().unwrap()];
+        assert_eq!(told(&beamlink(&ground, &ping, "")).0, Some(0));
+        let full = [&ping[..], &["--tls-verify", "full"]].concat();
+        let (_, error) = told(&beamlink(&ground, &full, ""));
+        assert!(
+            error.contains("it is not for localhost, but for other"),
+            "{error}"
+        );
+        ground.run(other.stop());
+        one_certificate_for_all(&ground)?;
+        // A node of the same name at another EPMD is another node.
+        let second = TlsHost::new(&otp)?;
+        let namesake = Loopback::node(&second, "tls_own@localhost", true);
+        assert_eq!(
+            told(&beamlink(&second, &["ping", "tls_own@localhost"], "")).0,
+            Some(0)
+        );
+        second.run(namesake.stop());
         let elsewhere = &["ping", "tls_own@127.0.0.1"];
         let (status, error) = told(&beamlink(&ground, elsewhere, ""));
         assert_eq!(status, Some(13), "{error}");

@@ -83,6 +83,16 @@ fn sound(otp: &Otp) -> Result<(), Missing> {
         assert!(output.status.success(), "{words}: {output:?}");
     }
 
+    // Without arguments the doctor takes the options of the nodes that EPMD lists.
+    let mut command = Command::new(env!("CARGO_BIN_EXE_beamlink"));
+    command.args(["doctor", "--only", "nodes"]).env_clear();
+    command.env("RELEASE_COOKIE", COOKIE);
+    command.env("ERL_EPMD_PORT", ground.epmd.port().to_string());
+    crate::harness::Report::of(&mut command)
+        .is_healthy()
+        .unwrap();
+    assert_eq!(one.log(), "[]");
+
     let report = examine(&ground, &["tls_one@localhost"], "another");
     let [finding] = report.findings.as_slice() else {
         panic!("{:?}", report.findings);
@@ -131,7 +141,7 @@ fn faulty(otp: &Otp) -> Result<(), Missing> {
     assert_eq!(found, expected);
     // We refuse these two as well, so `app` has asked them.
     for (finding, file) in report.findings[1..3].iter().zip(["late.pem", "web.pem"]) {
-        let refuses = "tls_app@localhost refuses the certificate of ";
+        let refuses = "tls_app@localhost would refuse the certificate of ";
         assert!(finding.seen.starts_with(refuses), "{finding}");
         assert!(finding.seen.contains(file), "{finding}");
     }

@@ -13,8 +13,6 @@ use crate::harness::{Loopback, extends};
 pub(crate) const COOKIE: &str = "tls";
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 pub(crate) const OWN: &str = "zz_maint_rust@localhost";
-/// The command takes its TLS options from any BEAM on this machine with the name that it dials. So
-/// a BEAM that uses TLS needs a name that no other test has.
 pub(crate) const PEER: &str = "tls_peer@localhost";
 
 pub(crate) struct TlsHost {

@@ -231,10 +231,10 @@ codes! {
     CertificateHost = "certificate-other-host", Nodes, Fault {
         title: "A certificate is for another host",
         means: "nodes that dial this one expect a certificate for the host in its name, and refuse the one that it has",
-        remedy: "issue a certificate with that host in subjectAltName, or let all nodes accept any host of their authority: \
-            {server_name_indication, disable} in the client options",
-        more: "The host is what stands behind the `@`, written in the same way: `DNS:node1` does not match `app@node1.internal`, and an \
-            address needs `IP:`. Only the node that dials checks it.",
+        remedy: "issue a certificate with that host in subjectAltName",
+        more: "The host is what stands after the `@`: `DNS:node1` does not match \
+            `app@node1.internal`. Write an address both as `DNS:` and as `IP:`. A wildcard needs \
+            `customize_hostname_check`. OTP 25 ignores `{server_name_indication, disable}`.",
     }
     CertificateWithoutSan = "certificate-without-san", Nodes, Fault {
         title: "A certificate has no host in subjectAltName",
@@ -262,7 +262,7 @@ codes! {
         more: "Unless `versions` is given, OTP 25 and 27 allow TLS 1.2 only for distribution, and OTP 29 allows 1.2 and 1.3.",
     }
     TlsCiphers = "no-common-cipher", Nodes, Fault {
-        title: "A node has no cipher in common with us",
+        title: "Nodes have no cipher in common",
         means: "no connection is made, because one side allows only ciphers that the other does not, or for a reason that only the log \
             of the node names",
         remedy: "read the log of the node, then compare `ciphers` in the options of both",
@@ -279,7 +279,8 @@ codes! {
     PortClosed = "dist-port-closed", Nodes, Fault {
         title: "A node's distribution port is closed",
         means: "nothing listens at the port that was given or that EPMD returned",
-        remedy: "check that the node runs, and to which interface its port is bound (inet_dist_use_interface)",
+        remedy: "check that the node runs, to which interface its port is bound \
+            (inet_dist_use_interface), and that it has -proto_dist inet6_tcp for an IPv6 address",
         more: "A node that binds its port to 127.0.0.1 still registers it at EPMD, and only its own host can reach it.",
     }
     CookieMismatch = "cookie-mismatch", Nodes, Fault {
@@ -340,7 +341,8 @@ codes! {
         title: "An address behind the DNS name has no node",
         means: "the record is out of date, the node has not started, or its EPMD cannot be reached. The others try to connect to it \
             every 5 s",
-        remedy: "look whether the node runs there and is distributed (RELEASE_DISTRIBUTION=name), and whether TCP 4369 passes",
+        remedy: "check that the node runs there, is distributed (RELEASE_DISTRIBUTION=name), has \
+            -proto_dist inet6_tcp if the address is IPv6, and that its ports pass",
         more: "The EPMD of each address is asked for its names. Remote shells and guests do not count.",
     }
     DnsBasename = "dns-basename-differs", Discovery, Fault {
@@ -463,10 +465,11 @@ codes! {
     KubernetesForbidden = "kubernetes-forbidden", Discovery, Fault {
         title: "The service account may not ask Kubernetes for the nodes",
         means: "nodes that look for each other by the API of Kubernetes find nobody, because a right is missing",
-        remedy: "apply the role and the binding that are shown as evidence: kubectl apply -f FILE",
-        more: "libcluster's Kubernetes strategy and beamlink list the addresses behind a service: `endpoints` or `endpointslices`, or \
-            `pods`. A role with the verb `list` for one of them suffices. After a 403 libcluster disconnects the nodes that it has \
-            found before.",
+        remedy: "save the role and the binding below in a file each, and apply both: kubectl apply \
+            -f FILE",
+        more: "libcluster's Kubernetes strategy and beamlink need the verb `list`: libcluster for \
+            `endpoints`, beamlink for these or `endpointslices`, and both for `pods` if they look \
+            up pods. After a 403 libcluster disconnects the nodes that it has found before.",
     }
     KubernetesUnanswered = "kubernetes-unanswered", Discovery, Fault {
         title: "The API of Kubernetes does not say where the nodes are",
@@ -584,17 +587,20 @@ codes! {
     Partitioned = "partitioned", Whole, Fault {
         title: "The cluster is partitioned",
         means: "the parts have no connection with each other, and each believes that it is the whole cluster",
-        remedy: "follow the findings before this one. If there are none, look for a firewall between the parts, then connect one \
-            node of each part (Node.connect/1)",
+        remedy: "follow the findings before this one. If there are none, connect one node of each \
+            part (Node.connect/1)",
         more: "Either all parts answered, and their lists show that they are apart. Or nothing comes back from one of them, and no node \
-            that answers is connected to it. If gossip, cookies and names are right, the cause is the network between the parts. \
-            What the partition explains is listed as evidence.",
+            that answers is connected to it. `doctor` lets nodes of each part resolve the \
+            others and try their ports, and TLS, without connecting them. A failed TLS handshake \
+            leaves a notice in the log of the other node. What the partition explains is listed \
+            as evidence.",
     }
     OverlappingPartition = "overlapping-partition", Whole, Fault {
         title: "An overlapping partition",
         means: "some nodes see only some of the others. With prevent_overlapping_partitions (on since OTP 25), `global` \
             continues to disconnect nodes until the parts are separate",
-        remedy: "repair the network between these nodes, or let all nodes dial each other (connect_all)",
+        remedy: "follow the findings before this one. If there are none, let all nodes dial each \
+            other (connect_all)",
         more: "A partition overlaps if two nodes cannot reach each other, and a third one reaches both. `global` of OTP 25 and \
             later drops connections to separate the parts, and logs a warning on each node.",
     }
@@ -712,6 +718,12 @@ codes! {
             that does not exist, and crashes. Its supervisor allows three restarts. The command \
             needs no restart, and lasts until the next one. docs/SAFETY.md says how beamlink \
             limits its guests on such a cluster.",
+    }
+    CertificateUnverifiable = "certificate-unverifiable", Nodes, Hint {
+        title: "beamlink cannot verify a certificate",
+        means: "the doctor could not examine the node. Other nodes may well accept the certificate",
+        remedy: "compare the fingerprint, and repeat the command with the --tls-pin that is shown",
+        more: "See docs/TLS.md.",
     }
     CertificateExpires = "certificate-expires-soon", Nodes, Hint {
         title: "A certificate expires within 30 days",

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::code::{Code, Section};
 use super::finding::{Finding, Subject, ranked};
-use super::findings::of_sections;
+use super::findings::{of_sections, with_those_of_sources};
 use super::heartbeats::{Candidates, HeardNode, Key, LeftOut, Reason, Table, Unreadable};
 use super::host;
 use super::sources::{SourceAnswers, Sources};
@@ -144,27 +144,24 @@ impl Doctor {
     /// The same for a cluster whose nodes find each other by these sources, or use TLS. The sources are examined, too. If no nodes
     /// were given, the doctor begins with those that the sources list.
     pub async fn round_with(&self, sources: &Sources) -> Report {
-        let mut doctor = self.clone();
+        let (mut doctor, access) = (self.clone(), sources.access(self.epmd_port));
         if sources.of_reckon().is_some() {
             doctor.listen = doctor.listen.max(ReckonAnswers::LISTEN);
         }
         if doctor.nodes.is_empty() && self.asks_nodes() {
-            let nodes = sources.nodes(self.epmd_port).await;
-            doctor.nodes = nodes.into_iter().map(|node| (node, None)).collect();
+            let nodes = sources.nodes(&access).await.into_iter();
+            doctor.nodes = nodes.map(|node| (node, access.peer_port)).collect();
         }
         let examine = async {
             if self.wants(Section::Discovery) {
-                sources
-                    .examine(&self.cookie, self.epmd_port, doctor.listen)
-                    .await
+                sources.examine(&access, doctor.listen).await
             } else {
                 SourceAnswers::default()
             }
         };
         let (mut report, answers) = tokio::join!(doctor.round_over(sources), examine);
         report.sources = answers.texts;
-        report.findings.extend(answers.findings);
-        report.findings = ranked(report.findings);
+        report.findings = with_those_of_sources(report.findings, answers.findings, &report.nodes);
         report
     }
 
@@ -183,12 +180,11 @@ impl Doctor {
 
     /// Examines everything except this host.
     async fn all_nodes(&self, begun: Instant, sources: &Sources) -> Report {
-        let tls = sources.over_tls();
+        let access = sources.access(self.epmd_port);
         let scope = Scope {
             nodes: self.nodes.clone(),
             cookie: self.cookie.clone(),
-            epmd_port: self.epmd_port,
-            tls: tls.cloned(),
+            access: access.clone(),
             gossip: self.gossip.clone(),
             reckon: sources.of_reckon().cloned(),
             listen: self.wants(Section::Discovery).then_some(self.listen),
@@ -214,7 +210,7 @@ impl Doctor {
             findings,
             sources: Vec::new(),
             took: begun.elapsed(),
-            tls: tls.cloned(),
+            tls: access.tls,
         }
     }
 }

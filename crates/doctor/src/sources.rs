@@ -6,12 +6,9 @@ use std::time::Duration;
 use super::finding::Finding;
 use super::findings::of_reckon;
 use super::survey::ReckonAnswers;
+use crate::NodeName;
 use crate::tls::Tls;
-use crate::{Cookie, NodeName};
-use beamlink_node::discovery::{Reckon, Strategy, Wanted, first_lists};
-
-/// How long the sources may take to list the nodes with which the doctor begins.
-const FIRST_LIST: Duration = Duration::from_secs(3);
+use beamlink_node::discovery::{Access, Reckon, Strategy, Wanted, first_lists};
 
 /// The sources by which the nodes of a cluster find each other, and how they connect, for
 /// [`Doctor::round_with`](super::Doctor::round_with).
@@ -37,6 +34,7 @@ pub struct Sources {
     kubernetes: Vec<beamlink_node::discovery::Kubernetes>,
     reckon: Option<Reckon>,
     tls: Option<Tls>,
+    peer_port: Option<u16>,
 }
 
 /// What the sources have answered.
@@ -79,30 +77,35 @@ impl Sources {
         self
     }
 
+    /// The cluster uses no EPMD, and all its nodes listen on this port (`-erl_epmd_port`).
+    pub fn peer_port(mut self, port: u16) -> Sources {
+        self.peer_port = Some(port);
+        self
+    }
+
     pub(super) fn of_reckon(&self) -> Option<&Reckon> {
         self.reckon.as_ref()
     }
 
-    pub(super) fn over_tls(&self) -> Option<&Tls> {
-        self.tls.as_ref()
+    pub(super) fn access(&self, epmd_port: u16) -> Access {
+        Access {
+            epmd_port,
+            peer_port: self.peer_port,
+            tls: self.tls.clone(),
+        }
     }
 
     /// Returns the nodes that the strategies list.
-    pub(super) async fn nodes(&self, epmd_port: u16) -> BTreeSet<NodeName> {
+    pub(super) async fn nodes(&self, access: &Access) -> BTreeSet<NodeName> {
         // No node has this name, so none is left out.
-        match NodeName::new("beamlink_doctor@localhost") {
-            Ok(own) => first_lists(&self.strategies, &own, epmd_port, FIRST_LIST).await,
+        match NodeName::new("beamlink_doctor@doctor.invalid") {
+            Ok(own) => first_lists(&self.strategies, &own, access.clone()).await,
             Err(_) => BTreeSet::new(),
         }
     }
 
     /// Examines the sources. Listens for gossip for `listen`.
-    pub(super) async fn examine(
-        &self,
-        cookie: &Cookie,
-        epmd_port: u16,
-        listen: Duration,
-    ) -> SourceAnswers {
+    pub(super) async fn examine(&self, access: &Access, listen: Duration) -> SourceAnswers {
         let reckon = async {
             match &self.reckon {
                 Some(reckon) => {
@@ -113,30 +116,29 @@ impl Sources {
                 None => Vec::new(),
             }
         };
-        let (mut answers, findings) = tokio::join!(self.examine_lists(cookie, epmd_port), reckon);
+        let (mut answers, findings) = tokio::join!(self.examine_lists(access), reckon);
         answers.findings.extend(findings);
         answers
     }
 
-    async fn examine_lists(&self, cookie: &Cookie, epmd_port: u16) -> SourceAnswers {
+    async fn examine_lists(&self, access: &Access) -> SourceAnswers {
         #[allow(unused_mut, reason = "without features there is nothing to examine")]
         let mut answers = SourceAnswers::default();
         #[cfg(feature = "dns")]
         for dns in &self.dns {
-            let answer =
-                super::survey::DnsAnswers::ask(dns, cookie, epmd_port, self.over_tls()).await;
+            let answer = super::survey::DnsAnswers::ask(dns, access).await;
             answers.texts.push(answer.to_string());
             answers.findings.extend(super::findings::of_dns(&answer));
         }
         #[cfg(feature = "kubernetes")]
         for kubernetes in &self.kubernetes {
-            let answer = super::survey::KubernetesAnswers::ask(kubernetes, epmd_port).await;
+            let answer = super::survey::KubernetesAnswers::ask(kubernetes, access).await;
             answers.texts.push(answer.to_string());
             answers
                 .findings
                 .extend(super::findings::of_kubernetes(&answer));
         }
-        let _ = (cookie, epmd_port);
+        let _ = access;
         answers
     }
 }

@@ -40,7 +40,8 @@ defmodule Beamlink.StartPacket do
   end
 
   defp tls do
-    if Enum.any?(flag(:proto_dist), &String.ends_with?(&1, "_tls")) do
+    # `-proto_dist` may name a wrapper, such as ekka. The supervisor runs in any case.
+    if Process.whereis(:ssl_dist_sup) do
       %{arguments: flag(:ssl_dist_opt), optfile: List.first(flag(:ssl_dist_optfile))}
     end
   end

@@ -1,13 +1,17 @@
-//! How the BEAM of this host uses TLS: its flags, in the order in which `erl` reads them. They are in `ERL_AFLAGS`, on the command
-//! line, in `ERL_FLAGS` and in `ERL_ZFLAGS`. The command line is that of an Elixir release, with its `vm.args`, or of RabbitMQ.
+//! The flags of the BEAMs on this host: those of running nodes, and those that `erl` would get.
+//!
+//! `erl` reads them from `ERL_AFLAGS`, the command line, `ERL_FLAGS` and `ERL_ZFLAGS`. The command
+//! line is that of an Elixir release, with its `vm.args`, or of RabbitMQ.
 
 use std::path::{Path, PathBuf};
 
 use beamlink::NodeName;
+use beamlink::epmd::DEFAULT_PORT;
 use zeroize::Zeroizing;
 
 use super::file;
 use super::origin::Origin;
+use super::peer::port;
 use super::processes::command_lines;
 use super::source::{Sources, Surroundings};
 use crate::encoding::in_utf8;
@@ -30,39 +34,140 @@ struct Flag {
     origin: Origin,
 }
 
-/// Returns the same for `node`, if it runs on this host and uses TLS. Its command line has the flags of all places. `proc` is
-/// `/proc`, and `host` the name of this host.
-pub(super) fn tls_of(node: &NodeName, proc: &Path, host: &str) -> Option<BeamTls> {
-    let short = node.host().split('.').next();
-    let is_here = short.is_some_and(|short| [host, "localhost"].contains(&short));
-    command_lines(proc).into_iter().find_map(|(number, words)| {
-        let words: Vec<_> = words.into_iter().map(Zeroizing::new).collect();
-        let origin = Origin::File {
-            path: proc.join(number.to_string()).join("cmdline").into(),
-            named_by: None,
-        };
-        let flags = flags(&words, &origin);
-        let names = flags
-            .iter()
-            .filter(|flag| ["name", "sname"].contains(&flag.name.as_str()));
-        let mut names = names.filter_map(|flag| flag.values.first());
-        let is_it = |name: &str| {
-            name == node.as_str() || is_here && name.split('@').next() == Some(node.name())
-        };
-        if names.any(|name| is_it(name)) {
-            meaning(flags, &mut Vec::new())
-        } else {
-            None
-        }
-    })
+/// What was read about the BEAMs. Each part is read once, when it is needed.
+#[derive(Default)]
+pub(super) struct Beams {
+    pub(super) configured: Option<BeamFlags>,
+    pub(super) running: Option<Vec<BeamFlags>>,
+    /// Whether the port of the node to visit is known, so that its EPMD does not matter.
+    pub(super) knows_port: bool,
 }
 
-/// Returns `None` if the BEAM of this host does not use TLS, or if there is none.
-pub(super) fn tls(
+/// The flags of one BEAM.
+pub(super) struct BeamFlags {
+    flags: Vec<Flag>,
+    /// Its working directory, if it runs and that can be seen.
+    pub(super) directory: Option<PathBuf>,
+}
+
+impl BeamFlags {
+    /// Returns the flags of all nodes that run on this host. `proc` is `/proc`. Their command lines
+    /// have the flags of all places.
+    pub(super) fn running(proc: &Path) -> Vec<BeamFlags> {
+        let each = command_lines(proc).into_iter().map(|(number, words)| {
+            let words: Vec<_> = words.into_iter().map(Zeroizing::new).collect();
+            let process = proc.join(number.to_string());
+            let origin = Origin::File {
+                path: process.join("cmdline").into(),
+                named_by: None,
+            };
+            (flags(&words, &origin), process)
+        });
+        let is_named = |flag: &Flag| ["name", "sname"].contains(&flag.name.as_str());
+        let nodes = each.filter(|(flags, _)| flags.iter().any(is_named));
+        let beam = |(flags, process): (_, PathBuf)| BeamFlags {
+            flags,
+            directory: process.join("cwd").read_link().ok(),
+        };
+        nodes.map(beam).collect()
+    }
+
+    /// Returns the flags that a BEAM would get in our environment.
+    pub(super) fn configured(
+        sources: &Sources<'_>,
+        surroundings: &Surroundings,
+        warnings: &mut Vec<String>,
+    ) -> BeamFlags {
+        BeamFlags {
+            flags: configured(sources, surroundings, warnings),
+            directory: None,
+        }
+    }
+
+    fn named(&self, name: &'static str) -> impl Iterator<Item = &Flag> {
+        self.flags.iter().filter(move |flag| flag.name == name)
+    }
+
+    fn value(&self, name: &'static str) -> Option<&str> {
+        self.named(name)
+            .next()?
+            .values
+            .first()
+            .map(|it| it.as_str())
+    }
+
+    /// Returns whether these are the flags of `node`. `host` is the short name of this host.
+    pub(super) fn is_of(&self, node: &NodeName, host: &str) -> bool {
+        let short = node.host().split('.').next();
+        let is_here = short.is_some_and(|short| [host, "localhost"].contains(&short));
+        let mut names = ["name", "sname"]
+            .into_iter()
+            .filter_map(|it| self.value(it));
+        names.any(|name| {
+            name == node.as_str() || is_here && name.split('@').next() == Some(node.name())
+        })
+    }
+
+    /// Returns the port of its EPMD. `erl` turns `ERL_EPMD_PORT` into this flag.
+    pub(super) fn epmd_port(&self) -> u16 {
+        self.value("epmd_port")
+            .and_then(port)
+            .unwrap_or(DEFAULT_PORT)
+    }
+
+    pub(super) fn starts_epmd(&self) -> bool {
+        self.value("start_epmd") != Some("false")
+    }
+
+    /// Returns the port at which it dials all nodes instead of asking EPMD.
+    pub(super) fn peer_port(&self) -> Option<(u16, Origin)> {
+        let old = self
+            .named("erl_epmd_port")
+            .map(|flag| (flag, flag.values.first()));
+        // The name since OTP 27.
+        let new = self.named("kernel").map(|flag| {
+            let mut values = flag.values.iter();
+            values.find(|value| value.as_str() == "erl_epmd_node_listen_port");
+            (flag, values.next())
+        });
+        new.chain(old)
+            .find_map(|(flag, value)| Some((port(value?)?, flag.origin.clone())))
+    }
+
+    /// Returns `None` if it does not use TLS.
+    pub(super) fn tls(&self, warnings: &mut Vec<String>) -> Option<BeamTls> {
+        let protocol = self.named("proto_dist").next()?;
+        if let Some(second) = self.named("proto_dist").nth(1) {
+            warnings.push(format!(
+                "-proto_dist is given by {} and by {}: a BEAM then takes part in plain \
+                 distribution, and so does beamlink",
+                protocol.origin, second.origin
+            ));
+            return None;
+        }
+        let arguments = self
+            .named("ssl_dist_opt")
+            .flat_map(|it| it.values.iter().cloned());
+        let tls = BeamTls {
+            optfile: self.value("ssl_dist_optfile").map(PathBuf::from),
+            arguments: arguments.collect(),
+            origin: protocol.origin.clone(),
+        };
+        let is_tls = match self.value("proto_dist")? {
+            "inet_tcp" | "inet6_tcp" => false,
+            "inet_tls" | "inet6_tls" => true,
+            // A wrapper, such as EMQX's `ekka` or CouchDB's `couch`.
+            _ => tls.optfile.is_some() || !tls.arguments.is_empty(),
+        };
+        is_tls.then_some(tls)
+    }
+}
+
+fn configured(
     sources: &Sources<'_>,
     surroundings: &Surroundings,
     warnings: &mut Vec<String>,
-) -> Option<BeamTls> {
+) -> Vec<Flag> {
     let variable = |name| {
         let found = sources.variable(name);
         found.map_or_else(Vec::new, |found| {
@@ -96,34 +201,7 @@ pub(super) fn tls(
     flags.extend(command);
     flags.extend(variable("ERL_FLAGS"));
     flags.extend(variable("ERL_ZFLAGS"));
-    meaning(flags, warnings)
-}
-
-fn meaning(flags: Vec<Flag>, warnings: &mut Vec<String>) -> Option<BeamTls> {
-    let named = |name: &'static str| flags.iter().filter(move |flag| flag.name == name);
-    let protocol = named("proto_dist").next()?;
-    let is_tls = protocol
-        .values
-        .first()
-        .is_some_and(|name| ["inet_tls", "inet6_tls"].contains(&name.as_str()));
-    if let Some(second) = named("proto_dist").nth(1) {
-        warnings.push(format!(
-            "-proto_dist is given by {} and by {}: a BEAM then takes part in plain distribution, and so does beamlink",
-            protocol.origin, second.origin
-        ));
-        return None;
-    }
-    if !is_tls {
-        return None;
-    }
-    let optfile = named("ssl_dist_optfile").next();
-    let optfile = optfile.and_then(|flag| flag.values.first());
-    let arguments = named("ssl_dist_opt").flat_map(|flag| flag.values.iter().cloned());
-    Some(BeamTls {
-        optfile: optfile.map(|path| PathBuf::from(path.as_str())),
-        arguments: arguments.collect(),
-        origin: protocol.origin.clone(),
-    })
+    flags
 }
 
 /// Returns the `vm.args` of the release whose variables are set, and the variable that leads to it.
@@ -234,16 +312,31 @@ mod tests {
                 "8",
                 "beam.smp -- -name b@10.0.0.1 -proto_dist inet6_tls -ssl_dist_opt client_verify verify_none",
             ),
-            ("9", "beam.smp -- -sname plain"),
+            (
+                "9",
+                "beam.smp -- -sname plain -proto_dist inet_tcp -ssl_dist_optfile /a",
+            ),
+            (
+                "10",
+                "beam.smp -- -sname emqx -proto_dist ekka -ssl_dist_optfile /e",
+            ),
+            ("11", "beam.smp -- -sname wrapped -proto_dist ekka"),
         ] {
             let process = proc.path().join(number);
             std::fs::create_dir(&process).unwrap();
             std::fs::write(process.join("cmdline"), command.replace(' ', "\0")).unwrap();
         }
-        let found = |node: &str| tls_of(&node.parse().unwrap(), proc.path(), "node7");
+        let running = BeamFlags::running(proc.path());
+        let found = |node: &str| {
+            let beam = running
+                .iter()
+                .find(|it| it.is_of(&node.parse().unwrap(), "node7"));
+            beam?.tls(&mut Vec::new())
+        };
+        assert_eq!(found("emqx@node7").unwrap().optfile, Some("/e".into()));
         assert_eq!(found("app@node7").unwrap().optfile, Some("/a".into()));
         assert_eq!(found("b@10.0.0.1").unwrap().arguments.len(), 2);
-        for node in ["app@node8", "b@10.0.0.2", "plain@node7"] {
+        for node in ["app@node8", "b@10.0.0.2", "plain@node7", "wrapped@node7"] {
             assert!(found(node).is_none(), "{node}");
         }
     }

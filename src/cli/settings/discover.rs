@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use beamlink::NodeName;
-use beamlink::discovery::{Dns, Hosts, Kubernetes, KubernetesMode, Reckon, Srv};
+use beamlink::discovery::{Dns, Hosts, Kubernetes, KubernetesMode, Reckon, Srv, Wanted};
 use beamlink::doctor::Sources;
 use beamlink::node::NodeBuilder;
 
@@ -70,6 +70,17 @@ impl Discover {
         }
     }
 
+    /// Returns the strategy, if it lists nodes.
+    pub(crate) fn strategy(&self) -> Option<Wanted> {
+        Some(match &self.way {
+            Way::Gossip | Way::Reckon => return None,
+            Way::Dns(dns) => Wanted::new(dns.clone()),
+            Way::Srv(srv) => Wanted::new(srv.clone()),
+            Way::Hosts(hosts) => Wanted::new(hosts.clone()),
+            Way::Kubernetes(kubernetes, _) => Wanted::new(kubernetes.clone()),
+        })
+    }
+
     /// Lets the doctor examine this way, as far as it can.
     pub(super) fn add_to_sources(&self, sources: Sources) -> Sources {
         match &self.way {
@@ -91,7 +102,7 @@ impl fmt::Display for Discover {
 impl Resolver<'_> {
     /// Returns the ways to look for nodes, and the settings of ReckonDB's gossip, if that is one of them.
     ///
-    /// Nodes without EPMD do not say their names. They are most likely called as `release`, the node of a release on this host.
+    /// Nodes without EPMD are most likely called as `release`, the node of a release on this host.
     pub(super) fn discover(
         &mut self,
         release: Option<&NodeName>,
@@ -168,6 +179,7 @@ fn parse(text: &str, basename: Option<&str>) -> Result<Discover, Problem> {
             let kubernetes = with(kubernetes, basename, Kubernetes::basename);
             let kubernetes = with(kubernetes, options.namespace, Kubernetes::namespace);
             let kubernetes = with(kubernetes, options.service, Kubernetes::service);
+            let kubernetes = with(kubernetes, options.domain, Kubernetes::cluster_domain);
             Way::Kubernetes(with(kubernetes, options.every, Kubernetes::every), mode)
         }
         _ => return Err(bad(text)),
@@ -189,7 +201,7 @@ fn with<S, V>(strategy: S, value: Option<V>, set: impl FnOnce(S, V) -> S) -> S {
 fn mode(text: &str) -> Result<KubernetesMode, Problem> {
     text.parse().map_err(|_| Problem::Text {
         text: format!("mode={text}"),
-        expects: "one of ip, dns, hostname, pods",
+        expects: "one of ip, dns, hostname, pods; write a label of that name as mode==VALUE",
     })
 }
 
@@ -207,16 +219,23 @@ struct Options<'a> {
     mode: Option<&'a str>,
     namespace: Option<&'a str>,
     service: Option<&'a str>,
+    domain: Option<&'a str>,
     names: Vec<&'a str>,
 }
 
 impl<'a> Options<'a> {
-    /// In a selector, what is not an option is a label: `app=web,tier=backend`.
+    /// In a selector, what is not an option is a label: `app=web,tier=backend`. With `==`, which
+    /// Kubernetes takes for `=`, it is always a label. So is `service`, unless `mode=hostname`
+    /// needs it.
     fn read(text: &'a str, is_selector: bool) -> Result<Options<'a>, Problem> {
         let mut options = Options::default();
-        for word in text.split(',').filter(|word| !word.is_empty()) {
+        let words = text.split(',').filter(|word| !word.is_empty());
+        let has_service = words.clone().any(|word| word == "mode=hostname");
+        for word in words {
             let (name, value) = match word.split_once('=') {
-                Some((name, value)) => (name, value),
+                Some((_, value)) if is_selector && value.starts_with('=') => ("", value),
+                Some(("service", value)) if is_selector && !has_service => ("", value),
+                Some(option) => option,
                 None => {
                     options.values.push(word);
                     continue;
@@ -234,6 +253,7 @@ impl<'a> Options<'a> {
                 "mode" => options.mode = Some(value),
                 "namespace" => options.namespace = Some(value),
                 "service" => options.service = Some(value),
+                "cluster-domain" => options.domain = Some(value),
                 _ if is_selector => {
                     options.values.push(word);
                     continue;
@@ -246,6 +266,11 @@ impl<'a> Options<'a> {
                 }
             }
             options.names.push(name);
+        }
+        // A selector cannot be empty.
+        if is_selector && options.values.is_empty() && options.service.take().is_some() {
+            let label = text.split(',').filter(|word| word.starts_with("service="));
+            options.values.extend(label);
         }
         Ok(options)
     }
@@ -299,6 +324,34 @@ mod tests {
                 KubernetesMode::Pods,
             ),
         );
+    }
+
+    #[test]
+    fn labels_may_have_the_names_of_options() {
+        let hostname = |selector| Kubernetes::new(selector).mode(KubernetesMode::Hostname);
+        for (text, expected) in [
+            ("service=shop", Kubernetes::new("service=shop")),
+            (
+                "app=web,service=shop",
+                Kubernetes::new("app=web,service=shop"),
+            ),
+            (
+                "mode==prod,namespace==a",
+                Kubernetes::new("mode==prod,namespace==a"),
+            ),
+            ("service=shop,mode=hostname", hostname("service=shop")),
+            (
+                "app=web,service=app,mode=hostname",
+                hostname("app=web").service("app"),
+            ),
+            (
+                "a=b,cluster-domain=k8s",
+                Kubernetes::new("a=b").cluster_domain("k8s"),
+            ),
+        ] {
+            let found = shown(&format!("kubernetes={text}"));
+            assert!(found.contains(&format!("{expected:?}")), "{text}: {found}");
+        }
     }
 
     #[test]

@@ -45,12 +45,13 @@ impl Examine {
         surroundings: &Surroundings,
     ) -> Result<Examine, SettingsError> {
         let mut from = Resolver::new(&flags.flags, surroundings)?;
-        let peer_port = from.optional(&table::PEER_PORT, resolve::port)?;
-        let nodes = nodes.iter().map(|node| {
-            let peer = peer(node, surroundings)?.or_at(peer_port);
-            Ok((peer.node, peer.port))
-        });
+        let nodes = nodes.iter().map(|node| peer(node, surroundings));
         let nodes = nodes.collect::<Result<Vec<_>, SettingsError>>()?;
+        let peer_port = from.peer_port(nodes.first())?;
+        let nodes = nodes
+            .into_iter()
+            .map(|peer| (peer.node, peer.port.or(peer_port)));
+        let nodes: Vec<_> = nodes.collect();
         let name = release::node(&mut from, surroundings)?;
         let gossip = from.gossip()?;
         let epmd_port = from.with_default(&table::EPMD_PORT, resolve::port)?;
@@ -63,10 +64,15 @@ impl Examine {
             Some(reckon) => sources.reckon(reckon),
             None => sources,
         };
-        let sources = match from.tls(nodes.first().map(|(node, _)| node), false)? {
-            Some(tls) => sources.tls(tls),
-            None => sources,
+        let sources = peer_port.into_iter().fold(sources, Sources::peer_port);
+        let tls = match from.tls(nodes.first().map(|(node, _)| node), false)? {
+            // Only the EPMD of this host leads to a cluster.
+            None if nodes.is_empty() && discover.is_empty() && gossip.secret.is_none() => {
+                from.tls_of_this_host()?
+            }
+            tls => tls,
         };
+        let sources = tls.into_iter().fold(sources, Sources::tls);
         let json = from.with_default(&table::DOCTOR_JSON, resolve::switch)?;
         let asks = |section: &Section| !matches!(section, Section::Host | Section::Discovery);
         // Last, so that a missing cookie file does not hide what else is wrong.

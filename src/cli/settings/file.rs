@@ -38,6 +38,7 @@ pub(super) struct Content {
     pub(super) bytes: Zeroizing<Vec<u8>>,
     /// The bits of `chmod`.
     pub(super) mode: u32,
+    pub(super) owner: u32,
 }
 
 /// Reads `path`, which may be a pipe.
@@ -109,6 +110,7 @@ fn read_now(path: &Path) -> Result<Content, FileError> {
         Some(bytes) => Ok(Content {
             bytes,
             mode: attributes.mode() & 0o7777,
+            owner: attributes.uid(),
         }),
         None => Err(FileError::TooLarge(path.into())),
     }

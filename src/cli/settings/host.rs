@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use beamlink::discovery::own_address;
+use beamlink_node::resolve::files::entries;
 
 /// Returns the id of the user that runs this process.
 pub(super) fn uid() -> u32 {
@@ -29,17 +30,16 @@ pub(super) fn short(hostname: &str) -> &str {
     hostname.split('.').next().unwrap_or(hostname)
 }
 
-/// Returns the host part of a long name (`-name`): the hostname if it has a dot; otherwise the hostname with the domain in
-/// `resolv.conf`; otherwise the long name in `hosts`. `etc` is the folder of these two files.
+/// Returns the host part of a long name (`-name`): the hostname if it has a dot; otherwise its long
+/// name in `hosts`; otherwise the hostname with the domain in `resolv.conf`. `etc` is the directory
+/// of these two files.
 pub(super) fn long(hostname: &str, etc: &Path) -> Option<String> {
     if hostname.contains('.') {
         return Some(hostname.to_owned());
     }
     let read = |file| std::fs::read_to_string(etc.join(file)).unwrap_or_default();
-    match domain(&read("resolv.conf")) {
-        Some(domain) => Some(format!("{hostname}.{domain}")),
-        None => canonical(hostname, &read("hosts")),
-    }
+    let by_domain = || Some(format!("{hostname}.{}", domain(&read("resolv.conf"))?));
+    canonical(hostname, &read("hosts")).or_else(by_domain)
 }
 
 fn domain(resolv_conf: &str) -> Option<&str> {
@@ -51,15 +51,11 @@ fn domain(resolv_conf: &str) -> Option<&str> {
 }
 
 fn canonical(hostname: &str, hosts: &str) -> Option<String> {
-    let lines = hosts
-        .lines()
-        .map(|line| line.split('#').next().unwrap_or_default());
-    let mut named =
-        lines.filter(|line| line.split_whitespace().skip(1).any(|name| name == hostname));
-    let found = named.find_map(|line| {
-        line.split_whitespace()
-            .skip(1)
-            .find(|name| name.contains('.'))
+    let mut lines = entries(hosts).map(|(_, names)| names);
+    let found = lines.find_map(|mut names| {
+        names.clone().find(|name| *name == hostname)?;
+        // Some systems list the hostname as an alias of `localhost.localdomain`.
+        names.find(|name| name.contains('.') && !name.starts_with("localhost"))
     });
     found.map(str::to_owned)
 }
@@ -86,7 +82,7 @@ mod tests {
     fn else_the_resolvers_domain_is_added() {
         let etc = etc(
             "nameserver 10.0.0.1\nsearch example.org other\n",
-            "10.0.0.9 node0.hosts node0\n",
+            "127.0.0.1 localhost.localdomain node0\n",
         );
         assert_eq!(
             long("node0", etc.path()).as_deref(),
@@ -95,12 +91,13 @@ mod tests {
     }
 
     #[test]
-    fn else_the_hosts_file_is_asked() {
+    fn the_hosts_file_comes_before_the_domain() {
         let etc = etc(
-            "nameserver 10.0.0.1\n",
+            "search shop.svc.cluster.local\n",
             "127.0.0.1 localhost\n10.0.0.9 node0.hosts node0 # x.y\n",
         );
         assert_eq!(long("node0", etc.path()).as_deref(), Some("node0.hosts"));
+        std::fs::remove_file(etc.path().join("resolv.conf")).unwrap();
         assert_eq!(long("node1", etc.path()), None);
     }
 }

@@ -3,6 +3,7 @@
 //! environment is looked up in `--env-file`.
 
 mod beam_flags;
+mod beams;
 mod config;
 mod cookie_sources;
 mod discover;
@@ -53,6 +54,7 @@ pub(crate) use error::SettingsError;
 pub(crate) use events::{Events, Search};
 pub(crate) use flags::{Flags, Only, with_dashed_secrets};
 pub(crate) use gossip::{Heartbeat, HeartbeatFlags, Listen, ListenFlags};
+pub(crate) use name::OwnHosts;
 pub(crate) use peer::Peer;
 pub(crate) use release::long_names;
 pub(crate) use report::Report;
@@ -77,8 +79,8 @@ pub(crate) struct Settings {
     pub(crate) discover: Vec<Discover>,
     /// `None` to ignore the gossip of ReckonDB.
     pub(crate) reckon: Option<Reckon>,
-    /// Whether the host in `name` is an address that nobody has given.
-    pub(crate) host_is_address: bool,
+    /// Set if the host in `name` is a guess, which should follow the nodes that are found.
+    pub(crate) own_hosts: Option<OwnHosts>,
     pub(crate) epmd: EpmdMode,
     pub(crate) epmd_port: u16,
     /// All addresses if it is empty.
@@ -158,13 +160,13 @@ impl Settings {
     ) -> Result<(Settings, Option<SettingsError>), SettingsError> {
         let mut from = resolve::Resolver::new(flags, surroundings)?;
         let peers = from.peers()?;
-        let peer_port = from.optional(&table::PEER_PORT, resolve::port)?;
+        let peer_port = from.peer_port(None)?;
         let release = match peer_port {
             Some(_) => release::node(&mut from, surroundings)?,
             None => None,
         };
         let (discover, reckon) = from.discover(release.as_ref())?;
-        let (name, host_is_address) = from.name(&peers, &discover)?;
+        let (name, own_hosts) = from.name(&peers, &discover)?;
         let hidden = from.with_default(&table::HIDDEN, resolve::switch)?;
         let force_visible = from.with_default(&table::FORCE_VISIBLE, resolve::switch)?;
         let net_ticktime =
@@ -223,7 +225,7 @@ impl Settings {
             peers,
             discover,
             reckon,
-            host_is_address,
+            own_hosts,
             epmd,
             epmd_port,
             epmd_addresses,

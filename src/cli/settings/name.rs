@@ -14,14 +14,23 @@ use super::{host, table};
 /// It sorts after the names that real clusters use, and Swarm ignores `.+_maint_.+` (docs/EXESDB.md, 2).
 const DEFAULT_NAME: &str = "zz_maint_beamlink";
 
+/// The names of this host, for the name of our node.
+#[derive(Debug, Clone)]
+pub(crate) struct OwnHosts {
+    pub(crate) short: String,
+    pub(crate) long: Option<String>,
+}
+
 impl Resolver<'_> {
-    /// Returns the name of the node. Its host has the form that the other nodes have: short, full, or an address; and whether it
-    /// is an address that nobody has given.
+    /// Returns the name of the node. Its host has the form that the other nodes have: short,
+    /// full, or an address.
+    ///
+    /// If only discovery can tell that form, the names of this host are returned as well.
     pub(super) fn name(
         &mut self,
         peers: &[Peer],
         discover: &[Discover],
-    ) -> Result<(NodeName, bool), SettingsError> {
+    ) -> Result<(NodeName, Option<OwnHosts>), SettingsError> {
         let wanted_long = self.optional(&table::LONG, switch)?;
         let peer = peers.first().map(|peer| &peer.node);
         let address = peer.and_then(|peer| peer.host().parse::<IpAddr>().ok());
@@ -37,19 +46,25 @@ impl Resolver<'_> {
             }
             _ => None,
         };
-        let mut host_is_address = false;
         let (text, origin) = match self.find(&table::NAME)? {
             Some(found) => (found.text().to_owned(), found.origin),
             None => (DEFAULT_NAME.to_owned(), Origin::Default),
         };
-        let text = if text.contains('@') {
-            text
-        } else {
-            host_is_address = own_address.is_some();
-            match own_address {
-                Some(address) => format!("{text}@{address}"),
-                None => format!("{text}@{}", self.host(long)?),
-            }
+        let (hostname, etc) = (&self.surroundings.hostname, &self.surroundings.etc);
+        let is_open = peers.is_empty() && wanted_long.is_none() && !text.contains('@');
+        let own_hosts = is_open.then(|| OwnHosts {
+            short: host::short(hostname).to_owned(),
+            long: host::long(hostname, etc),
+        });
+        // An address is a long name, too.
+        let lacks_domain = own_hosts
+            .as_ref()
+            .is_some_and(|own| long && own.long.is_none());
+        let instead = || lacks_domain.then(|| (self.surroundings.own_address)(None))?;
+        let text = match own_address.or_else(instead) {
+            _ if text.contains('@') => text,
+            Some(address) => format!("{text}@{address}"),
+            None => format!("{text}@{}", self.host(long)?),
         };
         let name = NodeName::new(&text);
         let name = name.map_err(|error| SettingsError::Value {
@@ -75,7 +90,7 @@ impl Resolver<'_> {
                 .note(&table::LONG, &name.is_long(), Origin::Default);
         }
         self.report.note(&table::NAME, &name.as_str(), origin);
-        Ok((name, host_is_address))
+        Ok((name, own_hosts))
     }
 
     fn host(&self, long: bool) -> Result<String, SettingsError> {

@@ -8,6 +8,7 @@ use beamlink::gossip::{EXESDB_GROUP, Gossip};
 use serde::Serialize;
 use tracing_subscriber::EnvFilter;
 
+use super::beam_flags::Beams;
 use super::env_file::Surprise;
 use super::error::{Problem, SettingsError};
 use super::flags::Flags;
@@ -27,6 +28,7 @@ pub(super) struct Resolver<'a> {
     pub(super) warnings: Vec<String>,
     /// Further addresses for heartbeats, besides [`Gossip::multicast_addr`]. [`Resolver::gossip`] sets it.
     pub(super) gossip_also_at: Vec<Ipv4Addr>,
+    pub(super) beams: Beams,
 }
 
 impl<'a> Resolver<'a> {
@@ -44,6 +46,7 @@ impl<'a> Resolver<'a> {
             surroundings,
             report: Report::default(),
             gossip_also_at: Vec::new(),
+            beams: Beams::default(),
         })
     }
 
@@ -97,7 +100,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// Returns any number of values, with commas or blanks between them.
-    fn list<T: ToString>(
+    pub(super) fn list<T: ToString>(
         &mut self,
         setting: &'static Setting,
         parse: impl Fn(&str) -> Result<T, Problem>,

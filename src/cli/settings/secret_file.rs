@@ -126,8 +126,10 @@ pub(super) fn gossip_secret(path: &Path) -> Result<(GossipSecret, bool), SecretF
 }
 
 fn secret(path: &Path, access: Access) -> Result<(Zeroizing<Vec<u8>>, bool), SecretFileError> {
-    let Content { bytes, mode } = file::read(path)?;
-    let open = mode & 0o077 != 0;
+    let Content { bytes, mode, owner } = file::read(path)?;
+    // Kubernetes passes a secret to a pod by the group of a file that belongs to root.
+    let by_group = access == Access::Any && owner != super::host::uid();
+    let open = mode & if by_group { 0o007 } else { 0o077 } != 0;
     if access == Access::OwnerOnly {
         if open {
             return Err(SecretFileError::NotOwnerOnly {

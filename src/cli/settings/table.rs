@@ -125,7 +125,19 @@ pub(super) const TLS_VERIFY: Setting = Setting {
     default: None,
     expects: "one of full, chain, none",
     heading: TLS,
-    help: "Connect over TLS, and verify certificates: full: authority and host; chain: authority only; none [default: full with --tls-ca, else none]",
+    help: "Connect over TLS, and verify certificates: full: authority and host; chain: authority \
+           only; none [default: full with --tls-ca or --tls-pin, else none]",
+};
+
+pub(super) const TLS_PIN: Setting = Setting {
+    key: "tls.pin",
+    flag: "tls-pin",
+    shape: Shape::List("SHA256"),
+    env: &["BEAMLINK_TLS_PIN"],
+    default: None,
+    expects: "the fingerprint of a certificate: sha256: and 64 hexadecimal digits",
+    heading: TLS,
+    help: "Connect over TLS, and trust the certificate with this fingerprint; may be repeated",
 };
 
 pub(super) const HIDDEN: Setting = Setting {
@@ -396,7 +408,8 @@ pub(super) const PEER_PORT: Setting = Setting {
     default: None,
     expects: A_PORT,
     heading: REACH,
-    help: "Port on which all nodes of a cluster without EPMD listen (-erl_epmd_port) [default: ask EPMD for the port of each]",
+    help: "Port on which all nodes of a cluster without EPMD listen [default: -erl_epmd_port of \
+           the BEAM on this host, else ask EPMD]",
 };
 
 pub(super) const DIST_ADDR: Setting = Setting {
@@ -536,6 +549,7 @@ pub(super) const VISIT: &[&Setting] = &[
     &TLS_PASSWORD_FILE,
     &TLS_CA,
     &TLS_VERIFY,
+    &TLS_PIN,
     &TIMEOUT,
     &ANSWER_JSON,
     &QUIET_LOG,
@@ -593,6 +607,7 @@ pub(super) const DOCTOR: &[&Setting] = &[
     &TLS_PASSWORD_FILE,
     &TLS_CA,
     &TLS_VERIFY,
+    &TLS_PIN,
     &GOSSIP_PORT,
     &IF_ADDR,
     &MULTICAST_IF,
@@ -689,6 +704,7 @@ pub(super) const ALL: &[&Setting] = &[
     &TLS_PASSWORD_FILE,
     &TLS_CA,
     &TLS_VERIFY,
+    &TLS_PIN,
     &HTTP,
     &READY_WHEN,
     &OTLP,

@@ -169,6 +169,7 @@ fn each_source_outranks_the_next() {
 
 #[test]
 fn every_variable_of_a_row_is_read_and_the_rows_are_consistent() {
+    let pin = "ab".repeat(32);
     let sample = |setting: &table::Setting| match (setting.shape, setting.expects) {
         (Shape::Switch, _) => "false",
         (_, "an IPv4 address such as 172.20.255.255" | "an IP address") => "10.1.2.3",
@@ -179,6 +180,7 @@ fn every_variable_of_a_row_is_read_and_the_rows_are_consistent() {
         (_, "a PEM file") => "pem",
         (_, "one of full, chain, none") => "none",
         (_, "an address") => "http://127.0.0.1:4318",
+        _ if setting.flag == "tls-pin" => pin.as_str(),
         // Also the name of a host.
         (Shape::List("HOW"), _) => "gossip",
         (Shape::List(_), _) => "a@b",

@@ -3,15 +3,55 @@
 use std::path::{Path, PathBuf};
 
 use beamlink::NodeName;
-use beamlink::tls::{ServerName, Tls, TlsFileError, TlsOptions, Verify};
+use beamlink::tls::{Fingerprint, ServerName, Tls, TlsFileError, TlsOptions, Verify};
 use zeroize::Zeroizing;
 
-use super::beam_flags::{self, BeamTls};
+use super::beam_flags::{BeamFlags, BeamTls};
 use super::error::{Problem, SettingsError};
 use super::origin::Origin;
-use super::resolve::{Resolver, parsed};
-use super::secret_file;
-use super::{host, table};
+use super::resolve::{Resolver, bad_text, parsed};
+use super::{secret_file, table};
+
+/// The settings of beamlink that override the options of OTP.
+struct Own {
+    cert: Option<PathBuf>,
+    key: Option<PathBuf>,
+    ca: Option<PathBuf>,
+    verify: Option<Verify>,
+    pins: Vec<Fingerprint>,
+    password: Option<Zeroizing<String>>,
+}
+
+impl Own {
+    fn verifies(&self) -> bool {
+        self.ca.is_some() || !self.pins.is_empty()
+    }
+
+    fn apply(self, mut options: TlsOptions) -> TlsOptions {
+        if self.verifies() {
+            options = options.verify_peer();
+        }
+        if let Some(key) = self.key.or_else(|| self.cert.clone()) {
+            options = options.keyfile(key);
+        }
+        if let Some(cert) = self.cert {
+            options = options.certfile(cert);
+        }
+        if let Some(ca) = self.ca {
+            options = options.cacertfile(ca);
+        }
+        if let Some(verify) = self.verify {
+            options = options.verify(verify);
+        }
+        if self.verify == Some(Verify::Full) {
+            options = options.server_name(ServerName::HostOfNode);
+        }
+        if let Some(password) = self.password {
+            options = options.password(password.as_str());
+        }
+        self.pins.into_iter().fold(options, TlsOptions::pin)
+    }
+}
 
 impl Resolver<'_> {
     /// Reads the certificates, or returns `None` if nothing says that there should be TLS. `node` is the one to visit. If
@@ -21,99 +61,131 @@ impl Resolver<'_> {
         node: Option<&NodeName>,
         any_host: bool,
     ) -> Result<Option<Tls>, SettingsError> {
-        let optfile = self.optional(&table::TLS_OPTFILE, parsed::<PathBuf>)?;
-        let cert = self.optional(&table::TLS_CERT, parsed::<PathBuf>)?;
-        let key = self.optional(&table::TLS_KEY, parsed::<PathBuf>)?;
-        let ca = self.optional(&table::TLS_CA, parsed::<PathBuf>)?;
-        let verify = self.verify()?;
-        let password = self.tls_password()?;
+        let own = self.own_tls()?;
         let settings = [
             &table::TLS_CERT,
             &table::TLS_KEY,
             &table::TLS_CA,
             &table::TLS_VERIFY,
+            &table::TLS_PIN,
         ];
         let origins = settings.map(|setting| self.origin(setting));
         let given = origins
             .into_iter()
             .find(|origin| *origin != Origin::Default);
-
-        let (mut options, origin) = match optfile {
-            Some(path) => {
-                let origin = self.origin(&table::TLS_OPTFILE);
-                let options = TlsOptions::from_optfile(path);
-                (options.map_err(at(&origin))?, origin)
-            }
-            // The command line of the node itself is looked at last, and only if there are no other settings.
-            None => match self.of_beam(node.filter(|_| given.is_none()))? {
-                Some(found) => found,
-                None => {
-                    let Some(origin) = given else {
-                        return Ok(None);
-                    };
-                    if ca.is_none() && verify.is_none() {
-                        self.warnings.push(
-                            "TLS without a CA file (--tls-ca): certificates are not verified, so anybody could be at the other end"
-                                .to_owned(),
-                        );
-                    }
-                    (TlsOptions::new().verify(Verify::None), origin)
+        let (mut options, origin) = match (self.options_of_otp(node, &own)?, given) {
+            (Some(found), _) => found,
+            (None, None) => return Ok(None),
+            (None, Some(origin)) => {
+                if !own.verifies() && own.verify.is_none() {
+                    self.warnings.push(
+                        "TLS without a CA file (--tls-ca): certificates are not verified, so \
+                         anybody could be at the other end"
+                            .to_owned(),
+                    );
                 }
-            },
+                (TlsOptions::new().verify(Verify::None), origin)
+            }
         };
-        if let Some(cert) = cert {
-            let key = key.clone().unwrap_or_else(|| cert.clone());
-            options = options.certfile(cert).keyfile(key);
-        } else if let Some(key) = key {
-            options = options.keyfile(key);
-        }
-        if let Some(ca) = ca {
-            options = options.cacertfile(ca).verify(Verify::Full);
-        }
-        if let Some(verify) = verify {
-            options = options.verify(verify);
-        }
-        if let Some(password) = password {
-            options = options.password(password.as_str());
-        }
-        if any_host && verify.is_none() {
+        if any_host && own.verify.is_none() {
             options = options.default_server_name(ServerName::Disabled);
         }
         if node.is_some() {
             options = options.only_dials();
         }
-        let tls = options.load().map_err(at(&origin))?;
+        let tls = own.apply(options).load().map_err(at(&origin))?;
         self.warnings.extend(tls.warnings());
         Ok(Some(tls))
     }
 
-    /// Returns the options of the BEAM on this host, if it uses TLS, or those of `node`, if it runs here.
-    fn of_beam(
-        &mut self,
-        node: Option<&NodeName>,
-    ) -> Result<Option<(TlsOptions, Origin)>, SettingsError> {
-        let found = beam_flags::tls(&self.sources, self.surroundings, &mut self.warnings);
-        let found = found.or_else(|| {
-            let host = host::short(&self.surroundings.hostname);
-            beam_flags::tls_of(node?, Path::new("/proc"), host)
-        });
-        let Some(BeamTls {
-            optfile,
-            arguments,
-            origin,
-        }) = found
-        else {
+    /// Returns the settings of the nodes on this host, if all of them use TLS and their files can
+    /// be read.
+    pub(super) fn tls_of_this_host(&mut self) -> Result<Option<Tls>, SettingsError> {
+        let beams = self.running_beams(None)?;
+        let all: Option<Vec<_>> = beams.into_iter().map(running).collect();
+        let Some((tls, directory)) = all.and_then(|all| all.into_iter().next()) else {
             return Ok(None);
         };
+        let own = self.own_tls()?;
+        let options = self.read(&tls, directory.as_slice());
+        let loaded = options.and_then(|options| own.apply(options.only_dials()).load());
+        let unusable = |error| self.warnings.push(format!("{}: {error}", tls.origin));
+        Ok(loaded.map_err(unusable).ok())
+    }
+
+    fn own_tls(&mut self) -> Result<Own, SettingsError> {
+        let pin = |text: &str| text.parse().map_err(|_| bad_text(&table::TLS_PIN, text));
+        Ok(Own {
+            cert: self.optional(&table::TLS_CERT, parsed)?,
+            key: self.optional(&table::TLS_KEY, parsed)?,
+            ca: self.optional(&table::TLS_CA, parsed)?,
+            verify: self.verify()?,
+            pins: self.list(&table::TLS_PIN, pin)?,
+            password: self.tls_password()?,
+        })
+    }
+
+    /// Returns the options in `--tls-optfile`, or those of the BEAM on this host, or those of
+    /// `node` if it runs here.
+    fn options_of_otp(
+        &mut self,
+        node: Option<&NodeName>,
+        own: &Own,
+    ) -> Result<Option<(TlsOptions, Origin)>, SettingsError> {
+        let optfile = self.optional(&table::TLS_OPTFILE, parsed::<PathBuf>)?;
+        let of_node = match node {
+            Some(_) => self.running_beams(node)?.into_iter().find_map(running),
+            None => None,
+        };
+        // OTP resolves relative paths in the working directory of the node.
+        let release = self.sources.variable("RELEASE_ROOT");
+        let mut directories = vec![PathBuf::new()];
+        directories.extend(of_node.iter().flat_map(|(_, directory)| directory.clone()));
+        directories.extend(release.map(|root| PathBuf::from(root.text())));
+        if let Some(path) = optfile {
+            let origin = self.origin(&table::TLS_OPTFILE);
+            let options = TlsOptions::from_optfile(path).map_err(at(&origin))?;
+            return Ok(Some((
+                options.map_paths(|it| locate(it, &directories)),
+                origin,
+            )));
+        }
+        let mut warnings = Vec::new();
+        let configured = self.configured_beam().tls(&mut warnings);
+        self.warnings.append(&mut warnings);
+        let has_files = own.cert.is_some() || own.key.is_some() || own.ca.is_some();
+        let tls = match (configured, of_node) {
+            (Some(tls), _) => tls,
+            (None, Some((tls, directory))) if !has_files && own.verify != Some(Verify::None) => {
+                directories = Vec::from_iter(directory);
+                tls
+            }
+            _ => return Ok(None),
+        };
+        match self.read(&tls, &directories) {
+            Ok(options) => Ok(Some((options, tls.origin))),
+            // Our own settings say everything that is needed.
+            Err(error) if own.cert.is_some() && (own.verifies() || own.verify.is_some()) => {
+                self.warnings
+                    .push(format!("{} is ignored: {error}", tls.origin));
+                Ok(None)
+            }
+            Err(error) => Err(at(&tls.origin)(error)),
+        }
+    }
+
+    /// Reads the options that the flags of a BEAM name.
+    fn read(&mut self, tls: &BeamTls, directories: &[PathBuf]) -> Result<TlsOptions, TlsFileError> {
+        let optfile = tls.optfile.as_ref().map(|path| locate(path, directories));
         let shown = match &optfile {
             Some(path) => path.display().to_string(),
             None => "-ssl_dist_opt".to_owned(),
         };
         self.report
-            .note(&table::TLS_OPTFILE, &shown, origin.clone());
-        let arguments = arguments.iter().map(|word| word.as_str());
-        let options = TlsOptions::from_otp(arguments, optfile.as_deref());
-        Ok(Some((options.map_err(at(&origin))?, origin)))
+            .note(&table::TLS_OPTFILE, &shown, tls.origin.clone());
+        let arguments = tls.arguments.iter().map(|word| word.as_str());
+        let options = TlsOptions::from_otp(arguments, optfile.as_deref())?;
+        Ok(options.map_paths(|path| locate(path, directories)))
     }
 
     fn verify(&mut self) -> Result<Option<Verify>, SettingsError> {
@@ -130,7 +202,9 @@ impl Resolver<'_> {
 
     fn tls_password(&mut self) -> Result<Option<Zeroizing<String>>, SettingsError> {
         let file = self.optional(&table::TLS_PASSWORD_FILE, parsed::<PathBuf>)?;
-        if let Some(found) = self.sources.variable(table::TLS_PASSWORD) {
+        let origin = self.origin(&table::TLS_PASSWORD_FILE);
+        let variable = self.sources.variable(table::TLS_PASSWORD);
+        if let Some(found) = variable.filter(|found| found.origin.rank() <= origin.rank()) {
             let texts = found.texts.map_err(|problem| SettingsError::Value {
                 origin: found.origin,
                 problem,
@@ -140,7 +214,6 @@ impl Resolver<'_> {
         let Some(path) = file else {
             return Ok(None);
         };
-        let origin = self.origin(&table::TLS_PASSWORD_FILE);
         self.password_in(&path, origin).map(Some)
     }
 
@@ -167,6 +240,19 @@ impl Resolver<'_> {
             }),
         }
     }
+}
+
+/// Returns how a running node uses TLS, and its working directory.
+fn running(beam: &BeamFlags) -> Option<(BeamTls, Option<PathBuf>)> {
+    Some((beam.tls(&mut Vec::new())?, beam.directory.clone()))
+}
+
+/// Returns `path` in the first of `directories` that has it.
+fn locate(path: &Path, directories: &[PathBuf]) -> PathBuf {
+    let mut places = directories.iter().map(|directory| directory.join(path));
+    places
+        .find(|place| place.exists())
+        .unwrap_or_else(|| path.to_owned())
 }
 
 /// Names the setting or the variable that led to the files.

@@ -1,157 +1,224 @@
 //! Certificates that others refuse, or will refuse soon.
 //!
-//! Each certificate is checked as the other nodes would: with their authorities, and at the time of their clocks. A node that
-//! refuses us, or that we refuse, could not be asked for its certificate, unless another node is connected to it.
+//! The nodes judge each other's certificates themselves, each by its own options and OTP release.
+//! Only the dates in the future are checked here.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::alerts::{cause, summary};
+use super::reach::failed_handshake;
 use super::tls::code_of;
 use crate::NodeName;
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Obstacle, Survey, TlsRole, TlsUse};
-use crate::tls::{Authorities, CertificateFault, Role, TlsError};
+use crate::survey::{Obstacle, Probe, ProbeOutcome, Survey, TlsUse};
+use crate::tls::{CertificateFault, TlsError};
 
 /// A certificate that ends within this time is reported.
 const SOON: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Clocks that differ by less are not reported.
 const TOLERANCE: Duration = Duration::from_secs(60);
-/// The first release whose clients ignore the common name of a certificate.
-const WITHOUT_COMMON_NAME: u32 = 29;
-
-/// A certificate that nodes refuse, with the reason.
-struct Refused<'a> {
-    owner: &'a NodeName,
-    own: &'a TlsRole,
-    error: TlsError,
-    by: Vec<&'a NodeName>,
-    /// The file with the authorities of the first one that refuses it.
-    cacertfile: Option<&'a str>,
-    /// Whether it is refused only after an upgrade.
-    is_later: bool,
-}
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let uses = survey.services.iter();
     let uses: Vec<(&NodeName, &TlsUse)> = uses
         .filter_map(|(node, services)| Some((node, services.tls.as_ref()?)))
         .collect();
-    let mut known = Known::default();
-    let mut refused = Vec::new();
-    let mut found = Vec::new();
-    for (at, (owner, _)) in uses.iter().enumerate() {
-        for role in [Role::Server, Role::Client] {
-            refused.extend(known.refused(at, role, &uses));
+    let mut found = of_probes(survey);
+    for (owner, own) in &uses {
+        let others = uses.iter().filter(|(node, _)| node != owner);
+        let others: Vec<&TlsUse> = others.map(|(_, tls)| *tls).collect();
+        found.extend(expires_soon(owner, own, &others));
+        found.extend(wrong_clock(owner, own));
+        let subject = Subject::Node((*owner).clone());
+        if found.iter().all(|known| known.subject != subject) {
+            found.extend(without_alternative_names(owner, own, &others));
         }
-        found.extend(known.expires_soon(at, &uses));
-        found.extend(wrong_clock(owner, uses[at].1));
     }
-    found.extend(without_mirrored(refused).iter().map(Refused::finding));
     let by_visit = of_visits(survey, &found);
     found.extend(by_visit);
     found
 }
 
-/// The authorities of all nodes. Most have the same ones.
-#[derive(Default)]
-struct Known<'a>(BTreeMap<&'a [Vec<u8>], Option<Authorities>>);
+fn tls_of<'a>(survey: &'a Survey, node: &NodeName) -> Option<&'a TlsUse> {
+    survey.services.get(node)?.tls.as_ref()
+}
 
-impl<'a> Known<'a> {
-    /// Checks the certificate of a node as `checker` does, at the time of its clock and `later`.
-    fn check(
-        &mut self,
-        (owner, own): (&NodeName, &TlsRole),
-        role: Role,
-        checker: &'a TlsUse,
-        later: Duration,
-    ) -> Result<(), CertificateFault> {
-        let theirs = checker.towards(role);
-        let authorities = self.0.entry(&theirs.authorities);
-        let authorities = authorities.or_insert_with(|| Authorities::new(&theirs.authorities));
-        let host = theirs.checks_host.then(|| owner.host());
-        match authorities {
-            Some(authorities) => authorities.check(&own.chain, role, host, checker.clock + later),
-            None => Ok(()),
+/// Returns one finding for each node and each reason for which others refuse it.
+fn of_probes(survey: &Survey) -> Vec<Finding> {
+    let mut probes: Vec<&Probe> = survey.probes.iter().collect();
+    probes.sort_by_key(|probe| probe.is_connected);
+    let mut found: Vec<Finding> = Vec::new();
+    for finding in probes
+        .into_iter()
+        .filter_map(|probe| of_probe(survey, probe))
+    {
+        let is_same =
+            |known: &&mut Finding| (known.code, &known.subject) == (finding.code, &finding.subject);
+        let Some(known) = found.iter_mut().find(is_same) else {
+            found.push(finding);
+            continue;
+        };
+        for pair in finding.evidence {
+            if pair.0 == REFUSED_BY && !known.evidence.contains(&pair) {
+                known.evidence.push(pair);
+            }
         }
     }
+    // A node with another authority or version is refused by all others, and refuses them, too.
+    let count = |it: &Finding| {
+        it.evidence
+            .iter()
+            .filter(|(name, _)| name == REFUSED_BY)
+            .count()
+    };
+    let mutual = [
+        TlsError::Refused(CertificateFault::UnknownAuthority),
+        TlsError::Version,
+    ];
+    for code in mutual.iter().filter_map(code_of) {
+        let most = found.iter().filter(|it| it.code == code).map(count).max();
+        found.retain(|it| it.code != code || Some(count(it)) == most);
+    }
+    found
+}
 
-    /// Finds the nodes that refuse the certificate that a node has for this role.
-    fn refused(
-        &mut self,
-        at: usize,
-        role: Role,
-        uses: &[(&'a NodeName, &'a TlsUse)],
-    ) -> Option<Refused<'a>> {
-        let (owner, own) = (uses[at].0, uses[at].1.of(role));
-        let mut refused: Option<Refused<'a>> = None;
-        for (node, checker) in uses.iter().filter(|(node, _)| *node != owner) {
-            let theirs = checker.towards(role);
-            if !theirs.verifies {
-                continue;
-            }
-            let error = if own.is_without {
-                let is_needed = role == Role::Client && theirs.requires;
-                is_needed.then_some(TlsError::NoCertificate)
-            } else {
-                let checked = self.check((owner, own), role, checker, Duration::ZERO);
-                checked.err().map(TlsError::Certificate)
-            };
-            let Some(error) = error.filter(|error| code_of(error).is_some()) else {
-                continue;
-            };
-            let is_by_name = matches!(
-                error,
-                TlsError::Certificate(CertificateFault::NoHost { .. })
+const REFUSED_BY: &str = "refused by";
+
+fn of_probe(survey: &Survey, probe: &Probe) -> Option<Finding> {
+    let (from, to) = (tls_of(survey, &probe.from), tls_of(survey, &probe.to));
+    let error = cause(probe, from, to)?;
+    let ((owner, own), (by, theirs)) = match error {
+        TlsError::Certificate(_) => (
+            (&probe.to, to.map(|it| &it.server)),
+            (&probe.from, from.map(|it| &it.client)),
+        ),
+        _ => (
+            (&probe.from, from.map(|it| &it.client)),
+            (&probe.to, to.map(|it| &it.server)),
+        ),
+    };
+    let file = own.and_then(|own| own.certfile.as_deref());
+    let refuses = if probe.is_connected {
+        "would refuse"
+    } else {
+        "refuses"
+    };
+    let seen = match &error {
+        TlsError::Certificate(fault) | TlsError::Refused(fault) => {
+            let place = file.map_or_else(String::new, |file| format!(", {file}"));
+            format!("{by} {refuses} the certificate of {owner}{place}: {fault}")
+        }
+        TlsError::NeedsCertificate => {
+            format!("{by} {refuses} {owner}, which has no certificate for connecting to others")
+        }
+        error => format!("{owner} cannot dial {by}: {error}"),
+    };
+    let code = code_of(&error).unwrap_or_else(failed_handshake);
+    let mut finding = Finding::new(code, Subject::Node(owner.clone()), seen);
+    if let Some(file) = file {
+        finding = finding.evidence("certfile", file);
+    }
+    if let Some(file) = theirs.and_then(|theirs| theirs.cacertfile.as_ref()) {
+        finding = finding.evidence("cacertfile", format!("{file} on {by}"));
+    }
+    if let ProbeOutcome::Tls { description, .. } = &probe.outcome {
+        finding = finding.evidence("OTP", description);
+    }
+    finding = with_remedy(finding, &error, from.map(|from| from.release));
+    finding = finding.evidence(REFUSED_BY, by);
+    if probe.is_connected {
+        finding =
+            finding.means("the two are connected, but a new connection in this direction fails");
+        // They have connected before it expired, and never will again.
+        let is_expired = code_of(&TlsError::Refused(CertificateFault::Expired(None))) == Some(code);
+        let mut unreached = survey.nodes.iter().filter(|it| it.stopped().is_some());
+        if !is_expired && !unreached.any(|it| it.node == probe.to) {
+            finding = finding.hint();
+        }
+    }
+    Some(finding)
+}
+
+/// Adds a remedy for this very certificate. `release` is that of the node that has refused it.
+fn with_remedy(finding: Finding, error: &TlsError, release: Option<u32>) -> Finding {
+    let (TlsError::Certificate(fault) | TlsError::Refused(fault)) = error else {
+        return finding;
+    };
+    let (host, names) = match fault {
+        CertificateFault::OtherHost { wanted, names } => (wanted, &names[..]),
+        CertificateFault::NoHost { wanted } => (wanted, &[][..]),
+        CertificateFault::SelfSigned => {
+            return finding.remedy(
+                "create an authority, let it sign the certificate of each node, and name it as \
+                 cacertfile on all nodes",
             );
-            let is_later = is_by_name && checker.release < WITHOUT_COMMON_NAME;
-            match &mut refused {
-                // A node that refuses it now says more than one that will.
-                Some(known) if !known.is_later || is_later => known.by.push(node),
-                _ => {
-                    refused = Some(Refused {
-                        owner,
-                        own,
-                        error,
-                        by: vec![node],
-                        cacertfile: theirs.cacertfile.as_deref(),
-                        is_later,
-                    });
-                }
-            }
         }
-        refused
+        _ => return finding,
+    };
+    // Releases differ in which form of an address they accept.
+    let is_address = host.parse::<std::net::IpAddr>().is_ok();
+    let address = if is_address {
+        format!(",IP:{host}")
+    } else {
+        String::new()
+    };
+    let mut remedy = format!("issue a certificate with subjectAltName=DNS:{host}{address}");
+    let wildcard = host
+        .split_once('.')
+        .map(|(_, domain)| format!("*.{domain}"));
+    if wildcard.is_some_and(|wildcard| names.contains(&wildcard)) {
+        remedy.push_str(
+            " or let OTP accept wildcards, by this client option of all nodes: \
+             {customize_hostname_check, [{match_fun, \
+             public_key:pkix_verify_hostname_match_fun(https)}]}",
+        );
+    } else if release.is_some_and(|release| release >= 26) {
+        remedy.push_str(
+            " or accept any host of the authority, by this client option of all nodes: \
+             {server_name_indication, disable}",
+        );
     }
+    finding.remedy(remedy)
+}
 
-    /// Finds a certificate that others accept now, and will refuse soon.
-    fn expires_soon(&mut self, at: usize, uses: &[(&'a NodeName, &'a TlsUse)]) -> Option<Finding> {
-        let (owner, tls) = uses[at];
-        let others = uses.iter().filter(|(node, _)| *node != owner);
-        for (_, checker) in others {
-            for role in [Role::Server, Role::Client] {
-                let own = tls.of(role);
-                if !checker.towards(role).verifies
-                    || self
-                        .check((owner, own), role, checker, Duration::ZERO)
-                        .is_err()
-                {
-                    continue;
-                }
-                let soon = self.check((owner, own), role, checker, SOON);
-                if let Err(fault @ CertificateFault::Expired(Some(end))) = soon {
-                    let left = end.duration_since(checker.clock).unwrap_or_default();
-                    let days = left.as_secs() / (24 * 3600);
-                    let file = own.certfile.as_deref().unwrap_or("its certificate");
-                    let seen = format!("{file} expires in {days} days");
-                    let finding =
-                        Finding::new(Code::CertificateExpires, Subject::Node(owner.clone()), seen);
-                    return Some(finding.evidence("in 30 days", fault));
-                }
-            }
-        }
-        None
+/// Finds a certificate that others verify, and that expires soon.
+fn expires_soon(owner: &NodeName, own: &TlsUse, others: &[&TlsUse]) -> Option<Finding> {
+    let roles = [
+        (&own.server, others.iter().find(|it| it.client.verifies)),
+        (&own.client, others.iter().find(|it| it.server.verifies)),
+    ];
+    roles.into_iter().find_map(|(role, checker)| {
+        let (end, now) = (summary(role)?.not_after, checker?.clock);
+        let left = end.duration_since(now).ok().filter(|left| *left < SOON)?;
+        let file = role.certfile.as_deref().unwrap_or("its certificate");
+        let days = left.as_secs() / (24 * 3600);
+        let seen = format!("{file} or its authority expires in {days} days");
+        let finding = Finding::new(Code::CertificateExpires, Subject::Node(owner.clone()), seen);
+        Some(finding.evidence("in 30 days", CertificateFault::Expired(Some(end))))
+    })
+}
+
+/// Finds a certificate that is accepted by its common name, which OTP 29 ignores.
+fn without_alternative_names(
+    owner: &NodeName,
+    own: &TlsUse,
+    others: &[&TlsUse],
+) -> Option<Finding> {
+    let checks = |it: &&TlsUse| it.client.verifies && it.client.checks_host;
+    if summary(&own.server)?.alternative_names.is_some() || !others.iter().any(checks) {
+        return None;
     }
+    let wanted = owner.host().to_owned();
+    let error = TlsError::Certificate(CertificateFault::NoHost { wanted });
+    let file = own.server.certfile.as_deref().unwrap_or("its certificate");
+    let seen = format!("{file} names no host in subjectAltName");
+    let finding = Finding::new(code_of(&error)?, Subject::Node(owner.clone()), seen).means(
+        "OTP 25 and 27 accept its common name instead, and OTP 29 does not: the node cannot be \
+         dialled after an upgrade",
+    );
+    Some(with_remedy(finding, &error, None).hint())
 }
 
 /// Finds a clock because of which a node refuses good certificates, or accepts bad ones.
@@ -169,78 +236,6 @@ fn wrong_clock(node: &NodeName, tls: &TlsUse) -> Option<Finding> {
         .means("it checks certificates at a wrong time, unless our clock is the wrong one")
         .remedy("set the clocks, or let NTP set them (timedatectl)");
     Some(finding.hint())
-}
-
-/// Leaves out what follows from another one: a node with another authority refuses the certificates of all others, too.
-fn without_mirrored(all: Vec<Refused<'_>>) -> Vec<Refused<'_>> {
-    let is_authority = |refused: &Refused<'_>| {
-        matches!(
-            refused.error,
-            TlsError::Certificate(CertificateFault::UnknownAuthority)
-        )
-    };
-    let weight: BTreeMap<&NodeName, usize> = all
-        .iter()
-        .filter(|refused| is_authority(refused))
-        .map(|refused| (refused.owner, refused.by.len()))
-        .collect();
-    let is_mirrored = |refused: &Refused<'_>| {
-        let own = (refused.by.len(), refused.owner);
-        let explains = |by: &&NodeName| {
-            weight
-                .get(by)
-                .is_some_and(|count| *count > own.0 || (*count == own.0 && *by < own.1))
-        };
-        is_authority(refused) && refused.by.iter().all(explains)
-    };
-    let mirrored: Vec<bool> = all.iter().map(is_mirrored).collect();
-    let mut left: Vec<Refused<'_>> = Vec::new();
-    for (refused, is_mirrored) in all.into_iter().zip(mirrored) {
-        let is_known = |known: &Refused<'_>| {
-            (known.owner, &known.own.certfile) == (refused.owner, &refused.own.certfile)
-                && code_of(&known.error) == code_of(&refused.error)
-        };
-        if !is_mirrored && !left.iter().any(is_known) {
-            left.push(refused);
-        }
-    }
-    left
-}
-
-impl Refused<'_> {
-    fn finding(&self) -> Finding {
-        let owner = self.owner;
-        let (first, others) = (self.by[0], self.by.len() - 1);
-        let by = match others {
-            0 => format!("{first} refuses"),
-            _ => format!("{first} and {others} more refuse"),
-        };
-        let file = self.own.certfile.as_deref();
-        let place = file.map_or_else(String::new, |file| format!(", {file}"));
-        let seen = match &self.error {
-            TlsError::Certificate(fault) => {
-                format!("{by} the certificate of {owner}{place}: {fault}")
-            }
-            _ => format!("{by} {owner}, which has no certificate for connecting to others"),
-        };
-        // `code_of` knows all errors that come here.
-        let code = code_of(&self.error).unwrap_or(Code::CertificateExpires);
-        let mut finding = Finding::new(code, Subject::Node(owner.clone()), seen);
-        if let Some(file) = file {
-            finding = finding.evidence("certfile", file);
-        }
-        if let Some(file) = self.cacertfile {
-            finding = finding.evidence("cacertfile", format!("{file} on {first}"));
-        }
-        for node in &self.by {
-            finding = finding.evidence("refused by", node);
-        }
-        if self.is_later {
-            let means = "these nodes accept its common name instead, and OTP 29 does not: the node cannot be reached after an upgrade";
-            return finding.means(means).hint();
-        }
-        finding
-    }
 }
 
 /// Says which certificates were refused when we visited the nodes, unless the nodes themselves have said more.
@@ -281,17 +276,53 @@ fn of_visits(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
             Some(finding) => finding.evidence.push(("node".to_owned(), name.to_string())),
             None => {
                 let mut finding = Finding::new(code, subject, seen).evidence("node", name);
+                finding = with_remedy(finding, error, None);
                 if matches!(finding.subject, Subject::Host(_)) {
-                    finding = finding.remedy(
-                        "give this command a certificate that the cluster accepts: --tls-cert and --tls-key, or --tls-optfile \
-                         with the file that -ssl_dist_optfile names on a node",
-                    );
+                    finding = for_this_command(finding, error);
+                } else if is_accepted(survey, name) {
+                    finding = only_here(finding, error);
                 }
                 found.push(finding);
             }
         }
     }
     found
+}
+
+/// The nodes refuse the certificate of this command, which may well be their own.
+fn for_this_command(finding: Finding, error: &TlsError) -> Finding {
+    let give = "give this command a certificate that the cluster accepts: --tls-cert and \
+                --tls-key, or --tls-optfile with the file that -ssl_dist_optfile names on a node";
+    let remedy = match error {
+        TlsError::NeedsCertificate => format!("{give}. If it has that file: {}", finding.remedy),
+        _ => format!(
+            "if the nodes use this certificate, {}. Otherwise {give}",
+            finding.remedy
+        ),
+    };
+    finding.remedy(remedy)
+}
+
+/// Returns whether another node has completed a handshake of TLS with `node`.
+fn is_accepted(survey: &Survey, node: &NodeName) -> bool {
+    let mut probes = survey.probes.iter();
+    probes.any(|probe| probe.to == *node && probe.outcome == ProbeOutcome::Passed)
+}
+
+/// Only this command refuses a certificate.
+fn only_here(finding: Finding, error: &TlsError) -> Finding {
+    if matches!(
+        error,
+        TlsError::Certificate(CertificateFault::Unverifiable { .. })
+    ) {
+        return finding;
+    }
+    let remedy = format!(
+        "give this command the options of the nodes, or {}",
+        finding.remedy
+    );
+    let means = "other nodes accept it, so only this command could not examine the node";
+    finding.means(means).remedy(remedy).hint()
 }
 
 #[cfg(test)]

@@ -11,11 +11,26 @@ use crate::cluster::RefusalKind;
 use crate::code::Code;
 use crate::epmd::{AskError, LookupError};
 use crate::finding::{Finding, Subject};
-use crate::survey::{Examined, Facts, Matrix, Obstacle, Stage, Survey};
+use crate::survey::{Examined, Facts, Matrix, Obstacle, ProbeOutcome, Stage, Survey};
+
+/// The remedy if nodes that are not connected reach each other.
+const REACHABLE: &str = "the nodes resolve each other and reach each other's ports. Follow the \
+    findings before this one. If there are none, nothing tells them to connect: call \
+    Node.connect/1 on one of them, and check how they discover each other";
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let matrix = Matrix::of_those(&survey.nodes, Facts::is_beam);
     let mut found = of_matrix(&matrix);
+    let mut probes = survey
+        .probes
+        .iter()
+        .filter(|probe| !probe.is_connected)
+        .peekable();
+    if probes.peek().is_some() && probes.all(|probe| probe.outcome == ProbeOutcome::Passed) {
+        for finding in &mut found {
+            finding.remedy = REACHABLE.to_owned();
+        }
+    }
     found.extend(cut_off(survey, &matrix));
     found
 }

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
-use crate::finding::{Finding, Subject};
+use crate::finding::{Finding, Subject, ranked};
+use crate::survey::{Examined, Facts, Matrix};
 
 /// What is seen of a node that is down, or that the network separates from us.
 const UNREACHED: &[Code] = &[
@@ -34,6 +35,7 @@ const RUNS: &[Code] = &[
     Code::CertificateWithoutSan,
     Code::CertificateUsage,
     Code::CertificateMissing,
+    Code::CertificateUnverifiable,
     Code::TlsVersions,
     Code::TlsCiphers,
     Code::CookieMismatch,
@@ -67,6 +69,41 @@ pub(super) fn without_consequences(mut found: Vec<Finding>) -> Vec<Finding> {
     found = explained(found, Code::Partitioned, &of_partition);
     found = explained(found, Code::NoQuorum, UNREACHED);
     explained(found, Code::MemberDown, UNREACHED)
+}
+
+/// Adds the findings about DNS and Kubernetes to those about `nodes`. What the nodes show outranks
+/// what a source suggests.
+pub(crate) fn with_those_of_sources(
+    mut found: Vec<Finding>,
+    of_sources: Vec<Finding>,
+    nodes: &[Examined],
+) -> Vec<Finding> {
+    let matrix = Matrix::of_those(nodes, Facts::is_beam);
+    let is_apart = !matrix.missing().is_empty();
+    for mut finding in of_sources {
+        let is_harmless = match finding.code {
+            // The nodes have found each other all the same.
+            Code::DnsHostForm => matrix.nodes.len() > 1 && !is_apart,
+            // The service account was enough for us, and that of the nodes may be another one.
+            Code::KubernetesForbidden => !matrix.nodes.is_empty() && !is_apart,
+            _ => false,
+        };
+        if is_harmless {
+            finding = finding.hint();
+        }
+        // The doctor has dialled a name that the source suggests and no node has.
+        if let (Code::DnsHostForm | Code::DnsFamilies, Subject::Host(host)) =
+            (finding.code, &finding.subject)
+        {
+            let is_guess = |node: &NodeName| node.host() == host;
+            found.retain(|known| match &known.subject {
+                Subject::Node(node) => !(is_guess(node) && UNREACHED.contains(&known.code)),
+                _ => true,
+            });
+        }
+        found.push(finding);
+    }
+    ranked(found)
 }
 
 /// Puts findings about pairs of nodes together, if the same nodes are in most of them: two nodes that differ from three others make

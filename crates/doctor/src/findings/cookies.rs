@@ -62,11 +62,16 @@ fn between_nodes(all: &[Examined]) -> Vec<Finding> {
                     "{} has the cookie {theirs} for {}, which has {ours} for it",
                     one.node, other.node
                 );
-                found.push(
-                    Finding::new(Code::CookieMismatch, Subject::Nodes(nodes), seen)
+                let finding = Finding::new(Code::CookieMismatch, Subject::Nodes(nodes), seen)
+                    .remedy("see what calls Node.set_cookie/2 on them");
+                found.push(if one.lists(&other.node) {
+                    finding
+                        .means("these two are connected, but cannot connect again")
+                        .hint()
+                } else {
+                    finding
                         .means("these two cannot connect to each other, though others can to both")
-                        .remedy("see what calls Node.set_cookie/2 on them"),
-                );
+                });
             }
         }
     }

@@ -14,7 +14,14 @@ pub(crate) fn findings(answers: &DnsAnswers) -> Vec<Finding> {
     }
     let expected = basename(answers);
     let of_host = |host| of_host(host, expected, answers);
-    let found = answers.hosts.iter().filter_map(of_host);
+    // Most nodes listen on one family of addresses, although their hosts have both.
+    let has_node = |is_ipv6| {
+        let mut hosts = answers.hosts.iter();
+        hosts.any(|host| host.address.is_ipv6() == is_ipv6 && host.full_name.is_some())
+    };
+    let is_used =
+        |host: &&DnsHost| has_node(host.address.is_ipv6()) || !has_node(host.address.is_ipv4());
+    let found = answers.hosts.iter().filter(is_used).filter_map(of_host);
     let found = found.chain(families(answers));
     found
         .map(|finding| finding.evidence("DNS name", &answers.query))
@@ -26,7 +33,7 @@ fn of_host(host: &DnsHost, expected: Option<&str>, answers: &DnsAnswers) -> Opti
     if let Some(name) = expected
         && host.names.iter().any(|known| known == name)
     {
-        return other_host(host, name, answers);
+        return other_host(host, name, answers).or_else(|| ipv4_only(host, answers));
     }
     let members: Vec<&str> = host.members().map(String::as_str).collect();
     let (code, seen) = if let (Some(expected), [_, ..]) = (expected, &members[..]) {
@@ -87,11 +94,28 @@ fn other_host(host: &DnsHost, name: &str, answers: &DnsAnswers) -> Option<Findin
         "its node is called {full_name}, not {name}@{}",
         host.address
     );
-    Some(Finding::new(
-        Code::DnsHostForm,
-        Subject::address(host.address),
-        seen,
-    ))
+    let address = host.address;
+    let flags = if address.is_ipv6() {
+        " ERL_AFLAGS='-proto_dist inet6_tcp'"
+    } else {
+        ""
+    };
+    let finding = Finding::new(Code::DnsHostForm, Subject::address(address), seen);
+    Some(finding.remedy(format!(
+        "start it with that name, in rel/env.sh.eex: export RELEASE_DISTRIBUTION=name \
+         RELEASE_NODE={name}@{address}{flags}"
+    )))
+}
+
+/// Finds a node that refuses connections at its IPv6 address, while DNS has no other.
+fn ipv4_only(host: &DnsHost, answers: &DnsAnswers) -> Option<Finding> {
+    let is_closed = |host: &DnsHost| host.address.is_ipv6() && host.full_name.is_none();
+    if !host.is_closed || !answers.hosts.iter().all(is_closed) {
+        return None;
+    }
+    let seen = "DNS has only IPv6 addresses, and the node does not listen at this one";
+    let finding = Finding::new(Code::DnsFamilies, Subject::address(host.address), seen);
+    Some(finding.means("without -proto_dist inet6_tcp, a node uses IPv4 only"))
 }
 
 /// Compares the addresses in the names of the nodes.
@@ -129,6 +153,7 @@ mod tests {
             is_here: false,
             names: names.iter().map(|name| (*name).to_owned()).collect(),
             problem: None,
+            is_closed: false,
             full_name: Some(full_name.to_owned()).filter(|name| !name.is_empty()),
         }
     }
@@ -168,6 +193,9 @@ mod tests {
         // Each of these hosts has two addresses.
         let mut dual = healthy();
         dual.push(host("fd00::7", &["app"], "app@10.0.0.7"));
+        assert_eq!(shown(&answers(&dual, None)), [""; 0]);
+        // No EPMD listens at the second address.
+        dual[3] = host("fd00::7", &[], "");
         assert_eq!(shown(&answers(&dual, None)), [""; 0]);
     }
 

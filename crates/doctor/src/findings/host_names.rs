@@ -7,7 +7,7 @@ use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
 use crate::survey::host;
-use crate::survey::{Examined, Obstacle};
+use crate::survey::{Examined, Obstacle, Probe};
 
 /// Finds nodes that resolve the host of another one to an address that cannot be right.
 pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
@@ -54,6 +54,43 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
 pub(super) fn unresolved(node: &NodeName, seen: String) -> Finding {
     let host = Subject::Host(node.host().to_owned());
     Finding::new(Code::HostUnresolved, host, seen)
+}
+
+/// The node `from` has no address for the host of `to`, or none of the family that it uses.
+pub(super) fn unresolved_by(from: &NodeName, to: &NodeName, has_other_family: bool) -> Finding {
+    let host = to.host();
+    let seen = format!("{from} cannot resolve {host}, the host of {to}");
+    let finding = Finding::new(Code::HostUnresolved, Subject::Node(from.clone()), seen);
+    if has_other_family {
+        return finding
+            .means("a node uses either IPv4 or IPv6, and the host has only the other kind")
+            .remedy("start all nodes with the same -proto_dist: inet6_tcp or inet6_tls for IPv6");
+    }
+    finding.remedy(format!(
+        "add {host} to the DNS, or to /etc/hosts on the host of {from}. If it is there, correct \
+         the file that ERL_INETRC names for {from}"
+    ))
+}
+
+/// Only this host cannot resolve the host of a node.
+pub(super) fn resolved_by_peers(node: &NodeName) -> Finding {
+    let seen = format!("the host of {node} is not resolved here");
+    let means = "the doctor has examined it at the address that its peers use. A node on this \
+                 host could not dial it";
+    unresolved(node, seen)
+        .means(means)
+        .evidence("node", node)
+        .hint()
+}
+
+/// Returns whether `finding` says that the node of `probe` has a wrong address for its target.
+pub(super) fn misleads(finding: &Finding, probe: &Probe) -> bool {
+    finding.code == Code::HostResolvesElsewhere
+        && finding.subject == Subject::Node(probe.from.clone())
+        && finding
+            .evidence
+            .iter()
+            .any(|(_, value)| value == probe.to.host())
 }
 
 /// Finds a node like `a@192`: it was started with a short name on a host that is called `192.168.0.1`. Resolvers take a number

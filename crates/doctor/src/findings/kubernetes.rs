@@ -20,7 +20,12 @@ pub(crate) fn findings(answers: &KubernetesAnswers) -> Vec<Finding> {
     if objects.is_empty() {
         return vec![no_match(answers)];
     }
-    let mut found = Vec::new();
+    let for_libcluster = |error| {
+        let means = "beamlink lists endpointslices instead. libcluster does not, and finds no node \
+                     under this service account";
+        unanswered(answers, error).means(means)
+    };
+    let mut found = Vec::from_iter(answers.refusal_of_endpoints.as_ref().map(for_libcluster));
     // In the mode `pods` these objects are not services, and pods that are not ready count.
     let services = match answers.hosts.mode {
         KubernetesMode::Pods => BTreeMap::new(),
@@ -46,7 +51,12 @@ fn unanswered(answers: &KubernetesAnswers, error: &ApiError) -> Finding {
             user,
         } => {
             let (role, binding) = role(*resource, namespace, user.as_deref());
-            Finding::new(Code::KubernetesForbidden, server, error.to_string())
+            let (user, resource) = (
+                user.as_deref().unwrap_or("the service account"),
+                resource.name(),
+            );
+            let seen = format!("{user} may not list {resource} in the namespace {namespace}");
+            Finding::new(Code::KubernetesForbidden, server, seen)
                 .evidence("role", role)
                 .evidence("binding", binding)
         }
@@ -61,18 +71,24 @@ fn role(resource: Resource, namespace: &str, user: Option<&str>) -> (String, Str
     let (home, account) = user
         .and_then(|user| user.split_once(':'))
         .unwrap_or((namespace, "default"));
-    let name = format!("{account}-discovery");
-    let head = |kind: &str| {
-        format!(
-            "apiVersion: {GROUP}/v1, kind: {kind}, metadata: {{name: {name}, namespace: {namespace}}}"
-        )
+    // libcluster lists endpoints, and beamlink prefers their slices.
+    let (name, resources) = match resource {
+        Resource::Pods => (format!("{account}-pods"), &[Resource::Pods][..]),
+        _ => (
+            format!("{account}-discovery"),
+            &[Resource::EndpointSlices, Resource::Endpoints][..],
+        ),
     };
-    let rule = format!(
-        "{{apiGroups: [\"{}\"], resources: [{}], verbs: [list]}}",
-        resource.group(),
-        resource.name()
-    );
-    let role = format!("{{{}, rules: [{rule}]}}", head("Role"));
+    let head = |kind: &str| {
+        let metadata = format!("{{name: {name}, namespace: {namespace}}}");
+        format!("apiVersion: {GROUP}/v1, kind: {kind}, metadata: {metadata}")
+    };
+    let rule = |resource: &Resource| {
+        let (group, name) = (resource.group(), resource.name());
+        format!("{{apiGroups: [\"{group}\"], resources: [{name}], verbs: [list]}}")
+    };
+    let rules: Vec<String> = resources.iter().map(rule).collect();
+    let role = format!("{{{}, rules: [{}]}}", head("Role"), rules.join(", "));
     let binding = format!(
         "{{{}, roleRef: {{apiGroup: {GROUP}, kind: Role, name: {name}}}, \
          subjects: [{{kind: ServiceAccount, name: {account}, namespace: {home}}}]}}",
@@ -173,7 +189,8 @@ fn other_name(
     let names = match names {
         Ok(names) => names,
         Err(error) => {
-            let remedy = "look at the log of the pod, and let TCP 4369 pass between the pods (network policies)";
+            let remedy = "look at the log of the pod, and let that port pass between the pods \
+                          (network policies)";
             return Some(finding(error.clone()).remedy(remedy));
         }
     };
@@ -247,6 +264,7 @@ mod tests {
             names: endpoints.iter().map(names).collect(),
             objects: Ok(vec![service(endpoints.to_vec())]),
             others: Vec::new(),
+            refusal_of_endpoints: None,
         }
     }
 
@@ -294,6 +312,7 @@ mod tests {
         let rule = &role["rules"][0];
         assert_eq!(rule["apiGroups"][0].as_str(), Some("discovery.k8s.io"));
         assert_eq!(rule["resources"][0].as_str(), Some("endpointslices"));
+        assert_eq!(role["rules"][1]["resources"][0].as_str(), Some("endpoints"));
         assert_eq!(rule["verbs"][0].as_str(), Some("list"));
         assert_eq!(role["metadata"]["namespace"].as_str(), Some("shop"));
         assert_eq!(binding["roleRef"]["name"], role["metadata"]["name"]);

@@ -2,6 +2,8 @@
 //! folder: search for its name in `code.rs`.
 
 #[cfg(feature = "tls")]
+mod alerts;
+#[cfg(feature = "tls")]
 mod certificates;
 mod cluster_monitor;
 mod connections;
@@ -26,6 +28,7 @@ mod majority;
 mod mnesia;
 mod names;
 mod other_cluster;
+mod probes;
 mod quorum;
 mod reach;
 mod reckon;
@@ -41,6 +44,7 @@ use super::code::Section;
 use super::finding::{Finding, ranked};
 use super::survey::Survey;
 
+pub(super) use consequences::with_those_of_sources;
 pub(super) use datagrams::findings as of_datagrams;
 #[cfg(feature = "dns")]
 pub(super) use dns::findings as of_dns;
@@ -67,6 +71,9 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
     let mut found = all(survey);
     found.retain(|finding| is_wanted(finding.code.section()));
     let mut found = consequences::without_consequences(found);
+    // A partition must not explain these: they are its cause.
+    let of_probes = probes::findings(survey, &found).into_iter();
+    found.extend(of_probes.filter(|finding| is_wanted(finding.code.section())));
     restarts::add_precautions(&mut found, &survey.nodes);
     ranked(found)
 }
@@ -89,6 +96,12 @@ fn all(survey: &Survey) -> Vec<Finding> {
         found.extend(tls_options::findings(survey));
     }
     found.extend(host_names::findings(nodes));
+    found.extend(
+        survey
+            .resolved_by_peers
+            .iter()
+            .map(host_names::resolved_by_peers),
+    );
     found.extend(names::findings(survey));
     found.extend(cookies::findings(nodes));
     found.extend(gossip_settings::findings(survey));

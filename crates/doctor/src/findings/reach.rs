@@ -58,6 +58,14 @@ fn of_visit(node: &Examined, all: &[Examined], home: &[IpAddr]) -> Option<Findin
             let seen = format!("no connection to {at}{source}: {kind}");
             Finding::new(of_tcp(*kind, given), subject, seen)
         }
+        Obstacle::Handshake(HandshakeError::WrongName { got, .. })
+            if got.split('@').next() == Some(name.name()) =>
+        {
+            let seen = format!("the node at {at} is called {got}");
+            Finding::new(Code::NodeUnknown, subject, seen)
+                .means("a node answers only to its own name, with the host written as it is there")
+                .remedy(format!("use the name {got}, or start that node as {name}"))
+        }
         Obstacle::Handshake(error) => match of_handshake(error) {
             Some(code) => {
                 let seen = format!("the handshake at {at} failed: {error}");
@@ -71,6 +79,58 @@ fn of_visit(node: &Examined, all: &[Examined], home: &[IpAddr]) -> Option<Findin
         }
     };
     Some(with_stages(finding, node))
+}
+
+/// Whose port another node has tried.
+#[derive(Clone, Copy)]
+pub(super) enum Port {
+    Epmd,
+    Node,
+}
+
+/// Another node has failed to connect to `port`. `reason` is that of `gen_tcp:connect/4`.
+pub(super) fn from_other_node(
+    subject: Subject,
+    seen: String,
+    port: u16,
+    whose: Port,
+    reason: &str,
+) -> Finding {
+    let code = match (whose, reason == "econnrefused") {
+        (Port::Epmd, true) => Code::EpmdDown,
+        (Port::Epmd, false) => Code::EpmdSilent,
+        (Port::Node, true) => Code::PortClosed,
+        (Port::Node, false) => Code::PortFiltered,
+    };
+    let ports = match whose {
+        Port::Epmd => format!("TCP {port} and the ports of the nodes"),
+        Port::Node => format!("TCP {port}"),
+    };
+    let mut remedy = format!("look for a firewall between the two hosts, and let {ports} pass");
+    match code {
+        Code::EpmdDown => {
+            remedy = format!(
+                "give all nodes the same ERL_EPMD_PORT or -erl_epmd_port. If EPMD listens on \
+                 loopback only, {LISTEN_EVERYWHERE}. Otherwise {remedy}"
+            )
+        }
+        Code::PortClosed => {
+            remedy = format!(
+                "give all nodes the same -proto_dist and -erl_epmd_port, and let them listen on \
+                 all interfaces (inet_dist_use_interface). Otherwise {remedy}"
+            )
+        }
+        _ => {}
+    }
+    let finding = Finding::new(code, subject, seen).remedy(remedy);
+    finding.means("the node runs and this command reaches it, but the other node cannot dial it")
+}
+
+/// The EPMD that another node has asked does not know a node that runs.
+pub(super) fn unregistered(subject: Subject, seen: String) -> Finding {
+    Finding::new(Code::NodeUnknown, subject, seen)
+        .means("the node runs, but it uses another EPMD or none")
+        .remedy("give all nodes the same ERL_EPMD_PORT, or the same -erl_epmd_port")
 }
 
 /// Returns the port at which the nodes dial each other, if they use no EPMD.
@@ -191,6 +251,11 @@ fn of_tcp(kind: ErrorKind, given_port: bool) -> Code {
     }
 }
 
+/// Returns the code for a handshake whose error does not say what is wrong.
+pub(super) fn failed_handshake() -> Code {
+    Code::HandshakeFailed
+}
+
 /// Returns `None` if the cookies differ.
 fn of_handshake(error: &HandshakeError) -> Option<Code> {
     Some(match error {
@@ -202,8 +267,8 @@ fn of_handshake(error: &HandshakeError) -> Option<Code> {
         HandshakeError::Silent { .. } | HandshakeError::NoTls(TlsError::Silent(_)) => {
             Code::NodeFrozen
         }
-        HandshakeError::NoTls(error) => tls::code_of(error).unwrap_or(Code::HandshakeFailed),
-        _ => Code::HandshakeFailed,
+        HandshakeError::NoTls(error) => tls::code_of(error).unwrap_or_else(failed_handshake),
+        _ => failed_handshake(),
     })
 }
 

@@ -17,7 +17,10 @@ pub(super) fn code_of(error: &TlsError) -> Option<Code> {
         TlsError::Certificate(fault) | TlsError::Refused(fault) => match fault {
             CertificateFault::Expired(_) => Code::CertificateExpired,
             CertificateFault::NotYetValid(_) => Code::CertificateTooNew,
-            CertificateFault::UnknownAuthority => Code::CertificateAuthority,
+            CertificateFault::Unverifiable { .. } => Code::CertificateUnverifiable,
+            CertificateFault::UnknownAuthority | CertificateFault::SelfSigned => {
+                Code::CertificateAuthority
+            }
             CertificateFault::OtherHost { .. } => Code::CertificateHost,
             CertificateFault::NoHost { .. } => Code::CertificateWithoutSan,
             CertificateFault::Usage(_) => Code::CertificateUsage,
@@ -45,6 +48,8 @@ pub(super) fn is_found_elsewhere(error: &HandshakeError) -> bool {
 /// What the texts of the errors above contain. A running node remembers only the text.
 const TEXTS: &[(&str, Code)] = &[
     ("it speaks TLS", Code::TlsOnly),
+    ("cannot be verified", Code::CertificateUnverifiable),
+    ("self-signed", Code::CertificateAuthority),
     ("does not speak TLS", Code::PlainOnly),
     ("requires a certificate", Code::CertificateMissing),
     ("has no certificate", Code::CertificateMissing),
@@ -229,6 +234,11 @@ mod tests {
             },
             CertificateFault::NoHost { wanted: wanted() },
             CertificateFault::Usage("clientAuth"),
+            CertificateFault::SelfSigned,
+            CertificateFault::Unverifiable {
+                reason: "it is self-signed".to_owned(),
+                fingerprint: String::new(),
+            },
             CertificateFault::Other("odd".to_owned()),
         ];
         let refused = faults.iter().cloned().map(TlsError::Refused);

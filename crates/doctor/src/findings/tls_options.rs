@@ -1,21 +1,17 @@
 //! Options for TLS that differ between nodes, or that break the connections of guests.
 
-use std::collections::BTreeMap;
-
 use super::majority::{differing, subject};
-use super::tls::code_of;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::Finding;
 use crate::survey::{Survey, TlsRole, TlsUse};
-use crate::tls::TlsError;
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let uses = survey.services.iter();
     let uses: Vec<(&NodeName, &TlsUse)> = uses
         .filter_map(|(node, services)| Some((node, services.tls.as_ref()?)))
         .collect();
-    let mut found: Vec<Finding> = no_common_version(&uses).into_iter().collect();
+    let mut found = Vec::new();
     let verify = |role: &TlsRole| {
         if role.verifies {
             "verify_peer"
@@ -38,33 +34,6 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     ));
     found.extend(old_version(&uses));
     found
-}
-
-/// Finds the nodes that cannot connect to most others, because they allow other versions.
-fn no_common_version(uses: &[(&NodeName, &TlsUse)]) -> Option<Finding> {
-    let mut counts: BTreeMap<&NodeName, usize> = BTreeMap::new();
-    for (dialler, client) in uses {
-        for (dialled, server) in uses.iter().filter(|(node, _)| node != dialler) {
-            let allowed = &server.server.versions;
-            let mut versions = client.client.versions.iter();
-            if !versions.any(|version| allowed.contains(version)) {
-                *counts.entry(dialler).or_default() += 1;
-                *counts.entry(dialled).or_default() += 1;
-            }
-        }
-    }
-    let most = counts.values().max().copied()?;
-    let odd = counts.into_iter().filter(|(_, count)| *count == most);
-    let odd: Vec<NodeName> = odd.map(|(node, _)| node.clone()).collect();
-    let seen = match odd.as_slice() {
-        [_] => "it allows no version of TLS that others allow",
-        _ => "these nodes allow no version of TLS that others allow",
-    };
-    let mut finding = Finding::new(code_of(&TlsError::Version)?, subject(odd), seen);
-    for (node, tls) in uses {
-        finding = finding.evidence(node.as_str(), tls.server.versions.join(" "));
-    }
-    Some(finding)
 }
 
 /// Finds nodes without TLS 1.3. It is one finding for all of them.
@@ -118,18 +87,13 @@ mod tests {
 
     #[test]
     fn options_that_differ_or_are_old() {
-        let (both, old, new) = ("tlsv1.3 tlsv1.2", "tlsv1.2", "tlsv1.3");
+        let (both, old) = ("tlsv1.3 tlsv1.2", "tlsv1.2");
         assert_eq!(found(&[(true, both), (true, both)]), [""; 0]);
         let one_of_three = [(true, both), (true, both), (false, both)];
         assert_eq!(found(&one_of_three), ["tls-options-differ n2@h"]);
         assert_eq!(
             found(&[(true, both), (true, old)]),
             ["old-tls-version n1@h"]
-        );
-        let apart = [(true, new), (true, old), (true, new)];
-        assert_eq!(
-            found(&apart),
-            ["no-common-tls-version n1@h", "old-tls-version n1@h"]
         );
     }
 }

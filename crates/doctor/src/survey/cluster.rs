@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::node::Examined;
+use super::probe::Probe;
 use super::services::Services;
 use super::traffic::NodeTraffic;
 use crate::NodeName;
@@ -26,6 +27,10 @@ pub struct Survey {
     pub refused: Vec<Refused>,
     /// Nodes of other clusters on the same network.
     pub(crate) other_clusters: Vec<Examined>,
+    /// The attempts of nodes to reach each other.
+    pub(crate) probes: Vec<Probe>,
+    /// Nodes whose host has no address here, and that were visited at the one that peers use.
+    pub(crate) resolved_by_peers: Vec<NodeName>,
     /// The gossip settings of this host, if we listened for heartbeats.
     pub(crate) settings: Option<Gossip>,
     /// The name of the host from which we look.

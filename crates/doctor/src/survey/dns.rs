@@ -3,25 +3,19 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream;
 use serde::Serialize;
-use tokio::time::timeout;
 
-use super::reach::{Obstacle, Stage, Way};
-use crate::dist::HandshakeError;
-use crate::tls::Tls;
-use crate::{Cookie, NodeName};
-use beamlink_node::discovery::{Dns, is_here, is_tool, nodes_at};
+use crate::NodeName;
+use crate::runtime::DialError;
+use beamlink_node::discovery::{Access, Dns, is_here, is_tool};
 
 /// The most addresses that are looked at.
 const MOST: usize = 64;
 /// How many of them at the same time.
 const AT_ONCE: usize = 16;
-/// The time limit for one node to say its name.
-const NODE_LIMIT: Duration = Duration::from_secs(5);
 
 /// What a DNS name leads to.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -52,17 +46,13 @@ pub(crate) struct DnsHost {
     pub(crate) problem: Option<String>,
     /// What one of its nodes calls itself, if it was reached.
     pub(crate) full_name: Option<String>,
+    /// Whether the port that EPMD returns for that node refuses connections at this address.
+    pub(crate) is_closed: bool,
 }
 
 impl DnsAnswers {
-    /// Resolves the name, asks the EPMD of each address for its nodes, and visits one of them to learn its full name. A visit is
-    /// a short hidden connection, which ends before the cookie if the name differs.
-    pub(crate) async fn ask(
-        dns: &Dns,
-        cookie: &Cookie,
-        epmd_port: u16,
-        tls: Option<&Tls>,
-    ) -> DnsAnswers {
+    /// Resolves the name, asks each address for its nodes, and one of these for its full name.
+    pub(crate) async fn ask(dns: &Dns, access: &Access) -> DnsAnswers {
         let mut answers = DnsAnswers {
             query: dns.query().to_owned(),
             basename: dns.expected_basename().map(str::to_owned),
@@ -88,7 +78,7 @@ impl DnsAnswers {
         let basename = answers.basename.as_deref();
         let hosts = stream::iter(found.into_iter().take(MOST));
         let hosts = hosts
-            .map(|address| DnsHost::ask(address, basename, cookie, epmd_port, tls))
+            .map(|address| DnsHost::ask(address, basename, access))
             .buffered(AT_ONCE);
         answers.hosts = hosts.collect().await;
         answers
@@ -101,59 +91,30 @@ impl DnsHost {
         self.names.iter().filter(|name| !is_tool(name))
     }
 
-    async fn ask(
-        address: IpAddr,
-        basename: Option<&str>,
-        cookie: &Cookie,
-        epmd_port: u16,
-        tls: Option<&Tls>,
-    ) -> DnsHost {
+    async fn ask(address: IpAddr, basename: Option<&str>, access: &Access) -> DnsHost {
         let mut host = DnsHost {
             address,
             is_here: is_here(address),
             names: Vec::new(),
             problem: None,
             full_name: None,
+            is_closed: false,
         };
-        match nodes_at(&address.to_string(), epmd_port).await {
-            Ok(nodes) => host.names = nodes.names,
-            Err(error) => host.problem = Some(error.to_string()),
+        match access.names_at(&address.to_string()).await {
+            Ok((_, names)) => host.names = names,
+            Err(error) => host.problem = Some(error),
         }
         let expected = host.names.iter().find(|name| basename == Some(name));
         let name = expected.or_else(|| host.members().next());
         let node = name.and_then(|name| NodeName::new(&format!("{name}@{address}")).ok());
         if let Some(node) = node {
-            let name = full_name(&node, cookie, epmd_port, tls);
-            host.full_name = timeout(NODE_LIMIT, name).await.ok().flatten();
+            match access.ask_name(&node).await {
+                Ok((name, _)) => host.full_name = Some(name.to_string()),
+                Err(DialError::Connect { silent, .. }) => host.is_closed = !silent,
+                Err(_) => {}
+            }
         }
         host
-    }
-}
-
-/// Returns the name that a node gives, which is another one if only its host part differs.
-async fn full_name(
-    node: &NodeName,
-    cookie: &Cookie,
-    epmd_port: u16,
-    tls: Option<&Tls>,
-) -> Option<String> {
-    let way = Way {
-        node,
-        port: None,
-        epmd_port,
-        cookie,
-        tls,
-    };
-    let (reach, _) = way.walk().await;
-    match reach.stopped {
-        None => Some(node.to_string()),
-        Some((Stage::Handshake, Obstacle::Handshake(error))) => match error {
-            HandshakeError::WrongName { got, .. } => Some(got),
-            // It has given its name before that.
-            HandshakeError::CookieDiffers | HandshakeError::CookieRefused => Some(node.to_string()),
-            _ => None,
-        },
-        Some((stage, _)) => (stage > Stage::Handshake).then(|| node.to_string()),
     }
 }
 

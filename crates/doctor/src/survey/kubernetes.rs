@@ -1,11 +1,12 @@
 //! I/O: asks Kubernetes for the nodes, as the strategy does, and the EPMD of each pod for its names.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use futures_util::stream::{self, StreamExt};
 
 use beamlink_node::discovery::kubernetes_api::{ApiError, Endpoint, Hosts, Object, usable};
-use beamlink_node::discovery::{Kubernetes, nodes_at};
+use beamlink_node::discovery::{Access, Kubernetes};
 
 /// The most pods whose EPMDs are asked.
 const MOST: usize = 64;
@@ -23,6 +24,8 @@ pub(crate) struct KubernetesAnswers {
     pub(crate) server: String,
     /// What the selector matches.
     pub(crate) objects: Result<Vec<Object>, ApiError>,
+    /// Set if the role allows EndpointSlices, and not the Endpoints that libcluster lists.
+    pub(crate) refusal_of_endpoints: Option<ApiError>,
     /// All objects of the same kind, if the selector matches none. Empty if that is not known.
     pub(crate) others: Vec<Object>,
     /// The addresses at which nodes are looked for, with the names that the EPMD there knows.
@@ -30,22 +33,30 @@ pub(crate) struct KubernetesAnswers {
 }
 
 impl KubernetesAnswers {
-    /// Asks with the settings of a strategy. It takes at most 38 s, and less than a second if everybody answers.
-    pub(crate) async fn ask(settings: &Kubernetes, epmd_port: u16) -> KubernetesAnswers {
+    /// Asks with the settings of a strategy. It takes less than a second if everybody answers.
+    pub(crate) async fn ask(settings: &Kubernetes, access: &Access) -> KubernetesAnswers {
         let (mut source, hosts) = (settings.source(), settings.hosts());
         let objects = source.objects().await;
         let others = match &objects {
             Ok(objects) if objects.is_empty() => source.all().await.unwrap_or_default(),
             _ => Vec::new(),
         };
-        let found = objects.clone().unwrap_or_default();
-        let endpoints = usable(found, hosts.mode, false);
-        let ask = |endpoint: Endpoint| async move {
-            let nodes = nodes_at(&endpoint.address.to_string(), epmd_port).await;
-            let names = nodes.map(|nodes| nodes.names);
-            (endpoint, names.map_err(|error| error.to_string()))
+        let refusal_of_endpoints = match &objects {
+            Ok(_) => source.refusal_of_endpoints().await,
+            Err(_) => None,
         };
-        let names = stream::iter(endpoints.into_iter().take(MOST).map(ask));
+        let endpoints = usable(objects.clone().unwrap_or_default(), hosts.mode);
+        let ask = |endpoint: Endpoint| async move {
+            let nodes = access.names_at(&endpoint.address.to_string()).await;
+            (endpoint, nodes.map(|(_, names)| names))
+        };
+        let asked = stream::iter(endpoints.into_iter().take(MOST).map(ask));
+        let mut asked: Vec<_> = asked.buffered(AT_ONCE).collect().await;
+        // A pod with an address of each family is listed once, under one that answers.
+        asked.sort_by_key(|(_, names)| names.is_err());
+        let mut pods = BTreeSet::new();
+        asked.retain(|(endpoint, _)| endpoint.pod.clone().is_none_or(|pod| pods.insert(pod)));
+        asked.sort_by_key(|(endpoint, _)| endpoint.address);
         KubernetesAnswers {
             selector: settings.selector().to_owned(),
             basename: settings.wanted_basename().map(str::to_owned),
@@ -53,7 +64,8 @@ impl KubernetesAnswers {
             server: source.server(),
             objects,
             others,
-            names: names.buffered(AT_ONCE).collect().await,
+            refusal_of_endpoints,
+            names: asked,
         }
     }
 }
@@ -114,7 +126,12 @@ mod tests {
             .service_account(account)
             .server("127.0.0.1", port);
         let runtime = tokio::runtime::Runtime::new().unwrap();
-        let answers = runtime.block_on(KubernetesAnswers::ask(&settings, epmd_port));
+        let access = Access {
+            epmd_port,
+            peer_port: None,
+            tls: None,
+        };
+        let answers = runtime.block_on(KubernetesAnswers::ask(&settings, &access));
         let found = of_kubernetes(&answers);
         found.iter().map(|finding| finding.code.name()).collect()
     }
@@ -142,6 +159,12 @@ mod tests {
             server.change(|cluster| cluster.pods = pods.collect());
         };
         pods(&[("127.0.0.2", true)]);
+        assert_eq!(
+            found(SERVICE_LABEL),
+            ["kubernetes-forbidden"],
+            "for libcluster"
+        );
+        server.account("doctor", "token", &["endpointslices", "endpoints"]);
         assert_eq!(found(SERVICE_LABEL), [""; 0]);
         pods(&[
             ("127.0.0.2", true),

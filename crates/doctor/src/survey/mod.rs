@@ -21,8 +21,10 @@ mod kubernetes;
 mod libraries;
 mod matrix;
 mod mnesia;
+mod names;
 mod node;
 mod peer;
+mod probe;
 mod questions;
 mod reach;
 mod reckon;
@@ -51,6 +53,7 @@ pub use stores::{Store, Stores};
 
 #[cfg(feature = "kubernetes")]
 pub(super) use kubernetes::KubernetesAnswers;
+pub(super) use probe::{Probe, ProbeOutcome};
 pub(super) use reckon::{ReckonAnswers, ReckonNode, Says};
 pub(super) use swarm::Swarm;
 #[cfg(feature = "tls")]

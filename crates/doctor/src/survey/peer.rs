@@ -40,6 +40,11 @@ impl<'a> Peer<'a> {
         }
     }
 
+    /// Returns the same node with another time limit.
+    pub(super) fn with_limit(self, limit: Duration) -> Peer<'a> {
+        Peer { limit, ..self }
+    }
+
     /// Returns its name.
     pub(super) fn node(self) -> &'a NodeName {
         self.node

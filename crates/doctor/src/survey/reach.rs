@@ -100,6 +100,8 @@ pub struct Reach {
 #[derive(Debug, Clone)]
 pub(crate) struct Way<'a> {
     pub(crate) node: &'a NodeName,
+    /// The address of its host, if that shall not be resolved here.
+    pub(crate) address: Option<IpAddr>,
     pub(crate) port: Option<u16>,
     pub(crate) epmd_port: u16,
     pub(crate) cookie: &'a Cookie,
@@ -117,7 +119,10 @@ impl Way<'_> {
 
     async fn steps(&self, steps: &mut Steps) -> Option<Visitor> {
         let asked = self.port.unwrap_or(self.epmd_port);
-        let resolved = resolve(self.node, asked, STAGE_LIMIT).await;
+        let resolved = match self.address {
+            Some(address) => Ok(vec![SocketAddr::new(address, asked)]),
+            None => resolve(self.node, asked, STAGE_LIMIT).await,
+        };
         let resolved = resolved.map_err(|error| match error {
             DialError::Unresolvable { error, .. } => Obstacle::Unresolved(error),
             other => Obstacle::Unresolved(other.to_string()),
@@ -128,7 +133,13 @@ impl Way<'_> {
             Some(_) => addresses,
             None => {
                 let found = self.ask_epmd(&addresses).await;
-                vec![steps.take(Stage::Epmd, found)?]
+                let found = steps.take(Stage::Epmd, found)?;
+                // EPMD does not say on which family of addresses the node listens.
+                let others = addresses
+                    .iter()
+                    .filter(|it| it.is_ipv6() != found.is_ipv6());
+                let others = others.map(|it| SocketAddr::new(it.ip(), found.port()));
+                std::iter::once(found).chain(others).collect()
             }
         };
         steps.reach.port = addresses.first().map(SocketAddr::port);

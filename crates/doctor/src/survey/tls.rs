@@ -7,8 +7,6 @@ use super::peer::Peer;
 use super::terms::{field, text};
 use crate::NodeName;
 use crate::term::Term;
-#[cfg(feature = "tls")]
-use crate::tls::Role;
 
 const OPTIONS: &str = include_str!("tls/options.erl");
 /// The time limit for a node that is asked by another one, in milliseconds.
@@ -56,9 +54,12 @@ impl TlsUse {
     /// Asks a node that uses TLS.
     pub(super) async fn ask(peer: Peer<'_>, facts: &Facts) -> Option<TlsUse> {
         let proto_dist = facts.proto_dist.as_deref()?;
-        if !facts.is_beam() || !proto_dist.contains("tls") {
+        if !facts.is_beam() || proto_dist.ends_with("_tcp") {
             return None;
         }
+        // `-proto_dist` may name a wrapper, such as `ekka`.
+        let supervisor = peer.get("erlang", "whereis", vec![Term::atom("ssl_dist_sup")]);
+        supervisor.await?.as_pid()?;
         let arguments = peer.parse(OPTIONS).await?;
         let answer = peer.get("erl_eval", "exprs", arguments).await?;
         TlsUse::read(&answer, release(facts.otp.as_deref()), SystemTime::now())
@@ -108,25 +109,6 @@ impl TlsUse {
     }
 }
 
-#[cfg(feature = "tls")]
-impl TlsUse {
-    /// Returns its options for this role.
-    pub(crate) fn of(&self, role: Role) -> &TlsRole {
-        match role {
-            Role::Server => &self.server,
-            Role::Client => &self.client,
-        }
-    }
-
-    /// Returns the options with which it checks nodes that have this role.
-    pub(crate) fn towards(&self, role: Role) -> &TlsRole {
-        match role {
-            Role::Server => &self.client,
-            Role::Client => &self.server,
-        }
-    }
-}
-
 impl TlsRole {
     fn read(options: &Term, files: &Term, release: u32, is_client: bool) -> TlsRole {
         let option = |key| field(options, key);
@@ -168,7 +150,9 @@ impl TlsRole {
                 None => is_client && release >= 26,
             },
             requires: word("fail_if_no_peer_cert").as_deref() != Some("false"),
-            checks_host: is_client && word("server_name_indication").as_deref() != Some("disable"),
+            // OTP 25 ignores the option.
+            checks_host: is_client
+                && (release < 26 || word("server_name_indication").as_deref() != Some("disable")),
             versions,
         }
     }
@@ -201,7 +185,8 @@ mod tests {
         assert!(server.verifies && server.requires && !server.is_without);
         assert_eq!(server.versions, ["tlsv1.3"]);
         let client = &found.client;
-        assert!(client.is_without && !client.verifies && !client.checks_host);
+        assert!(client.is_without && !client.verifies);
+        assert!(client.checks_host, "OTP 25 ignores `disable`");
         assert_eq!(client.versions, ["tlsv1.2"]);
     }
 }

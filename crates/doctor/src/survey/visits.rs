@@ -1,19 +1,20 @@
 //! I/O: visits all nodes of a cluster, each in a task of its own, while it listens for heartbeats.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 use super::belonging::separate;
 use super::cluster::Survey;
 use super::facts::Facts;
 use super::gossip::Strategy;
+use super::names::names_at;
 use super::node::Examined;
 use super::peer::Peer;
+use super::probe::{self, Probe};
 use super::questions::{all_facts, views_of_others};
 use super::reach::{Obstacle, Stage, Way};
 use super::services::Services;
@@ -21,15 +22,12 @@ use super::stores::{Stores, stores};
 use super::tls::TlsUse;
 use super::traffic::{NodeTraffic, Traffic};
 use crate::dist::HandshakeError;
-use crate::epmd;
 use crate::gossip::Gossip;
 use crate::heartbeats::{Candidate, Candidates, Reason, Recording, Table};
 use crate::interfaces::{host_name, own_addresses};
 use crate::node::Visitor;
-use crate::runtime::DialError;
-use crate::tls::{CertificateFault, Tls, TlsError};
 use crate::{Cookie, NodeName};
-use beamlink_node::discovery::Reckon;
+use beamlink_node::discovery::{Access, Reckon};
 
 /// How long a heartbeat needs at most to reach the sockets of all nodes.
 const SETTLE: Duration = Duration::from_millis(50);
@@ -37,10 +35,6 @@ const SETTLE: Duration = Duration::from_millis(50);
 const NODE_LIMIT: Duration = Duration::from_secs(10);
 /// With more nodes than this, their cookies and addresses are not compared pair by pair.
 const MOST_PAIRED: usize = 32;
-/// The time limit for each step towards the name of a node that EPMD lists.
-const NAME_LIMIT: Duration = Duration::from_secs(2);
-/// How many hosts of a certificate are tried in the name of such a node.
-const MOST_HOSTS: usize = 4;
 /// The highest number of nodes in a survey.
 const MOST_NODES: usize = 256;
 
@@ -50,9 +44,7 @@ pub(crate) struct Scope {
     /// The nodes to begin with, each with its port if EPMD shall not be asked.
     pub(crate) nodes: Vec<(NodeName, Option<u16>)>,
     pub(crate) cookie: Cookie,
-    pub(crate) epmd_port: u16,
-    /// Set if the nodes use TLS.
-    pub(crate) tls: Option<Tls>,
+    pub(crate) access: Access,
     pub(crate) gossip: Gossip,
     /// Set if the nodes use the gossip of ReckonDB.
     pub(crate) reckon: Option<Reckon>,
@@ -62,7 +54,7 @@ pub(crate) struct Scope {
     pub(crate) follows: bool,
     /// Whether to ask for stores.
     pub(crate) stores: bool,
-    /// Whether to ask each node for the cookie and the address that it uses for each other node.
+    /// Whether to ask each node about the others: its cookie for them, and the way to them.
     pub(crate) pairs: bool,
 }
 
@@ -79,7 +71,7 @@ struct Visit {
 enum Outcome {
     Visit(Box<Visit>),
     /// The nodes that the EPMD of a host lists.
-    Names(Vec<NodeName>),
+    Names(Vec<Result<NodeName, Examined>>),
 }
 
 /// All visits of a survey.
@@ -90,6 +82,10 @@ pub(crate) struct Visits {
     nodes: BTreeSet<NodeName>,
     hosts: BTreeSet<IpAddr>,
     done: BTreeMap<NodeName, Visit>,
+    /// Nodes of this host that did not say their names, because we do not agree on TLS.
+    unnamed: Vec<Examined>,
+    /// See [`Survey::resolved_by_peers`].
+    resolved_by_peers: Vec<NodeName>,
 }
 
 impl Visits {
@@ -106,12 +102,14 @@ impl Visits {
             nodes: BTreeSet::new(),
             hosts: BTreeSet::new(),
             done: BTreeMap::new(),
+            unnamed: Vec::new(),
+            resolved_by_peers: Vec::new(),
         };
         for (node, port) in visits.scope.nodes.clone() {
             visits.visit(node, port);
         }
         if visits.scope.nodes.is_empty() && visits.scope.follows {
-            visits.ask_epmd(([127, 0, 0, 1], visits.scope.epmd_port).into());
+            visits.ask_epmd([127, 0, 0, 1].into());
         }
         match (&recording, listen) {
             (Some(recording), Some(listen)) => {
@@ -119,12 +117,21 @@ impl Visits {
             }
             _ => {
                 visits.run().await;
+                visits.visit_unresolved().await;
                 visits.ask_about_others().await;
             }
         }
-        visits.ask_by_others().await;
+        let (probes, by_others) = tokio::join!(visits.probe(), visits.ask_by_others());
+        for (node, tls) in by_others {
+            if let Some(visit) = visits.done.get_mut(&node) {
+                visit.services.tls = tls;
+            }
+        }
         let own_addresses = own_addresses().unwrap_or_default();
-        let mut survey = Survey::default();
+        let mut survey = Survey {
+            probes,
+            ..Survey::default()
+        };
         let mut secrets = Candidates::new([]);
         if let Some(recording) = &mut recording {
             survey.traffic = visits.traffic(recording, &own_addresses).await;
@@ -144,6 +151,11 @@ impl Visits {
             examined.push(visit.examined);
             survey.services.insert(node, visit.services);
         }
+        // Beside a cluster that was found, they are other applications.
+        if examined.is_empty() {
+            examined = visits.unnamed;
+        }
+        survey.resolved_by_peers = visits.resolved_by_peers;
         let (nodes, others) = separate(examined, &named, &survey.heartbeats);
         survey.nodes = nodes;
         survey.other_clusters = others;
@@ -157,28 +169,56 @@ impl Visits {
         if self.nodes.len() >= MOST_NODES || !self.nodes.insert(node.clone()) {
             return;
         }
-        let cookie = self.scope.cookie.clone();
-        let epmd_port = self.scope.epmd_port;
-        let tls = self.scope.tls.clone();
+        let visit = self.visit_at(node, None, port);
+        self.running
+            .spawn(async { Outcome::Visit(Box::new(visit.await)) });
+    }
+
+    fn visit_at(
+        &self,
+        node: NodeName,
+        address: Option<IpAddr>,
+        port: Option<u16>,
+    ) -> impl Future<Output = Visit> + use<> {
+        let (cookie, access) = (self.scope.cookie.clone(), self.scope.access.clone());
         let with_stores = self.scope.stores;
-        self.running.spawn(async move {
+        async move {
             let way = Way {
                 node: &node,
+                address,
                 port,
-                epmd_port,
+                epmd_port: access.epmd_port,
                 cookie: &cookie,
-                tls: tls.as_ref(),
+                tls: access.tls.as_ref(),
             };
-            Outcome::Visit(Box::new(visit(way, with_stores).await))
+            visit(way, with_stores).await
+        }
+    }
+
+    /// Visits the nodes whose host has no address here, at the address that their peers use.
+    async fn visit_unresolved(&mut self) {
+        let all: Vec<_> = self.done.values().map(|it| it.examined.clone()).collect();
+        let again = all.iter().filter_map(|node| {
+            node.stopped()
+                .filter(|(stage, _)| *stage == Stage::Resolve)?;
+            let (address, _) = *node.addresses_by_peers(&all).first()?;
+            Some(self.visit_at(node.node.clone(), Some(address), node.reach.port))
         });
+        for visit in join_all(again).await {
+            if visit.examined.facts.is_some() {
+                self.resolved_by_peers.push(visit.examined.node.clone());
+                self.take(Some(Outcome::Visit(Box::new(visit))));
+            }
+        }
+        self.run().await;
     }
 
     /// Starts to ask the EPMD of a host for its nodes.
-    fn ask_epmd(&mut self, epmd: SocketAddr) {
-        if self.hosts.len() < MOST_NODES && self.hosts.insert(epmd.ip()) {
-            let (cookie, tls) = (self.scope.cookie.clone(), self.scope.tls.clone());
+    fn ask_epmd(&mut self, host: IpAddr) {
+        if self.hosts.len() < MOST_NODES && self.hosts.insert(host) {
+            let access = self.scope.access.clone();
             self.running
-                .spawn(async move { Outcome::Names(names_at(epmd, &cookie, tls.as_ref()).await) });
+                .spawn(async move { Outcome::Names(names_at(host, &access).await) });
         }
     }
 
@@ -193,7 +233,11 @@ impl Visits {
         match outcome {
             Some(Outcome::Names(names)) => {
                 for name in names {
-                    self.visit(name, None);
+                    match name {
+                        Ok(name) => self.visit(name, self.scope.access.peer_port),
+                        Err(node) if node.is_reached_at(&[]) => self.unnamed.push(node),
+                        Err(_) => {}
+                    }
                 }
             }
             Some(Outcome::Visit(visit)) => {
@@ -211,6 +255,7 @@ impl Visits {
                     // Without EPMD, all nodes of a cluster listen on the same port.
                     let facts = visit.examined.facts.as_ref();
                     let port = facts.and_then(|facts| facts.environment.peer_port());
+                    let port = port.or(self.scope.access.peer_port);
                     for node in listed.chain(mnesia).chain(ra) {
                         self.visit(node.clone(), port);
                     }
@@ -240,6 +285,7 @@ impl Visits {
                 continue;
             }
             if compared != self.done.len() {
+                self.visit_unresolved().await;
                 compared = self.done.len();
                 self.ask_about_others().await;
             } else if Instant::now() >= end || !recording.is_listening() {
@@ -251,12 +297,12 @@ impl Visits {
     /// Visits the senders of heartbeats. If a heartbeat cannot be decrypted, EPMD is asked who may have sent it.
     fn visit_senders(&mut self, heartbeats: &Table) {
         for row in heartbeats.nodes() {
-            self.visit(row.node.clone(), None);
+            self.visit(row.node.clone(), self.scope.access.peer_port);
         }
         let is_encrypted = |reason| matches!(reason, Reason::OtherSecret | Reason::NoSecret);
         let unreadable = heartbeats.unreadable().iter();
         for row in unreadable.filter(|row| is_encrypted(row.reason)) {
-            self.ask_epmd((row.source, self.scope.epmd_port).into());
+            self.ask_epmd(row.source);
         }
     }
 
@@ -293,8 +339,26 @@ impl Visits {
         join_all(views).await;
     }
 
+    /// Lets the nodes try the way to each other.
+    async fn probe(&self) -> Vec<Probe> {
+        let all: Vec<&Examined> = self.done.values().map(|visit| &visit.examined).collect();
+        let mut probes = Vec::new();
+        for visit in self.done.values().filter(|_| self.scope.pairs) {
+            let Some(peer) = visit.visitor.as_ref().map(Peer::visited) else {
+                continue;
+            };
+            let targets = probe::targets(&visit.examined, &all, self.scope.access.tls.is_some());
+            probes.extend(
+                targets
+                    .into_iter()
+                    .map(|to| Probe::run(peer, &visit.examined, to)),
+            );
+        }
+        join_all(probes).await.into_iter().flatten().collect()
+    }
+
     /// Lets other nodes ask those that have a connection to them but did not agree on TLS with us.
-    async fn ask_by_others(&mut self) {
+    async fn ask_by_others(&self) -> Vec<(NodeName, Option<TlsUse>)> {
         let refused = self.done.values().filter(|visit| {
             let stopped = visit.examined.stopped();
             stopped.is_some_and(|(_, obstacle)| {
@@ -308,11 +372,7 @@ impl Visits {
             let peer = Peer::visited(other.visitor.as_ref()?);
             Some(async move { (node.clone(), TlsUse::ask_by(peer, node).await) })
         });
-        for (node, tls) in join_all(asked.collect::<Vec<_>>()).await {
-            if let Some(visit) = self.done.get_mut(&node) {
-                visit.services.tls = tls;
-            }
-        }
+        join_all(asked.collect::<Vec<_>>()).await
     }
 
     /// Reads the gossip sockets of the nodes again, to see which heartbeats got through. `home` are the addresses of this
@@ -434,53 +494,4 @@ async fn answers(peer: Peer<'_>, with_stores: bool) -> Option<Answers> {
         services,
         socket,
     })
-}
-
-/// Returns the nodes that an EPMD lists. EPMD does not know their hosts, so each node is asked for its full name.
-async fn names_at(epmd: SocketAddr, cookie: &Cookie, tls: Option<&Tls>) -> Vec<NodeName> {
-    let registered = epmd::names(epmd, NAME_LIMIT).await.unwrap_or_default();
-    let full = registered.iter().map(|(name, port)| async move {
-        let address = SocketAddr::new(epmd.ip(), *port);
-        let guess = NodeName::new(&format!("{name}@{}", epmd.ip())).ok()?;
-        match called(&guess, address, cookie, tls).await? {
-            Ok(node) => Some(node),
-            // The certificate is checked before the node says its name.
-            Err(HandshakeError::NoTls(TlsError::Certificate(CertificateFault::OtherHost {
-                names,
-                ..
-            }))) => {
-                for host in names.iter().take(MOST_HOSTS) {
-                    let Ok(guess) = NodeName::new(&format!("{name}@{host}")) else {
-                        continue;
-                    };
-                    if let Some(Ok(node)) = called(&guess, address, cookie, tls).await {
-                        return Some(node);
-                    }
-                }
-                None
-            }
-            Err(_) => None,
-        }
-    });
-    join_all(full).await.into_iter().flatten().collect()
-}
-
-/// Returns the name of the node at `address`, which may be `guess`; `None` if it is not reached.
-async fn called(
-    guess: &NodeName,
-    address: SocketAddr,
-    cookie: &Cookie,
-    tls: Option<&Tls>,
-) -> Option<Result<NodeName, HandshakeError>> {
-    let stream = tokio::time::timeout(NAME_LIMIT, TcpStream::connect(address));
-    let stream = stream.await.ok()?.ok()?;
-    let visit = Visitor::to(guess, cookie.clone()).setup_time(NAME_LIMIT);
-    match visit.maybe_tls(tls).over(stream, address).await {
-        Ok(_) => Some(Ok(guess.clone())),
-        Err(DialError::Handshake(failure)) => match failure.error {
-            HandshakeError::WrongName { got, .. } => NodeName::new(&got).ok().map(Ok),
-            error => Some(Err(error)),
-        },
-        Err(_) => None,
-    }
 }

@@ -1,26 +1,17 @@
 //! DNS: the nodes behind a name that has an address record for each of them, or an SRV record.
 
-mod error;
-mod resolver;
-mod search;
-
 use std::collections::BTreeSet;
-use std::future::ready;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
-use futures_util::stream;
 use hickory_resolver::proto::rr::RecordType;
 use tokio::time::{sleep, timeout};
 
-use super::hosts::{EVERY, Epmds, MOST_HOSTS, SHORTEST, nodes_at};
-use super::{Reporter, Strategy, is_here, own_address};
+use super::guesses::{Guesses, MOST_HOSTS};
+use super::hosts::{EVERY, SHORTEST};
+use super::{Reporter, Strategy, own_address};
+use crate::resolve::dns::{ADDRESSES, ResolveError, Resolver, Search, Tried};
 use crate::{NodeName, NodeNameError};
-use error::ResolveError;
-use resolver::Resolver;
-pub(crate) use resolver::host_addresses;
-use search::{Search, Tried};
 
 /// How long [`Dns::own_address`] may take.
 const OWN_ADDRESS: Duration = Duration::from_secs(5);
@@ -28,9 +19,10 @@ const OWN_ADDRESS: Duration = Duration::from_secs(5);
 /// Finds the nodes behind a name that resolves to the address of each: as `dns_cluster` does, which is in every new Phoenix
 /// application, and libcluster's `DNSPoll` and `Kubernetes.DNS`.
 ///
-/// The nodes are called `<basename>@<address>`. Without a basename, the EPMD of each address says which nodes are there; remote
-/// shells (`rem-…`, `remsh…`) and guests (`…_maint_…`) are left out. The nodes of an EPMD that does not answer stay listed for
-/// two more rounds.
+/// Each node is asked for its full name, so several addresses of one node are one node. Without a
+/// basename, the EPMD of each address says which nodes are there; remote shells (`rem-…`,
+/// `remsh…`) and guests (`…_maint_…`) are left out. The nodes of an EPMD that does not answer
+/// stay listed for two more rounds.
 ///
 /// A and AAAA records are asked of the name servers in `/etc/resolv.conf`, with its search list. If they do not answer, the last
 /// list stays.
@@ -58,7 +50,8 @@ pub struct Dns(Poll);
 /// Finds the nodes on the hosts to which the SRV records of a name point, as libcluster's `Kubernetes.DNSSRV` does for a
 /// `StatefulSet`.
 ///
-/// The nodes are called `<basename>@<host>`. Priority, weight and port of a record do not matter. All else is as with [`Dns`].
+/// A node may have the target of a record in its name, or its address. Priority, weight and port of
+/// a record do not matter. All else is as with [`Dns`].
 ///
 /// ```no_run
 /// use beamlink::discovery::Srv;
@@ -165,8 +158,6 @@ impl Dns {
     }
 }
 
-const ADDRESSES: [RecordType; 2] = [RecordType::A, RecordType::AAAA];
-
 impl Strategy for Dns {
     fn name(&self) -> String {
         format!("dns {}", self.0.query)
@@ -202,20 +193,16 @@ impl Poll {
             return reporter.failed(error).await;
         }
         let mut resolver = Resolver::default();
-        let mut epmds = Epmds::default();
+        let mut guesses = Guesses::new(self.basename.clone());
         loop {
             let search = resolver.search(&self.query, types).await;
             let hosts = search.and_then(|search| {
                 let hosts = update(&search)?;
                 Ok(hosts.iter().map(H::to_string).collect::<Vec<_>>())
             });
-            match (hosts, &self.basename) {
-                (Err(error), _) => reporter.failed(error).await,
-                (Ok(hosts), None) => epmds.follow(hosts, reporter).await,
-                (Ok(hosts), Some(basename)) => {
-                    let nodes = others(basename, hosts, reporter).await;
-                    reporter.listed(nodes).await;
-                }
+            match hosts {
+                Ok(hosts) => guesses.follow(hosts, reporter).await,
+                Err(error) => reporter.failed(error).await,
             }
             sleep(self.every).await;
         }
@@ -227,27 +214,6 @@ impl Poll {
             None => Ok(()),
         }
     }
-}
-
-/// Returns the node `basename` on each host. On our own host, which may well be behind the same name, there need not be one
-/// besides us.
-async fn others(basename: &str, hosts: Vec<String>, reporter: &Reporter) -> Vec<NodeName> {
-    let (own, port) = (reporter.own_name(), reporter.epmd_port());
-    let node = |host: String| async move {
-        let address = host.parse::<IpAddr>();
-        let is_own = host == own.host() || address.is_ok_and(is_here);
-        if is_own && !(basename != own.name() && is_known(basename, &host, port).await) {
-            return None;
-        }
-        NodeName::new(&format!("{basename}@{host}")).ok()
-    };
-    let nodes = stream::iter(hosts).then(node).filter_map(ready);
-    nodes.collect().await
-}
-
-async fn is_known(name: &str, host: &str, epmd_port: u16) -> bool {
-    let nodes = nodes_at(host, epmd_port).await;
-    nodes.is_ok_and(|nodes| nodes.names.iter().any(|known| known == name))
 }
 
 /// The last addresses of each kind. A name server that answers for one kind only must not remove the nodes of the other.

@@ -1,16 +1,13 @@
 //! Host lists: every node that the EPMDs of these hosts know.
 
-mod epmds;
 mod file;
 
 use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::guesses::{Guesses, MOST_HOSTS};
 use super::{Reporter, Strategy};
-pub(super) use epmds::{Epmds, MOST_HOSTS};
-#[doc(hidden)]
-pub use epmds::{is_tool, nodes_at};
 
 /// The default pause between two rounds of a strategy that polls, as in dns_cluster and libcluster.
 pub(crate) const EVERY: Duration = Duration::from_secs(5);
@@ -20,8 +17,9 @@ pub(crate) const SHORTEST: Duration = Duration::from_millis(100);
 
 /// Finds every node that the EPMDs of some hosts know, as libcluster's `ErlangHosts` and `LocalEpmd` do.
 ///
-/// The host in a node name must be written as in this list. Remote shells (`rem-…`, `remsh…`) and guests (`…_maint_…`) are left
-/// out. If an EPMD does not answer, its nodes stay listed for two more rounds. If none answers, the whole last list stays.
+/// Each node is asked for its full name, so a host may be written in any form that leads to it.
+/// Remote shells (`rem-…`, `remsh…`) and guests (`…_maint_…`) are left out. If an EPMD does
+/// not answer, its nodes stay listed for two more rounds. If none answers, the last list stays.
 ///
 /// ```no_run
 /// use beamlink::discovery::Hosts;
@@ -80,14 +78,14 @@ impl Strategy for Hosts {
     }
 
     async fn run(self, reporter: Reporter) {
-        let mut epmds = Epmds::default();
+        let mut guesses = Guesses::new(None);
         loop {
             let hosts = match &self.hosts {
                 Some(hosts) => Ok(hosts.clone()),
                 None => file::hosts(),
             };
             match hosts {
-                Ok(hosts) => epmds.follow(hosts, &reporter).await,
+                Ok(hosts) => guesses.follow(hosts, &reporter).await,
                 Err(error) => reporter.failed(error).await,
             }
             sleep(self.every).await;

@@ -54,10 +54,11 @@
 //! # }
 //! ```
 
+mod access;
 #[cfg(feature = "dns")]
 mod dns;
 mod gossip;
-mod here;
+mod guesses;
 mod hosts;
 #[cfg(feature = "kubernetes")]
 mod kubernetes;
@@ -68,17 +69,15 @@ mod reckon;
 mod reporter;
 mod strategy;
 
-#[cfg(feature = "dns")]
-pub(crate) use dns::host_addresses;
+#[doc(hidden)]
+pub use crate::resolve::is_here;
+pub use crate::resolve::own_address;
+#[doc(hidden)]
+pub use access::{Access, is_tool};
 #[cfg(feature = "dns")]
 pub use dns::{Dns, Srv};
 pub(crate) use gossip::{Heartbeats, Traffic};
-#[doc(hidden)]
-pub use here::is_here;
-pub use here::own_address;
 pub use hosts::Hosts;
-#[doc(hidden)]
-pub use hosts::{is_tool, nodes_at};
 #[cfg(feature = "kubernetes")]
 pub use kubernetes::{Kubernetes, KubernetesMode, UnknownKubernetesMode};
 #[cfg(feature = "kubernetes")]

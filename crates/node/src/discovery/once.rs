@@ -8,16 +8,18 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::{Presence, Report, Reporter, Surroundings, Wanted};
+use super::{Access, Presence, Report, Reporter, Surroundings, Wanted};
 use crate::NodeName;
 
-/// Returns the nodes that these strategies list first, or what they have listed within `limit`. `own` is left out.
+/// How long the strategies may take. Those of beamlink report earlier if any host has answered.
+const LIMIT: Duration = Duration::from_secs(4);
+
+/// Returns the nodes that these strategies list first. `own` is left out.
 #[doc(hidden)]
 pub async fn first_lists(
     strategies: &[Wanted],
     own: &NodeName,
-    epmd_port: u16,
-    limit: Duration,
+    access: Access,
 ) -> BTreeSet<NodeName> {
     let (sender, mut reports) = mpsc::channel(1);
     let silent = Presence {
@@ -27,7 +29,8 @@ pub async fn first_lists(
     let (_presence, announced) = watch::channel(silent);
     let surroundings = Arc::new(Surroundings {
         own: own.clone(),
-        epmd_port,
+        access,
+        runtime: None,
     });
     // They end with this function.
     let mut tasks = JoinSet::new();
@@ -56,7 +59,7 @@ pub async fn first_lists(
         }
     };
     // What has arrived until then is enough.
-    let _ = timeout(limit, collect).await;
+    let _ = timeout(LIMIT, collect).await;
     nodes.remove(own);
     nodes
 }
@@ -87,16 +90,20 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_first_list_of_each_counts_and_nobody_is_waited_for_too_long() {
         let own: NodeName = "own@h".parse().unwrap();
-        let long = Duration::from_secs(3600);
         let found = |strategies: &[Option<&'static str>]| {
             let strategies = strategies.iter();
             let strategies: Vec<Wanted> = strategies.map(|it| Wanted::new(Fixed(*it))).collect();
             let own = own.clone();
             async move {
                 let begun = tokio::time::Instant::now();
-                let nodes = first_lists(&strategies, &own, 4369, long).await;
+                let access = Access {
+                    epmd_port: 4369,
+                    peer_port: None,
+                    tls: None,
+                };
+                let nodes = first_lists(&strategies, &own, access).await;
                 let nodes: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-                (nodes.join(" "), begun.elapsed() >= long)
+                (nodes.join(" "), begun.elapsed() >= LIMIT)
             }
         };
         let all = [Some("a@h"), Some("broken"), Some("own@h"), Some("b@h")];

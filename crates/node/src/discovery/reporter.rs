@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
 
-use super::Presence;
+use super::{Access, Presence};
 use crate::NodeName;
 use crate::gossip::VerdictKind;
+use crate::runtime::Runtime;
 
 /// Through this, a [`Strategy`](super::Strategy) reports what it finds, and learns about its own node.
 ///
@@ -25,7 +26,16 @@ pub struct Reporter {
 #[derive(Debug)]
 pub(crate) struct Surroundings {
     pub(crate) own: NodeName,
-    pub(crate) epmd_port: u16,
+    pub(crate) access: Access,
+    /// `None` if strategies run without a node.
+    pub(crate) runtime: Option<Runtime>,
+}
+
+impl Surroundings {
+    pub(super) fn is_connected(&self, node: &NodeName) -> bool {
+        let runtime = self.runtime.as_ref();
+        runtime.is_some_and(|runtime| runtime.is_connected(node))
+    }
 }
 
 /// What a strategy reports.
@@ -86,7 +96,11 @@ impl Reporter {
 
     /// The port of EPMD on all hosts.
     pub fn epmd_port(&self) -> u16 {
-        self.surroundings.epmd_port
+        self.surroundings.access.epmd_port
+    }
+
+    pub(super) fn surroundings(&self) -> &Surroundings {
+        &self.surroundings
     }
 
     /// How this node may be announced to others, for strategies that do so.

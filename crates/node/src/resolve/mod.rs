@@ -4,7 +4,10 @@
 //! glibc. Those modules are built for the host's glibc, and crash the program. So such a program
 //! reads the hosts file and asks the name servers itself.
 
+#[cfg(feature = "dns")]
+pub(crate) mod dns;
 pub mod files;
+mod here;
 pub mod literal;
 
 use std::fs;
@@ -14,8 +17,8 @@ use std::sync::LazyLock;
 
 use futures_util::future::BoxFuture;
 
-use crate::discovery::own_address;
 use files::Sources;
+pub use here::{is_here, own_address};
 
 /// The addresses of `localhost`.
 pub(crate) const LOOPBACK: [IpAddr; 2] = [
@@ -113,7 +116,7 @@ async fn in_order(
 
 #[cfg(feature = "dns")]
 async fn by_dns(host: &str, _sources: &Sources<'_>) -> io::Result<Vec<IpAddr>> {
-    let found = crate::discovery::host_addresses(host).await;
+    let found = dns::host_addresses(host).await;
     found.map_err(io::Error::other)
 }
 

@@ -21,6 +21,7 @@ use foldhash::HashMap;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
+pub(crate) use peers::ask_name;
 #[cfg(test)]
 pub(crate) use peers::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
 #[doc(hidden)]
@@ -340,6 +341,10 @@ impl Runtime {
             Some(admits) if is_visible_beam => admits(peer.clone()).await,
             _ => true,
         }
+    }
+
+    pub(crate) fn is_connected(&self, node: &NodeName) -> bool {
+        self.connection(node.atom()).is_some()
     }
 
     /// Returns the connected peers, visible and hidden ones.

@@ -3,24 +3,112 @@
 //! The crate `der` decodes them. `x509-cert`, which builds on it, decodes every field, and so
 //! refuses certificates that rustls and OTP accept: the tests have an example.
 
-use pkcs8::der::asn1::AnyRef;
+use std::net::IpAddr;
+
+use pkcs8::der::asn1::{AnyRef, GeneralizedTime, UtcTime};
 use pkcs8::der::{Reader as _, Result, SliceReader, Tag, TagMode, TagNumber, Tagged as _};
+use rustls::pki_types::{CertificateDer, UnixTime};
+
+/// The object identifiers, in DER.
+const COMMON_NAME: &[u8] = &[0x55, 4, 3];
+const SUBJECT_ALT_NAME: &[u8] = &[0x55, 29, 17];
+const NAME_CONSTRAINTS: &[u8] = &[0x55, 29, 30];
+
+/// The most issuers that are looked up above a certificate. They may form a circle.
+const MOST_ISSUERS: usize = 8;
 
 /// What a certificate says about itself. The parts are in DER.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Outline<'a> {
     /// From 1 to 3.
     pub(super) version: u8,
     pub(super) issuer: &'a [u8],
+    validity: &'a [u8],
     pub(super) subject: &'a [u8],
     /// The `SubjectPublicKeyInfo`.
     pub(super) key: &'a [u8],
+    /// The fields after the key, among them the extensions.
+    rest: &'a [u8],
 }
 
-impl Outline<'_> {
+/// The time in which a certificate may be used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Validity {
+    pub(super) not_before: UnixTime,
+    pub(super) not_after: UnixTime,
+}
+
+impl Validity {
+    /// Returns the time in which all of these certificates are valid, as far as their dates can be
+    /// decoded.
+    pub(super) fn of<'a>(chain: impl IntoIterator<Item = &'a [u8]>) -> Option<Validity> {
+        let each = chain.into_iter().filter_map(|der| outline(der)?.validity());
+        each.reduce(|one, other| Validity {
+            not_before: one.not_before.max(other.not_before),
+            not_after: one.not_after.min(other.not_after),
+        })
+    }
+}
+
+impl<'a> Outline<'a> {
     /// Returns whether the owner of the certificate has issued it.
     pub(super) fn is_self_signed(&self) -> bool {
         self.issuer == self.subject
+    }
+
+    pub(super) fn validity(&self) -> Option<Validity> {
+        let mut times = children(self.validity).map(|time| {
+            let since = match time.tag() {
+                Tag::UtcTime => time.decode_as().map(|it: UtcTime| it.to_unix_duration()),
+                _ => time
+                    .decode_as()
+                    .map(|it: GeneralizedTime| it.to_unix_duration()),
+            };
+            since.ok().map(UnixTime::since_unix_epoch)
+        });
+        Some(Validity {
+            not_before: times.next()??,
+            not_after: times.next()??,
+        })
+    }
+
+    /// Returns the host names and addresses in `subjectAltName`, or `None` without this extension.
+    pub(super) fn alternative_names(&self) -> Option<Vec<String>> {
+        let host = |name: AnyRef<'_>| match name.tag() {
+            Tag::ContextSpecific {
+                number: TagNumber(2),
+                ..
+            } => text(name),
+            Tag::ContextSpecific {
+                number: TagNumber(7),
+                ..
+            } => {
+                let four = <[u8; 4]>::try_from(name.value()).map(IpAddr::from);
+                let address =
+                    four.or_else(|_| <[u8; 16]>::try_from(name.value()).map(IpAddr::from));
+                address.ok().map(|address| address.to_string())
+            }
+            _ => None,
+        };
+        let names = children(self.extension(SUBJECT_ALT_NAME)?);
+        Some(names.filter_map(host).collect())
+    }
+
+    pub(super) fn common_names(&self) -> Vec<String> {
+        let attributes = children(self.subject).flat_map(|set| elements(set.value()));
+        let names = attributes.filter_map(|attribute| value_of(attribute, COMMON_NAME));
+        names.filter_map(text).collect()
+    }
+
+    /// Returns whether this authority may sign for certain hosts only.
+    pub(super) fn has_name_constraints(&self) -> bool {
+        self.extension(NAME_CONSTRAINTS).is_some()
+    }
+
+    fn extension(&self, id: &[u8]) -> Option<&'a [u8]> {
+        let list = elements(self.rest).find(|field| field.tag().number() == TagNumber(3))?;
+        let found = children(list.value()).find_map(|extension| value_of(extension, id));
+        found.map(AnyRef::value)
     }
 }
 
@@ -37,14 +125,61 @@ pub(super) fn outline(der: &[u8]) -> Option<Outline<'_>> {
     };
     let _serial_number = next(Tag::Integer)?;
     let _algorithm = next(Tag::Sequence)?;
-    let issuer = next(Tag::Sequence)?;
-    let _validity = next(Tag::Sequence)?;
     Some(Outline {
         version,
-        issuer,
+        issuer: next(Tag::Sequence)?,
+        validity: next(Tag::Sequence)?,
         subject: next(Tag::Sequence)?,
         key: next(Tag::Sequence)?,
+        rest: fields.read_slice(fields.remaining_len()).ok()?,
     })
+}
+
+/// Returns `first` and its issuers, as far as they are among `candidates`. Of several with one
+/// name, the one that expires last is taken.
+///
+/// This compares names and checks no signature, so it is never a reason to trust a certificate.
+pub(super) fn with_issuers<'a>(
+    first: &'a [u8],
+    candidates: impl IntoIterator<Item = &'a CertificateDer<'a>>,
+) -> Vec<&'a [u8]> {
+    let candidates = candidates.into_iter();
+    let candidates: Vec<_> = candidates
+        .filter_map(|der| Some((&der[..], outline(der)?)))
+        .collect();
+    let issuer = |der: &&[u8]| {
+        let below = outline(der).filter(|below| !below.is_self_signed())?;
+        let named = candidates.iter();
+        let named = named.filter(|(_, above)| above.subject == below.issuer);
+        let latest = named.max_by_key(|(_, above)| above.validity().map(|it| it.not_after));
+        latest.map(|(der, _)| *der)
+    };
+    let chain = std::iter::successors(Some(first), issuer);
+    chain.take(1 + MOST_ISSUERS).collect()
+}
+
+/// Returns the values in `content`, up to the first one that is damaged.
+fn elements(content: &[u8]) -> impl Iterator<Item = AnyRef<'_>> {
+    let mut reader = SliceReader::new(content).ok();
+    std::iter::from_fn(move || reader.as_mut()?.decode().ok()).fuse()
+}
+
+/// Returns the values in the sequence with which `der` begins.
+fn children(der: &[u8]) -> impl Iterator<Item = AnyRef<'_>> {
+    elements(der).take(1).flat_map(|it| elements(it.value()))
+}
+
+/// Returns the last field of an attribute or an extension, if its first field is `id`.
+fn value_of<'a>(sequence: AnyRef<'a>, id: &[u8]) -> Option<AnyRef<'a>> {
+    let mut fields = elements(sequence.value());
+    fields.next().filter(|first| first.value() == id)?;
+    fields.last()
+}
+
+/// Returns a string if it is printable ASCII, as every host name is.
+fn text(string: AnyRef<'_>) -> Option<String> {
+    let letter = |byte: &u8| matches!(byte, b' '..=b'~').then_some(char::from(*byte));
+    string.value().iter().map(letter).collect()
 }
 
 /// Returns whether `der` is a file in the format PKCS #12, which Windows and Java use for a
@@ -93,13 +228,21 @@ mod tests {
             std::fs::read(folder.folder().join("made")).unwrap()
         };
         // An OID that is made of a UUID (X.667). `x509-cert` refuses the whole certificate.
-        let extension = "2.25.329800735698586629295641978511506172918=DER:0500\n";
-        folder.sign("own", extension, "-days 1").unwrap();
+        let extension = "2.25.329800735698586629295641978511506172918=DER:0500";
+        let names = "subjectAltName=critical,email:a@b,DNS:db,IP:10.0.0.7,IP:fd00::7";
+        let extensions = format!("{extension}\n{names}\n");
+        folder.sign("own", &extensions, "-days 1").unwrap();
         let key = made("pkey -in own.key -pubout");
         let signed = made("x509 -in own.pem");
         let found = outline(&signed).unwrap();
         assert_eq!((found.version, found.key), (3, &key[..]));
         assert!(!found.is_self_signed());
+        let names = found.alternative_names().unwrap();
+        assert_eq!(names, ["db", "10.0.0.7", "fd00::7"]);
+        assert_eq!(found.common_names(), ["own"]);
+        let validity = found.validity().unwrap();
+        let seconds = validity.not_after.as_secs() - validity.not_before.as_secs();
+        assert!(seconds.abs_diff(24 * 3600) <= 1, "{seconds}");
         assert!(outline(&made("x509 -in ca.pem")).unwrap().is_self_signed());
         assert_eq!(outline(&[&signed[..], b"\n"].concat()), Some(found));
         for end in 0..signed.len() {
@@ -113,8 +256,10 @@ mod tests {
         let expected = Outline {
             version: 1,
             issuer: b"\x30\x01i",
+            validity: b"\x30\x00",
             subject: b"\x30\x01s",
             key: b"\x30\x02ke",
+            rest: b"",
         };
         assert_eq!(outline(der), Some(expected));
     }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use zeroize::Zeroizing;
 
 use super::expression::{atom, elements, text, without_comments};
-use super::options::{RoleOptions, ServerName, TlsOptions, TlsVersion, Verify};
+use super::options::{RoleOptions, ServerName, TlsOptions, TlsVersion, Unreadable, Verify};
 
 /// Why options of OTP cannot be used. Values are not repeated, because one of them is a password.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -97,7 +97,7 @@ const NOT_FOLLOWED: &[(&[&str], &str)] = &[
     ),
     (
         &["customize_hostname_check"],
-        "a certificate must name the host in subjectAltName, where *.domain stands for each host of a domain",
+        "in a certificate, *.domain stands for each host of that domain",
     ),
     (
         &["crl_check", "crl_cache", "stapling"],
@@ -218,7 +218,6 @@ fn pairs(map: &str) -> Option<Vec<(&str, &str)>> {
 
 /// The options of one role as far as they were read.
 struct Role {
-    name: &'static str,
     options: RoleOptions,
     /// `None` if it is not set.
     verifies: Option<bool>,
@@ -228,9 +227,8 @@ struct Role {
 }
 
 impl Role {
-    fn new(name: &'static str) -> Role {
+    fn new() -> Role {
         Role {
-            name,
             options: RoleOptions {
                 fail_if_no_peer_cert: true,
                 ..RoleOptions::default()
@@ -253,8 +251,8 @@ pub(super) struct Reader {
 impl Reader {
     pub(super) fn new() -> Reader {
         Reader {
-            server: Role::new("server"),
-            client: Role::new("client"),
+            server: Role::new(),
+            client: Role::new(),
             renegotiate_at: None,
             warnings: Vec::new(),
         }
@@ -273,9 +271,9 @@ impl Reader {
             let value = value.ok_or_else(|| OptionFault::NoValue(shown.to_owned()))?;
             let place = "-ssl_dist_opt";
             if let Some(option) = option.strip_prefix("server_") {
-                self.set(true, option, Value::Word(value), place)?;
+                self.set(true, option, Value::Word(value), place);
             } else if let Some(option) = option.strip_prefix("client_") {
-                self.set(false, option, Value::Word(value), place)?;
+                self.set(false, option, Value::Word(value), place);
             }
         }
         Ok(())
@@ -309,19 +307,37 @@ impl Reader {
                 let value = value.trim_start().strip_prefix(name).unwrap_or_default();
                 let value = value.trim_start().strip_prefix(',').unwrap_or_default();
                 let value = value.strip_suffix('}').unwrap_or_default().trim();
-                self.set(is_server, name, Value::Expression(value), place)?;
+                self.set(is_server, name, Value::Expression(value), place);
             }
         }
         Ok(())
     }
 
-    fn set(
+    /// Sets an option. A value that cannot be read is an error only when the options are loaded,
+    /// because the caller may replace it before.
+    fn set(&mut self, is_server: bool, option: &str, value: Value<'_>, place: &str) {
+        if let Err(expects) = self.try_set(is_server, option, value, place) {
+            let role = if is_server {
+                &mut self.server
+            } else {
+                &mut self.client
+            };
+            role.options.unreadable.push(Unreadable {
+                place: place.to_owned(),
+                option: option.to_owned(),
+                expects,
+            });
+        }
+    }
+
+    /// Fails with what the value should be.
+    fn try_set(
         &mut self,
         is_server: bool,
         option: &str,
         value: Value<'_>,
         place: &str,
-    ) -> Result<(), OptionFault> {
+    ) -> Result<(), &'static str> {
         let role = if is_server {
             &mut self.server
         } else {
@@ -331,14 +347,8 @@ impl Reader {
             return Ok(());
         }
         role.seen.push(option.to_owned());
-        let name = role.name;
-        let wrong = |expects| OptionFault::Value {
-            role: name,
-            option: option.to_owned(),
-            expects,
-        };
         let path = || value.text().map(|text| PathBuf::from(text.as_str()));
-        let path = || path().ok_or_else(|| wrong("a path in quotes"));
+        let path = || path().ok_or("a path in quotes");
         let options = &mut role.options;
         let mut warning = None;
         match option {
@@ -349,22 +359,22 @@ impl Reader {
             "keyfile" => options.keyfile = Some(path()?),
             "cacertfile" => options.cacertfile = Some(path()?),
             "password" => {
-                let password = value.text().ok_or_else(|| wrong("a text in quotes"))?;
+                let password = value.text().ok_or("a text in quotes")?;
                 options.password = Some(password);
             }
             "certs_keys" => {
                 let expects = "a list of maps with certfile and keyfile";
                 let Value::Expression(list) = value else {
-                    return Err(wrong(expects));
+                    return Err(expects);
                 };
-                let maps = elements(list, '[', ']').ok_or_else(|| wrong(expects))?;
+                let maps = elements(list, '[', ']').ok_or(expects)?;
                 let first = maps.first().and_then(|map| map.strip_prefix('#'));
-                let first = first.and_then(pairs).ok_or_else(|| wrong(expects))?;
+                let first = first.and_then(pairs).ok_or(expects)?;
                 let file = |name| {
                     let (_, value) = first.iter().find(|(key, _)| *key == name)?;
                     text(value)
                 };
-                let certfile = file("certfile").ok_or_else(|| wrong(expects))?;
+                let certfile = file("certfile").ok_or(expects)?;
                 options.certfile = Some(PathBuf::from(certfile.as_str()));
                 options.keyfile = file("keyfile").map(|path| PathBuf::from(path.as_str()));
                 options.password = file("password");
@@ -376,12 +386,12 @@ impl Reader {
             "verify" => match value.atom().as_deref() {
                 Some("verify_peer") => role.verifies = Some(true),
                 Some("verify_none") => role.verifies = Some(false),
-                _ => return Err(wrong("verify_peer or verify_none")),
+                _ => return Err("verify_peer or verify_none"),
             },
             "fail_if_no_peer_cert" => match value.atom().as_deref() {
                 Some("true") => options.fail_if_no_peer_cert = true,
                 Some("false") => options.fail_if_no_peer_cert = false,
-                _ => return Err(wrong("true or false")),
+                _ => return Err("true or false"),
             },
             "versions" => {
                 let version = |name: &String| match name.as_str() {
@@ -392,9 +402,9 @@ impl Reader {
                 let names = value.atoms().unwrap_or_default();
                 options.versions = names.iter().filter_map(version).collect();
                 if options.versions.is_empty() {
-                    return Err(wrong(
+                    return Err(
                         "a list with 'tlsv1.3' or 'tlsv1.2': beamlink has no older version",
-                    ));
+                    );
                 }
             }
             "ciphers" => match value.ciphers() {
@@ -405,13 +415,13 @@ impl Reader {
                 options.server_name = match (value.text(), value.atom().as_deref()) {
                     (Some(host), _) => ServerName::Fixed(host.to_string()),
                     (None, Some("disable")) => ServerName::Disabled,
-                    _ => return Err(wrong("disable, or a host in quotes")),
+                    _ => return Err("disable, or a host in quotes"),
                 }
             }
             "renegotiate_at" => {
                 let (Value::Expression(records) | Value::Word(records)) = value;
                 let records = records.parse();
-                let records: u64 = records.map_err(|_| wrong("a number"))?;
+                let records: u64 = records.map_err(|_| "a number")?;
                 let known = self.renegotiate_at.unwrap_or(u64::MAX);
                 self.renegotiate_at = Some(records.min(known));
             }
@@ -440,10 +450,11 @@ impl Reader {
             Some(true) => Verify::Full,
             Some(false) | None => Verify::None,
         };
+        client.options.verifies_by_default = client.verifies.is_none();
         client.options.verify = match client.verifies {
             Some(true) => Verify::Full,
             Some(false) => Verify::None,
-            None if client.options.cacertfile.is_some() => Verify::Full,
+            None if client.seen.iter().any(|option| option == "cacertfile") => Verify::Full,
             None => {
                 self.warnings.push(
                     "the options for TLS name no CA file (cacertfile), so certificates are not verified"

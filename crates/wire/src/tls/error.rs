@@ -74,6 +74,20 @@ pub enum CertificateFault {
     /// It must not be used for this side of a connection.
     #[error("its extendedKeyUsage lacks {0}")]
     Usage(&'static str),
+    /// It is self-signed, which OTP refuses even if it is in `cacertfile`.
+    #[error("it is self-signed, and OTP trusts such a certificate only by a verify_fun")]
+    SelfSigned,
+    /// Its chain cannot be verified, and it is neither in our own files nor pinned.
+    #[error(
+        "it cannot be verified, because {reason}. If `openssl x509 -noout -fingerprint -sha256 \
+         -in CERTFILE` on that node prints the same digits, trust it by --tls-pin {fingerprint}"
+    )]
+    Unverifiable {
+        /// What is unusual about it.
+        reason: String,
+        /// Its fingerprint, with which it can be pinned.
+        fingerprint: String,
+    },
     /// Another fault.
     #[error("{0}")]
     Other(String),
@@ -176,8 +190,10 @@ mod from_rustls {
                     })
                 }
                 CertificateError::InvalidPurpose => CertificateFault::Usage(USAGE),
-                // Its own text is that for programmers.
-                CertificateError::Other(error) => CertificateFault::Other(error.to_string()),
+                CertificateError::Other(error) => match error.0.downcast_ref() {
+                    Some(fault) => CertificateFault::clone(fault),
+                    None => CertificateFault::Other(error.to_string()),
+                },
                 error => CertificateFault::Other(error.to_string()),
             }
         }

@@ -1,102 +1,74 @@
-//! Checks a certificate as a node would that sees it in a connection.
+//! Describes the certificates of a node, for messages and for the doctor.
 
-use std::fmt;
-use std::net::Ipv4Addr;
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::ServerCertVerifier as _;
-use rustls::crypto::ring;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::WebPkiClientVerifier;
-use rustls::server::danger::ClientCertVerifier;
-use rustls::{Error, RootCertStore};
+use rustls::pki_types::{CertificateDer, UnixTime};
+use zeroize::Zeroizing;
 
+use super::algorithms::signing_key;
+use super::certificate::{Validity, outline, with_issuers};
+use super::dist_options::Reader;
 use super::error::CertificateFault;
-use super::verify::{Clients, Servers};
+use super::pem;
+use super::trust::{Role, Trust};
 
-/// The part of a node in a connection. Its certificate must be for this part.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// What the certificate of a node says.
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(hidden)]
-pub enum Role {
-    /// It dials.
-    Client,
-    /// It is dialled.
-    Server,
+pub struct Summary {
+    /// The hosts in `subjectAltName`. `None` without this extension.
+    pub alternative_names: Option<Vec<String>>,
+    pub common_names: Vec<String>,
+    pub is_self_signed: bool,
+    /// The time from which it and all its issuers are valid.
+    pub not_before: SystemTime,
+    /// The time at which it or one of its issuers expires.
+    pub not_after: SystemTime,
 }
 
-/// The authorities that a node trusts.
-#[doc(hidden)]
-pub struct Authorities {
-    of_servers: Arc<WebPkiServerVerifier>,
-    of_clients: Clients,
-}
-
-impl Authorities {
-    /// Reads certificates in DER. Returns `None` if there are none.
-    #[expect(deprecated, reason = "no keys are exchanged")]
+impl Summary {
+    /// Reads the first certificate of `chain`. Its issuers are looked up in both lists.
     #[doc(hidden)]
-    pub fn new(certificates: &[Vec<u8>]) -> Option<Authorities> {
-        let mut roots = RootCertStore::empty();
-        let certificates = certificates.iter().cloned().map(CertificateDer::from);
-        roots.add_parsable_certificates(certificates);
-        let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
-        let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone());
-        let clients = WebPkiClientVerifier::builder_with_provider(roots, provider);
-        Some(Authorities {
-            of_servers: servers.build().ok()?,
-            of_clients: Clients(clients.build().ok()?),
+    pub fn of(chain: &[Vec<u8>], authorities: &[Vec<u8>]) -> Option<Summary> {
+        let all = chain.iter().chain(authorities);
+        let all: Vec<_> = all.map(|der| CertificateDer::from(&der[..])).collect();
+        let leaf = outline(chain.first()?)?;
+        let validity = Validity::of(with_issuers(chain.first()?, &all))?;
+        let time =
+            |it: UnixTime| SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(it.as_secs()));
+        Some(Summary {
+            alternative_names: leaf.alternative_names(),
+            common_names: leaf.common_names(),
+            is_self_signed: leaf.is_self_signed(),
+            not_before: time(validity.not_before)?,
+            not_after: time(validity.not_after)?,
         })
     }
+}
 
-    /// Checks the certificate of a node, which is the first in `chain`, at a time. If `host` is given, the certificate must be for it.
-    ///
-    /// # Errors
-    /// What is wrong with the certificate.
-    #[doc(hidden)]
-    pub fn check(
-        &self,
-        chain: &[Vec<u8>],
-        role: Role,
-        host: Option<&str>,
-        at: SystemTime,
-    ) -> Result<(), CertificateFault> {
-        let chain: Vec<_> = chain
-            .iter()
-            .map(|der| CertificateDer::from(&**der))
-            .collect();
-        let Some((own, between)) = chain.split_first() else {
-            return Ok(());
-        };
-        let at = at.duration_since(SystemTime::UNIX_EPOCH);
-        let at = UnixTime::since_unix_epoch(at.unwrap_or(Duration::ZERO));
-        let checked = match role {
-            Role::Client => {
-                let checked = self.of_clients.verify_client_cert(own, between, at);
-                checked.map(drop)
-            }
-            Role::Server => {
-                let name = host.and_then(|host| ServerName::try_from(host).ok());
-                let servers = Servers {
-                    chain: self.of_servers.clone(),
-                    any_host: name.is_none(),
-                };
-                let any = ServerName::from(Ipv4Addr::UNSPECIFIED);
-                let name = name.as_ref().unwrap_or(&any);
-                let checked = servers.verify_server_cert(own, between, name, &[], at);
-                checked.map(drop)
-            }
-        };
-        match checked {
-            Err(Error::InvalidCertificate(error)) => Err(CertificateFault::from(&error)),
-            _ => Ok(()),
-        }
+/// Returns a reason for which OTP refuses this certificate from a client, whatever it trusts. Its
+/// alerts do not tell these reasons apart.
+#[doc(hidden)]
+pub fn client_fault(certificate: &[u8], at: SystemTime) -> Option<CertificateFault> {
+    let at = UnixTime::since_unix_epoch(at.duration_since(SystemTime::UNIX_EPOCH).ok()?);
+    let checked = Trust::default().check((&certificate.into(), &[]), Role::Client, None, at);
+    match CertificateFault::from(&checked.err()?) {
+        fault @ (CertificateFault::Expired(_)
+        | CertificateFault::NotYetValid(_)
+        | CertificateFault::Usage(_)) => Some(fault),
+        _ if outline(certificate)?.is_self_signed() => Some(CertificateFault::SelfSigned),
+        _ => None,
     }
 }
 
-impl fmt::Debug for Authorities {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Authorities").finish_non_exhaustive()
-    }
+/// Parses `bytes` as each kind of file that TLS reads, and returns the certificates. For fuzzing.
+#[doc(hidden)]
+pub fn parse_file(bytes: &[u8]) -> Vec<Vec<u8>> {
+    let file = || Zeroizing::new(bytes.to_vec());
+    // PKCS #8 lets the file choose how long the derivation of its key takes.
+    let password = Some("secret").filter(|_| bytes.windows(9).any(|it| it == b"Proc-Type"));
+    let _ = pem::private_key(file(), password).map(|key| signing_key(&key));
+    let _ = Reader::new().file(&String::from_utf8_lossy(bytes), "");
+    let certificates = pem::certificates(file()).unwrap_or_default();
+    certificates.iter().map(|der| der.to_vec()).collect()
 }

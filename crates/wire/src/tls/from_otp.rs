@@ -13,6 +13,7 @@ impl TlsOptions {
     /// Reads the file that OTP nodes have for `-ssl_dist_optfile`: `[{server, […]}, {client, […]}].`
     ///
     /// Options that are not set have the defaults of OTP. [`TlsOptions::warnings`] names those that are set and not followed.
+    /// If the file computes a value, [`TlsOptions::load`] fails unless another method replaces it.
     ///
     /// # Errors
     /// See [`TlsFileError`].

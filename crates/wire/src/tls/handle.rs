@@ -3,16 +3,19 @@
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, RwLock, RwLockReadGuard};
+use std::time::SystemTime;
 
 use rustls::client::ResolvesClientCert;
 use rustls::pki_types::{IpAddr, Ipv4Addr, ServerName as Name};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, ClientConnection, Connection, ServerConnection, SignatureScheme};
 
-use super::error::TlsError;
+use super::error::{CertificateFault, TlsError};
+use super::examine::client_fault;
 use super::files::TlsFileError;
 use super::options::{ServerName, TlsOptions};
 use super::roles::{self, Loaded};
+use super::verify::Anybody;
 use crate::lock::Lock;
 
 /// The certificates of a node, and how it checks those of others. Clones share them.
@@ -25,12 +28,15 @@ impl TlsOptions {
     /// # Errors
     /// See [`TlsFileError`].
     pub fn load(self) -> Result<Tls, TlsFileError> {
-        let loaded = roles::load(self)?;
-        Ok(Tls(Arc::new(RwLock::new(loaded))))
+        roles::load(self).map(Tls::new)
     }
 }
 
 impl Tls {
+    pub(super) fn new(loaded: Loaded) -> Tls {
+        Tls(Arc::new(RwLock::new(loaded)))
+    }
+
     /// Reads the files again. New connections use what they contain now. If one of them cannot be used, everything stays as it is.
     ///
     /// # Errors
@@ -68,21 +74,27 @@ impl Tls {
         self.loaded().options.renegotiate_at
     }
 
-    /// Begins a connection to a node on `host`. Also returns what notices whether the node asks for a certificate that we do not
-    /// have. With TLS 1.2, its refusal does not say so.
+    /// Returns settings that accept any certificate, for a connection that carries no secret.
     #[doc(hidden)]
-    pub fn dial(&self, host: &str) -> Result<(Connection, Arc<Unanswered>), TlsError> {
-        let (mut config, server_name) = {
-            let loaded = self.loaded();
-            let server_name = loaded.options.client.server_name.clone();
-            (loaded.client.clone(), server_name)
-        };
-        let unanswered = Arc::new(Unanswered::default());
-        if !config.client_auth_cert_resolver.has_certs() {
-            let mut own = ClientConfig::clone(&config);
-            own.client_auth_cert_resolver = unanswered.clone();
-            config = Arc::new(own);
-        }
+    pub fn unverified(&self) -> Tls {
+        let mut loaded = self.loaded().clone();
+        let mut client = Arc::make_mut(&mut loaded.client).dangerous();
+        client.set_certificate_verifier(Arc::new(Anybody));
+        Tls::new(loaded)
+    }
+
+    /// Begins a connection to a node on `host`. The second value explains the alerts of the node.
+    #[doc(hidden)]
+    pub fn dial(&self, host: &str) -> Result<(Connection, Arc<CertificateRequest>), TlsError> {
+        let loaded = self.loaded();
+        let request = Arc::new(CertificateRequest {
+            identity: loaded.identity.clone(),
+            has_arrived: AtomicBool::new(false),
+        });
+        let mut config = ClientConfig::clone(&loaded.client);
+        config.client_auth_cert_resolver = request.clone();
+        let server_name = loaded.options.client.server_name.clone();
+        drop(loaded);
         let host = match &server_name {
             ServerName::Fixed(host) => host,
             ServerName::HostOfNode | ServerName::Disabled => host,
@@ -91,9 +103,9 @@ impl Tls {
         // Any address will do for a name that no certificate can carry: it is not sent, and no certificate is for it.
         let name = Name::try_from(host)
             .unwrap_or(Name::IpAddress(IpAddr::V4(Ipv4Addr::from([0, 0, 0, 0]))));
-        let connection = ClientConnection::new(config, name);
+        let connection = ClientConnection::new(Arc::new(config), name);
         let connection = connection.map_err(|error| TlsError::from(&error))?;
-        Ok((Connection::Client(connection), unanswered))
+        Ok((Connection::Client(connection), request))
     }
 
     /// Begins a connection with a node that dialled us.
@@ -106,22 +118,36 @@ impl Tls {
     }
 }
 
-/// Notices whether a node asked for a certificate, and gives it none.
-#[derive(Debug, Default)]
+/// Answers the request of a node for our certificate, and notes whether it has arrived.
+#[derive(Debug)]
 #[doc(hidden)]
-pub struct Unanswered(AtomicBool);
+pub struct CertificateRequest {
+    identity: Option<Arc<CertifiedKey>>,
+    has_arrived: AtomicBool,
+}
 
-impl Unanswered {
+impl CertificateRequest {
+    /// Names the cause of an alert that names none, if our certificate or its absence explains it.
     #[doc(hidden)]
-    pub fn was_asked(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+    pub fn explain(&self, error: TlsError) -> TlsError {
+        let is_vague = matches!(
+            error,
+            TlsError::Cipher | TlsError::Refused(CertificateFault::Other(_))
+        );
+        if !is_vague || !self.has_arrived.load(Ordering::Relaxed) {
+            return error;
+        }
+        match self.identity.as_ref().and_then(|own| own.cert.first()) {
+            Some(own) => client_fault(own, SystemTime::now()).map_or(error, TlsError::Refused),
+            None => TlsError::NeedsCertificate,
+        }
     }
 }
 
-impl ResolvesClientCert for Unanswered {
+impl ResolvesClientCert for CertificateRequest {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        self.0.store(true, Ordering::Relaxed);
-        None
+        self.has_arrived.store(true, Ordering::Relaxed);
+        self.identity.clone()
     }
 
     fn has_certs(&self) -> bool {

@@ -17,6 +17,8 @@
 //! ```
 
 #[cfg(feature = "tls")]
+mod algorithms;
+#[cfg(feature = "tls")]
 mod certificate;
 #[cfg(feature = "tls")]
 mod dist_options;
@@ -28,9 +30,13 @@ mod expression;
 #[cfg(feature = "tls")]
 mod files;
 #[cfg(feature = "tls")]
+mod fingerprint;
+#[cfg(feature = "tls")]
 mod from_otp;
 #[cfg(feature = "tls")]
 mod handle;
+#[cfg(feature = "tls")]
+mod old_encryption;
 #[cfg(feature = "tls")]
 mod options;
 #[cfg(feature = "tls")]
@@ -40,6 +46,8 @@ mod roles;
 #[cfg(all(test, feature = "tls"))]
 mod tests;
 #[cfg(feature = "tls")]
+mod trust;
+#[cfg(feature = "tls")]
 mod verify;
 
 #[cfg(feature = "tls")]
@@ -47,9 +55,14 @@ pub use dist_options::OptionFault;
 pub use error::{CertificateFault, TlsError};
 #[cfg(feature = "tls")]
 #[doc(hidden)]
-pub use examine::{Authorities, Role};
+pub use examine::{Summary, client_fault, parse_file};
 #[cfg(feature = "tls")]
 pub use files::TlsFileError;
+#[cfg(feature = "tls")]
+pub use fingerprint::{Fingerprint, InvalidFingerprint};
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub use handle::CertificateRequest;
 #[cfg(feature = "tls")]
 pub use handle::Tls;
 #[cfg(feature = "tls")]

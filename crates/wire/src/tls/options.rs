@@ -1,9 +1,11 @@
 //! The settings of TLS, under the names of OTP's options ("Using TLS for Erlang Distribution").
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
+
+use super::fingerprint::Fingerprint;
 
 /// How the certificate of another node is checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -49,6 +51,8 @@ pub(crate) struct RoleOptions {
     pub(crate) password: Option<Zeroizing<String>>,
     pub(crate) cacertfile: Option<PathBuf>,
     pub(crate) verify: Verify,
+    /// Whether `verify` is our default for options of OTP that do not set it.
+    pub(super) verifies_by_default: bool,
     /// Whether a node that dials us needs a certificate, if they are checked at all.
     pub(crate) fail_if_no_peer_cert: bool,
     pub(crate) server_name: ServerName,
@@ -56,6 +60,24 @@ pub(crate) struct RoleOptions {
     pub(crate) versions: Vec<TlsVersion>,
     /// The names of the ciphers that may be used, as OTP writes them. All if it is empty.
     pub(crate) ciphers: Vec<String>,
+    /// Options of OTP that cannot be loaded unless a method of [`TlsOptions`] replaces them.
+    pub(super) unreadable: Vec<Unreadable>,
+}
+
+/// An option of OTP whose value is computed, or is not what OTP expects.
+#[derive(Clone)]
+pub(super) struct Unreadable {
+    /// The file, or `-ssl_dist_opt`.
+    pub(super) place: String,
+    pub(super) option: String,
+    pub(super) expects: &'static str,
+}
+
+impl RoleOptions {
+    fn replaces(&mut self, options: &[&str]) {
+        let unreadable = &mut self.unreadable;
+        unreadable.retain(|it| !options.contains(&it.option.as_str()));
+    }
 }
 
 impl fmt::Debug for RoleOptions {
@@ -78,6 +100,9 @@ pub struct TlsOptions {
     pub(crate) server: RoleOptions,
     pub(crate) client: RoleOptions,
     pub(crate) renegotiate_at: u64,
+    pub(super) pins: Vec<Fingerprint>,
+    /// Whether the role `server` is used.
+    pub(super) serves: bool,
     /// Options of OTP that are not followed.
     pub(super) warnings: Vec<String>,
 }
@@ -99,47 +124,110 @@ impl TlsOptions {
             server: role.clone(),
             client: role,
             renegotiate_at: 1 << 28,
+            pins: Vec::new(),
+            serves: true,
             warnings: Vec::new(),
         }
     }
 
-    fn both(mut self, set: impl Fn(&mut RoleOptions)) -> TlsOptions {
-        set(&mut self.server);
-        set(&mut self.client);
+    /// Changes both roles. `replaced` names the options of OTP that no longer matter after that.
+    fn both(mut self, replaced: &[&str], set: impl Fn(&mut RoleOptions)) -> TlsOptions {
+        for role in [&mut self.server, &mut self.client] {
+            role.replaces(replaced);
+            set(role);
+        }
         self
     }
 
     /// The file with the certificate of this node, and with those between it and its authority (PEM). It may contain the key, too.
     pub fn certfile(self, path: impl Into<PathBuf>) -> TlsOptions {
         let path = path.into();
-        self.both(|role| role.certfile = Some(path.clone()))
+        self.both(&["certfile", "certs_keys"], |role| {
+            role.certfile = Some(path.clone())
+        })
     }
 
     /// The file with the private key (PEM); the certificate file unless set.
     pub fn keyfile(self, path: impl Into<PathBuf>) -> TlsOptions {
         let path = path.into();
-        self.both(|role| role.keyfile = Some(path.clone()))
+        self.both(&["keyfile", "password"], |role| {
+            role.keyfile = Some(path.clone())
+        })
     }
 
     /// The password of the key, if it is encrypted.
     pub fn password(self, password: impl Into<String>) -> TlsOptions {
         let password = Zeroizing::new(password.into());
-        self.both(|role| role.password = Some(password.clone()))
+        self.both(&["password"], |role| role.password = Some(password.clone()))
     }
 
     /// The file with the certificates of the authorities that are trusted (PEM).
     pub fn cacertfile(self, path: impl Into<PathBuf>) -> TlsOptions {
         let path = path.into();
-        self.both(|role| role.cacertfile = Some(path.clone()))
+        self.both(&["cacertfile"], |role| role.cacertfile = Some(path.clone()))
     }
 
-    /// How the certificates of other nodes are checked; [`Verify::Full`] unless set.
+    /// Sets how the certificates of other nodes are checked; [`Verify::Full`] unless set.
+    ///
+    /// It overrides what was set before, also by options of OTP that are more lenient:
+    /// `{server_name_indication, disable}` and `{fail_if_no_peer_cert, false}`.
     pub fn verify(self, verify: Verify) -> TlsOptions {
-        self.both(|role| role.verify = verify)
+        self.both(&["verify", "fail_if_no_peer_cert"], |role| {
+            (role.verify, role.verifies_by_default) = (verify, false);
+            role.fail_if_no_peer_cert = true;
+            match verify {
+                Verify::Full if role.server_name == ServerName::Disabled => {
+                    role.server_name = ServerName::HostOfNode;
+                }
+                Verify::Full => {}
+                Verify::Chain => role.replaces(&["server_name_indication"]),
+                Verify::None => role.replaces(&["server_name_indication", "cacertfile"]),
+            }
+        })
+    }
+
+    /// Turns verification on, and leaves the other options as they are.
+    #[doc(hidden)]
+    pub fn verify_peer(self) -> TlsOptions {
+        self.both(&["verify"], |role| {
+            (role.verify, role.verifies_by_default) = (Verify::Full, false)
+        })
+    }
+
+    /// Trusts the certificate with this fingerprint, whoever has signed it. Its dates and its host
+    /// are still checked, and the node must prove that it has the key. May be called repeatedly.
+    ///
+    /// Use it for certificates that OTP accepts and beamlink cannot verify, such as those of X.509
+    /// version 1. [`CertificateFault::Unverifiable`](super::CertificateFault::Unverifiable) has
+    /// the fingerprint.
+    ///
+    /// ```no_run
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// use beamlink::tls::TlsOptions;
+    ///
+    /// let fingerprint = std::fs::read_to_string("/etc/app/peer.sha256")?.trim().parse()?;
+    /// let tls = TlsOptions::new().pin(fingerprint).load()?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn pin(mut self, fingerprint: Fingerprint) -> TlsOptions {
+        self.pins.push(fingerprint);
+        self
+    }
+
+    /// Replaces each path by what `locate` returns for it.
+    #[doc(hidden)]
+    pub fn map_paths(self, locate: impl Fn(&Path) -> PathBuf) -> TlsOptions {
+        self.both(&[], |role| {
+            for path in [&mut role.certfile, &mut role.keyfile, &mut role.cacertfile] {
+                *path = path.as_deref().map(&locate);
+            }
+        })
     }
 
     /// The host that the certificates of nodes that we dial must be for; the one in the name of each node unless set.
     pub fn server_name(mut self, server_name: ServerName) -> TlsOptions {
+        self.client.replaces(&["server_name_indication"]);
         self.client.server_name = server_name;
         self
     }
@@ -154,13 +242,13 @@ impl TlsOptions {
 
     /// Leaves out the role `server`, with its files. Nodes can then not connect to a node with these settings.
     pub fn only_dials(mut self) -> TlsOptions {
-        self.server = RoleOptions::default();
+        self.serves = false;
         self
     }
 
     /// The versions that may be used; 1.2 and 1.3 unless set.
     pub fn versions(self, versions: &[TlsVersion]) -> TlsOptions {
-        self.both(|role| role.versions = versions.to_vec())
+        self.both(&["versions"], |role| role.versions = versions.to_vec())
     }
 
     /// Returns the options of OTP that are set and not followed, each with what is done instead. See

@@ -1,11 +1,14 @@
 //! Reads certificates and keys from files as people have them: PEM with other text around it, DER, and encrypted keys.
 
 use pkcs8::EncryptedPrivateKeyInfoRef;
+use pkcs8::pkcs5::{EncryptionScheme, pbes1};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use zeroize::Zeroizing;
 
 use super::certificate::{is_pkcs12, outline};
+use super::fingerprint::from_hex;
+use super::old_encryption::{self, Cipher};
 use crate::encoding::in_utf8;
 
 /// Why a file has no certificate or no key that can be used. "It" is the file.
@@ -48,6 +51,12 @@ pub enum PemFault {
         "its key is encrypted in an old way: `openssl pkcs8 -topk8 -in FILE -out NEW.pem` encrypts it anew"
     )]
     OldEncryption,
+    /// The key is of a type that is not supported.
+    #[error(
+        "its key is of another type than RSA of 2048 to 4096 bits, ECDSA on P-256, P-384 or \
+         P-521, or Ed25519"
+    )]
+    KeyType,
 }
 
 /// Returns the end of a message that says what was found instead.
@@ -59,6 +68,8 @@ fn but(found: &[String]) -> String {
     }
 }
 
+type Key = Zeroizing<PrivateKeyDer<'static>>;
+
 /// A certificate or another object in a PEM file.
 struct Section {
     label: String,
@@ -69,6 +80,25 @@ struct Section {
 impl Section {
     fn is_key(&self) -> bool {
         self.label.ends_with("PRIVATE KEY")
+    }
+
+    /// Decrypts a key with the headers `Proc-Type: 4,ENCRYPTED` and `DEK-Info: CIPHER,IV`.
+    fn decrypt(&self, password: Option<&str>) -> Result<Key, PemFault> {
+        let damaged = || PemFault::Damaged(self.label.clone());
+        let (_, rest) = self.body.split_once("DEK-Info:").ok_or_else(damaged)?;
+        let parts = rest.trim_start().split_once(char::is_whitespace);
+        let (header, body) = parts.ok_or_else(damaged)?;
+        let (cipher, iv) = header.split_once(',').ok_or_else(damaged)?;
+        let cipher = Cipher::named(cipher).ok_or(PemFault::OldEncryption)?;
+        let iv = from_hex(iv).ok_or_else(damaged)?;
+        let without_headers = Section {
+            label: self.label.clone(),
+            body: Zeroizing::new(body.to_owned()),
+        };
+        let encrypted: PrivateKeyDer<'static> = without_headers.decode("PRIVATE KEY")?;
+        let password = password.ok_or(PemFault::NeedsPassword)?;
+        let key = cipher.decrypt(password, &iv, encrypted.secret_der());
+        decrypted(&key.ok_or(PemFault::WrongPassword)?)
     }
 
     /// Returns the bytes as rustls decodes them, if the section had this label.
@@ -117,7 +147,7 @@ pub(super) fn certificates(
 pub(super) fn private_key(
     file: Zeroizing<Vec<u8>>,
     password: Option<&str>,
-) -> Result<Zeroizing<PrivateKeyDer<'static>>, PemFault> {
+) -> Result<Key, PemFault> {
     if EncryptedPrivateKeyInfoRef::try_from(&file[..]).is_ok() {
         return decrypt(&file, password);
     }
@@ -133,7 +163,8 @@ pub(super) fn private_key(
         });
     };
     match key.label.as_str() {
-        _ if key.body.contains("Proc-Type:") => Err(PemFault::OldEncryption),
+        "DSA PRIVATE KEY" => Err(PemFault::KeyType),
+        _ if key.body.contains("Proc-Type:") => key.decrypt(password),
         "ENCRYPTED PRIVATE KEY" => {
             let encrypted: PrivateKeyDer<'static> = key.decode("PRIVATE KEY")?;
             decrypt(encrypted.secret_der(), password)
@@ -148,22 +179,32 @@ pub(super) fn private_key(
 }
 
 /// Decrypts a key in the format PKCS #8.
-fn decrypt(
-    encrypted: &[u8],
-    password: Option<&str>,
-) -> Result<Zeroizing<PrivateKeyDer<'static>>, PemFault> {
+fn decrypt(encrypted: &[u8], password: Option<&str>) -> Result<Key, PemFault> {
     let Ok(encrypted) = EncryptedPrivateKeyInfoRef::try_from(encrypted) else {
-        // PKCS #5 version 1, with DES or RC2.
+        // One of the schemes of PKCS #12, which OTP does not read either.
         return Err(PemFault::OldEncryption);
     };
-    if encrypted.encryption_algorithm.pbes2().is_none() {
-        return Err(PemFault::OldEncryption);
+    let password = password.ok_or(PemFault::NeedsPassword);
+    match &encrypted.encryption_algorithm {
+        EncryptionScheme::Pbes2(_) => {
+            let key = encrypted.decrypt(password?);
+            decrypted(key.map_err(|_| PemFault::WrongPassword)?.as_bytes())
+        }
+        EncryptionScheme::Pbes1(pbes1::Algorithm {
+            encryption: pbes1::EncryptionScheme::PbeWithMd5AndDesCbc,
+            parameters,
+        }) => {
+            let (rounds, data) = (parameters.iteration_count, encrypted.encrypted_data);
+            let key = old_encryption::md5_des(password?, &parameters.salt, rounds, data.as_bytes());
+            decrypted(&key.ok_or(PemFault::WrongPassword)?)
+        }
+        _ => Err(PemFault::OldEncryption),
     }
-    let password = password.ok_or(PemFault::NeedsPassword)?;
-    let key = encrypted.decrypt(password);
-    let key = key.map_err(|_| PemFault::WrongPassword)?;
-    // A wrong password may lead to bytes that look decrypted.
-    let key = PrivateKeyDer::try_from(key.as_bytes()).map_err(|_| PemFault::WrongPassword)?;
+}
+
+/// Checks that `bytes` are a key: a wrong password may lead to bytes that look decrypted.
+fn decrypted(bytes: &[u8]) -> Result<Key, PemFault> {
+    let key = PrivateKeyDer::try_from(bytes).map_err(|_| PemFault::WrongPassword)?;
     Ok(Zeroizing::new(key.clone_key()))
 }
 

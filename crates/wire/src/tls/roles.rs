@@ -2,26 +2,32 @@
 
 use std::sync::Arc;
 
+use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier;
-use rustls::client::{Resumption, WebPkiServerVerifier};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::CertificateDer;
 use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{NoClientAuth, NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
-use rustls::{
-    ClientConfig, RootCertStore, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion,
-};
+use rustls::{ClientConfig, ServerConfig, SupportedCipherSuite, SupportedProtocolVersion};
 
-use super::certificate::outline;
+use super::algorithms;
+use super::certificate::{outline, with_issuers};
+use super::dist_options::OptionFault;
 use super::files::{self, TlsFileError};
 use super::options::{RoleOptions, ServerName, TlsOptions, TlsVersion, Verify};
+use super::pem::PemFault;
+use super::trust::Trust;
 use super::verify::{Anybody, Clients, Servers};
 
 /// What was made of the files.
 #[derive(Clone)]
 pub(super) struct Loaded {
+    /// It lacks our certificate, which [`Tls::dial`](super::Tls::dial) adds.
     pub(super) client: Arc<ClientConfig>,
+    /// Our certificate for nodes that we dial.
+    pub(super) identity: Option<Arc<CertifiedKey>>,
     /// `None` without a certificate.
     pub(super) server: Option<Arc<ServerConfig>>,
     pub(super) options: TlsOptions,
@@ -31,54 +37,70 @@ pub(super) struct Loaded {
 
 pub(super) fn load(options: TlsOptions) -> Result<Loaded, TlsFileError> {
     let mut warnings = options.warnings.clone();
-    let client = client(&options.client, &mut warnings)?;
-    let server = server(&options.server, &mut warnings)?;
+    check_readable("client", &options.client)?;
+    let client = client(&options, &mut warnings)?;
+    let identity = identity(&options.client, &mut warnings)?;
+    let server = match options.serves {
+        true => server(&options, &mut warnings)?,
+        false => None,
+    };
     // Both roles often have the same files.
     let mut known = std::collections::HashSet::new();
     warnings.retain(|warning| known.insert(warning.clone()));
     Ok(Loaded {
         client: Arc::new(client),
+        identity: identity.map(Arc::new),
         server: server.map(Arc::new),
         options,
         warnings,
     })
 }
 
-fn client(role: &RoleOptions, warnings: &mut Vec<String>) -> Result<ClientConfig, TlsFileError> {
-    let provider = provider(role)?;
+/// Fails for an option of OTP that could not be read, and was not replaced.
+fn check_readable(name: &'static str, role: &RoleOptions) -> Result<(), TlsFileError> {
+    let Some(unreadable) = role.unreadable.first().cloned() else {
+        return Ok(());
+    };
+    Err(TlsFileError::Options {
+        place: unreadable.place,
+        fault: OptionFault::Value {
+            role: name,
+            option: unreadable.option,
+            expects: unreadable.expects,
+        },
+    })
+}
+
+fn client(options: &TlsOptions, warnings: &mut Vec<String>) -> Result<ClientConfig, TlsFileError> {
+    let role = &options.client;
     let verifier: Arc<dyn ServerCertVerifier> = match role.verify {
-        Verify::None => {
-            let schemes = provider.signature_verification_algorithms;
-            Arc::new(Anybody(schemes.supported_schemes()))
-        }
+        Verify::None => Arc::new(Anybody),
         Verify::Full | Verify::Chain => {
-            let roots = Arc::new(authorities(role, warnings)?);
-            let chain = WebPkiServerVerifier::builder_with_provider(roots, provider.clone());
-            Arc::new(Servers {
-                chain: chain.build().map_err(|_| TlsFileError::NoAuthority)?,
-                any_host: role.verify == Verify::Chain || role.server_name == ServerName::Disabled,
-            })
+            let trust = trust(options, role, warnings)?;
+            let any_host = role.verify == Verify::Chain
+                || role.server_name == ServerName::Disabled
+                // All nodes share one key, so its certificate cannot tell them apart.
+                || role.verifies_by_default && trust.is_only_own();
+            Arc::new(Servers { trust, any_host })
         }
     };
-    let refused = |error| refused(role, error);
-    let config = ClientConfig::builder_with_provider(provider.clone())
+    let mut config = ClientConfig::builder_with_provider(provider(role)?)
         .with_protocol_versions(&versions(role))
-        .map_err(refused)?
+        .map_err(|error| refused(role, error))?
         .dangerous()
-        .with_custom_certificate_verifier(verifier);
-    let mut config = match identity(role, warnings)? {
-        Some(identity) => config.with_client_cert_resolver(Arc::new(identity)),
-        None => config.with_no_client_auth(),
-    };
+        .with_custom_certificate_verifier(verifier)
+        .with_no_client_auth();
     config.resumption = Resumption::disabled();
     config.enable_sni = role.server_name != ServerName::Disabled;
     Ok(config)
 }
 
 fn server(
-    role: &RoleOptions,
+    options: &TlsOptions,
     warnings: &mut Vec<String>,
 ) -> Result<Option<ServerConfig>, TlsFileError> {
+    let role = &options.server;
+    check_readable("server", role)?;
     let provider = provider(role)?;
     let Some(identity) = identity(role, warnings)? else {
         return Ok(None);
@@ -86,22 +108,19 @@ fn server(
     let verifier: Arc<dyn ClientCertVerifier> = match role.verify {
         Verify::None => Arc::new(NoClientAuth),
         Verify::Full | Verify::Chain => {
-            let roots = Arc::new(authorities(role, warnings)?);
-            let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
-            let clients = if role.fail_if_no_peer_cert {
-                clients
-            } else {
-                clients.allow_unauthenticated()
-            };
-            let clients = clients.build().map_err(|_| TlsFileError::NoAuthority)?;
-            Arc::new(Clients(clients))
+            let trust = trust(options, role, warnings)?;
+            Arc::new(Clients {
+                subjects: trust.subjects(),
+                trust,
+                is_mandatory: role.fail_if_no_peer_cert,
+            })
         }
     };
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&versions(role))
         .map_err(|error| refused(role, error))?
         .with_client_cert_verifier(verifier)
-        .with_cert_resolver(Arc::new(identity));
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     // Our order of ciphers counts: see `provider`.
@@ -111,12 +130,8 @@ fn server(
 
 /// Returns the cryptography of one role. With TLS 1.2, ChaCha20 comes first: a connection with AES-GCM must end after 2^24
 /// records, because this version has no new keys for it.
-#[expect(
-    deprecated,
-    reason = "OTP 25 and 27 have no key exchange with post-quantum algorithms either"
-)]
 fn provider(role: &RoleOptions) -> Result<Arc<CryptoProvider>, TlsFileError> {
-    let mut provider = ring::default_provider();
+    let mut provider = algorithms::provider();
     if !role.ciphers.is_empty() {
         let allowed = |suite: &SupportedCipherSuite| {
             let name = format!("{:?}", suite.suite());
@@ -164,7 +179,7 @@ fn versions(role: &RoleOptions) -> Vec<&'static SupportedProtocolVersion> {
 fn identity(
     role: &RoleOptions,
     warnings: &mut Vec<String>,
-) -> Result<Option<SingleCertAndKey>, TlsFileError> {
+) -> Result<Option<CertifiedKey>, TlsFileError> {
     let Some(certfile) = &role.certfile else {
         return Ok(None);
     };
@@ -178,7 +193,10 @@ fn identity(
             "every user of this host can read the key in {path}: chmod o-r {path}"
         ));
     }
-    let key = ring::sign::any_supported_type(&key).map_err(|error| refused(role, error))?;
+    let key = algorithms::signing_key(&key).ok_or_else(|| TlsFileError::Content {
+        path: keyfile.clone(),
+        fault: PemFault::KeyType,
+    })?;
     if let Some(public) = key.public_key() {
         // Some files begin with the authority.
         let own = chain.iter().position(|certificate| {
@@ -190,32 +208,49 @@ fn identity(
         })?;
         chain[..=own].rotate_right(1);
     }
-    let own = chain.first().and_then(|own| outline(own));
-    if role.verify != Verify::None && own.is_some_and(|own| own.is_self_signed()) {
-        warnings.push(format!(
-            "the certificate in {} is self-signed: OTP refuses it where certificates are verified",
-            certfile.display()
-        ));
-    }
-    let identity = CertifiedKey::new(chain, key);
-    Ok(Some(SingleCertAndKey::from(identity)))
+    chain.extend(missing_issuers(&chain, role));
+    Ok(Some(CertifiedKey::new(chain, key)))
 }
 
-/// Reads the authorities that are trusted. As in OTP, those that cannot be read are left out.
-fn authorities(
+/// Returns the intermediate certificates that `chain` lacks and `cacertfile` has. OTP sends them,
+/// too.
+fn missing_issuers(
+    chain: &[CertificateDer<'static>],
+    role: &RoleOptions,
+) -> Vec<CertificateDer<'static>> {
+    // If certificates are verified, `trust` reports a file that cannot be read.
+    let authorities = role.cacertfile.as_deref().map(files::certificates);
+    let (Some(own), Some(Ok(authorities))) = (chain.first(), authorities) else {
+        return Vec::new();
+    };
+    let issuers = with_issuers(own, authorities.iter().chain(chain)).into_iter();
+    let issuers = issuers.filter(|der| outline(der).is_some_and(|it| !it.is_self_signed()));
+    let issuers = issuers.map(|der| CertificateDer::from(der.to_vec()));
+    issuers.filter(|der| !chain.contains(der)).collect()
+}
+
+/// Reads what a role trusts. As in OTP, authorities that cannot be read are left out.
+fn trust(
+    options: &TlsOptions,
     role: &RoleOptions,
     warnings: &mut Vec<String>,
-) -> Result<RootCertStore, TlsFileError> {
-    let path = role.cacertfile.as_ref().ok_or(TlsFileError::NoAuthority)?;
-    let mut roots = RootCertStore::empty();
-    let (_, unusable) = roots.add_parsable_certificates(files::certificates(path)?);
-    if unusable > 0 {
+) -> Result<Trust, TlsFileError> {
+    let authorities = role.cacertfile.as_deref().map(files::certificates);
+    let authorities = authorities.transpose()?.unwrap_or_default();
+    // `identity` reports the errors of the roles that are used.
+    let own = [&options.server, &options.client].into_iter();
+    let own = own.filter_map(|role| files::certificates(role.certfile.as_ref()?).ok());
+    let trust = Trust::new(authorities, own.flatten().collect(), options.pins.clone());
+    if let (Some(path), unusable @ 1..) = (&role.cacertfile, trust.unusable()) {
         warnings.push(format!(
             "{}: {unusable} of its certificates cannot be used as authorities",
             path.display()
         ));
     }
-    Ok(roots)
+    if trust.is_empty() {
+        return Err(TlsFileError::NoAuthority);
+    }
+    Ok(trust)
 }
 
 fn refused(role: &RoleOptions, error: rustls::Error) -> TlsFileError {

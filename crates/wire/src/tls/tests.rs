@@ -1,9 +1,11 @@
 //! Handshakes between two beamlink nodes, in memory.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use interop::{Certificate, Certificates};
 use rustls::Connection;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use super::*;
 
@@ -39,54 +41,220 @@ fn options(own: &Certificate, ca: PathBuf) -> TlsOptions {
         .cacertfile(ca)
 }
 
-/// OTP 25, 27 and 29 refuse self-signed certificates, too, even if they are in `cacertfile`.
-#[test]
-fn an_unusual_certificate_is_refused_by_name() {
-    let Ok(ca) = Certificates::new() else {
-        return interop::skip("certificates", &interop::Missing("no openssl".to_owned()));
-    };
-    let good = ca.host("app").unwrap();
-    let openssl = |arguments: &str| ca.openssl(arguments).unwrap();
-    openssl(
-        "req -x509 -key app.key -days 30 -subj /CN=app -addext subjectAltName=DNS:app -out self.pem",
-    );
-    openssl("x509 -req -in app.csr -CA ca.pem -CAkey ca.key -days 30 -out old.pem");
-    std::fs::write(
-        ca.folder().join("ca.ext"),
-        "basicConstraints=CA:TRUE\nsubjectAltName=DNS:app\n",
-    )
+/// Creates `NAME.key` and `NAME.pem`, whose common name ends at `_`. `sign` are the arguments of
+/// `openssl x509`.
+fn issue(ca: &Certificates, name: &str, curve: &str, extensions: &str, sign: &str) -> Certificate {
+    let key = format!("-newkey ec -pkeyopt ec_paramgen_curve:{curve} -nodes -keyout {name}.key");
+    ca.openssl(&format!(
+        "req {key} -subj /CN={} -out request",
+        name.split('_').next().unwrap()
+    ))
     .unwrap();
-    openssl(
-        "x509 -req -in app.csr -CA ca.pem -CAkey ca.key -days 30 -extfile ca.ext -out authority.pem",
-    );
-    let trusted = ca.folder().join("trusted.pem");
-    let all = ["ca.pem", "self.pem"].map(|file| std::fs::read(ca.folder().join(file)).unwrap());
-    std::fs::write(&trusted, all.concat()).unwrap();
-
-    let usual = options(&good, trusted.clone()).load().unwrap();
-    assert_eq!(agree(&usual, &usual, "app"), Ok(()));
-    for (file, told) in [
-        ("self.pem", "it is self-signed"),
-        ("old.pem", "it is of X.509 version 1"),
-        ("authority.pem", "it is that of an authority"),
-    ] {
-        let own = Certificate {
-            certfile: ca.folder().join(file),
-            ..good.clone()
-        };
-        let unusual = options(&own, trusted.clone()).load().unwrap();
-        for result in [
-            agree(&usual, &unusual, "app"),
-            agree(&unusual, &usual, "app"),
-        ] {
-            let error = result.unwrap_err().to_string();
-            let expected = format!("we refuse its certificate: {told}");
-            assert!(error.starts_with(&expected), "{file}: {error}");
-        }
-        let unverified = options(&own, trusted.clone()).verify(Verify::None);
-        let unverified = unverified.load().unwrap();
-        assert_eq!(agree(&unverified, &unverified, "app"), Ok(()), "{file}");
+    std::fs::write(ca.folder().join("extensions"), extensions).unwrap();
+    let extfile = if extensions.is_empty() {
+        ""
+    } else {
+        " -extfile extensions"
+    };
+    ca.openssl(&format!(
+        "x509 -req -in request {sign}{extfile} -out {name}.pem"
+    ))
+    .unwrap();
+    Certificate {
+        certfile: ca.folder().join(format!("{name}.pem")),
+        keyfile: ca.folder().join(format!("{name}.key")),
     }
+}
+
+const BY_CA: &str = "-CA ca.pem -CAkey ca.key";
+const SAN: &str = "subjectAltName=DNS:app\n";
+const AUTHORITY: &str = "basicConstraints=CA:TRUE\n";
+
+fn with_authority(test: impl FnOnce(&Certificates)) {
+    match Certificates::new() {
+        Ok(ca) => test(&ca),
+        Err(missing) => interop::skip("certificates", &missing),
+    }
+}
+
+fn refusal(client: &Tls, server: &Tls, host: &str) -> CertificateFault {
+    match agree(client, server, host) {
+        Err(TlsError::Certificate(fault)) => fault,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn an_unverifiable_certificate_must_be_our_own_or_pinned() {
+    with_authority(|ca| {
+        let usual = options(&issue(ca, "app", "P-256", SAN, BY_CA), ca.cacertfile());
+        let (sha1, own_key) = (format!("{BY_CA} -sha1"), "-key app_self.key");
+        for (name, extensions, sign, expected) in [
+            ("app_self", SAN, own_key, "self-signed"),
+            ("app_authority", AUTHORITY, BY_CA, "CA:TRUE"),
+            ("app_sha1", SAN, &sha1, "SHA-1"),
+        ] {
+            let own = issue(ca, name, "P-256", extensions, sign);
+            let trusted = if sign == own_key {
+                own.certfile.clone()
+            } else {
+                ca.cacertfile()
+            };
+            let unusual = options(&own, trusted).load().unwrap();
+            assert_eq!(agree(&unusual, &unusual, "app"), Ok(()), "{name}");
+            let fault = refusal(&unusual, &unusual, "db");
+            assert!(
+                matches!(fault, CertificateFault::OtherHost { .. }),
+                "{fault}"
+            );
+
+            let unusual = options(&own, ca.cacertfile()).load().unwrap();
+            let strict = usual.clone().load().unwrap();
+            let fault = refusal(&strict, &unusual, "app");
+            let CertificateFault::Unverifiable {
+                reason,
+                fingerprint,
+            } = &fault
+            else {
+                panic!("{name}: {fault}");
+            };
+            assert!(reason.contains(expected), "{reason}");
+            assert_eq!(refusal(&unusual, &strict, "app"), fault);
+            let pinned = usual
+                .clone()
+                .pin(fingerprint.parse().unwrap())
+                .load()
+                .unwrap();
+            assert_eq!(agree(&pinned, &unusual, "app"), Ok(()), "{name}");
+            assert_eq!(agree(&unusual, &pinned, "app"), Ok(()), "{name}");
+            let fault = refusal(&pinned, &unusual, "db");
+            assert!(
+                matches!(fault, CertificateFault::OtherHost { .. }),
+                "{fault}"
+            );
+        }
+    });
+}
+
+fn fingerprint(own: &Certificate) -> Fingerprint {
+    Fingerprint::of(&files::certificates(&own.certfile).unwrap()[0])
+}
+
+#[test]
+fn a_known_certificate_needs_its_dates_and_its_key() {
+    with_authority(|ca| {
+        let late = issue(
+            ca,
+            "app_late",
+            "P-256",
+            AUTHORITY,
+            &format!("{BY_CA} -days -1"),
+        );
+        let own = options(&late, ca.cacertfile());
+        for options in [own.clone(), own.pin(fingerprint(&late))] {
+            let tls = options.load().unwrap();
+            let fault = refusal(&tls, &tls, "app");
+            assert!(
+                matches!(fault, CertificateFault::Expired(Some(_))),
+                "{fault}"
+            );
+        }
+
+        let known = issue(ca, "app", "P-256", AUTHORITY, BY_CA);
+        let other = issue(ca, "app_other", "P-256", SAN, BY_CA);
+        let (key, _) = files::private_key(&other.keyfile, None).unwrap();
+        let chain = files::certificates(&known.certfile).unwrap();
+        let forged = CertifiedKey::new(chain, algorithms::signing_key(&key).unwrap());
+        for version in [TlsVersion::Tls12, TlsVersion::Tls13] {
+            let options = options(&known, ca.cacertfile()).versions(&[version]);
+            let mut loaded = roles::load(options.clone()).unwrap();
+            let server = Arc::make_mut(loaded.server.as_mut().unwrap());
+            server.cert_resolver = Arc::new(SingleCertAndKey::from(forged.clone()));
+            loaded.identity = Some(Arc::new(forged.clone()));
+            let (honest, forger) = (options.load().unwrap(), Tls::new(loaded));
+            assert_eq!(agree(&honest, &honest, "app"), Ok(()));
+            for fault in [
+                refusal(&honest, &forger, "app"),
+                refusal(&forger, &honest, "app"),
+            ] {
+                assert_eq!(fault.to_string(), "BadSignature");
+            }
+        }
+    });
+}
+
+#[test]
+fn authorities_limit_what_they_sign() {
+    with_authority(|ca| {
+        let below = |name: &str, extensions: &str, days: &str, own: &str| {
+            let issuer = issue(
+                ca,
+                name,
+                "P-256",
+                extensions,
+                &format!("{BY_CA} -days {days}"),
+            );
+            let own = issue(
+                ca,
+                "app",
+                "P-256",
+                own,
+                &format!("-CA {name}.pem -CAkey {name}.key"),
+            );
+            let tls = options(&own, issuer.certfile).load().unwrap();
+            agree(&tls, &tls, "app").map_err(|error| error.to_string())
+        };
+        let common_name = "basicConstraints=CA:FALSE\n";
+        assert_eq!(below("good", AUTHORITY, "9", common_name), Ok(()));
+        assert!(
+            below("late", AUTHORITY, "-1", SAN)
+                .unwrap_err()
+                .contains("expired")
+        );
+        let narrow = format!("{AUTHORITY}nameConstraints=permitted;DNS:example.org\n");
+        assert!(below("narrow", &narrow, "9", SAN).is_err());
+        assert!(below("narrow", &narrow, "9", common_name).is_err());
+    });
+}
+
+#[test]
+fn each_curve_signs_with_each_hash() {
+    with_authority(|ca| {
+        for (curve, hash) in [
+            ("P-256", "sha512"),
+            ("P-384", "sha512"),
+            ("P-521", "sha256"),
+            ("P-521", "sha384"),
+            ("P-521", "sha512"),
+        ] {
+            let issuer = issue(ca, "issuer", curve, AUTHORITY, BY_CA);
+            let sign = format!("-CA issuer.pem -CAkey issuer.key -{hash}");
+            let own = issue(ca, "app", curve, SAN, &sign);
+            let tls = options(&own, issuer.certfile).load().unwrap();
+            assert_eq!(agree(&tls, &tls, "app"), Ok(()), "{curve} {hash}");
+        }
+    });
+}
+
+#[test]
+fn full_verification_overrides_lenient_options_of_otp() {
+    with_authority(|ca| {
+        let own = issue(ca, "app", "P-256", SAN, BY_CA);
+        let server = "{verify, verify_peer}, {fail_if_no_peer_cert, false}";
+        let file = ca.optfile("app", &own, server, "{server_name_indication, disable}");
+        let options = TlsOptions::from_optfile(file.unwrap()).unwrap();
+        let lenient = options.clone().load().unwrap();
+        let full = options.verify(Verify::Full).load().unwrap();
+        let anonymous = TlsOptions::new().verify(Verify::None).load().unwrap();
+        assert_eq!(agree(&lenient, &lenient, "db"), Ok(()));
+        assert_eq!(agree(&anonymous, &lenient, "db"), Ok(()));
+        let fault = refusal(&full, &lenient, "db");
+        assert!(
+            matches!(fault, CertificateFault::OtherHost { .. }),
+            "{fault}"
+        );
+        assert_eq!(agree(&anonymous, &full, "db"), Err(TlsError::NoCertificate));
+    });
 }
 
 #[test]

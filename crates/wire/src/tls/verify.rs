@@ -1,66 +1,72 @@
-//! Checks the certificates of other nodes by the rules of OTP, where those of rustls differ.
+//! The verifiers that rustls calls for the certificate and the signature of a peer.
 
-use std::sync::Arc;
-
-use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::crypto::verify_tls13_signature_with_raw_key;
+use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, SignatureScheme,
-};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use webpki::RawPublicKeyEntity;
 
+use super::algorithms::{SIGNATURES, offered_schemes};
 use super::certificate::outline;
+use super::trust::{Role, Trust};
 
-/// A certificate that cannot be checked, or that OTP refuses.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-enum Unusual {
-    #[error(
-        "it is self-signed, which OTP refuses as well: let an authority sign it, or check no certificates (--tls-verify none)"
-    )]
-    SelfSigned,
-    #[error(
-        "it is of X.509 version 1, which names no hosts: sign it anew with subjectAltName, or check no certificates (--tls-verify none)"
-    )]
-    Version1,
-    #[error(
-        "it is that of an authority (CA:TRUE): sign it anew with basicConstraints=CA:FALSE, or check no certificates (--tls-verify none)"
-    )]
-    Authority,
+/// Returns the key of a certificate. rustls would refuse one of version 1.
+fn key_of<'a>(certificate: &'a [u8]) -> Result<SubjectPublicKeyInfoDer<'a>, Error> {
+    let outline = outline(certificate).ok_or(CertificateError::BadEncoding)?;
+    Ok(outline.key.into())
 }
 
-impl From<Unusual> for Error {
-    fn from(unusual: Unusual) -> Error {
-        let error = OtherError(Arc::new(unusual));
-        Error::InvalidCertificate(CertificateError::Other(error))
-    }
-}
-
-/// Refuses what OTP refuses and rustls does not, and names what rustls does not name.
-fn check_kind(end_entity: &CertificateDer<'_>) -> Result<(), Error> {
-    match outline(end_entity) {
-        Some(outline) if outline.is_self_signed() => Err(Unusual::SelfSigned.into()),
-        Some(outline) if outline.version < 3 => Err(Unusual::Version1.into()),
-        _ => Ok(()),
-    }
-}
-
-/// Replaces the only error of rustls that has no name.
-fn named(error: Error) -> Error {
-    match error {
-        Error::InvalidCertificate(CertificateError::Other(error))
-            if error.0.to_string().contains("CaUsedAsEndEntity") =>
-        {
-            Unusual::Authority.into()
+/// The methods by which a peer proves that it has the key of its certificate.
+macro_rules! verify_signatures {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            verify_tls12_signature(message, &key_of(certificate)?, signed)
         }
-        error => error,
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            certificate: &CertificateDer<'_>,
+            signed: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, Error> {
+            verify_tls13_signature_with_raw_key(message, &key_of(certificate)?, signed, &SIGNATURES)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            offered_schemes()
+        }
+    };
+}
+
+fn verify_tls12_signature(
+    message: &[u8],
+    key: &SubjectPublicKeyInfoDer<'_>,
+    signed: &DigitallySignedStruct,
+) -> Result<HandshakeSignatureValid, Error> {
+    let key = RawPublicKeyEntity::try_from(key).map_err(|_| CertificateError::BadEncoding)?;
+    let rows = SIGNATURES.mapping.iter();
+    let rows = rows.filter(|(scheme, _)| *scheme == signed.scheme);
+    let mut algorithms = rows.flat_map(|(_, algorithms)| *algorithms);
+    if algorithms.any(|it| {
+        key.verify_signature(*it, message, signed.signature())
+            .is_ok()
+    }) {
+        Ok(HandshakeSignatureValid::assertion())
+    } else {
+        Err(CertificateError::BadSignature.into())
     }
 }
 
 /// Checks the certificates of nodes that we dial.
 #[derive(Debug)]
 pub(super) struct Servers {
-    pub(super) chain: Arc<WebPkiServerVerifier>,
+    pub(super) trust: Trust,
     /// Whether a certificate may be for another host.
     pub(super) any_host: bool,
 }
@@ -68,103 +74,55 @@ pub(super) struct Servers {
 impl ServerCertVerifier for Servers {
     fn verify_server_cert(
         &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
+        leaf: &CertificateDer<'_>,
+        between: &[CertificateDer<'_>],
         server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
+        _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        check_kind(end_entity)?;
-        let checked = self.chain.verify_server_cert(
-            end_entity,
-            intermediates,
-            server_name,
-            ocsp_response,
-            now,
-        );
-        match checked {
-            // The host is checked last, so everything else is right.
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.any_host => Ok(ServerCertVerified::assertion()),
-            checked => checked.map_err(named),
-        }
+        let host = Some(server_name).filter(|_| !self.any_host);
+        self.trust.check((leaf, between), Role::Server, host, now)?;
+        Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.chain.verify_tls12_signature(message, cert, dss)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.chain.verify_tls13_signature(message, cert, dss)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chain.supported_verify_schemes()
-    }
+    verify_signatures!();
 }
 
 /// Checks the certificates of nodes that dial us.
 #[derive(Debug)]
-pub(super) struct Clients(pub(super) Arc<dyn ClientCertVerifier>);
+pub(super) struct Clients {
+    pub(super) subjects: Vec<DistinguishedName>,
+    pub(super) trust: Trust,
+    /// Whether a node without a certificate is refused.
+    pub(super) is_mandatory: bool,
+}
 
 impl ClientCertVerifier for Clients {
     fn client_auth_mandatory(&self) -> bool {
-        self.0.client_auth_mandatory()
+        self.is_mandatory
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.0.root_hint_subjects()
+        &self.subjects
     }
 
     fn verify_client_cert(
         &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
+        leaf: &CertificateDer<'_>,
+        between: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        check_kind(end_entity)?;
-        let checked = self.0.verify_client_cert(end_entity, intermediates, now);
-        checked.map_err(named)
+        self.trust.check((leaf, between), Role::Client, None, now)?;
+        Ok(ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, cert, dss)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        cert: &CertificateDer<'_>,
-        dss: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, cert, dss)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
-    }
+    verify_signatures!();
 }
 
 /// Checks nothing. A signature is worth nothing either if anybody may have made it, so even certificates work that rustls cannot
 /// read, such as those of version 1.
 #[derive(Debug)]
-pub(super) struct Anybody(pub(super) Vec<SignatureScheme>);
+pub(super) struct Anybody;
 
 impl ServerCertVerifier for Anybody {
     fn verify_server_cert(
@@ -197,6 +155,6 @@ impl ServerCertVerifier for Anybody {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.clone()
+        offered_schemes()
     }
 }

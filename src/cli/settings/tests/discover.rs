@@ -12,7 +12,7 @@ fn the_variable_of_dns_cluster_is_enough() {
     let settings = machine.join("").unwrap();
     assert_eq!(ways(&settings), ["dns=app.internal", "dns=b.internal"]);
     assert_eq!(settings.name.as_str(), "zz_maint_beamlink@10.0.0.9");
-    assert!(settings.host_is_address && settings.gossip.is_some());
+    assert!(settings.own_hosts.is_some() && settings.gossip.is_some());
 
     let settings = machine.join("--discover srv=app.local,basename=app --discover gossip");
     let settings = settings.unwrap();
@@ -101,4 +101,16 @@ fn reckondb_is_found_by_its_secret() {
         reckon.contains("45999") && !reckon.contains("s3cret"),
         "{reckon}"
     );
+}
+
+#[test]
+fn the_port_of_all_nodes_follows_the_flags_of_the_beam() {
+    for flags in [
+        "-erl_epmd_port 9000",
+        "-kernel a b erl_epmd_node_listen_port 9000",
+    ] {
+        let machine = with_cookie().env("ERL_AFLAGS", flags);
+        assert_eq!(machine.join("").unwrap().peer_port, Some(9000));
+        assert_eq!(machine.join("--peer-port 1").unwrap().peer_port, Some(1));
+    }
 }

@@ -104,3 +104,40 @@ fn flags_say_how_certificates_are_verified() {
         assert!(told.contains(message), "{told}");
     }
 }
+
+#[test]
+fn flags_replace_what_the_options_of_otp_compute() {
+    let role = "{certfile, os:getenv(\"C\")}, {keyfile, K}, {password, P}, {cacertfile, a:b()}";
+    let computed = format!("[{{server, [{role}]}}, {{client, [{role}]}}].");
+    for (content, reason) in [(&*computed, "must be a path"), ("options().", "the form")] {
+        let machine = with_certificate().file("ssl.conf", content);
+        let optfile = machine.path("ssl.conf").display().to_string();
+        let flags = format!("-proto_dist inet_tls -ssl_dist_optfile {optfile}");
+        let machine = machine.env("ERL_FLAGS", flags);
+        for flags in ["", "--tls-cert {own.pem}", "--tls-ca {own.pem}"] {
+            let told = error(machine.join(flags));
+            assert!(told.contains(reason), "{flags}: {told}");
+        }
+        let settings = machine
+            .join("--tls-cert {own.pem} --tls-ca {own.pem}")
+            .unwrap();
+        assert!(settings.tls.unwrap().can_serve());
+    }
+}
+
+#[test]
+fn the_flag_for_the_password_beats_its_variable() {
+    let machine = with_certificate().env("BEAMLINK_TLS_PASSWORD", "sesame");
+    let told = error(machine.join("--tls-cert {own.pem} --tls-password-file {nowhere}"));
+    assert!(told.contains("--tls-password-file"), "{told}");
+}
+
+#[test]
+fn relative_paths_are_found_in_the_release() {
+    let options = "[{server, [{certfile, \"own.pem\"}]}].";
+    let machine = with_certificate().file("ssl.conf", options);
+    let root = machine.folder.path().to_owned();
+    let flags = "-proto_dist ekka -ssl_dist_optfile ssl.conf";
+    let machine = machine.env("RELEASE_ROOT", root).env("ERL_FLAGS", flags);
+    assert!(machine.join("").unwrap().tls.unwrap().can_serve());
+}

@@ -4,7 +4,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::*;
-use crate::survey::{Examined, Reach, Services, Stage};
+use crate::survey::{Examined, Reach, Services, Stage, TlsRole};
 
 /// The certificates in `tests.pem`, which `make` writes.
 const CA: usize = 0;
@@ -77,59 +77,108 @@ fn shown(survey: &Survey) -> Vec<String> {
     findings(survey).iter().map(one).collect()
 }
 
-/// What is found if `x@b` has this certificate at this time, and `x@a` a good one.
-fn with_b(certificate: usize, now: u64) -> Vec<String> {
-    shown(&survey(vec![tls(A, CA, now), tls(certificate, CA, now)]))
+/// Returns the attempt of `x@from` to reach `x@to`. `alert` is its name and the rest of its text.
+fn probe(from: &str, to: &str, alert: &str) -> Probe {
+    let (name, _) = alert.split_once(' ').unwrap();
+    Probe {
+        from: format!("x@{from}").parse().unwrap(),
+        to: format!("x@{to}").parse().unwrap(),
+        is_connected: false,
+        outcome: ProbeOutcome::Tls {
+            alert: name.to_owned(),
+            description: alert.to_owned(),
+        },
+    }
 }
+
+/// Returns a survey in which `x@b` has this certificate at this time, and `x@a` a good one.
+fn with_b(certificate: usize, now: u64, probes: &[Probe]) -> Survey {
+    let mut survey = survey(vec![tls(A, CA, now), tls(certificate, CA, now)]);
+    survey.probes = probes.to_vec();
+    survey
+}
+
+const OTHER_HOST: &str =
+    "handshake_failure generated CLIENT ALERT {bad_cert,hostname_check_failed}";
 
 #[test]
 fn the_finding_names_both_nodes_the_file_and_the_fault() {
-    assert_eq!(with_b(B, JUNE), [""; 0]);
-    let refused = "x@a refuses the certificate of x@b, /etc/app/cert.pem";
-    for (certificate, expected) in [
+    assert_eq!(shown(&with_b(B, JUNE, &[])), [""; 0]);
+    let refused = "x@b: x@a refuses the certificate of x@b, /etc/app/cert.pem";
+    let dates = probe("a", "b", "certificate_expired generated CLIENT ALERT");
+    let vague = probe("b", "a", "handshake_failure received SERVER ALERT");
+    for (certificate, now, probe, code, fault) in [
         (
             A,
-            format!("Fault certificate-other-host x@b: {refused}: it is not for b, but for a"),
-        ),
-        (
-            COMMON_NAME,
-            format!(
-                "Fault certificate-without-san x@b: {refused}: it names no host in subjectAltName, so it is not for b"
-            ),
+            JUNE,
+            probe("a", "b", OTHER_HOST),
+            "other-host",
+            "it is not for b, but for a",
         ),
         (
             SERVER_ONLY,
-            format!(
-                "Fault certificate-usage x@b: {refused}: its extendedKeyUsage lacks clientAuth"
-            ),
+            JUNE,
+            vague,
+            "usage",
+            "its extendedKeyUsage lacks clientAuth",
         ),
         (
-            STRANGER,
-            format!(
-                "Fault certificate-authority-unknown x@b: {refused}: its authority is not trusted; do both nodes have the same CA file?"
-            ),
+            B,
+            END + DAY,
+            dates.clone(),
+            "expired",
+            "it expired on 2027-01-01",
         ),
+        (B, 0, dates, "not-yet-valid", "it is not valid yet"),
     ] {
-        assert_eq!(with_b(certificate, JUNE), [expected]);
+        let found = shown(&with_b(certificate, now, &[probe]));
+        let expected = format!("Fault certificate-{code} {refused}: {fault}");
+        assert!(
+            found.len() == 1 && found[0].starts_with(&expected),
+            "{found:?}"
+        );
     }
 }
 
 #[test]
-fn the_time_of_a_certificate() {
-    let late = with_b(B, END + DAY);
-    let ended = "x@a refuses the certificate of x@b, /etc/app/cert.pem: it expired on 2027-01-01";
-    assert_eq!(late.len(), 2, "both have: {late:?}");
-    assert_eq!(late[1], format!("Fault certificate-expired x@b: {ended}"));
-    let early = with_b(B, 0);
+fn connected_nodes_do_not_refuse_each_other() {
+    let connected = Probe {
+        is_connected: true,
+        ..probe("a", "b", OTHER_HOST)
+    };
+    let found = shown(&with_b(A, JUNE, &[connected]));
     assert!(
-        early[1].starts_with("Fault certificate-not-yet-valid x@b: ")
-            && early[1].contains("not valid yet, but from 2026-01-01"),
-        "{early:?}"
+        found[0].starts_with("Hint certificate-other-host x@b: x@a would"),
+        "{found:?}"
     );
-    let soon = with_b(B, END - 10 * DAY - 1);
-    let hint = "Hint certificate-expires-soon x@b: /etc/app/cert.pem expires in 10 days";
-    assert_eq!(soon[1], hint);
-    assert_eq!(with_b(B, END - 31 * DAY), [""; 0]);
+}
+
+#[test]
+fn otp_25_gets_no_advice_that_it_ignores() {
+    let mut survey = with_b(A, JUNE, &[probe("a", "b", OTHER_HOST)]);
+    assert!(
+        findings(&survey)[0]
+            .remedy
+            .contains("server_name_indication")
+    );
+    for services in survey.services.values_mut() {
+        services.tls.as_mut().unwrap().release = 25;
+    }
+    assert_eq!(
+        findings(&survey)[0].remedy,
+        "issue a certificate with subjectAltName=DNS:b"
+    );
+}
+
+#[test]
+fn a_certificate_that_expires_soon_is_a_hint() {
+    let soon = shown(&with_b(B, END - 10 * DAY - 1, &[]));
+    let seen = "/etc/app/cert.pem or its authority expires in 10 days";
+    assert_eq!(
+        soon[1],
+        format!("Hint certificate-expires-soon x@b: {seen}")
+    );
+    assert_eq!(shown(&with_b(B, END - 31 * DAY, &[])), [""; 0]);
 }
 
 #[test]
@@ -141,16 +190,6 @@ fn a_wrong_clock_is_named() {
         found,
         ["Hint certificate-not-yet-valid x@a: its clock is 61 s behind ours"]
     );
-}
-
-#[test]
-fn a_certificate_that_nobody_checks_is_no_fault() {
-    let mut uses = vec![tls(A, CA, JUNE), tls(STRANGER, CA, JUNE)];
-    for tls in &mut uses {
-        tls.client.verifies = false;
-        tls.server.verifies = false;
-    }
-    assert_eq!(shown(&survey(uses)), [""; 0]);
 }
 
 #[test]
@@ -172,7 +211,9 @@ fn a_node_without_client_options_is_refused() {
         is_without: true,
         ..TlsRole::default()
     };
-    let found = shown(&survey(vec![tls(A, CA, JUNE), bare]));
+    let mut survey = survey(vec![tls(A, CA, JUNE), bare]);
+    survey.probes = vec![probe("b", "a", "handshake_failure received SERVER ALERT")];
+    let found = shown(&survey);
     let seen = "x@a refuses x@b, which has no certificate for connecting to others";
     assert_eq!(found, [format!("Fault certificate-missing x@b: {seen}")]);
 }
@@ -180,9 +221,13 @@ fn a_node_without_client_options_is_refused() {
 #[test]
 fn another_authority_is_one_finding() {
     let odd = tls(STRANGER, OTHER_CA, JUNE);
-    let found = shown(&survey(vec![tls(A, CA, JUNE), odd, tls(C, CA, JUNE)]));
+    let mut survey = survey(vec![tls(A, CA, JUNE), odd, tls(C, CA, JUNE)]);
+    let pairs = [("a", "b"), ("b", "a"), ("b", "c"), ("c", "b")];
+    let refusal = |(from, to)| probe(from, to, "unknown_ca generated CLIENT ALERT");
+    survey.probes = pairs.map(refusal).to_vec();
+    let found = shown(&survey);
     assert_eq!(found.len(), 1, "{found:?}");
-    let seen = "x@a and 1 more refuse the certificate of x@b, ";
+    let seen = "x@a refuses the certificate of x@b, ";
     let expected = format!("Fault certificate-authority-unknown x@b: {seen}");
     assert!(found[0].starts_with(&expected), "{found:?}");
 }

@@ -12,7 +12,8 @@ use crate::NodeName;
 use crate::cluster::entrance::is_scout;
 use crate::cluster::{Event, RefusalKind};
 use crate::discovery::{
-    Change, Lists, Prepared, Presence, Rejection, Report, Reporter, StrategyView, Surroundings,
+    Access, Change, Lists, Prepared, Presence, Rejection, Report, Reporter, StrategyView,
+    Surroundings,
 };
 use crate::epmd::EpmdState;
 use crate::log;
@@ -127,7 +128,12 @@ impl Driver {
         self.update_presence();
         let surroundings = Arc::new(Surroundings {
             own: self.runtime.name().clone(),
-            epmd_port: self.epmd_port,
+            access: Access {
+                epmd_port: self.epmd_port,
+                peer_port: self.peer_port,
+                tls: self.runtime.tls(),
+            },
+            runtime: Some(self.runtime.clone()),
         });
         let discovering = &mut self.discovering;
         for (number, strategy) in discovering.prepared.drain(..).enumerate() {

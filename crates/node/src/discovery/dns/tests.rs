@@ -3,9 +3,9 @@ use hickory_resolver::proto::rr::rdata::SRV;
 use hickory_resolver::proto::rr::{Name, RData};
 use proptest::prelude::*;
 
-use super::search::{full_names, without_dot};
 use super::*;
 use crate::discovery::Strategy as _;
+use crate::resolve::dns::{full_names, without_dot};
 
 type Answer = Result<Vec<RData>, ResolveError>;
 

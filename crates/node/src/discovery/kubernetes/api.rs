@@ -64,7 +64,8 @@ pub enum ApiError {
     #[error("the API server at {server} does not speak HTTP as it should: {error}")]
     Http { server: String, error: String },
     #[error(
-        "{} may not list {}{} in the namespace {namespace}: bind a role with this right to it, as deploy/kubernetes/beamlink.yaml does",
+        "{} may not list {}{} in the namespace {namespace}: `beamlink doctor` prints a role \
+         with this right",
         user.as_deref().unwrap_or("the service account"), resource.name(), of_group(*resource)
     )]
     Forbidden {
@@ -348,7 +349,7 @@ mod tests {
         assert_eq!(
             refused(StatusCode::FORBIDDEN, body),
             "system:serviceaccount:shop:beamlink may not list endpointslices of discovery.k8s.io in the namespace shop: \
-             bind a role with this right to it, as deploy/kubernetes/beamlink.yaml does"
+             `beamlink doctor` prints a role with this right"
         );
         let html = refused(StatusCode::FORBIDDEN, b"<html>");
         assert!(

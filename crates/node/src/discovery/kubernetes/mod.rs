@@ -6,13 +6,13 @@ mod api;
 mod names;
 mod source;
 
-use std::net::Ipv6Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::hosts::{EVERY, Epmds, SHORTEST};
+use super::guesses::Guesses;
+use super::hosts::{EVERY, SHORTEST};
 use super::{Reporter, Strategy};
 
 #[doc(hidden)]
@@ -29,7 +29,7 @@ pub(crate) use source::Source;
 ///
 /// It is for nodes that run in the cluster themselves: the service account of their pod must have the right to list
 /// `endpointslices` (`endpoints` suffices, and with [`KubernetesMode::Pods`] it is `pods`). `deploy/kubernetes/beamlink.yaml` has
-/// such a role.
+/// a role for the first two. Each node is asked for its full name, whatever the mode suggests.
 ///
 /// The settings are those of libcluster's `Cluster.Strategy.Kubernetes`:
 ///
@@ -172,21 +172,14 @@ impl Strategy for Kubernetes {
     }
 
     async fn run(self, reporter: Reporter) {
-        let prefers_ipv6 = reporter.own_name().host().parse::<Ipv6Addr>().is_ok();
         let (mut source, hosts) = (self.source(), self.hosts());
-        let mut epmds = Epmds::default();
+        let mut guesses = Guesses::new(self.basename.clone());
         loop {
             match source.objects().await {
                 Ok(objects) => {
-                    let endpoints = usable(objects, self.mode, prefers_ipv6);
-                    let endpoints = endpoints.iter();
-                    if let Some(basename) = &self.basename {
-                        let nodes = endpoints.filter_map(|endpoint| hosts.node(basename, endpoint));
-                        reporter.listed(nodes.collect::<Vec<_>>()).await;
-                    } else {
-                        let hosts = endpoints.filter_map(|endpoint| hosts.host(endpoint));
-                        epmds.follow(hosts.collect::<Vec<_>>(), &reporter).await;
-                    }
+                    let endpoints = usable(objects, self.mode);
+                    let hosts = endpoints.iter().filter_map(|endpoint| hosts.host(endpoint));
+                    guesses.follow(hosts.collect(), &reporter).await;
                 }
                 // The last list stays valid, also if the role was taken away.
                 Err(error) => reporter.failed(error).await,

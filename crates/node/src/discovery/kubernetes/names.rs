@@ -1,12 +1,11 @@
 //! The names of the nodes at the addresses that Kubernetes lists, as libcluster's `Cluster.Strategy.Kubernetes` makes them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
 use super::answers::{Endpoint, Object, State};
-use crate::NodeName;
 
 /// The form of the host in the names of the nodes: libcluster's `mode`, and its `kubernetes_ip_lookup_mode`.
 ///
@@ -91,19 +90,11 @@ impl Hosts {
             }
         }
     }
-
-    pub(super) fn node(&self, basename: &str, endpoint: &Endpoint) -> Option<NodeName> {
-        let host = self.host(endpoint)?;
-        NodeName::new(&format!("{basename}@{host}")).ok()
-    }
 }
 
 /// Returns the endpoints at which nodes can be dialled, each address once.
-///
-/// Pods of a cluster with two address families are listed twice, and their nodes have only one name. `prefers_ipv6` says which
-/// of the two is taken.
 #[doc(hidden)]
-pub fn usable(objects: Vec<Object>, mode: KubernetesMode, prefers_ipv6: bool) -> Vec<Endpoint> {
+pub fn usable(objects: Vec<Object>, mode: KubernetesMode) -> Vec<Endpoint> {
     let is_up = |endpoint: &Endpoint| match endpoint.state {
         State::Ready => true,
         // Nodes of a cluster may need each other to become ready. libcluster takes such pods, too.
@@ -111,20 +102,15 @@ pub fn usable(objects: Vec<Object>, mode: KubernetesMode, prefers_ipv6: bool) ->
         State::Terminating => false,
     };
     let endpoints = objects.into_iter().flat_map(|object| object.endpoints);
-    // By address, because a pod is in several services or slices.
-    let found: BTreeMap<IpAddr, Endpoint> = endpoints
-        .filter(is_up)
-        .map(|endpoint| (endpoint.address, endpoint))
-        .collect();
-    let pod = |endpoint: &Endpoint| Some((endpoint.namespace.clone(), endpoint.pod.clone()?));
-    let is_preferred = |endpoint: &Endpoint| endpoint.address.is_ipv6() == prefers_ipv6;
-    let preferred = found.values().filter(|endpoint| is_preferred(endpoint));
-    let pods: BTreeSet<_> = preferred.filter_map(pod).collect();
-    let is_second = |endpoint: &Endpoint| {
-        !is_preferred(endpoint) && pod(endpoint).is_some_and(|pod| pods.contains(&pod))
-    };
-    let kept = found.into_values().filter(|endpoint| !is_second(endpoint));
-    kept.collect()
+    let mut found: BTreeMap<IpAddr, Endpoint> = BTreeMap::new();
+    for endpoint in endpoints.filter(is_up) {
+        // A pod may be behind several services. Only that of its StatefulSet has its host name.
+        let known = found.get(&endpoint.address);
+        if known.is_none_or(|known| known.hostname.is_none()) {
+            found.insert(endpoint.address, endpoint);
+        }
+    }
+    found.into_values().collect()
 }
 
 #[cfg(test)]
@@ -158,7 +144,7 @@ mod tests {
                 domain: "cluster.local".to_owned(),
             };
             let endpoint = endpoint(address, "app-0", State::Ready);
-            hosts.node("app", &endpoint).unwrap().to_string()
+            format!("app@{}", hosts.host(&endpoint).unwrap())
         };
         let v4 = "10.0.0.7";
         assert_eq!(name(KubernetesMode::Ip, None, v4), "app@10.0.0.7");
@@ -188,7 +174,7 @@ mod tests {
             hostname: None,
             ..endpoint("10.0.0.7", "app-7f9", State::Ready)
         };
-        assert_eq!(hosts.node("app", &endpoint), None);
+        assert_eq!(hosts.host(&endpoint), None);
     }
 
     #[test]
@@ -202,7 +188,7 @@ mod tests {
             ])
         };
         let pods = |mode| {
-            let usable = usable(listed(), mode, false).into_iter();
+            let usable = usable(listed(), mode).into_iter();
             usable
                 .map(|endpoint| endpoint.pod.unwrap())
                 .collect::<Vec<_>>()
@@ -212,21 +198,16 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_with_two_addresses_is_one_node() {
-        let listed = || {
-            objects(vec![
-                endpoint("10.0.0.7", "a", State::Ready),
-                endpoint("fd00::7", "a", State::Ready),
-                endpoint("fd00::8", "b", State::Ready),
-            ])
+    fn a_pod_behind_two_services_keeps_its_host_name() {
+        let headless = endpoint("10.0.0.7", "app-0", State::Ready);
+        let other = Endpoint {
+            hostname: None,
+            ..headless.clone()
         };
-        let addresses = |prefers_ipv6| {
-            let usable = usable(listed(), KubernetesMode::Ip, prefers_ipv6).into_iter();
-            usable
-                .map(|endpoint| endpoint.address.to_string())
-                .collect::<Vec<_>>()
-        };
-        assert_eq!(addresses(false), ["10.0.0.7", "fd00::8"]);
-        assert_eq!(addresses(true), ["fd00::7", "fd00::8"]);
+        for listed in [[&headless, &other], [&other, &headless]] {
+            let listed = objects(listed.map(Endpoint::clone).to_vec());
+            let found = usable(listed, KubernetesMode::Hostname);
+            assert_eq!(found, std::slice::from_ref(&headless));
+        }
     }
 }

@@ -48,6 +48,19 @@ impl Source {
         self.api.list(self.resource, &self.namespace()?, "").await
     }
 
+    /// Returns the refusal if the role allows EndpointSlices and not Endpoints, which are what
+    /// libcluster lists.
+    #[doc(hidden)]
+    pub async fn refusal_of_endpoints(&self) -> Option<ApiError> {
+        if self.resource != Resource::EndpointSlices {
+            return None;
+        }
+        self.list(Resource::Endpoints)
+            .await
+            .err()
+            .filter(is_forbidden)
+    }
+
     /// The address of the API server, with its port.
     #[doc(hidden)]
     pub fn server(&self) -> String {

@@ -1,6 +1,7 @@
 //! Connections to peers: dialling and accepting, the handshake, reading and writing, and ticks.
 
 mod accept;
+mod ask_name;
 mod batch;
 mod begin;
 mod challenges;
@@ -22,6 +23,7 @@ mod visit;
 mod visit_name;
 
 pub use accept::Listener;
+pub(crate) use ask_name::ask_name;
 pub(super) use challenges::Challenges;
 pub(super) use connection::Connection;
 pub use connection::{DownReason, PeerInfo};

@@ -25,7 +25,7 @@ use tokio::time::timeout;
 
 use super::stream::{ReadHalf, Stream, Wear, WriteHalf, tune};
 use crate::lock::Lock;
-use crate::tls::{Tls, TlsError};
+use crate::tls::{CertificateRequest, Tls, TlsError};
 
 /// How many encrypted bytes one read takes.
 const READ_SIZE: usize = 64 * 1024;
@@ -46,12 +46,15 @@ pub(super) async fn dial(
     socket: TcpStream,
     limit: Duration,
 ) -> Result<Stream, TlsError> {
-    let (connection, unanswered) = tls.dial(host)?;
-    let established = establish(connection, socket, limit, tls.renegotiate_at()).await;
-    established.map_err(|error| match error {
-        TlsError::Cipher if unanswered.was_asked() => TlsError::NeedsCertificate,
-        error => error,
-    })
+    let (connection, request) = tls.dial(host)?;
+    establish(
+        connection,
+        Some(request),
+        socket,
+        limit,
+        tls.renegotiate_at(),
+    )
+    .await
 }
 
 /// Begins TLS with a node that has dialled us.
@@ -60,17 +63,18 @@ pub(super) async fn accept(
     socket: TcpStream,
     limit: Duration,
 ) -> Result<Stream, TlsError> {
-    establish(tls.accept()?, socket, limit, tls.renegotiate_at()).await
+    establish(tls.accept()?, None, socket, limit, tls.renegotiate_at()).await
 }
 
 async fn establish(
     connection: Connection,
+    request: Option<Arc<CertificateRequest>>,
     socket: TcpStream,
     limit: Duration,
     renegotiate_at: u64,
 ) -> Result<Stream, TlsError> {
     tune(&socket);
-    let mut read = SecureRead::new(connection, socket, renegotiate_at);
+    let mut read = SecureRead::new(connection, request, socket, renegotiate_at);
     let agreed = timeout(limit, poll_fn(|context| read.poll_agree(context))).await;
     agreed.unwrap_or(Err(TlsError::Silent(limit)))?;
     Ok(Stream {
@@ -91,6 +95,8 @@ struct Shared {
 #[derive(Debug)]
 struct State {
     tls: Connection,
+    /// Set if we have dialled.
+    request: Option<Arc<CertificateRequest>>,
     /// The reader, if it waits.
     reader: Option<Waker>,
     /// A writer that waits for room.
@@ -164,7 +170,10 @@ impl State {
         processed.map(drop).map_err(|error| {
             // The peer learns the reason if the socket takes it at once.
             let _ = self.flush(socket);
-            TlsError::from(&error)
+            match &self.request {
+                Some(request) => request.explain((&error).into()),
+                None => (&error).into(),
+            }
         })
     }
 
@@ -204,9 +213,15 @@ struct SecureRead {
 }
 
 impl SecureRead {
-    fn new(tls: Connection, socket: TcpStream, renegotiate_at: u64) -> SecureRead {
+    fn new(
+        tls: Connection,
+        request: Option<Arc<CertificateRequest>>,
+        socket: TcpStream,
+        renegotiate_at: u64,
+    ) -> SecureRead {
         let state = State {
             tls,
+            request,
             reader: None,
             writer: None,
             received: 0,

@@ -144,7 +144,10 @@ fn faults_name_the_option_and_not_its_value() {
         } else {
             ""
         };
-        let found = read(arguments, file).unwrap_err();
-        assert_eq!(found.to_string(), fault, "{file}");
+        let found = match read(arguments, file) {
+            Ok(options) => options.load().unwrap_err().to_string(),
+            Err(fault) => format!("ssl.conf: {fault}"),
+        };
+        assert_eq!(found, format!("ssl.conf: {fault}"), "{file}");
     }
 }

@@ -4,6 +4,9 @@ use interop::Certificates;
 
 use super::*;
 
+/// Lets OpenSSL 3 use DES.
+const LEGACY: &str = "-provider legacy -provider default";
+
 fn utf16(text: &[u8]) -> Vec<u8> {
     let units = text.iter().flat_map(|byte| [*byte, 0]);
     [0xff, 0xfe].into_iter().chain(units).collect()
@@ -77,9 +80,17 @@ fn certificates_and_keys_are_found_however_they_were_saved() {
         "pkcs8 -topk8 -in own.key -passout pass:secret",
         "pkcs8 -topk8 -in own.key -passout pass:secret -outform der",
         "pkcs8 -topk8 -in own.key -passout pass:secret -v2 des3 -v2prf hmacWithSHA1",
+        &format!("pkcs8 -topk8 -in own.key -passout pass:secret -v1 PBE-MD5-DES {LEGACY}"),
     ] {
         let key = private_key(folder.made(arguments), Some("secret")).unwrap();
         assert_eq!(key.secret_der(), secret.secret_der(), "{arguments}");
+    }
+    let plain = private_key(folder.made("rsa -traditional -in own.key"), None).unwrap();
+    for cipher in ["aes128", "aes192", "aes256", "des3", "des"] {
+        let arguments = format!("rsa -traditional -in own.key -passout pass:secret -{cipher}");
+        let file = folder.made(&format!("{arguments} {LEGACY}"));
+        let key = private_key(file, Some("secret")).unwrap();
+        assert_eq!(key.secret_der(), plain.secret_der(), "{cipher}");
     }
     let chain = [&pem[..], &folder.file("ca.pem")].concat();
     assert_eq!(certificates(Zeroizing::new(chain)).unwrap().len(), 2);
@@ -124,6 +135,16 @@ fn the_cause_is_named_if_a_file_cannot_be_used() {
         (encrypted, Some("other"), PemFault::WrongPassword),
         (
             old("rsa -traditional -aes256 -passout pass:secret"),
+            None,
+            PemFault::NeedsPassword,
+        ),
+        (
+            old("rsa -traditional -aes256 -passout pass:secret"),
+            Some("other"),
+            PemFault::WrongPassword,
+        ),
+        (
+            old("rsa -traditional -camellia128 -passout pass:secret"),
             Some("secret"),
             PemFault::OldEncryption,
         ),

@@ -78,7 +78,7 @@ fn is_of_a_host(address: IpAddr) -> bool {
     !(address.is_unspecified() || address.is_multicast() || is_broadcast)
 }
 
-pub(super) fn without_dot(name: &Name) -> String {
+pub(crate) fn without_dot(name: &Name) -> String {
     let mut name = name.to_utf8();
     if name.ends_with('.') {
         name.pop();
@@ -88,7 +88,7 @@ pub(super) fn without_dot(name: &Name) -> String {
 
 /// Returns the full names to ask for, in their order, as the resolver of the C library does: a name with fewer than `ndots` dots
 /// is first completed by the search list.
-pub(super) fn full_names(query: &Name, config: &ResolverConfig, ndots: usize) -> Vec<Name> {
+pub(crate) fn full_names(query: &Name, config: &ResolverConfig, ndots: usize) -> Vec<Name> {
     let mut raw = query.clone();
     raw.set_fqdn(true);
     if query.is_fqdn() {

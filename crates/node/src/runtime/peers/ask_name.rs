@@ -1,0 +1,50 @@
+//! Asks a node for its name, without connecting to it.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::dial::{DialError, PeerAddress, reach, shake};
+use super::handshake_io::{HandshakeFailure, Wire};
+use crate::dist::{Flags, HandshakeError, Initiator};
+use crate::tls::Tls;
+use crate::{Cookie, NodeName};
+
+/// Returns the name of the node that answers for `guess`, and its address.
+///
+/// The handshake stops at the challenge, which contains the name. So the node reports no `nodeup`,
+/// nothing is derived from our cookie, and nothing proves that the name is true.
+///
+/// # Errors
+/// See [`DialError`].
+pub(crate) async fn ask_name(
+    guess: &NodeName,
+    address: PeerAddress,
+    limit: Duration,
+    tls: Option<&Tls>,
+) -> Result<(NodeName, SocketAddr), DialError> {
+    // The certificate is for the host in the true name. It is verified when that name is dialled.
+    #[cfg(feature = "tls")]
+    let unverified = tls.map(Tls::unverified);
+    #[cfg(feature = "tls")]
+    let tls = unverified.as_ref();
+    let (stream, address) = reach(guess, guess.host(), address, limit, tls).await?;
+    // A BEAM reuses the names that it assigns, so this adds at most one atom there.
+    let (flags, cookie) = (Flags::OFFERED_HIDDEN, Cookie::new(""));
+    let (mut machine, first) = Initiator::nameless("localhost", flags, cookie, guess.clone(), 0);
+    let mut wire = Wire::new(stream, limit);
+    // `shake` answers no challenge that it takes for one of ours.
+    let error = match shake(&mut machine, &first, &mut wire, || false, |_| true).await {
+        Ok(_) | Err(HandshakeError::OwnChallenge) => return Ok((guess.clone(), address)),
+        Err(error) => error,
+    };
+    if let HandshakeError::WrongName { got, .. } = &error
+        && let Ok(name) = NodeName::new(got)
+    {
+        return Ok((name, address));
+    }
+    Err(DialError::Handshake(HandshakeFailure {
+        address,
+        peer: Some(guess.clone()),
+        error,
+    }))
+}
