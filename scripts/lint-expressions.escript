@@ -11,7 +11,17 @@ main([File]) ->
     Problems = problems(Expressions, lists:usort(Arguments)),
     [io:format("~ts:~w: ~ts~n", [File, Line, Module:format_error(Problem)])
      || {Line, Module, Problem} <- Problems],
-    halt(min(length(Problems), 1)).
+    Timed = timed_receives(Expressions),
+    [io:format("~ts:~w: OTP 25 can crash in an evaluated receive with a timeout: use a timer~n",
+               [File, Line]) || Line <- Timed],
+    halt(min(length(Problems) + length(Timed), 1)).
+
+-spec timed_receives(term()) -> [erl_anno:anno()].
+timed_receives({'receive', _, Clauses, {integer, _, 0}, Body}) -> timed_receives([Clauses, Body]);
+timed_receives({'receive', Line, _, _, _}) -> [Line];
+timed_receives(Tuple) when is_tuple(Tuple) -> timed_receives(tuple_to_list(Tuple));
+timed_receives([Head | Tail]) -> timed_receives(Head) ++ timed_receives(Tail);
+timed_receives(_) -> [].
 
 -spec problems([erl_parse:abstract_expr()], [{atom(), term()}]) -> [erl_lint:error_info()].
 problems(Expressions, Bindings) ->

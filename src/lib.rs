@@ -27,7 +27,7 @@
 //! | see nodes come and go | [`Node::events`], [`Node::nodes`] | [`Event`](cluster::Event), [`DownReason`](cluster::DownReason), [`Refusal`](cluster::Refusal), [`Outage`](cluster::Outage) |
 //! | call a function of a node | [`Node::rpc`], [`Node::multicall`], [`Node::rpc_cast`] | [`Rpc`](otp::erpc::Rpc), [`RpcError`](otp::erpc::RpcError) |
 //! | run Elixir or Erlang code on a node | [`Node::eval_elixir`], [`Node::eval_erlang`] | [`Eval`](otp::eval::Eval), [`Evaluated`](otp::eval::Evaluated) |
-//! | let Erlang code watch a node, within limits | [`Job`](otp::job::Job) | [`Report`](otp::job::Report) |
+//! | watch a node with Erlang code | [`Job`](otp::job::Job) | [`Report`](otp::job::Report) |
 //! | call a GenServer, or send a message | [`Node::call`], [`Node::cast`], [`Node::send`] | [`CallError`](otp::gen_server::CallError), [`SendError`](runtime::SendError) |
 //! | use the node in other tasks, handlers and servers | [`Node::handle`] | [`NodeHandle`](node::NodeHandle), [`Context::call`](otp::gen_server::Context::call), [`Process::call`](runtime::Process::call) |
 //! | send to, and hear from, Phoenix PubSub, channels and LiveViews | [`Node::pubsub`] | [`PubSub`](otp::pubsub::PubSub), [`Subscription`](otp::pubsub::Subscription), [`Broadcast`](otp::pubsub::Broadcast) |

@@ -51,7 +51,9 @@ pub(crate) async fn get(url: &str, limit: Duration) -> Result<Answer, HttpGetErr
     let unusable = || HttpGetError::Url(url.to_owned());
     let (name, port, path) = split(url).ok_or_else(unusable)?;
     let host = format!("{name}:{port}");
-    let request = Request::get(path)
+    // hyper refuses these, and browsers escape them.
+    let escape = |path: String, it: char| path.replace(it, &format!("%{:X}", u32::from(it)));
+    let request = Request::get("\"<>`".chars().fold(path.to_owned(), escape))
         .version(Version::HTTP_10)
         .header(header::HOST, &host)
         .header(header::CONNECTION, "close");

@@ -74,6 +74,17 @@ fn logs_and_pubsub() {
             ground.beam.value(event);
             is_hidden(&logs.line().replace("\\\"", "\""));
         }
+        let report = "%{token: \"hunter2\", at: ~D[2020-01-01]}";
+        let meta = "%{report_cb: fn _, _ -> \"by its callback\" end}";
+        ground
+            .beam
+            .value(&format!(":logger.info({report}, {meta})"));
+        // Elixir 1.14 has also passed on the crash report of the agent.
+        let lines = [logs.line()]
+            .into_iter()
+            .chain(std::iter::once_with(|| logs.line()));
+        let mut lines = lines.inspect(|line| assert!(!line.contains("hunter2"), "{line}"));
+        assert!(lines.any(|line| line.contains("by its callback")));
         logs.signal("TERM");
         assert!(!logs.end().1.contains("hunter2"));
         ground.beam.wait_until(filters, "0", LIMIT);

@@ -55,6 +55,13 @@ fn large_messages_and_endless_input_are_refused() {
                 "{words:?}"
             );
         }
+        let bound = [
+            "rpc",
+            PEER,
+            "--erlang",
+            "B = binary:copy(<<0:8000>>, 9000), ok",
+        ];
+        assert_eq!(limited(ground, &bound, Stdio::null()).stdout, "ok\n");
         let below = ["apply", PEER, "lists", "duplicate", "[500000, []]"];
         assert_eq!(
             limited(ground, &below, Stdio::null()).stdout.len(),

@@ -158,7 +158,7 @@ fn five_commands_cost_a_caller_what_one_does() {
         ground.beam.wait_until(watchers, "5", LIMIT);
         let five = cost(ground);
         assert!(
-            one < alone + 250 && five < one + 25,
+            one < alone + 320 && five < one + 25,
             "{alone}, {one}, {five}"
         );
         ground.beam.value(":logger.error(\"for all\")");
@@ -206,5 +206,38 @@ fn the_command_waits_for_a_node_that_restarts() {
             stderr.contains("is down; its events are missed"),
             "{stderr}"
         );
+    });
+}
+
+#[test]
+fn a_removed_filter_is_reported_and_added_again() {
+    with_one("a_removed_filter_is_reported_and_added_again", |ground| {
+        let mut listening = logs(ground, &[]);
+        ground
+            .beam
+            .value(":logger.remove_primary_filter(:beamlink_logs)");
+        ground.beam.wait_until(FILTERS, "1", LIMIT);
+        ground.beam.value(":logger.info(\"again\")");
+        assert!(listening.line().ends_with("[info] again\n"));
+        listening.signal("TERM");
+        assert!(listening.end().2.contains("events may be missing"));
+    });
+}
+
+/// Each event takes 160 kB on a heap, and a sixteenth of that encoded.
+#[test]
+#[ignore = "system, alone"]
+fn a_storm_of_large_events_takes_bounded_memory() {
+    with_each("a_storm_of_large_events_takes_bounded_memory", |ground| {
+        let listening = logs(ground, &[]);
+        let storm = "list = List.duplicate(?a, 10_000); before = :erlang.memory(:total); \
+            log = fn _ -> :logger.info(\"x\", %{list: list}) end; \
+            all = for _ <- 1..10, do: spawn(fn -> Enum.each(Stream.cycle([1]), log) end); \
+            peak = Enum.max(for _ <- 1..50, do: (Process.sleep(20); :erlang.memory(:total))); \
+            Enum.each(all, &Process.exit(&1, :kill)); div(peak - before, 1_000_000)";
+        let grown: u32 = ground.beam.value(storm).parse().unwrap();
+        assert!(grown < 250, "{grown} MB");
+        listening.signal("KILL");
+        listening.end();
     });
 }

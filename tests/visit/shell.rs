@@ -153,6 +153,7 @@ fn a_script_that_is_not_run_to_its_end_fails() {
             let said = ground.command(&[&["remote", PEER], flags].concat(), script);
             assert_eq!(said.status, Some(status), "{script}: {said:?}");
             assert!(said.stderr.contains(part), "{script}: {said:?}");
+            assert!(status != 0 || !said.stdout.contains("**"), "{said:?}");
         }
     });
 }

@@ -73,6 +73,7 @@ pub fn send(
         let (mut sender, connection) = http1::Builder::new()
             // Health endpoints are often written by hand.
             .ignore_invalid_headers_in_responses(true)
+            .max_headers(1000)
             .handshake(stream)
             .await?;
         let mut response = pin!(async {

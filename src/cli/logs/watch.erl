@@ -1,5 +1,6 @@
-% Sends {Level, Microseconds, Pid, Metadata, Text} for each log event of the Wanted levels.
-% TextCode is logger/text.erl of the library.
+% Sends `ready`, and then {Level, Microseconds, Pid, Metadata, Text} for each log event of the
+% Wanted levels. Returns a warning if it must be started again. TextCode is logger/text.erl of the
+% library.
 %
 % All commands that watch this node share one primary filter, so a log call costs the same however
 % many watch. It sends each event to the hub, which passes it on to those that keep up. A handler
@@ -7,10 +8,16 @@
 % a dead one if two are removed at once.
 
 % This runs in the process that logs. Each variable and each call would cost it 40 reductions.
+% It admits 256 KiB until the hub has emptied its mailbox, and counts further events by level.
 Filter = fun(Event, _) ->
-    catch case erlang:external_size(Event) < 262144 of
-        true -> beamlink_logs_v1 ! Event;
-        false -> (ets:lookup_element(beamlink_logs_v1, shorten, 2))(Event)
+    catch case ets:update_counter(beamlink_logs_v1, bytes, erlang:external_size(Event)) < 262144 of
+        true ->
+            beamlink_logs_v1 ! Event;
+        false ->
+            case erlang:external_size(Event) < 65536 of
+                true -> ets:update_counter(beamlink_logs_v1, map_get(level, Event), 1);
+                false -> (ets:lookup_element(beamlink_logs_v1, shorten, 2))(Event)
+            end
     end,
     ignore
 end,
@@ -20,51 +27,70 @@ Metadata = fun(Meta) ->
     Standard = [ansi_color, application, domain, erl_level, error_logger, file, gl, line,
                 logger_formatter, mfa, pid, report_cb, time],
     [Pair || {_, Value} = Pair <- maps:to_list(maps:without(Standard, Meta)),
-             is_atom(Value) orelse is_number(Value) orelse is_binary(Value),
+             is_atom(Value) orelse is_number(Value) orelse is_binary(Value), Value =/= nil,
              erlang:external_size(Pair) < 300]
 end,
 % The process that logs formats an event which is too large to copy, as it does for any handler.
-Shorten = fun(#{meta := Meta} = Event) ->
+Shorten = fun(#{level := Level, meta := Meta} = Event) ->
     Kept = maps:merge(maps:with([time, pid], Meta), maps:from_list(Metadata(Meta))),
-    beamlink_logs_v1 ! Event#{msg := {string, Text(Event)}, meta := Kept}
+    Refund = {2, 16384 - erlang:external_size(Event), 0, 0},
+    case ets:update_counter(beamlink_logs_v1, bytes, Refund) < 262144 of
+        true -> beamlink_logs_v1 ! Event#{msg := {string, Text(Event)}, meta := Kept};
+        false -> ets:update_counter(beamlink_logs_v1, Level, 1)
+    end
 end,
 
 % add_primary_filter/2 would put ours before the node's own filters, which may hide secrets.
-% Inside the logger process, no other change can come between reading and writing.
-SetFilters = fun(Ours) ->
-    Caller = self(),
+% Inside the logger process, no other change can come between reading and writing. The filter is
+% added only while there is a hub, and removed only if there is none.
+SetFilter = fun(Ours, Leaving) ->
     Change = fun(State) ->
+        whereis(beamlink_logs_v1) =:= Leaving andalso unregister(beamlink_logs_v1),
         {ok, #{filters := Filters} = Config} = logger_config:get(logger, primary),
         Changed = lists:keydelete(beamlink_logs, 1, Filters) ++ Ours,
-        lists:member(whereis(beamlink_logs_v1), [Caller, undefined]) andalso Changed =/= Filters
+        is_pid(whereis(beamlink_logs_v1)) =:= (Ours =/= []) andalso Changed =/= Filters
             andalso logger_config:set(logger, primary, Config#{filters := Changed}),
         State
     end,
     sys:replace_state(logger, Change, infinity)
 end,
+
+Levels = [debug, info, notice, warning, error, critical, alert, emergency],
 Update = fun
-    ({watch, Pid, Watcher}, Watchers) -> Watchers#{monitor(process, Pid) => Watcher};
+    ({watch, Pid, Watcher}, Watchers) -> Pid ! welcome, Watchers#{monitor(process, Pid) => Watcher};
     ({'DOWN', Monitor, _, _, _}, Watchers) -> maps:remove(Monitor, Watchers);
     (_, Watchers) -> Watchers
 end,
+Counted = [{{Level, '$1'}, [{'>', '$1', 0}], ['$_']} || Level <- Levels],
 Serve = fun
     Serve(Watchers) when map_size(Watchers) =:= 0 ->
         ok;
     Serve(Before) ->
-        {Events, Others} = lists:partition(fun erlang:is_map/1, ReceiveAll()),
+        garbage_collect(),
+        timer:sleep(1),
+        {Events, Others} = lists:partition(fun erlang:is_map/1, Receive(1000000)),
         Watchers = lists:foldl(Update, Before, Others),
-        [Pass(Selected) || {Selection, Pass} <- maps:values(Watchers),
+        [Pass(Selected) || {_, Selection, Pass, _} <- maps:values(Watchers),
                            [_ | _] = Selected <- [ets:match_spec_run(Events, Selection)]],
+        % Dropped events are reported after those that were admitted before them.
+        Counts = ets:select(beamlink_logs_v1, Counted),
+        {_, Waiting} = process_info(self(), message_queue_len),
+        (Counts =:= [] orelse Waiting =:= 0) andalso begin
+            [atomics:add(Counters, 2, Count)
+             || {Level, Count} <- Counts,
+                _ <- [ets:update_counter(beamlink_logs_v1, Level, -Count)],
+                {Shown, _, _, Counters} <- maps:values(Watchers), lists:member(Level, Shown)],
+            ets:insert(beamlink_logs_v1, {bytes, 0})
+        end,
         Serve(Watchers)
 end,
 Hub = fun(First) ->
     process_flag(priority, high),
-    % The table of the hub before this one is deleted before its name is free.
-    ets:insert(ets:new(beamlink_logs_v1, [named_table]), {shorten, Shorten}),
-    SetFilters([{beamlink_logs, {Filter, []}}]),
+    ets:new(beamlink_logs_v1, [named_table, public, {write_concurrency, true}]),
+    ets:insert(beamlink_logs_v1, [{shorten, Shorten} | [{Key, 0} || Key <- [bytes | Levels]]]),
     Serve(Update(First, #{})),
-    SetFilters([]),
-    ets:delete(beamlink_logs_v1)
+    ets:delete(beamlink_logs_v1),
+    SetFilter([], self())
 end,
 
 Entry = fun(#{level := Level, meta := Meta, msg := {Kind, Message}} = Event) ->
@@ -79,41 +105,53 @@ Entries = fun(Event) ->
 end,
 Window = atomics:new(2, []),
 Spec = [{#{level => Level}, [], ['$_']} || Level <- Wanted],
-Request = {watch, self(), {ets:match_spec_compile(Spec), Sender(self(), Window)}},
-Join = fun() ->
+Request = {watch, self(), {Wanted, ets:match_spec_compile(Spec), Sender(self(), Window), Window}},
+Join = fun Join() ->
     case whereis(beamlink_logs_v1) of
         undefined ->
-            Start = fun() ->
+            spawn_monitor(fun() ->
                 (catch register(beamlink_logs_v1, self())) =:= true andalso
                     try Hub(Request) catch _:Failure -> exit(Failure) end
-            end,
-            spawn_monitor(Start);
+            end);
         Running ->
             Running ! Request,
             monitor(process, Running)
+    end,
+    % The hub exits after its last watcher, so it may be leaving when we arrive.
+    receive
+        welcome -> ok;
+        {'DOWN', _, _, _, Reason} when Reason =:= normal; Reason =:= noproc -> Join();
+        {'DOWN', _, _, _, Reason} -> exit(Reason)
     end
 end,
-Loop = fun Loop(Counted) ->
-    Idle = atomics:get(Window, 2),
+Loop = fun Loop(Reported) ->
     receive
         {items, Count, Size, Events} ->
-            Dropped(max(Count - Counted, 0)),
+            Dropped(max(Count - Reported, 0)),
             Send(lists:flatmap(Entries, Events)),
             atomics:sub(Window, 1, Size),
-            Loop(max(Count, Counted));
-        % The hub exits after its last watcher, so it may have been leaving when we arrived.
-        {'DOWN', _, _, _, Reason} when Reason =:= normal; Reason =:= noproc ->
-            Join(),
-            Loop(Counted);
+            Loop(max(Count, Reported));
+        % This message follows all events that were passed on before Count was read.
+        {dropped, Count} ->
+            Dropped(max(Count - Reported, 0)),
+            Loop(max(Count, Reported));
+        check ->
+            erlang:send_after(300, self(), check),
+            catch beamlink_logs_v1 ! check,
+            self() ! {dropped, atomics:get(Window, 2)},
+            case lists:keymember(beamlink_logs, 1, map_get(filters, logger:get_primary_config())) of
+                true -> Loop(Reported);
+                false -> <<"the node has removed our logger filter, so events may be missing">>
+            end;
         {'DOWN', _, _, _, Reason} ->
             exit(Reason)
-    after 300 ->
-        Dropped(Idle - Counted),
-        Loop(Idle)
     end
 end,
 % A hub that was killed has left its filter.
-OnExit(fun(_) -> SetFilters([]) end),
+OnExit(fun(_) -> SetFilter([], none) end),
 Join(),
+SetFilter([{beamlink_logs, {Filter, []}}], none),
+Send([ready]),
 process_flag(priority, low),
+self() ! check,
 Loop(0).

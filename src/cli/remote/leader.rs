@@ -137,17 +137,6 @@ impl Leader {
         self.is_unfinished
     }
 
-    /// Tells all readers that the terminal is gone, as its exit would.
-    pub(super) fn terminate(&mut self) -> Vec<Effect> {
-        self.readers.clear();
-        let reading = self
-            .open
-            .extract_if(.., |_, request| request.read.is_some());
-        reading
-            .map(|(_, it)| Effect::Answer(it.from, it.reply_as, error("terminated")))
-            .collect()
-    }
-
     /// Returns whether a request waits for its output to be formatted or written.
     pub(super) fn is_printing(&self) -> bool {
         self.open.values().any(|request| request.read.is_none())
@@ -471,14 +460,7 @@ fn read(head: &str, rest: &[Term]) -> Option<Read> {
 
 impl Read {
     fn new(prompt: String, how: How) -> Read {
-        // Most shells read through another process, so only the prompt tells: `(app@host)1> `,
-        // `iex(app@host)1> ` or `pry(1)> `.
-        let counted = plain(&prompt);
-        let counted = counted.trim_end().strip_suffix('>').unwrap_or_default();
-        let is_for_shell = counted.contains('(')
-            && counted
-                .trim_end_matches(')')
-                .ends_with(|letter: char| letter.is_ascii_digit());
+        let is_for_shell = is_shell_prompt(&plain(&prompt)).unwrap_or(false);
         Read {
             prompt,
             is_for_shell,
@@ -486,6 +468,18 @@ impl Read {
             how,
         }
     }
+}
+
+/// Recognizes `(app@host)1> `, `iex(app@host)1> ` and `pry(1)> `. Most shells read through another
+/// process, so only the prompt tells who asks.
+fn is_shell_prompt(prompt: &str) -> Option<bool> {
+    let (prefix, rest) = prompt.strip_suffix("> ")?.split_once('(')?;
+    let (inside, after) = rest.rsplit_once(')')?;
+    let is_numbered = match after {
+        "" => !prefix.is_empty() && inside.parse::<u64>().is_ok(),
+        number => inside.contains('@') && number.parse::<u64>().is_ok(),
+    };
+    Some(is_numbered && ["", "iex", "pry", "..."].contains(&prefix))
 }
 
 /// Returns the prompt for the further lines of an expression, as `shell:default_multiline_prompt/1` does.

@@ -129,11 +129,6 @@ impl Session {
     /// leader. They would crash if a request got no answer.
     async fn leave(&mut self, mut more: UnboundedReceiver<Event>) {
         while !self.has_exited || self.process.waiting() > 0 || self.leader.is_printing() {
-            // Erlang's shell could halt the node. IEx releases a process that waits in IEx.pry.
-            if self.shell.as_ref().is_some_and(|shell| shell.is_elixir) {
-                let answers = self.leader.terminate();
-                self.perform(answers).await;
-            }
             tokio::select! {
                 received = self.process.receive() => self.received(received).await,
                 Some(event) = more.recv() => match event {
@@ -158,6 +153,11 @@ impl Session {
             Received::Message(body) => {
                 // A message that cannot be decoded is not a request.
                 let message = body.term().ok()?;
+                if message.as_atom() == Some("hang_up") {
+                    // The clean-up needs this process to exit: see `shell.erl`.
+                    self.has_exited = true;
+                    return Some(Ok(()));
+                }
                 if let Some(event) = logger::event(&self.process, &message).await {
                     self.screen.log(&event);
                     return None;
@@ -189,7 +189,7 @@ impl Session {
                 )))
             }
             Err(RpcError::Undefined { .. } | RpcError::RunsNoCode(_)) => Err(Failure::remote(
-                format!("{peer} has no shell, as it is no BEAM"),
+                format!("{peer} has no shell, because it is not a BEAM"),
             )),
             Err(error) => Err(error.into()),
         }

@@ -1,6 +1,7 @@
 % Starts a shell: IEx if Elixir is true and the node has it. Sends {elixir | erlang, Shell}, and
 % returns the exit reason of the shell. Our group leader is the terminal.
 Worker = self(),
+Terminal = group_leader(),
 HasElixir = Elixir andalso element(1, code:ensure_loaded('Elixir.IEx')) =:= module,
 Children = fun(Parents, Pids) ->
     [Pid || Pid <- Pids, {parent, Parent} <- [process_info(Pid, parent)],
@@ -13,9 +14,13 @@ Stop = fun(Shells, Led) ->
     Pried = [Pid || Pid <- Before -- Children(Shells, Before),
                     {dictionary, Dictionary} <- [process_info(Pid, dictionary)],
                     {iex_server, Server} <- Dictionary, lists:member(Server, Shells)],
-    % IEx notices that its terminal is gone, and lets a process go on that waits in IEx.pry.
-    [receive {'DOWN', Ref, _, _, _} -> ok after 2000 -> ok end
-     || Pried =/= [], Pid <- Shells, Ref <- [monitor(process, Pid)]],
+    % IEx lets a process go on that waits in IEx.pry when it notices that its terminal is gone.
+    Pried =/= [] andalso begin
+        erlang:send(Terminal, hang_up, [nosuspend, noconnect]),
+        Monitor = monitor(process, hd(Shells)),
+        erlang:send_after(2000, self(), {'DOWN', Monitor, process, none, timeout}),
+        receive {'DOWN', Monitor, _, _, _} -> ok end
+    end,
     [exit(Pid, kill) || Pid <- Shells],
     [exit(Pid, kill) || Pid <- Children(Shells, Led())]
 end,
@@ -33,6 +38,6 @@ Nothing = {erlang, node, []},
         {false, _} -> {erlang, shell:start()}
     end,
 OnExit(fun(Led) -> Stop([Shell], Led) end),
-Monitor = monitor(process, Shell),
+Running = monitor(process, Shell),
 Send([{Language, Shell}]),
-receive {'DOWN', Monitor, _, _, Reason} -> Reason end.
+receive {'DOWN', Running, _, _, Reason} -> Reason end.

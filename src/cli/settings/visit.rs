@@ -89,7 +89,7 @@ impl Visit {
         names_host: bool,
         from: &mut Resolver<'_>,
     ) -> Result<Visit, SettingsError> {
-        let peer_port = from.optional(&table::PEER_PORT, resolve::port)?;
+        let peer_port = from.peer_port(Some(&peer))?;
         // Without a host, the name is that of a node here. Its certificate may be for the full name of this host, for example.
         let is_here = !names_host && peer.host.is_none();
         let tls = from.tls(Some(&peer.node), is_here)?;

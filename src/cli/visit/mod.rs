@@ -183,8 +183,7 @@ async fn wait_for(settings: &Visit) -> Result<Visitor, Failure> {
         match arrive(settings).await {
             Err(failure) if !matches!(failure.exit, Exit::Cookie | Exit::Flags | Exit::Usage) => {
                 if !std::mem::replace(&mut has_told, true) {
-                    let (peer, why) = (&settings.peer.node, failure.message);
-                    console::note(format_args!("waiting for {peer}: {why}"));
+                    console::note(format_args!("waiting for the node: {}", failure.message));
                 }
                 tokio::time::sleep(RETRY).await;
             }

@@ -7,9 +7,10 @@ mod shown;
 use std::fmt;
 use std::time::Duration;
 
-use super::erpc::{Request, Rpc, RpcError, forms, is_brief, parts, raised};
+use super::erpc::{Request, Rpc, RpcError, forms, guarded, is_brief, parts, raised};
 use super::inspect::Inspector;
 use super::logger::LogEvent;
+use super::script;
 use super::user::{self, Streams};
 use crate::NodeName;
 use crate::runtime::Runtime;
@@ -18,6 +19,8 @@ use crate::term::{Atom, Map, Pid, Term, from_term};
 /// `eval/elixir.erl` as the peer's parser returns it, in the External Term Format. Parsing it would
 /// add two round trips to each evaluation. `scripts/parse-erlang.escript` generates it.
 const ELIXIR: &[u8] = include_bytes!("eval/elixir.etf");
+/// `eval/value.erl`, in the same way.
+const VALUE: &[u8] = include_bytes!("eval/value.etf");
 
 /// A value, and how the peer shows it.
 #[derive(Debug, Clone, PartialEq)]
@@ -238,16 +241,15 @@ impl Code<'_> {
 
     /// The value of `expressions`, which are parsed, under these variables.
     async fn evaluate(&self, expressions: Term, variables: Term) -> Result<Term, RpcError> {
-        let (module, function) = (Atom::from_static("erl_eval"), Atom::from_static("exprs"));
-        let request = self.request(&module, &function, vec![expressions, variables]);
+        let bindings = script::bindings([("Expressions", expressions), ("Variables", variables)]);
+        let request = guarded::evaluation(&self.peer, guarded::expression(VALUE), bindings);
+        let request = self.with_settings(request);
         let request = if self.is_attended {
             request.attended()
         } else {
             request
         };
-        let answer = Rpc::new(self.runtime, Ok(request)).await?;
-        let [_value, value, _bindings] = parts(answer).map_err(RpcError::Signal)?;
-        Ok(value)
+        Rpc::new(self.runtime, Ok(request)).await
     }
 
     /// The text of `value`. The peer makes it where its text would differ from ours: it knows its structs, and which lists its
@@ -314,12 +316,12 @@ impl Code<'_> {
         function: &Atom,
         arguments: Vec<Term>,
     ) -> Result<Term, RpcError> {
-        let request = self.request(module, function, arguments);
+        let request = self.with_settings(Request::new(&self.peer, module, function, arguments));
         Rpc::new(self.runtime, Ok(request)).await
     }
 
-    fn request(&self, module: &Atom, function: &Atom, arguments: Vec<Term>) -> Request {
-        let request = Request::new(&self.peer, module, function, arguments).timeout(self.limit);
+    fn with_settings(&self, request: Request) -> Request {
+        let request = request.timeout(self.limit);
         match &self.leader {
             Some(leader) => request.group_leader(leader),
             None => request,

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
+use super::chardata;
 use super::erpc::RpcError;
 use super::job::{Job, JobBuilder};
 use crate::NodeName;
@@ -48,12 +49,10 @@ impl Inspector {
             let modules: Vec<Atom> = unknown.into_iter().collect();
             let asked = Term::list(modules.iter().cloned().map(Term::Atom));
             let job = job(include_str!("inspect/custom.erl")).bind("Modules", asked);
-            let answers = match answer(job, runtime, peer).await {
-                // Nor has another beamlink.
-                Err(RpcError::Undefined { .. }) => {
-                    vec![false; modules.len()]
-                }
-                answers => answers?,
+            let answers: Vec<bool> = match job.run(runtime, peer).await {
+                // Another beamlink evaluates no code.
+                Err(RpcError::Undefined { .. }) => vec![false; modules.len()],
+                answers => from_term(&answers?).map_err(RpcError::Answer)?,
             };
             self.is_custom.extend(modules.into_iter().zip(answers));
         }
@@ -62,9 +61,13 @@ impl Inspector {
         for batch in structs.chunks(BATCH) {
             let asked = Term::list(batch.iter().map(|map| Term::Map((*map).clone())));
             let job = job(include_str!("inspect/texts.erl")).bind("Structs", asked);
-            let answers: Vec<String> = answer(job, runtime, peer).await?;
-            for (map, text) in batch.iter().zip(answers) {
-                texts.insert(map, text);
+            let answers = job.run(runtime, peer).await?;
+            let answers = answers.as_list().unwrap_or_default();
+            for (at, map) in batch.iter().enumerate() {
+                match answers.get(at).and_then(chardata::unicode) {
+                    Some(text) => texts.insert(map, text),
+                    None => texts.hide(map),
+                }
             }
         }
         Ok(texts)
@@ -73,12 +76,4 @@ impl Inspector {
 
 fn job(source: &'static str) -> JobBuilder {
     Job::builder(source).timeout(LIMIT)
-}
-
-async fn answer<T: serde::de::DeserializeOwned>(
-    job: JobBuilder,
-    runtime: &Runtime,
-    peer: &NodeName,
-) -> Result<Vec<T>, RpcError> {
-    from_term(&job.run(runtime, peer).await?).map_err(RpcError::Answer)
 }

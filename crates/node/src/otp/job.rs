@@ -9,9 +9,10 @@
 //!
 //! | variable | |
 //! |---|---|
-//! | `Send(Items)` | sends a list without waiting. Drops it while 1 MiB is unread |
+//! | `Send(Items)` | sends a list at once, or drops it and returns `false` if 1 MiB is unread |
 //! | `Dropped(Count)` | adds to the number of dropped items |
-//! | `ReceiveAll()` | waits for a message, and returns all that wait, at most once a millisecond |
+//! | `Receive(Most)` | waits for a message, and returns it with those that wait, quickly |
+//! | `Discard()` | empties the mailbox quickly, and returns the number of messages |
 //! | `OnExit(Fun)` | sets what the guard calls at the end, in place of an earlier `Fun` |
 //! | `Owner` | the pid of our side |
 //! | `Sender(Pid, Atomics)` | returns a function like `Send` for another process |
@@ -19,12 +20,14 @@
 //! `Fun` runs at high priority. It gets a function that lists the processes with the
 //! [group leader](JobBuilder::group_leader) of the job. An item of more than 8 MiB is always dropped.
 //!
+//! Use timers instead of `receive … after`, which can crash OTP 25 when it is evaluated.
+//!
 //! ```no_run
 //! use beamlink::node::Visitor;
 //! use beamlink::otp::job::{Job, Report};
 //!
 //! # async fn example(visitor: Visitor) -> Result<(), beamlink::Error> {
-//! let code = "net_kernel:monitor_nodes(true), (fun Loop() -> Send(ReceiveAll()), Loop() end)().";
+//! let code = "net_kernel:monitor_nodes(true), (fun Loop() -> Send(Receive(100)), Loop() end)().";
 //! let mut job = Job::builder(code).start(visitor.runtime(), visitor.peer()).await?;
 //! while let Report::Items(events) = job.next().await? {
 //!     println!("{events:?}");
@@ -83,7 +86,7 @@ struct Remote {
 pub enum Report {
     /// It has sent these items.
     Items(Vec<Term>),
-    /// It has dropped so many items here.
+    /// It has dropped this number of items since the previous report.
     Dropped(u64),
     /// It has returned this value, and the peer has cleaned up.
     Done(Term),
@@ -214,8 +217,8 @@ impl Job {
     ///
     /// # Errors
     /// Fails if the code raises, its time is over, or the connection is lost. A worker that exceeds
-    /// its heap limit gives [`RpcError::Signal`] with `killed`, and a job that has finished gives it
-    /// with `noproc`.
+    /// its heap limit gives [`RpcError::Signal`] with `killed`, and a job that has finished gives
+    /// it with `noproc`.
     pub async fn next(&mut self) -> Result<Report, RpcError> {
         self.reports.recv().await.unwrap_or_else(|| Err(gone()))
     }

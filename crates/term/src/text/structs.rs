@@ -31,11 +31,16 @@ impl StructTexts {
     pub fn opaque(terms: &[Term]) -> StructTexts {
         let mut texts = StructTexts::default();
         for map in StructTexts::find(terms, |_| true) {
-            if let Some(module) = map.get_atom("__struct__") {
-                texts.insert(map, format!("#{}<...>", module.to_elixir()));
-            }
+            texts.hide(map);
         }
         texts
+    }
+
+    /// Hides all fields of a struct.
+    pub fn hide(&mut self, map: &Map) {
+        if let Some(module) = map.get_atom("__struct__") {
+            self.insert(map, format!("#{}<...>", module.to_elixir()));
+        }
     }
 
     /// Sets the string for a struct.

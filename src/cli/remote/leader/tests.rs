@@ -160,7 +160,8 @@ fn the_shell_is_told_from_code_that_reads() {
         (2, "pry(1)> ", true),
         (1, "custom> ", true),
         (2, "API token: ", false),
-        (2, "token (2FA)> ", false),
+        (2, "key (base64)> ", false),
+        (2, "Password (attempt 1)> ", false),
         (2, "", false),
     ] {
         let mut leader = Leader::default();

@@ -4,11 +4,13 @@ mod printer;
 pub(crate) mod suspend;
 
 use std::cell::Cell;
+use std::pin::pin;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
+use beamlink::otp::chardata;
 use beamlink::otp::inspect::Inspector;
-use beamlink::otp::job::{JobBuilder, Report};
+use beamlink::otp::job::{Job, JobBuilder, Report};
 use beamlink::term::{StructTexts, Term};
 use futures_util::FutureExt as _;
 
@@ -23,6 +25,9 @@ use printer::{Printer, Show};
 /// How many reports are collected for one write, if so many have arrived. Each has up to 64 KiB,
 /// unless it is a single item.
 const BATCH: usize = 16;
+
+/// How long a job may take to start before the user is told.
+const SLOW_START: Duration = Duration::from_secs(5);
 
 /// When such a command ends by itself.
 #[derive(clap::Args)]
@@ -49,8 +54,9 @@ impl Follow {
         }
     }
 
-    /// Runs `job`, and prints `show` of each item. If the command `waits`, it starts the job again
-    /// when a lost node is back.
+    /// Runs `job`, and prints `show` of each item but the first, which says that the job is ready.
+    /// A job that returns a warning is started again, and so is that of a lost node if the command
+    /// `waits`.
     pub(crate) async fn run(
         &self,
         visitor: &Visitor,
@@ -62,13 +68,13 @@ impl Follow {
         let not_started = |error| Failure::new(Exit::NotStarted, error);
         let mut signals = Signals::new().map_err(not_started)?;
         let mut suspend = suspend::requests().map_err(not_started)?;
-        let mut printer = Printer::new(show, settings.json, self.begin());
+        let mut printer = Printer::new(show, settings.json, self.count);
         let mut later = None;
         loop {
             let visitor = later.as_ref().unwrap_or(visitor);
             let peer = visitor.peer().clone();
             tokio::select! {
-                printed = print(visitor, job, settings.json, &mut printer) => match printed {
+                printed = self.print(visitor, job, settings.json, &mut printer) => match printed {
                     Err(failure) if waits && failure.exit == Exit::Lost => {}
                     printed => break printed?,
                 },
@@ -93,17 +99,56 @@ impl Follow {
         }
         Ok(Answer::printed())
     }
+
+    /// Prints until all wanted items are printed, or nobody reads them.
+    async fn print(
+        &self,
+        visitor: &Visitor,
+        job: &JobBuilder,
+        is_raw: bool,
+        printer: &mut Printer<'_>,
+    ) -> Result<(), Failure> {
+        loop {
+            let job = start(visitor, job).await?;
+            self.begin();
+            match print(visitor, job, is_raw, printer).await? {
+                Some(warning) => console::warning(warning),
+                None => return Ok(()),
+            }
+        }
+    }
 }
 
-/// Prints the items of the job until all wanted ones are printed, or nobody reads them.
+/// Starts the job and waits until it is ready. Tells the user if that takes long.
+async fn start(visitor: &Visitor, job: &JobBuilder) -> Result<Job, Failure> {
+    let peer = visitor.peer();
+    let mut starting = pin!(async {
+        let mut job = job.start(visitor.runtime(), peer).await?;
+        job.next().await.map(|_ready| job)
+    });
+    let started = match tokio::time::timeout(SLOW_START, &mut starting).await {
+        Ok(started) => started,
+        Err(_) => {
+            console::note(format_args!(
+                "waiting for {peer}: it is overloaded, or its logger or code_server is stuck"
+            ));
+            starting.await
+        }
+    };
+    match started {
+        Ok(job) => Ok(job),
+        Err(error) => Err(explained(visitor, error).await),
+    }
+}
+
+/// Prints the items of the job. Returns its warning if it has finished while more are wanted.
 async fn print(
     visitor: &Visitor,
-    job: &JobBuilder,
+    mut job: Job,
     is_raw: bool,
     printer: &mut Printer<'_>,
-) -> Result<(), Failure> {
+) -> Result<Option<String>, Failure> {
     let (runtime, peer) = (visitor.runtime(), visitor.peer());
-    let mut job = job.start(runtime, peer).await?;
     let mut inspector = Inspector::default();
     loop {
         let mut items: Vec<Term> = Vec::new();
@@ -129,12 +174,12 @@ async fn print(
             _ => 0,
         };
         if !printer.print(&items, &structs, missed).await {
-            return Ok(());
+            return Ok(None);
         }
         match report {
             Some(Err(error)) => return Err(explained(visitor, error).await),
-            Some(Ok(Report::Done(_))) => {
-                return Err(Failure::remote(format!("{peer} has stopped")));
+            Some(Ok(Report::Done(warning))) => {
+                return Ok(Some(chardata::unicode(&warning).unwrap_or_default()));
             }
             _ => {}
         }

@@ -30,7 +30,7 @@ impl Printer<'_> {
         }
     }
 
-    /// Prints messages, and how many were missed after them. Returns false if no more is wanted.
+    /// Prints messages, and how many were missed after them. Returns whether more are wanted.
     pub(super) async fn print(
         &mut self,
         batch: &[Term],

@@ -1,5 +1,19 @@
-% Subscribes to Topic of PubSub, and sends its messages.
+% Subscribes to Topic of PubSub, and sends `ready` and then its messages.
+%
+% Nothing limits a mailbox, so this process empties its own every millisecond, before other work.
+% It can afford that priority because only compiled functions run for each message.
 process_flag(priority, high),
+process_flag(message_queue_data, off_heap),
 {ok, _} = 'Elixir.Registry':register(PubSub, Topic, nil),
-Loop = fun Loop() -> Send(ReceiveAll()), Loop() end,
+Send([ready]),
+% It takes more and more at once, so that few messages are copied if they are large.
+Pass = fun Pass(Most) ->
+    Messages = Receive(Most),
+    case Send(Messages) of
+        false -> Dropped(Discard());
+        true when length(Messages) =:= Most -> Pass(4 * Most);
+        true -> ok
+    end
+end,
+Loop = fun Loop() -> Pass(4), garbage_collect(), timer:sleep(1), Loop() end,
 Loop().

@@ -71,10 +71,11 @@
                 % With TLS 1.3 a refusal comes only now. Otherwise the peer closes the connection
                 % after this message, which is not a name.
                 _ = ssl:send(Socket, <<0>>),
+                Late = erlang:start_timer(Limit, self(), late),
                 Result = receive
                     {ssl_error, _, Reason} -> Alert(Reason);
-                    {ssl_closed, _} -> passed
-                after Limit -> unknown
+                    {ssl_closed, _} -> passed;
+                    {timeout, Late, _} -> unknown
                 end,
                 _ = ssl:close(Socket),
                 Result;
@@ -130,7 +131,9 @@
 
     % In a process of its own, whose sockets are closed whatever happens.
     {Worker, Monitor} = spawn_monitor(fun() -> exit(try Probe() catch _:_ -> unknown end) end),
-    receive {'DOWN', Monitor, _, _, Outcome} -> Outcome
-    after 3 * Limit -> exit(Worker, kill), unknown
+    erlang:send_after(3 * Limit, self(), late),
+    receive
+        {'DOWN', Monitor, _, _, Outcome} -> Outcome;
+        late -> exit(Worker, kill), unknown
     end
 end || _ <- [once]].

@@ -18,8 +18,11 @@ Hold = fun() ->
     put(guest, Guest),
     net_kernel:monitor_nodes(true),
     fun Wait() ->
-        Time = case lists:member(Guest, nodes()) of true -> infinity; false -> 10000 end,
-        receive _ -> Wait() after Time -> ok end
+        Timer = lists:member(Guest, nodes()) orelse erlang:start_timer(10000, self(), quiet),
+        receive
+            {timeout, Timer, _} -> ok;
+            _ -> Timer =:= true orelse erlang:cancel_timer(Timer), Wait()
+        end
     end()
 end,
 
@@ -41,7 +44,7 @@ Act = fun
     (look) ->
         is_pid(whereis(beamlink_turn));
     (claim) ->
-        IsOurs = Start(beamlink_turn, fun() -> receive after 7000 -> ok end end),
+        IsOurs = Start(beamlink_turn, fun() -> timer:sleep(7000) end),
         IsOurs andalso Start(beamlink_guest, Hold),
         not IsOurs;
     (hold) ->

@@ -19,8 +19,8 @@ const GUARD: &[u8] = include_bytes!("guarded/guard.etf");
 /// Ten years. The timers of a BEAM do not take every duration.
 const LONGEST: Duration = Duration::from_secs(315_360_000);
 
-/// Functions of OTP and Elixir that many short commands call. They end at once and start and log nothing, so they need no
-/// guard.
+/// Functions of OTP and Elixir that many short commands call. They return at once, and start and
+/// log nothing, so they need no guard.
 const BRIEF: &[(&str, &[&str])] = &[
     (
         "erlang",
@@ -80,7 +80,7 @@ pub(super) async fn call(caller: &impl Caller, request: Request) -> Result<Term,
     }
 }
 
-/// Lets `peer` do `work`, which `worker.erl` describes, while `owner` lives and for at most `limit`.
+/// Lets `peer` do `work`, which `worker.erl` describes, while `owner` lives, within `limit`.
 pub(in crate::otp) async fn run(
     caller: &impl Caller,
     peer: &NodeName,

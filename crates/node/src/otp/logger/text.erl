@@ -31,10 +31,14 @@ begin
             {Translated, _, _} when element(1, Translated) =:= ok -> element(2, Translated);
             {_, {report, Report}, #{report_cb := Callback}} when is_function(Callback, 1) ->
                 Format(Callback(Report));
+            % OTP's own reports also have a callback whose arguments can be inspected.
+            {_, {report, Report}, #{error_logger := #{report_cb := Callback}}} ->
+                Format(Callback(Report));
+            {_, _, #{report_cb := _}} when element(1, Message) =:= report -> false;
             {_, {report, Report}, _} -> Inspect(Report);
             _ -> Format(Message)
         end
-    catch _:_ -> "an event that Elixir cannot format"
+    catch _:_ -> io_lib:format("cannot format this event: ~tP", [element(1, Message), 200])
     end,
     Shown = case Text of
         false -> Event;

@@ -10,6 +10,7 @@ begin
     end,
     monitor(process, Worker),
     erlang:send_after(Timeout, self(), stop),
+    erlang:send_after(500, self(), report),
     Report = fun(Reported) ->
         Dropped = atomics:get(Counters, 2),
         Options = [nosuspend, noconnect],
@@ -23,8 +24,8 @@ begin
             {read, Bytes} -> atomics:sub(Counters, 1, Bytes), Wait(Reported);
             done -> done;
             stop -> stop;
-            {'DOWN', _, _, _, _} -> stop
-        after 500 -> Wait(Report(Reported))
+            {'DOWN', _, _, _, _} -> stop;
+            report -> erlang:send_after(500, self(), report), Wait(Report(Reported))
         end
     end,
     Wait(0) =:= stop andalso begin
@@ -47,7 +48,10 @@ begin
             Found = [Pid || lists:member(Wanted, Answers),
                             {Pid, Answer} <- lists:zip(Part, Answers), Answer =:= Wanted],
             Rest = lists:nthtail(length(Part), Pids),
-            Rest =/= [] andalso receive after 1 -> ok end,
+            Rest =/= [] andalso begin
+                erlang:send_after(1, self(), continue),
+                receive continue -> ok end
+            end,
             Found ++ Find(Rest)
     end,
     Led = fun() -> Find(processes()) end,
