@@ -95,13 +95,15 @@ fn events_that_a_stopped_command_cannot_take_are_counted() {
             listening.wait_stopped();
             ground.beam.value(&format!("text = String.duplicate(\"x\", 1000); Enum.each(1..{EVENTS}, &:logger.info(\"#{{&1}} #{{text}}\"))"));
             listening.signal("CONT");
-            let (mut shown, mut missed) = (0, 0);
+            let (mut shown, mut missed, mut last) = (0, 0, 0);
             while shown + missed < EVENTS {
                 let object = object(&mut listening);
                 missed += object["missed"].as_u64().unwrap_or(0);
                 if let Some(message) = object["message"].as_str() {
                     shown += 1;
-                    assert!(message.starts_with(&format!("{} x", shown + missed)));
+                    // A count can be reported one batch late.
+                    let number: u64 = message.split_once(" x").unwrap().0.parse().unwrap();
+                    assert!(number > std::mem::replace(&mut last, number));
                 }
             }
             assert_eq!(shown + missed, EVENTS);

@@ -73,14 +73,13 @@ Serve = fun
         [Pass(Selected) || {_, Selection, Pass, _} <- maps:values(Watchers),
                            [_ | _] = Selected <- [ets:match_spec_run(Events, Selection)]],
         % Dropped events are reported after those that were admitted before them.
-        Counts = ets:select(beamlink_logs_v1, Counted),
         {_, Waiting} = process_info(self(), message_queue_len),
-        (Counts =:= [] orelse Waiting =:= 0) andalso begin
+        (Waiting =:= 0 orelse ets:lookup_element(beamlink_logs_v1, bytes, 2) < 262144) andalso begin
+            ets:insert(beamlink_logs_v1, {bytes, 0}),
             [atomics:add(Counters, 2, Count)
-             || {Level, Count} <- Counts,
+             || {Level, Count} <- ets:select(beamlink_logs_v1, Counted),
                 _ <- [ets:update_counter(beamlink_logs_v1, Level, -Count)],
-                {Shown, _, _, Counters} <- maps:values(Watchers), lists:member(Level, Shown)],
-            ets:insert(beamlink_logs_v1, {bytes, 0})
+                {Shown, _, _, Counters} <- maps:values(Watchers), lists:member(Level, Shown)]
         end,
         Serve(Watchers)
 end,
