@@ -112,6 +112,10 @@ fn a_cluster_without_epmd_is_healthy() {
         assert_eq!(found, Vec::<Value>::new());
         // The command line of the node has the port.
         assert_eq!(doctor(&hosts[0], &[], &names[..1]), Vec::<Value>::new());
+        for (host, variables) in [(from, &flags[..]), (&hosts[0], &[])] {
+            let pong = beamlink(host, variables, &["ping", names[0]]);
+            assert!(pong.status.success(), "{pong:?}");
+        }
 
         // Nothing says which port it is.
         let silent = beamlink(from, &[], &["ping", names[0]]);
