@@ -71,7 +71,6 @@ mod strategy;
 
 #[doc(hidden)]
 pub use crate::resolve::is_here;
-pub use crate::resolve::own_address;
 #[doc(hidden)]
 pub use access::{Access, is_tool};
 #[cfg(feature = "dns")]
@@ -97,3 +96,15 @@ pub use reporter::{Reporter, StrategyView};
 pub use strategy::Strategy;
 #[doc(hidden)]
 pub use strategy::{Prepared, Wanted};
+
+/// Returns the address from which this host sends to `peer`, or `None` if there is no route.
+/// Nothing is sent. Use it in the name of a node whose peers are named by their addresses.
+///
+/// ```
+/// let loopback = "127.0.0.1".parse()?;
+/// assert_eq!(beamlink::discovery::own_address(loopback), Some(loopback));
+/// # Ok::<(), std::net::AddrParseError>(())
+/// ```
+pub fn own_address(peer: std::net::IpAddr) -> Option<std::net::IpAddr> {
+    crate::resolve::own_address(peer)
+}

@@ -11,15 +11,8 @@ pub fn is_here(address: IpAddr) -> bool {
     !bound.is_err_and(|error| error.kind() == io::ErrorKind::AddrNotAvailable)
 }
 
-/// Returns the address from which this host sends to `peer`, and under which `peer` reaches it: for the name of a node whose
-/// peers are named by their addresses. `None`: there is no route to `peer`. Nothing is sent.
-///
-/// ```
-/// let loopback = "127.0.0.1".parse()?;
-/// assert_eq!(beamlink::discovery::own_address(loopback), Some(loopback));
-/// # Ok::<(), std::net::AddrParseError>(())
-/// ```
-pub fn own_address(peer: IpAddr) -> Option<IpAddr> {
+/// Returns the address from which this host sends to `peer`, if there is a route.
+pub(crate) fn own_address(peer: IpAddr) -> Option<IpAddr> {
     let any = match peer {
         IpAddr::V4(_) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
         IpAddr::V6(_) => IpAddr::from(Ipv6Addr::UNSPECIFIED),

@@ -18,7 +18,8 @@ use std::sync::LazyLock;
 use futures_util::future::BoxFuture;
 
 use files::Sources;
-pub use here::{is_here, own_address};
+pub use here::is_here;
+pub(crate) use here::own_address;
 
 /// The addresses of `localhost`.
 pub(crate) const LOOPBACK: [IpAddr; 2] = [
