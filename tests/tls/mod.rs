@@ -1,5 +1,6 @@
 //! Distribution over TLS with real BEAMs.
 
+mod authorities;
 mod case;
 mod clusters;
 mod commands;

@@ -3,6 +3,7 @@
 //! `erl` reads them from `ERL_AFLAGS`, the command line, `ERL_FLAGS` and `ERL_ZFLAGS`. The command
 //! line is that of an Elixir release, with its `vm.args`, or of RabbitMQ.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use beamlink::NodeName;
@@ -48,6 +49,8 @@ pub(super) struct BeamFlags {
     flags: Vec<Flag>,
     /// Its working directory, if it runs and that can be seen.
     pub(super) directory: Option<PathBuf>,
+    /// Whether it belongs to a user who is neither us nor root. Anybody can choose these flags.
+    pub(super) is_foreign: bool,
 }
 
 impl BeamFlags {
@@ -65,9 +68,13 @@ impl BeamFlags {
         });
         let is_named = |flag: &Flag| ["name", "sname"].contains(&flag.name.as_str());
         let nodes = each.filter(|(flags, _)| flags.iter().any(is_named));
+        let own = rustix::process::geteuid().as_raw();
         let beam = |(flags, process): (_, PathBuf)| BeamFlags {
             flags,
             directory: process.join("cwd").read_link().ok(),
+            is_foreign: !process
+                .metadata()
+                .is_ok_and(|it| [0, own].contains(&it.uid())),
         };
         nodes.map(beam).collect()
     }
@@ -81,6 +88,7 @@ impl BeamFlags {
         BeamFlags {
             flags: configured(sources, surroundings, warnings),
             directory: None,
+            is_foreign: false,
         }
     }
 

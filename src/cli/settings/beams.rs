@@ -40,7 +40,9 @@ impl Resolver<'_> {
     /// to visit.
     pub(super) fn peer_port(&mut self, peer: Option<&Peer>) -> Result<Option<u16>, SettingsError> {
         let mut port = self.optional(&table::PEER_PORT, resolve::port)?;
-        if port.is_none() {
+        self.with_default(&table::EPMD_PORT, resolve::port)?;
+        // `--epmd-port` asks for EPMD.
+        if port.is_none() && self.origin(&table::EPMD_PORT).rank() > 0 {
             let mut found = self.configured_beam().peer_port();
             if let (None, Some(peer)) = (&found, peer) {
                 let mut beams = self.running_beams(Some(&peer.node))?.into_iter();

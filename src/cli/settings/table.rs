@@ -126,7 +126,8 @@ pub(super) const TLS_VERIFY: Setting = Setting {
     expects: "one of full, chain, none",
     heading: TLS,
     help: "Connect over TLS, and verify certificates: full: authority and host; chain: authority \
-           only; none [default: full with --tls-ca or --tls-pin, else none]",
+           only; none [default: as the options of OTP say; without them full with --tls-ca or \
+           --tls-pin, else none]",
 };
 
 pub(super) const TLS_PIN: Setting = Setting {

@@ -27,6 +27,11 @@ impl Own {
         self.ca.is_some() || !self.pins.is_empty()
     }
 
+    /// Returns whether the flags of a running node may decide whom we trust.
+    fn may_follow(&self, beam: &BeamFlags) -> bool {
+        !beam.is_foreign || !self.verifies() && self.verify.is_none()
+    }
+
     fn apply(self, mut options: TlsOptions) -> TlsOptions {
         if self.verifies() {
             options = options.verify_peer();
@@ -42,9 +47,6 @@ impl Own {
         }
         if let Some(verify) = self.verify {
             options = options.verify(verify);
-        }
-        if self.verify == Some(Verify::Full) {
-            options = options.server_name(ServerName::HostOfNode);
         }
         if let Some(password) = self.password {
             options = options.password(password.as_str());
@@ -101,12 +103,12 @@ impl Resolver<'_> {
     /// Returns the settings of the nodes on this host, if all of them use TLS and their files can
     /// be read.
     pub(super) fn tls_of_this_host(&mut self) -> Result<Option<Tls>, SettingsError> {
-        let beams = self.running_beams(None)?;
-        let all: Option<Vec<_>> = beams.into_iter().map(running).collect();
+        let own = self.own_tls()?;
+        let beams = self.running_beams(None)?.into_iter();
+        let all: Option<Vec<_>> = beams.filter(|it| own.may_follow(it)).map(running).collect();
         let Some((tls, directory)) = all.and_then(|all| all.into_iter().next()) else {
             return Ok(None);
         };
-        let own = self.own_tls()?;
         let options = self.read(&tls, directory.as_slice());
         let loaded = options.and_then(|options| own.apply(options.only_dials()).load());
         let unusable = |error| self.warnings.push(format!("{}: {error}", tls.origin));
@@ -115,14 +117,21 @@ impl Resolver<'_> {
 
     fn own_tls(&mut self) -> Result<Own, SettingsError> {
         let pin = |text: &str| text.parse().map_err(|_| bad_text(&table::TLS_PIN, text));
-        Ok(Own {
+        let mut own = Own {
             cert: self.optional(&table::TLS_CERT, parsed)?,
             key: self.optional(&table::TLS_KEY, parsed)?,
             ca: self.optional(&table::TLS_CA, parsed)?,
             verify: self.verify()?,
             pins: self.list(&table::TLS_PIN, pin)?,
             password: self.tls_password()?,
-        })
+        };
+        let [ca, pin, verify] = [&table::TLS_CA, &table::TLS_PIN, &table::TLS_VERIFY]
+            .map(|setting| self.origin(setting).rank());
+        // A variable must not switch off the verification that a flag asks for.
+        if own.verify == Some(Verify::None) && ca.min(pin) < verify {
+            own.verify = None;
+        }
+        Ok(own)
     }
 
     /// Returns the options in `--tls-optfile`, or those of the BEAM on this host, or those of
@@ -133,8 +142,17 @@ impl Resolver<'_> {
         own: &Own,
     ) -> Result<Option<(TlsOptions, Origin)>, SettingsError> {
         let optfile = self.optional(&table::TLS_OPTFILE, parsed::<PathBuf>)?;
+        let configured_tls = self.configured_beam().tls(&mut Vec::new());
+        // Another user's directory must not supply the CA file for options that we were given.
+        let has_options = optfile.is_some() || configured_tls.is_some();
+        let is_usable =
+            |beam: &&BeamFlags| own.may_follow(beam) && !(has_options && beam.is_foreign);
         let of_node = match node {
-            Some(_) => self.running_beams(node)?.into_iter().find_map(running),
+            Some(_) => self
+                .running_beams(node)?
+                .into_iter()
+                .filter(is_usable)
+                .find_map(running),
             None => None,
         };
         // OTP resolves relative paths in the working directory of the node.

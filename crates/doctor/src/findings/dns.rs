@@ -87,7 +87,12 @@ fn other_host(host: &DnsHost, name: &str, answers: &DnsAnswers) -> Option<Findin
         .hosts
         .iter()
         .any(|other| other.address.to_string() == own_host);
-    if own_name != name || is_listed {
+    // One node can have only one of its addresses in its name.
+    let first = answers
+        .hosts
+        .iter()
+        .find(|other| other.full_name == host.full_name)?;
+    if own_name != name || is_listed || first.address != host.address {
         return None;
     }
     let seen = format!(

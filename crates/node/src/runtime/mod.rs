@@ -49,7 +49,7 @@ use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 use cookies::Cookies;
 use peers::{Challenges, Claim, Connection, ticker};
-use processes::{Entry, Handles, Names, shrink};
+use processes::{Budget, Entry, Handles, Names, shrink};
 use shared::Shared;
 pub(crate) use shared::{Held, Shareable};
 use signals::Demand;
@@ -131,6 +131,8 @@ struct Core {
     spawner: OnceLock<Arc<dyn SpawnService>>,
     admits: OnceLock<Box<Admits>>,
     handles: Handles,
+    /// For requests whose sender is not known, such as casts to `rex`.
+    budget: Budget,
     demand: Demand,
     shared: Shared,
     caller: OnceLock<Arc<Entry>>,
@@ -201,6 +203,7 @@ impl Runtime {
             spawner: OnceLock::new(),
             admits: OnceLock::new(),
             handles: Handles::default(),
+            budget: Budget::default(),
             demand: Demand::default(),
             shared: Shared::default(),
             caller: OnceLock::new(),

@@ -12,6 +12,7 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 /// The object identifiers, in DER.
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 const SUBJECT_ALT_NAME: &[u8] = &[0x55, 29, 17];
+const BASIC_CONSTRAINTS: &[u8] = &[0x55, 29, 19];
 const NAME_CONSTRAINTS: &[u8] = &[0x55, 29, 30];
 
 /// The most issuers that are looked up above a certificate. They may form a circle.
@@ -74,11 +75,20 @@ impl<'a> Outline<'a> {
 
     /// Returns the host names and addresses in `subjectAltName`, or `None` without this extension.
     pub(super) fn alternative_names(&self) -> Option<Vec<String>> {
+        self.alternatives(true)
+    }
+
+    /// Returns only the entries of the type `iPAddress`.
+    pub(super) fn alternative_addresses(&self) -> Option<Vec<String>> {
+        self.alternatives(false)
+    }
+
+    fn alternatives(&self, with_names: bool) -> Option<Vec<String>> {
         let host = |name: AnyRef<'_>| match name.tag() {
             Tag::ContextSpecific {
                 number: TagNumber(2),
                 ..
-            } => text(name),
+            } if with_names => text(name),
             Tag::ContextSpecific {
                 number: TagNumber(7),
                 ..
@@ -98,6 +108,15 @@ impl<'a> Outline<'a> {
         let attributes = children(self.subject).flat_map(|set| elements(set.value()));
         let names = attributes.filter_map(|attribute| value_of(attribute, COMMON_NAME));
         names.filter_map(text).collect()
+    }
+
+    /// Returns whether it may sign other certificates. Old authorities do not say so.
+    pub(super) fn is_authority(&self) -> bool {
+        match self.extension(BASIC_CONSTRAINTS) {
+            Some(constraints) => children(constraints)
+                .any(|field| field.tag() == Tag::Boolean && field.value() != [0]),
+            None => self.version < 3 || self.is_self_signed(),
+        }
     }
 
     /// Returns whether this authority may sign for certain hosts only.

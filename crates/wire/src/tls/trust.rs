@@ -29,11 +29,20 @@ pub(super) struct Trust {
     authorities: Vec<CertificateDer<'static>>,
     /// Those of them that the library can read.
     anchors: Vec<TrustAnchor<'static>>,
-    /// The dates of each anchor and its issuers. OTP checks them, and the library does not.
-    validities: Vec<Option<Validity>>,
+    /// What the library does not check of each anchor.
+    limits: Vec<Limits>,
     /// The content of `certfile`, of both roles.
     own: Vec<CertificateDer<'static>>,
     pins: Vec<Fingerprint>,
+}
+
+/// What an anchor and its issuers in `cacertfile` allow.
+#[derive(Debug)]
+struct Limits {
+    validity: Option<Validity>,
+    /// False for the certificate of a node, which the file may hold to trust only that node.
+    is_authority: bool,
+    has_name_constraints: bool,
 }
 
 impl Trust {
@@ -44,13 +53,20 @@ impl Trust {
     ) -> Trust {
         let usable = authorities.iter().filter_map(|der| {
             let anchor = webpki::anchor_from_trusted_cert(der).ok()?.to_owned();
-            Some((anchor, Validity::of(with_issuers(der, &authorities))))
+            let chain = with_issuers(der, &authorities);
+            let mut outlines = chain.iter().filter_map(|der| outline(der));
+            let limits = Limits {
+                is_authority: outline(der)?.is_authority(),
+                has_name_constraints: outlines.any(|it| it.has_name_constraints()),
+                validity: Validity::of(chain),
+            };
+            Some((anchor, limits))
         });
-        let (anchors, validities) = usable.unzip();
+        let (anchors, limits) = usable.unzip();
         Trust {
             authorities,
             anchors,
-            validities,
+            limits,
             own,
             pins,
         }
@@ -123,20 +139,26 @@ impl Trust {
             Role::Client => KeyUsage::client_auth(),
             Role::Server => KeyUsage::server_auth(),
         };
-        let anchor_is_valid = |path: &VerifiedPath<'_>| {
-            let mut all = self.anchors.iter().zip(&self.validities);
+        let limits = |path: &VerifiedPath<'_>| {
             // A renewed authority has the same name and key, so equality would not do.
-            match all.find(|(anchor, _)| std::ptr::eq(*anchor, path.anchor())) {
-                Some((_, Some(validity))) => dates(*validity, now),
-                _ => Ok(()),
+            let mut all = self.anchors.iter().zip(&self.limits);
+            Some(
+                all.find(|(anchor, _)| std::ptr::eq(*anchor, path.anchor()))?
+                    .1,
+            )
+        };
+        let anchor_is_valid = |path: &VerifiedPath<'_>| match limits(path) {
+            Some(limits) if limits.is_authority => {
+                limits.validity.map_or(Ok(()), |it| dates(it, now))
             }
+            _ => Err(Error::UnknownIssuer),
         };
         let (leaf, anchors) = (EndEntityCert::try_from(leaf)?, &self.anchors);
         let check = Some(&anchor_is_valid as &dyn Fn(&VerifiedPath<'_>) -> _);
         let path =
             leaf.verify_for_usage(SIGNATURES.all, anchors, between, now, usage, None, check)?;
         let mut between = path.intermediate_certificates();
-        Ok(path.anchor().name_constraints.is_some()
+        Ok(limits(&path).is_none_or(|it| it.has_name_constraints)
             || between.any(|it| outline(&it.der()).is_none_or(|it| it.has_name_constraints())))
     }
 
@@ -239,6 +261,10 @@ fn check_host(
     is_constrained: bool,
 ) -> Result<(), CertificateError> {
     let presented = match leaf.alternative_names() {
+        // Constraints on addresses do not apply to an address that is written as a host name.
+        Some(_) if is_constrained && matches!(host, ServerName::IpAddress(_)) => {
+            leaf.alternative_addresses().unwrap_or_default()
+        }
         Some(names) => names,
         None if is_constrained => Vec::new(),
         None => leaf.common_names(),

@@ -65,21 +65,34 @@
             {tls, options, atom_to_list(element(1, Reason))};
         (_) -> unknown
     end,
+    % With TLS 1.3 a refusal comes only after the handshake. Otherwise the peer closes the
+    % connection after this message, which is not a name.
+    Verdict = fun(Socket) ->
+        _ = ssl:send(Socket, <<0>>),
+        Late = erlang:start_timer(Limit, self(), late),
+        receive
+            {ssl_error, _, Reason} -> Alert(Reason);
+            {ssl_closed, _} -> passed;
+            {timeout, Late, _} -> unknown
+        end
+    end,
     Secure = fun(Ip, Port) ->
-        case ssl:connect(Ip, Port, Options(), Limit) of
-            {ok, Socket} ->
-                % With TLS 1.3 a refusal comes only now. Otherwise the peer closes the connection
-                % after this message, which is not a name.
-                _ = ssl:send(Socket, <<0>>),
-                Late = erlang:start_timer(Limit, self(), late),
-                Result = receive
-                    {ssl_error, _, Reason} -> Alert(Reason);
-                    {ssl_closed, _} -> passed;
-                    {timeout, Late, _} -> unknown
-                end,
-                _ = ssl:close(Socket),
-                Result;
-            {error, Reason} -> Alert(Reason)
+        HasFlags = Flag(ssl_dist_opt) =/= [],
+        case try Options() catch _:_ when HasFlags -> malformed end of
+            malformed ->
+                {tls, options, "in -ssl_dist_opt"};
+            Known ->
+                case ssl:connect(Ip, Port, Known, Limit) of
+                    {ok, Socket} ->
+                        Result = case ssl:connection_information(Socket, [protocol]) of
+                            {ok, [{protocol, 'tlsv1.2'}]} -> passed;
+                            _ -> Verdict(Socket)
+                        end,
+                        _ = ssl:close(Socket),
+                        Result;
+                    {error, Reason} ->
+                        Alert(Reason)
+                end
         end
     end,
 

@@ -119,6 +119,8 @@ async fn a_supervisor_outlives_the_exits_of_strangers() {
 /// One thread, because the subscriber is that of this thread.
 #[tokio::test(flavor = "current_thread")]
 async fn a_flood_of_what_is_not_understood_does_not_flood_the_log() {
+    // With a single subscriber, `tracing` lets another test's thread disable a callsite for all.
+    let _second = tracing::Dispatch::new(tracing_subscriber::registry());
     let (lines, log) = std::sync::mpsc::channel();
     let _guard = tracing::subscriber::set_default(
         tracing_subscriber::fmt()

@@ -164,12 +164,14 @@ impl Runtime {
         F: Future<Output = ()> + Send + 'static,
     {
         let connection = self.connection(peer);
-        let share = connection.as_ref().map(|peer| peer.budget().share(size));
-        if let Some(None) = share {
+        let budget = connection
+            .as_ref()
+            .map_or(&self.0.budget, |peer| peer.budget());
+        let Some(share) = budget.share(size) else {
             return false;
-        }
+        };
         let entry = self.prepare(SpawnOptions::default());
-        entry.lock().tie().share = share.flatten();
+        entry.lock().tie().share = Some(share);
         let running = body(Process::of(entry.clone(), self.clone()));
         self.run(entry, async move {
             if let Some(peer) = connection {
