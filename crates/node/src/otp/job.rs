@@ -18,7 +18,8 @@
 //! | `Sender(Pid, Atomics)` | returns a function like `Send` for another process |
 //!
 //! `Fun` runs at high priority. It gets a function that lists the processes with the
-//! [group leader](JobBuilder::group_leader) of the job. An item of more than 8 MiB is always dropped.
+//! [group leader](JobBuilder::group_leader) of the job. An item of more than 8 MiB is always
+//! dropped.
 //!
 //! Use timers instead of `receive … after`, which can crash OTP 25 when it is evaluated.
 //!

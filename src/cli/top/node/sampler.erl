@@ -66,7 +66,8 @@ begin
         #{node => Node, controller => Controller, socket => Traffic, buffered => Buffered, suspensions => Suspensions}
     end,
 
-    % Waits for the command. Returns how often each controller has suspended a process, and for which one each process waited.
+    % Waits for the command. Returns how often each controller has suspended a process, and for
+    % which one each process waited.
     Wait = fun Wait(Counts, Waited) ->
         receive
             sample -> {Counts, Waited};

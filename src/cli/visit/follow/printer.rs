@@ -1,4 +1,5 @@
-//! The messages of a job on stdout. A thread of its own writes them, so that the connection goes on while nobody reads.
+//! The messages of a job on stdout. A thread of its own writes them, so that the connection goes
+//! on while nobody reads.
 
 use std::fmt::Write as _;
 use std::io;

@@ -147,7 +147,8 @@ pub(in crate::otp) fn forms(encoded: &'static [u8]) -> Term {
     decode(Bytes::from_static(encoded)).unwrap_or_else(|_| Term::nil())
 }
 
-/// The elements of a tuple of `N`, or the term itself if it is something else. The terms are moved: they may be large.
+/// The elements of a tuple of `N`, or the term itself if it is something else. The terms are
+/// moved: they may be large.
 pub(in crate::otp) fn parts<const N: usize>(term: Term) -> Result<[Term; N], Term> {
     match term {
         Term::Tuple(tuple) if tuple.len() == N => {
