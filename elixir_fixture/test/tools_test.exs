@@ -73,11 +73,12 @@ defmodule ToolsTest do
     assert ask(:net_kernel, :get_net_ticktime, []) == 60
   end
 
-  test "observer's backend is not there, which is said at once" do
+  test "observer's backend has the tab System, and says at once what it lacks" do
+    assert ask(:observer_backend, :sys_info, [])[:process_count] > 0
+    assert ask(:observer_backend, :get_port_list, []) == []
+    assert ask(:observer_backend, :get_table_list, [:ets, []]) == []
+
     for {function, arguments} <- [
-          sys_info: [],
-          get_table_list: [:ets, []],
-          get_port_list: [],
           procs_info: [self()],
           etop_collect: [self()],
           get_mnesia_loop: [self(), false]

@@ -271,7 +271,7 @@ const QUESTIONS: &[(&str, &str)] = &[
         "{:badrpc, {:EXIT, {:badarg, _}}}",
     ),
     (
-        ":rpc.call(rust, :observer_backend, :sys_info, [])",
+        ":rpc.call(rust, :observer_backend, :procs_info, [self()])",
         "{:badrpc, {:EXIT, {:undef, _}}}",
     ),
     (

@@ -100,7 +100,7 @@ fn what_never_ends_is_refused() {
         .unwrap();
     let told = stderr(&output);
     assert!(
-        !output.status.success() && told.contains("more than 64 MiB"),
+        !output.status.success() && told.contains("stdin: it has more than the limit"),
         "{told}"
     );
 }
