@@ -17,7 +17,7 @@ const CGROUP: [&str; 2] = [
 ];
 
 /// Returns how many bytes a message of a node may have. Its text can be six times as long, and is
-/// copied before it is printed.
+/// copied twice on its way to JSON.
 pub(crate) fn message() -> usize {
     static BYTES: OnceLock<usize> = OnceLock::new();
     *BYTES.get_or_init(|| {
@@ -25,7 +25,7 @@ pub(crate) fn message() -> usize {
         let cgroup = CGROUP.map(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
         let memory = limits.into_iter().chain(cgroup).flatten().min();
         let memory = memory.and_then(|bytes| usize::try_from(bytes).ok());
-        memory.map_or(LARGEST, |bytes| LARGEST.min(bytes / 32))
+        memory.map_or(LARGEST, |bytes| LARGEST.min(bytes / 64))
     })
 }
 

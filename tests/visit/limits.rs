@@ -5,11 +5,11 @@ use std::process::{Command, Stdio};
 
 use crate::visit::ground::{PEER, Said, Target, beamlink, with_one};
 
-/// Runs the command with 256 MiB of data, which allows 8 MiB or 524,288 terms.
+/// Runs the command with 512 MiB of data, which allows 8 MiB or 524,288 terms.
 fn limited(ground: &Target, words: &[&str], stdin: Stdio) -> Said {
     let inner = beamlink(ground.epmd.port(), words);
     let mut command = Command::new("/bin/sh");
-    command.args(["-c", "ulimit -d 262144 && exec \"$@\"", "sh"]);
+    command.args(["-c", "ulimit -d 524288 && exec \"$@\"", "sh"]);
     command
         .arg(inner.get_program())
         .args(inner.get_args())

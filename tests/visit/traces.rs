@@ -135,7 +135,7 @@ fn a_visit_leaves_the_names_of_others_alone() {
         others.push(connected(15));
         let seen = names(ground);
         assert!(
-            seen.len() == 17 && seen.contains(&"remsh16@localhost".to_owned()),
+            seen.len() == 17 && seen.contains(&"remsh32@localhost".to_owned()),
             "{seen:?}"
         );
         let kept = others

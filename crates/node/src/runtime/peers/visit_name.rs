@@ -1,17 +1,18 @@
-//! The names of visits: `remsh0` to `remsh255`.
+//! The names of visits: `remsh0` to `remsh15`, and then `remsh32` to `remsh255`.
 //!
 //! Libraries that also watch hidden nodes (Cachex, libring, Swarm) exclude names that begin with `remsh`, as remote shells
 //! have them. A BEAM keeps the atom of each name forever, so the first 16 are preferred.
 
 use std::io;
+use std::ops::Range;
 
 use crate::NodeName;
 
 /// The number of preferred names.
 const NAMES: u16 = 16;
 
-/// The number of all names.
-const ALL: u16 = 256;
+/// The numbers of the other names. Those in between belong to scouts.
+const OTHERS: Range<u16> = 32..256;
 
 /// Returns the numbers of all names in the order in which a connection from the local port `port` tries them.
 ///
@@ -19,9 +20,7 @@ const ALL: u16 = 256;
 /// with the same name.
 pub(super) fn numbers(port: u16) -> impl Iterator<Item = u16> {
     let first = port / 2 + port % 2 * (NAMES / 2);
-    (0..NAMES)
-        .map(move |at| (first + at) % NAMES)
-        .chain(NAMES..ALL)
+    (0..NAMES).map(move |at| (first + at) % NAMES).chain(OTHERS)
 }
 
 /// Keeps the other visits of this machine from using the same name at the same node, until it is dropped.
@@ -95,7 +94,7 @@ mod tests {
         }
         let mut all: Vec<u16> = numbers(u16::MAX).collect();
         all.sort_unstable();
-        assert_eq!(all, (0..ALL).collect::<Vec<_>>());
+        assert_eq!(all, (0..NAMES).chain(OTHERS).collect::<Vec<_>>());
     }
 
     #[cfg(target_os = "linux")]
