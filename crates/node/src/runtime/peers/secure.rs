@@ -74,9 +74,15 @@ async fn establish(
     renegotiate_at: u64,
 ) -> Result<Stream, TlsError> {
     tune(&socket);
+    let (is_dial, begin) = (request.is_some(), std::time::Instant::now());
     let mut read = SecureRead::new(connection, request, socket, renegotiate_at);
     let agreed = timeout(limit, poll_fn(|context| read.poll_agree(context))).await;
-    agreed.unwrap_or(Err(TlsError::Silent(limit)))?;
+    // A node without TLS waits as long as we do, so either side may give up first.
+    let is_late = is_dial && begin.elapsed() > limit / 2;
+    match agreed {
+        Ok(Err(TlsError::Closed)) if is_late => return Err(TlsError::Silent(limit)),
+        agreed => agreed.unwrap_or(Err(TlsError::Silent(limit)))?,
+    };
     Ok(Stream {
         write: Box::new(SecureWrite(read.shared.clone())),
         read: Box::new(read),
