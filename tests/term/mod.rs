@@ -5,6 +5,7 @@ mod deep;
 mod differential;
 #[cfg(feature = "eetf")]
 mod eetf;
+mod elixir;
 mod roundtrip;
 mod shell;
 mod strategy;

@@ -114,6 +114,16 @@ impl Atom {
         Atom::new(text).expect("a literal atom of at most 255 characters")
     }
 
+    /// Returns the atom for a name that a program gives to something of its own.
+    ///
+    /// # Panics
+    /// Panics if the name has more than 255 characters.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn named(name: &str) -> Atom {
+        Atom::new(name).expect("a name has at most 255 characters")
+    }
+
     /// The text.
     pub fn as_str(&self) -> &str {
         self.0.wire.get(self.0.at..).unwrap_or_default()

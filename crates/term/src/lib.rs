@@ -35,6 +35,8 @@
 //! | map, struct or `Vec` of pairs with [`keyword`] | keyword list | |
 //! | [`Term`], [`Atom`], [`Pid`], [`Reference`], [`Port`] | itself | |
 //!
+//! [`elixir`] has dates, `Decimal`, `MapSet`, ranges, keyword options, records and iodata.
+//!
 //! Lists are read from all forms of the format, atoms and numbers too. Otherwise what is read is taken at its word: an
 //! atom is no `String`, a charlist is none, `nil` is not `:undefined`.
 //!
@@ -95,6 +97,7 @@ mod cursor;
 mod decode;
 #[cfg(feature = "eetf")]
 mod eetf;
+pub mod elixir;
 mod encode;
 mod error;
 mod fields;

@@ -81,7 +81,7 @@ impl Term {
         Term::Atom(Atom::from_static(text))
     }
 
-    /// `[]`
+    /// Returns `[]`, which Erlang calls nil. Elixir's `nil` is `Term::atom("nil")`.
     pub fn nil() -> Term {
         Term::List(List::default())
     }

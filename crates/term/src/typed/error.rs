@@ -148,7 +148,7 @@ fn without_text(found: Unexpected<'_>) -> Unexpected<'_> {
 }
 
 /// What a term is, for the same reason without what is in it. An atom is short, and a name.
-pub(super) struct Kind<'a>(pub(super) &'a Term);
+pub(crate) struct Kind<'a>(pub(crate) &'a Term);
 
 impl fmt::Display for Kind<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -18,6 +18,8 @@ use read::Reader;
 use write::Writer;
 
 use error::Failed;
+pub(crate) use error::Kind;
+pub(crate) use with::Inner;
 
 pub use error::{DeserializeError, DeserializeFault};
 pub use with::{as_atom, as_binary, as_integer, atom_keys, charlist, keyword, undefined};
@@ -35,12 +37,15 @@ const ELIXIR: &str = "Elixir.";
 const MARK: [u8; 2] = [255, super::tag::VERSION];
 
 /// Names of newtypes, by which what serde has no word for passes through it.
-mod name {
+pub(crate) mod name {
     pub(super) const TERM: &str = "$beamlink::Term";
     pub(super) const ATOM: &str = "$beamlink::Atom";
     pub(super) const CHARLIST: &str = "$beamlink::charlist";
     pub(super) const UNDEFINED: &str = "$beamlink::undefined";
     pub(super) const KEYWORD: &str = "$beamlink::keyword";
+    /// As `KEYWORD`, but a map gets the first value of a key.
+    pub(crate) const OPTIONS: &str = "$beamlink::Keyword";
+    pub(crate) const RECORD: &str = "$beamlink::Record";
     pub(super) const ATOM_KEYS: &str = "$beamlink::atom_keys";
 }
 

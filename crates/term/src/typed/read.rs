@@ -2,6 +2,7 @@
 
 mod keyword;
 mod parts;
+mod record;
 
 use std::borrow::Cow;
 use std::fmt::Display;
@@ -16,6 +17,7 @@ use crate::skip::skip_from;
 use crate::{Fault, tag};
 pub(super) use keyword::KeywordReader;
 pub(super) use parts::Variant;
+pub(super) use record::RecordReader;
 
 /// A term becomes what a `Deserialize` wants.
 pub(super) struct Reader<'de> {

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::de::value::BytesDeserializer;
 use serde::de::{self, Error as _, Visitor};
 
-use super::read::{KeywordReader, Number, Reader, Variant};
+use super::read::{KeywordReader, Number, Reader, RecordReader, Variant};
 use super::{ELIXIR, Failed, name};
 use crate::tag;
 
@@ -214,7 +214,11 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
                     visitor.visit_some(self)
                 }
             }
-            name::KEYWORD => visitor.visit_newtype_struct(KeywordReader(self)),
+            name::KEYWORD | name::OPTIONS => visitor.visit_newtype_struct(KeywordReader {
+                reader: self,
+                first_wins: name == name::OPTIONS,
+            }),
+            name::RECORD => visitor.visit_newtype_struct(RecordReader(self)),
             name::ATOM_KEYS => {
                 self.atom_keys = true;
                 let value = visitor.visit_newtype_struct(&mut *self);

@@ -152,7 +152,8 @@ pub mod charlist {
 }
 
 /// Pairs, a map or a struct ↔ a keyword list `[{atom, value}]`. Keys are texts or [`Atom`](crate::Atom)s; what is
-/// to keep its order, or may have a key twice, is a `Vec<(String, V)>`.
+/// to keep its order, or may have a key twice, is a `Vec<(String, V)>`. A struct
+/// gets the first value of such a key.
 pub mod keyword {
     use super::*;
 
@@ -174,7 +175,7 @@ pub mod keyword {
     pub fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<T, D::Error> {
-        deserializer.deserialize_newtype_struct(name::KEYWORD, Inner(std::marker::PhantomData))
+        deserializer.deserialize_newtype_struct(name::KEYWORD, Inner::new())
     }
 }
 
@@ -201,18 +202,24 @@ pub mod atom_keys {
     pub fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<T, D::Error> {
-        deserializer.deserialize_newtype_struct(name::ATOM_KEYS, Inner(std::marker::PhantomData))
+        deserializer.deserialize_newtype_struct(name::ATOM_KEYS, Inner::new())
     }
 }
 
 /// What is inside a newtype.
-struct Inner<T>(std::marker::PhantomData<T>);
+pub(crate) struct Inner<T>(std::marker::PhantomData<T>);
+
+impl<T> Inner<T> {
+    pub(crate) fn new() -> Inner<T> {
+        Inner(std::marker::PhantomData)
+    }
+}
 
 impl<'de, T: Deserialize<'de>> Visitor<'de> for Inner<T> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a keyword list, or a map with atoms as keys")
+        f.write_str("a keyword list, a record, or a map with atoms as keys")
     }
 
     fn visit_newtype_struct<D: Deserializer<'de>>(self, inner: D) -> Result<T, D::Error> {

@@ -2,6 +2,7 @@
 
 mod compound;
 mod keyword;
+mod record;
 mod scalar;
 
 use std::ops::Range;
@@ -15,6 +16,7 @@ use crate::encode::{put_atom_text, put_head, put_integer, put_wide};
 use crate::{Atom, EncodeError, tag};
 use compound::Compound;
 use keyword::KeywordWriter;
+use record::RecordWriter;
 use scalar::{Scalar, ScalarWriter};
 
 /// The value of a `Serialize` becomes a term at the end of `out`.
@@ -272,6 +274,7 @@ impl<'a, 'b> ser::Serializer for &'a mut Writer<'b> {
             name::CHARLIST => Scalar::Charlist,
             name::UNDEFINED => return self.atom("undefined"),
             name::KEYWORD => return value.serialize(KeywordWriter(self)),
+            name::RECORD => return value.serialize(RecordWriter(self)),
             name::ATOM_KEYS => {
                 self.atom_keys = true;
                 let written = value.serialize(&mut *self);

@@ -1,5 +1,8 @@
 //! Reads keyword lists, `[{atom, value}]`.
 
+use std::borrow::Cow;
+use std::collections::HashSet;
+
 use serde::de::{self, DeserializeSeed, SeqAccess, Visitor};
 
 use super::Reader;
@@ -7,24 +10,31 @@ use super::parts::{Elements, Name};
 use crate::typed::{Failed, KEYWORD as WANTED};
 
 /// Reads a list of pairs as such, or as a map.
-pub(in crate::typed) struct KeywordReader<'a, 'de>(pub(in crate::typed) &'a mut Reader<'de>);
+pub(in crate::typed) struct KeywordReader<'a, 'de> {
+    pub(in crate::typed) reader: &'a mut Reader<'de>,
+    /// Whether a map gets only the first value of a key. A struct always does.
+    pub(in crate::typed) first_wins: bool,
+}
 
 impl<'de> de::Deserializer<'de> for KeywordReader<'_, 'de> {
     type Error = Failed;
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Failed> {
-        if self.0.is_list() {
-            self.0.list(|elements| visitor.visit_seq(Pairs(elements)))
+        if self.reader.is_list() {
+            self.reader
+                .list(|elements| visitor.visit_seq(Pairs(elements)))
         } else {
-            Err(self.0.mismatch(&visitor))
+            Err(self.reader.mismatch(&visitor))
         }
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Failed> {
-        if self.0.is_list() {
-            self.0.list(|elements| visitor.visit_map(Pairs(elements)))
+        if self.reader.is_list() {
+            let seen = self.first_wins.then(HashSet::new);
+            self.reader
+                .list(|elements| visitor.visit_map(Entries { elements, seen }))
         } else {
-            Err(self.0.mismatch(&visitor))
+            Err(self.reader.mismatch(&visitor))
         }
     }
 
@@ -34,11 +44,12 @@ impl<'de> de::Deserializer<'de> for KeywordReader<'_, 'de> {
         _fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Failed> {
-        self.deserialize_map(visitor)
+        let first_wins = true;
+        KeywordReader { first_wins, ..self }.deserialize_map(visitor)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Failed> {
-        if self.0.take_atom("nil") {
+        if self.reader.take_atom("nil") {
             visitor.visit_none()
         } else {
             visitor.visit_some(self)
@@ -54,7 +65,7 @@ impl<'de> de::Deserializer<'de> for KeywordReader<'_, 'de> {
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Failed> {
-        self.0.deserialize_ignored_any(visitor)
+        self.reader.deserialize_ignored_any(visitor)
     }
 
     serde::forward_to_deserialize_any! {
@@ -80,25 +91,46 @@ impl<'de> SeqAccess<'de> for Pairs<'_, '_, 'de> {
     }
 }
 
-impl<'de> de::MapAccess<'de> for Pairs<'_, '_, 'de> {
+struct Entries<'e, 'a, 'de> {
+    elements: &'e mut Elements<'a, 'de>,
+    /// The keys so far, if later values of a key are skipped.
+    seen: Option<HashSet<Cow<'de, str>>>,
+}
+
+impl<'de> de::MapAccess<'de> for Entries<'_, '_, 'de> {
     type Error = Failed;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(
         &mut self,
         seed: K,
     ) -> Result<Option<K::Value>, Failed> {
-        self.0.next(|reader| {
+        let mut is_new = |reader: &mut Reader<'de>| {
             reader.pair(&WANTED)?;
-            seed.deserialize(Name(reader))
-        })
+            let key = reader.reread(reader.position()).atom(&WANTED);
+            if let (Some(seen), Ok(key)) = (&mut self.seen, key)
+                && !seen.insert(key)
+            {
+                reader.raw()?;
+                reader.raw()?;
+                return Ok(false);
+            }
+            Ok(true)
+        };
+        while let Some(is_new) = self.elements.next(&mut is_new)? {
+            if is_new {
+                let key = self.elements.again(|reader| seed.deserialize(Name(reader)));
+                return key.map(Some);
+            }
+        }
+        Ok(None)
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Failed> {
-        self.0.again(|reader| seed.deserialize(reader))
+        self.elements.again(|reader| seed.deserialize(reader))
     }
 
     fn size_hint(&self) -> Option<usize> {
-        SeqAccess::size_hint(self.0)
+        SeqAccess::size_hint(self.elements)
     }
 }
 
