@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use beamlink::otp::erpc::RpcError;
 use beamlink::otp::registry::RegistryError;
-use beamlink::runtime::{Exit, Process, Received};
+use beamlink::runtime::{Exit, Process, ProcessHandle, Received};
 use beamlink::term::{Atom, Term, to_term};
+use interop::BeamNode;
 
-use crate::calls::ground::{LIMIT, peer, with_one};
+use crate::calls::ground::{COOKIE, LIMIT, Pair, peer, with_each, with_one};
 
 const SECONDS: Duration = Duration::from_secs(5);
 
@@ -80,7 +82,7 @@ fn servers_are_found_by_global_and_by_via() {
 #[test]
 fn a_process_of_ours_keeps_its_global_name() {
     with_one("a_process_of_ours_keeps_its_global_name", |ground| {
-        let mut other = ground.another("other@localhost", crate::calls::ground::COOKIE);
+        let mut other = ground.another("other@localhost", COOKIE);
         ground.expect("Node.connect(:other@localhost)", "true");
         ground.expect(":global.sync()", ":ok");
         let node = ground.node();
@@ -118,5 +120,99 @@ fn a_process_of_ours_keeps_its_global_name() {
         other.wait_until(forgets, ":undefined", LIMIT);
         // `global` complains of the second name.
         ground.ask("Fixture.Log.clear()");
+    });
+}
+
+/// Starts another member of `global`, which our node is connected to.
+fn member(ground: &mut Pair, name: &str) -> BeamNode {
+    let mut other = ground.another(name, COOKIE);
+    ground.expect(&format!("Node.connect(:{name})"), "true");
+    let name = name.parse().unwrap();
+    ground.run(ground.node().connect(&name)).unwrap();
+    assert_eq!(other.value(":global.sync()"), ":ok");
+    other
+}
+
+/// Starts a process that traps exits, under a global name.
+fn holder(ground: &Pair, name: &str) -> ProcessHandle {
+    ground.run(async {
+        let process = ground.node().spawn(async |process: Process| {
+            process.trap_exit(true);
+            std::future::pending::<()>().await;
+        });
+        let global = ground.node().global();
+        global.register(name, process.pid()).await.unwrap();
+        process
+    })
+}
+
+#[test]
+fn a_name_that_was_taken_during_a_partition_has_one_living_holder() {
+    with_each("a_name_that_was_taken_during_a_partition", |ground| {
+        let mut other = member(ground, "other@localhost");
+        let [single, moved] = ["single", "moved"].map(|name| holder(ground, name));
+        // OTP kills nobody if a name is moved on purpose. A new member triggers the check.
+        let moves = ":global.re_register_name(:moved, Process.whereis(:echo))";
+        ground.expect(moves, ":yes");
+        let _apart = ground.another("apart@localhost", COOKIE);
+        ground.host.connect(ground.node(), "apart");
+        let runtime = ground.node().runtime().clone();
+        ground.until(|| runtime.whereis(&Atom::from_static("global:moved")), None);
+        assert_eq!(ground.node().register("lives", moved.pid()), Ok(()));
+
+        other.value("Node.disconnect(:zz_maint_rust@localhost)");
+        let takes = "match?({:ok, _}, Agent.start(Map, :new, [], name: {:global, :single}))";
+        other.wait_until(takes, "true", LIMIT);
+        assert_eq!(ground.run(single.ended()).reason(), &Term::atom("killed"));
+        ground.expect("node(:global.whereis_name(:single))", ":other@localhost");
+    });
+}
+
+#[test]
+fn a_hidden_holder_connects_again_to_a_member_that_it_has_lost() {
+    with_one("a_hidden_holder_connects_again", |ground| {
+        let mut other = member(ground, "other@localhost");
+        let hidden = ground.host.node("hidden@localhost", true);
+        ground.host.connect(&hidden, "app");
+        let idle = async |_process: Process| std::future::pending::<()>().await;
+        let process = ground.run(async { hidden.spawn(idle) });
+        let global = hidden.global();
+        ground.run(global.register("ours", process.pid())).unwrap();
+        let knows = "is_pid(:global.whereis_name(:ours))";
+        other.value("Node.disconnect(:hidden@localhost)");
+        other.wait_until(knows, "false", LIMIT);
+        other.wait_until(knows, "true", 3 * LIMIT);
+    });
+}
+
+#[test]
+fn a_frozen_member_does_not_fail_lookups() {
+    with_one("a_frozen_member_does_not_fail_lookups", |ground| {
+        let other = member(ground, "other@localhost");
+        let ours = holder(ground, "ours");
+        let global = ground.node().global();
+        // Each is frozen in turn, so the order in which they are asked does not matter.
+        for frozen in [&ground.beam, &other] {
+            frozen.freeze();
+            let found = ground.run(global.whereis("ours"));
+            assert_eq!(found, Ok(Some(ours.pid().clone())));
+            assert_eq!(ground.run(global.whereis("nobody")), Ok(None));
+            frozen.thaw();
+        }
+    });
+}
+
+#[test]
+fn unregister_reports_that_no_member_answered() {
+    with_one("unregister_reports_that_no_member_answered", |ground| {
+        let _ours = holder(ground, "ours");
+        ground.beam.freeze();
+        let refused = ground.run(ground.node().global().unregister("ours"));
+        ground.beam.thaw();
+        let is_timeout = matches!(refused, Err(RegistryError::Rpc(RpcError::Timeout(_))));
+        assert!(is_timeout, "{refused:?}");
+        let unregistered = ground.run(ground.node().global().unregister("ours"));
+        assert_eq!(unregistered, Ok(()));
+        ground.expect(":global.whereis_name(:ours)", ":undefined");
     });
 }

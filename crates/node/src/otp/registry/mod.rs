@@ -14,6 +14,8 @@
 //!
 //! A guest that freezes would hold up all registrations if it were a member of `global`. So this node only asks members.
 
+mod keeper;
+mod lookup;
 mod register;
 
 use std::time::Duration;
@@ -24,14 +26,11 @@ use serde::de::DeserializeOwned;
 use super::erpc::{self, Request, RpcError};
 use super::gen_server::{CallError, call_typed, cast};
 use crate::NodeName;
-use crate::dist::Flags;
 use crate::runtime::{Caller, Destination, Process, Runtime, SendError, When};
-use crate::term::{Atom, Pid, Reference, Term, Typed};
+use crate::term::{Atom, AtomError, Pid, Reference, Term, Typed};
 
 /// The time limit for each question.
 const LIMIT: Duration = Duration::from_secs(10);
-/// How many members must say that there is no such name. One of them may have lost it with its connection to the process.
-const ASKED: usize = 3;
 
 /// Why a name led nowhere, or was not registered.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
@@ -60,32 +59,45 @@ pub enum RegistryError {
     Send(#[from] SendError),
 }
 
-/// The name of a server in a registry: any term, and an atom if it is made of a `&'static str`, as [`Atom::from_static`] does.
+/// The name of a server in a registry: any term. A string stands for an atom.
 #[derive(Debug, Clone, PartialEq)]
-pub struct ServerName(Term);
+pub struct ServerName(Result<Term, AtomError>);
 
-impl From<&'static str> for ServerName {
-    fn from(name: &'static str) -> ServerName {
-        ServerName(Term::atom(name))
+impl ServerName {
+    fn term(self) -> Result<Term, RpcError> {
+        self.0.map_err(|error| RpcError::Arguments(error.into()))
+    }
+}
+
+impl From<&str> for ServerName {
+    fn from(name: &str) -> ServerName {
+        ServerName(Atom::new(name).map(Term::Atom))
+    }
+}
+
+impl From<&String> for ServerName {
+    fn from(name: &String) -> ServerName {
+        name.as_str().into()
     }
 }
 
 impl From<Atom> for ServerName {
     fn from(name: Atom) -> ServerName {
-        ServerName(Term::Atom(name))
+        ServerName(Ok(Term::Atom(name)))
     }
 }
 
 impl From<Term> for ServerName {
     fn from(name: Term) -> ServerName {
-        ServerName(name)
+        ServerName(Ok(name))
     }
 }
 
-/// An atom and a binary: the names that Elixir's `Registry` has for keys that are texts, such as `{MyApp.Registry, "room 1"}`.
-impl From<(&'static str, &str)> for ServerName {
-    fn from((registry, key): (&'static str, &str)) -> ServerName {
-        ServerName(Term::tuple([Term::atom(registry), Term::from(key)]))
+/// An atom and a binary, as in `{MyApp.Registry, "room 1"}`: a name in Elixir's `Registry`.
+impl From<(&str, &str)> for ServerName {
+    fn from((registry, key): (&str, &str)) -> ServerName {
+        let pair = |registry| Term::tuple([Term::Atom(registry), Term::from(key)]);
+        ServerName(Atom::new(registry).map(pair))
     }
 }
 
@@ -93,9 +105,20 @@ impl From<(&'static str, &str)> for ServerName {
 #[derive(Debug, Clone)]
 pub struct Registry<'a> {
     from: Asker<'a>,
-    module: Atom,
+    /// An error here is returned by each call.
+    module: Result<Atom, AtomError>,
     /// The node that is asked. Without it, any member of `global` is.
     peer: Option<NodeName>,
+}
+
+/// What a node says about a name that one of our processes should have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Known {
+    /// It knows the name, or asking again would not help.
+    Settled,
+    /// Another process has the name there.
+    Taken,
+    NoAnswer,
 }
 
 /// The process that asks and calls.
@@ -122,10 +145,7 @@ impl Process {
     }
 
     /// Finds processes by the names that `module` on `peer` knows, as `{:via, module, name}` does there.
-    ///
-    /// # Panics
-    /// Panics if the name of the module has more than 255 characters.
-    pub fn via(&self, peer: &NodeName, module: &'static str) -> Registry<'_> {
+    pub fn via(&self, peer: &NodeName, module: &str) -> Registry<'_> {
         Registry::via(self, peer, module)
     }
 }
@@ -138,21 +158,18 @@ impl<'a> Registry<'a> {
 
     /// Returns the registry `module` of `peer`, as `caller` uses it. For Elixir's `Registry`, that
     /// is `Elixir.Registry`, with names such as `{MyApp.Registry, key}`.
-    ///
-    /// # Panics
-    /// Panics if the name of the module has more than 255 characters.
-    pub fn via(caller: &'a impl Caller, peer: &NodeName, module: &'static str) -> Registry<'a> {
+    pub fn via(caller: &'a impl Caller, peer: &NodeName, module: &str) -> Registry<'a> {
         Registry::new(caller, Some(peer.clone()), module)
     }
 
-    fn new(caller: &'a impl Caller, peer: Option<NodeName>, module: &'static str) -> Registry<'a> {
+    fn new(caller: &'a impl Caller, peer: Option<NodeName>, module: &str) -> Registry<'a> {
         let from = Asker {
             runtime: caller.runtime(),
             pid: caller.pid().clone(),
         };
         Registry {
             from,
-            module: Atom::from_static(module),
+            module: Atom::new(module),
             peer,
         }
     }
@@ -162,7 +179,7 @@ impl<'a> Registry<'a> {
     /// # Errors
     /// Fails if no node answers.
     pub async fn whereis(&self, name: impl Into<ServerName>) -> Result<Option<Pid>, RegistryError> {
-        self.find(&name.into().0).await
+        self.find(&name.into().term()?).await
     }
 
     /// Calls a GenServer, as `GenServer.call({:global, name}, request, timeout)` does. The time limit includes the search.
@@ -175,7 +192,7 @@ impl<'a> Registry<'a> {
         request: &(impl Serialize + Sync),
         timeout: Duration,
     ) -> Result<R, RegistryError> {
-        let name = name.into().0;
+        let name = name.into().term()?;
         let called = async {
             let server = self.server(name).await?.into();
             Ok(call_typed(&self.from, server, &Typed(request), timeout).await?)
@@ -193,7 +210,7 @@ impl<'a> Registry<'a> {
         name: impl Into<ServerName>,
         request: &(impl Serialize + Sync),
     ) -> Result<(), RegistryError> {
-        let server = self.server(name.into().0).await?.into();
+        let server = self.server(name.into().term()?).await?.into();
         Ok(cast(&self.from, server, &Typed(request)).await?)
     }
 
@@ -207,7 +224,7 @@ impl<'a> Registry<'a> {
         message: &(impl Serialize + Sync),
     ) -> Result<(), RegistryError> {
         let (runtime, message) = (self.from.runtime, Typed(message));
-        let to = Destination::Pid(self.server(name.into().0).await?);
+        let to = Destination::Pid(self.server(name.into().term()?).await?);
         let sent = runtime.send_encoded(&self.from.pid, &to, &message, When::Soon);
         Ok(sent.await?)
     }
@@ -221,7 +238,7 @@ impl<'a> Registry<'a> {
         process: &Process,
         name: impl Into<ServerName>,
     ) -> Result<Reference, RegistryError> {
-        let server = self.server(name.into().0).await?;
+        let server = self.server(name.into().term()?).await?;
         Ok(process.monitor(server.into()))
     }
 
@@ -232,9 +249,9 @@ impl<'a> Registry<'a> {
 
     /// Returns `{:global, name}` or `{:via, module, name}`.
     fn whole(&self, name: Term) -> Term {
-        match &self.peer {
-            None => Term::tuple([Term::atom("global"), name]),
-            Some(_) => Term::tuple([Term::atom("via"), Term::Atom(self.module.clone()), name]),
+        match (&self.peer, self.module.clone()) {
+            (Some(_), Ok(module)) => Term::tuple([Term::atom("via"), Term::Atom(module), name]),
+            _ => Term::tuple([Term::atom("global"), name]),
         }
     }
 
@@ -242,22 +259,8 @@ impl<'a> Registry<'a> {
         if let Some(peer) = &self.peer {
             return Ok(self.at(peer, name).await?);
         }
-        let mut unknown = 0;
-        for member in self.members() {
-            match self.at(&member, name).await {
-                Ok(Some(pid)) => return Ok(Some(pid)),
-                Ok(None) => unknown += 1,
-                Err(error) if is_no_member(&error) => {}
-                Err(error) => return Err(error.into()),
-            }
-            if unknown == ASKED {
-                break;
-            }
-        }
-        if unknown == 0 {
-            return Err(RegistryError::NoMember);
-        }
-        Ok(None)
+        let holder = self.holder(self.members(), name).await?;
+        Ok(holder.map(|(_, pid)| pid))
     }
 
     /// Returns the process that has this name on `peer`.
@@ -273,17 +276,10 @@ impl<'a> Registry<'a> {
         arguments: Vec<Term>,
     ) -> Result<Term, RpcError> {
         let function = Atom::from_static(function);
-        let request = Request::new(peer, &self.module, &function, arguments).timeout(LIMIT);
+        let module = self.module.clone();
+        let module = module.map_err(|error| RpcError::Arguments(error.into()))?;
+        let request = Request::new(peer, &module, &function, arguments).timeout(LIMIT);
         erpc::call(&self.from, request).await
-    }
-
-    /// Returns the connected nodes that may be members of `global`. To a hidden node, all nodes are hidden.
-    fn members(&self) -> Vec<NodeName> {
-        let is_hidden = self.from.runtime.is_hidden();
-        let peers = self.from.runtime.peers().into_iter();
-        let members =
-            peers.filter(|peer| (is_hidden || !peer.hidden) && peer.flags.contains(Flags::SPAWN));
-        members.map(|peer| peer.name).collect()
     }
 }
 
