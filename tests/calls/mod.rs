@@ -11,6 +11,7 @@ mod handle;
 mod large;
 mod load;
 mod nodedown;
+mod ordinary;
 mod priority;
 mod processes;
 mod refusals;

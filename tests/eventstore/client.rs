@@ -27,6 +27,7 @@ fn a_healthy_store() {
             an_id_alone_proves_nothing,
             elixir_and_rust_read_each_other,
             snapshots_are_kept,
+            crate::eventstore::streams::subscriptions_are_streams,
             harmful_requests_are_refused,
             subscriptions_need_no_pushes,
             a_push_is_only_a_hint,

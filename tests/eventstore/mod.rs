@@ -10,3 +10,4 @@ mod copies;
 mod faults;
 mod ground;
 mod search;
+mod streams;

@@ -7,6 +7,7 @@
 
 mod code;
 pub mod discovery;
+mod error;
 mod finding;
 mod findings;
 mod heartbeats;

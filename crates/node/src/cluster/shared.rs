@@ -1,14 +1,17 @@
 //! What the driver and the users of a node share: the connected nodes, the events, and requests to the driver.
 
+mod events;
 mod late;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use tokio::sync::broadcast::{self, error::RecvError};
+use tokio::sync::broadcast;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{oneshot, watch};
+
+pub use events::Events;
 
 use super::{Direction, Event, Outage, Overview, RefusalKind, Request};
 use crate::NodeName;
@@ -171,8 +174,7 @@ impl Shared {
         let mut missed = 0;
         if let Some(rest) = members.unheard.take() {
             if rest.len() <= KEPT {
-                let first = Vec::new().into_iter();
-                return Events { first, rest };
+                return Events::new(Vec::new(), Some(rest));
             }
             // Some are lost, and the nodes that are up may be among them.
             missed = rest.len() as u64;
@@ -183,35 +185,8 @@ impl Shared {
             direction: Direction::Inbound,
         });
         let missed = (missed > 0).then_some(Event::Missed { count: missed });
-        Events {
-            first: up.chain(missed).collect::<Vec<_>>().into_iter(),
-            rest: match &members.events {
-                Some(events) => events.subscribe(),
-                None => broadcast::channel(1).1,
-            },
-        }
-    }
-}
-
-/// What happens in the cluster, one [`Event`] after the other.
-#[derive(Debug)]
-pub struct Events {
-    first: std::vec::IntoIter<Event>,
-    rest: broadcast::Receiver<Event>,
-}
-
-impl Events {
-    /// Returns the next event, and `None` once the node has stopped. A reader that is more than 1,024 events behind gets
-    /// [`Event::Missed`] for the gap.
-    pub async fn recv(&mut self) -> Option<Event> {
-        if let Some(event) = self.first.next() {
-            return Some(event);
-        }
-        match self.rest.recv().await {
-            Ok(event) => Some(event),
-            Err(RecvError::Lagged(count)) => Some(Event::Missed { count }),
-            Err(RecvError::Closed) => None,
-        }
+        let rest = members.events.as_ref().map(broadcast::Sender::subscribe);
+        Events::new(up.chain(missed).collect(), rest)
     }
 }
 

@@ -30,6 +30,7 @@ mod read;
 mod records;
 mod snapshot;
 mod store;
+mod streams;
 mod subscription;
 mod turns;
 

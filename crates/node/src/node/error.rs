@@ -1,6 +1,7 @@
 //! One error for programs that do several things.
 
-use crate::NodeNameError;
+use std::fmt;
+
 #[cfg(feature = "eventstore")]
 use crate::eventstore::{AppendError, BackupError, PayloadError, StoreError};
 use crate::node::{ParentError, StartError};
@@ -10,8 +11,10 @@ use crate::otp::gen_server::{self, CallError};
 use crate::otp::pg::JoinError;
 use crate::otp::pubsub::{PubSubError, SubscriptionError};
 use crate::otp::registry::RegistryError;
+use crate::otp::supervisor::{ChildError, SupervisorError};
 use crate::runtime::{DialError, Exit, NameError, SendError, SpawnError};
 use crate::term::{AtomError, DecodeError, DeserializeError, ParseError, SerializeError, Term};
+use crate::{NodeNameError, dist, epmd, gossip, otp, runtime, term, tls};
 
 /// Any error of a running node. A function that returns it can use `?` on each operation of the library.
 ///
@@ -31,7 +34,7 @@ use crate::term::{AtomError, DecodeError, DeserializeError, ParseError, Serializ
 ///     Ok(())
 /// }
 /// ```
-#[derive(Debug, thiserror::Error)]
+#[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
     /// A text is not a node name.
@@ -104,6 +107,33 @@ pub enum Error {
     /// A supervised program got no settings from its parent, or lost it.
     #[error(transparent)]
     Parent(#[from] ParentError),
+    /// A supervisor did not start, because one of its children did not.
+    #[error(transparent)]
+    Child(#[from] ChildError),
+    /// A supervisor refused a request.
+    #[error(transparent)]
+    Supervisor(#[from] SupervisorError),
+    /// Any other error of the library, or an I/O error. `downcast_ref` returns the original.
+    #[error(transparent)]
+    Other(Box<dyn std::error::Error + Send + Sync>),
+}
+
+/// Writes the message, because Rust prints an error that `main` returns in this form.
+impl fmt::Debug for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+macro_rules! other {
+    ($($error:ty),+ $(,)?) => {
+        $(impl From<$error> for Error {
+            fn from(error: $error) -> Error {
+                Error::Other(Box::new(error))
+            }
+        })+
+        exit_from!($($error),+);
+    };
 }
 
 impl From<DecodeError> for Error {
@@ -171,6 +201,57 @@ exit_from!(
     SerializeError,
     DeserializeError,
     DecodeError,
+    AtomError,
+    ParseError,
+    StartError,
+    ParentError,
+    ChildError,
+    SupervisorError,
 );
 #[cfg(feature = "eventstore")]
 exit_from!(StoreError, AppendError, BackupError, PayloadError);
+
+other!(
+    std::io::Error,
+    dist::ControlError,
+    dist::FrameError,
+    dist::HandshakeError,
+    epmd::AskError,
+    epmd::CodecError,
+    epmd::CodecFault,
+    epmd::EpmdError,
+    epmd::LookupError,
+    epmd::NameInUse,
+    epmd::Refusal,
+    epmd::RegisterError,
+    epmd::ServeError,
+    epmd::UnknownMode,
+    gossip::GossipError,
+    gossip::Malformed,
+    gossip::NameFault,
+    gossip::SendError,
+    gossip::Turn,
+    otp::pubsub::PayloadError,
+    otp::pubsub::PayloadFault,
+    runtime::DownReason,
+    runtime::HandshakeFailure,
+    term::DeserializeFault,
+    term::EncodeError,
+    term::Fault,
+    term::elixir::ValueError,
+    tls::CertificateFault,
+    tls::TlsError,
+);
+#[cfg(feature = "eetf")]
+other!(term::EetfError);
+#[cfg(feature = "eventstore")]
+other!(crate::eventstore::FormatError);
+#[cfg(feature = "kubernetes")]
+other!(crate::discovery::UnknownKubernetesMode);
+#[cfg(feature = "tls")]
+other!(
+    tls::InvalidFingerprint,
+    tls::OptionFault,
+    tls::PemFault,
+    tls::TlsFileError,
+);

@@ -28,19 +28,15 @@ methods_of! { Node, NodeHandle, Observer => {
     /// # Ok(())
     /// # }
     /// ```
-    ///
-    /// # Panics
-    /// When a name has more than 255 characters.
     pub fn rpc(
         &self,
         peer: &NodeName,
-        module: &'static str,
-        function: &'static str,
+        module: &str,
+        function: &str,
         arguments: impl IntoArguments,
     ) -> Rpc<'_> {
-        let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-        let arguments = arguments.into_arguments();
-        let request = arguments.map(|given| Request::new(peer, &module, &function, given));
+        let request = encoded(module, function, arguments)
+            .map(|(module, function, given)| Request::new(peer, &module, &function, given));
         Rpc::new(self.runtime(), request)
     }
 } }
@@ -60,10 +56,7 @@ methods_of! { Node, NodeHandle => {
     }
 
     /// Finds processes by the names that `module` on `peer` knows, and calls them: `{:via, module, name}` in Elixir.
-    ///
-    /// # Panics
-    /// When the name of the module has more than 255 characters.
-    pub fn via(&self, peer: &NodeName, module: &'static str) -> Registry<'_> {
+    pub fn via(&self, peer: &NodeName, module: &str) -> Registry<'_> {
         Registry::via(self.runtime(), peer, module)
     }
 
@@ -87,20 +80,16 @@ methods_of! { Node, NodeHandle => {
     }
 
     /// Calls the same function on all `peers` at the same time. The results are in the order of the peers.
-    ///
-    /// # Panics
-    /// When a name has more than 255 characters.
     pub async fn multicall(
         &self,
         peers: &[NodeName],
-        module: &'static str,
-        function: &'static str,
+        module: &str,
+        function: &str,
         arguments: impl IntoArguments,
         timeout: Duration,
     ) -> Vec<Result<Term, RpcError>> {
-        let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-        let arguments = match arguments.into_arguments() {
-            Ok(arguments) => arguments,
+        let (module, function, arguments) = match encoded(module, function, arguments) {
+            Ok(call) => call,
             Err(error) => {
                 return peers
                     .iter()
@@ -118,18 +107,14 @@ methods_of! { Node, NodeHandle => {
     ///
     /// # Errors
     /// When the peer is not connected, or the arguments cannot be expressed.
-    ///
-    /// # Panics
-    /// When a name has more than 255 characters.
     pub async fn rpc_cast(
         &self,
         peer: &NodeName,
-        module: &'static str,
-        function: &'static str,
+        module: &str,
+        function: &str,
         arguments: impl IntoArguments,
     ) -> Result<(), SendError> {
-        let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-        let arguments = arguments.into_arguments()?;
+        let (module, function, arguments) = encoded(module, function, arguments)?;
         erpc::cast(
             self.runtime(),
             Request::new(peer, &module, &function, arguments),
@@ -137,6 +122,15 @@ methods_of! { Node, NodeHandle => {
         .await
     }
 } }
+
+fn encoded(
+    module: &str,
+    function: &str,
+    arguments: impl IntoArguments,
+) -> Result<(Atom, Atom, Vec<Term>), crate::term::SerializeError> {
+    let arguments = arguments.into_arguments()?;
+    Ok((Atom::new(module)?, Atom::new(function)?, arguments))
+}
 
 impl Node {
     /// Lets peers call `body` as `module:function/arity`, by `:rpc.call`, `:erpc.call`, `Node.spawn/4` and functions that
@@ -156,11 +150,11 @@ impl Node {
     #[track_caller]
     pub fn export<A: FromArguments, R: Serialize>(
         &self,
-        module: &'static str,
-        function: &'static str,
+        module: &str,
+        function: &str,
         body: impl Fn(A) -> Result<R, Raised> + Send + Sync + 'static,
     ) {
-        let key = [module, function].map(Atom::from_static);
+        let key = [module, function].map(Atom::named);
         let rust = type_name_of_val(&body);
         self.functions()
             .export_as(key, A::ARITY, rust, move |_, given: Vec<Term>| {
@@ -179,15 +173,15 @@ impl Node {
     #[track_caller]
     pub fn export_async<A, R, F>(
         &self,
-        module: &'static str,
-        function: &'static str,
+        module: &str,
+        function: &str,
         body: impl Fn(Process, A) -> F + Send + Sync + 'static,
     ) where
         A: FromArguments,
         R: Serialize,
         F: Future<Output = Result<R, Raised>> + Send + 'static,
     {
-        let key = [module, function].map(Atom::from_static);
+        let key = [module, function].map(Atom::named);
         let rust = type_name_of_val(&body);
         self.functions()
             .export_as(key, A::ARITY, rust, move |process, given: Vec<Term>| {

@@ -24,8 +24,8 @@ methods_of! { Node, NodeHandle => {
     ///
     /// # Panics
     /// When the name has more than 255 characters.
-    pub fn groups(&self, scope: &'static str) -> Result<Groups, NameError> {
-        Groups::start(self.runtime(), &Atom::from_static(scope))
+    pub fn groups(&self, scope: &str) -> Result<Groups, NameError> {
+        Groups::start(self.runtime(), &Atom::named(scope))
     }
 
     /// Returns the PubSub of a Phoenix application, by the name with which the application starts it

@@ -51,8 +51,8 @@ impl Node {
     ///
     /// # Panics
     /// When the name has more than 255 characters.
-    pub fn register(&self, name: &'static str, pid: &Pid) -> Result<(), NameError> {
-        self.runtime().register(&Atom::from_static(name), pid)
+    pub fn register(&self, name: &str, pid: &Pid) -> Result<(), NameError> {
+        self.runtime().register(&Atom::named(name), pid)
     }
 
     /// Begins to start a [`GenServer`].
@@ -188,8 +188,8 @@ impl<S: GenServer> ServerBuilder<'_, S> {
     ///
     /// # Panics
     /// When the name has more than 255 characters.
-    pub fn name(mut self, name: &'static str) -> Self {
-        self.options.name = Some(Atom::from_static(name));
+    pub fn name(mut self, name: &str) -> Self {
+        self.options.name = Some(Atom::named(name));
         self
     }
 

@@ -14,13 +14,8 @@ impl Shared {
             hidden: *hidden,
             direction: Direction::Inbound,
         });
-        Events {
-            first: up.collect::<Vec<_>>().into_iter(),
-            rest: match &members.events {
-                Some(events) => events.subscribe(),
-                None => broadcast::channel(1).1,
-            },
-        }
+        let rest = members.events.as_ref().map(broadcast::Sender::subscribe);
+        Events::new(up.collect(), rest)
     }
 }
 

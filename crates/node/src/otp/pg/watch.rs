@@ -1,9 +1,14 @@
 //! Streams of the changes in a scope.
 
+use std::pin::Pin;
 use std::sync::{Arc, Weak};
+use std::task::{Context, Poll};
+
+use futures_util::stream::{Stream, StreamExt as _, unfold};
 
 use super::members::Change;
 use crate::otp::inbox::{Inbox, Missed};
+use crate::stream::Items;
 use crate::term::{Pid, Term};
 
 /// How many bytes of events may wait for a reader.
@@ -32,14 +37,23 @@ pub enum GroupEvent {
 }
 
 /// The changes in a scope, from [`Groups::monitor`](super::Groups::monitor) on.
+///
+/// It is a [`Stream`] of what [`GroupEvents::recv`] returns.
 #[derive(Debug)]
-pub struct GroupEvents(pub(super) Arc<Inbox<GroupEvent>>);
+pub struct GroupEvents(Items<GroupEvent>);
 
 impl GroupEvents {
     /// Waits for the next event. `None` when the node has stopped, or the last [`Groups`](super::Groups) of this scope was dropped.
     pub async fn recv(&mut self) -> Option<GroupEvent> {
-        let event = self.0.take().await?;
-        Some(event.unwrap_or_else(|Missed(count)| GroupEvent::Missed(count)))
+        self.next().await
+    }
+}
+
+impl Stream for GroupEvents {
+    type Item = GroupEvent;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<GroupEvent>> {
+        self.0.poll_next(context)
     }
 }
 
@@ -55,7 +69,11 @@ impl Watchers {
             put(&inbox, GroupEvent::Joined { group, pids });
         }
         self.0.push(Arc::downgrade(&inbox));
-        GroupEvents(inbox)
+        GroupEvents(Items::new(unfold(inbox, async |inbox| {
+            let event = inbox.take().await?;
+            let event = event.unwrap_or_else(|Missed(count)| GroupEvent::Missed(count));
+            Some((event, inbox))
+        })))
     }
 
     pub(super) fn tell(&mut self, change: &Change) {

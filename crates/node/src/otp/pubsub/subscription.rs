@@ -2,14 +2,18 @@
 
 use std::fmt;
 use std::marker::PhantomData;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use futures_util::stream::{Stream, StreamExt as _, unfold};
 use serde::de::DeserializeOwned;
 
 use super::listener::{Listener, Waiting};
 use crate::otp::inbox::Missed;
 use crate::runtime::{Body, Held};
+use crate::stream::Items;
 use crate::term::DeserializeError;
 
 /// Why a subscription has no message here. It continues after each of these.
@@ -26,10 +30,13 @@ pub enum SubscriptionError {
 }
 
 /// The messages on one topic, as values of `T`. Dropping it ends the subscription.
+///
+/// It is a [`Stream`] of what [`Subscription::recv`] returns.
 pub struct Subscription<T> {
     listener: Held<Listener>,
     topic: Bytes,
     waiting: Arc<Waiting>,
+    bodies: Items<Result<Body, Missed>>,
     message: PhantomData<fn() -> T>,
 }
 
@@ -37,7 +44,11 @@ impl<T> Subscription<T> {
     pub(super) fn new(listener: Held<Listener>, topic: &str, limit: usize) -> Subscription<T> {
         let topic = Bytes::copy_from_slice(topic.as_bytes());
         let waiting = listener.subscribe(&topic, limit);
+        let bodies = Items::new(unfold(waiting.clone(), async |waiting| {
+            Some((waiting.take().await?.map(Body::Encoded), waiting))
+        }));
         Subscription {
+            bodies,
             listener,
             topic,
             waiting,
@@ -61,13 +72,20 @@ impl<T: DeserializeOwned> Subscription<T> {
     /// # Errors
     /// See [`SubscriptionError`]. The subscription continues after each of them.
     pub async fn recv(&mut self) -> Option<Result<T, SubscriptionError>> {
-        let message = self.waiting.take().await?;
-        Some(match message {
-            Ok(payload) => Body::Encoded(payload)
-                .typed()
-                .map_err(SubscriptionError::Type),
-            Err(Missed(count)) => Err(SubscriptionError::Missed(count)),
-        })
+        self.next().await
+    }
+}
+
+impl<T: DeserializeOwned> Stream for Subscription<T> {
+    type Item = Result<T, SubscriptionError>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        Poll::Ready(
+            ready!(self.bodies.poll_next(context)).map(|body| match body {
+                Ok(body) => body.typed().map_err(SubscriptionError::Type),
+                Err(Missed(count)) => Err(SubscriptionError::Missed(count)),
+            }),
+        )
     }
 }
 

@@ -127,9 +127,17 @@ impl From<(&Atom, &NodeName)> for Item {
     }
 }
 
-impl From<(&'static str, &NodeName)> for Item {
-    fn from((name, node): (&'static str, &NodeName)) -> Item {
-        Item::Name(Atom::from_static(name), node.atom().clone())
+/// A name that is too long for an atom becomes `undefined`, which no BEAM can register either.
+impl From<(&str, &NodeName)> for Item {
+    fn from((name, node): (&str, &NodeName)) -> Item {
+        let name = Atom::new(name).unwrap_or_else(|_| Atom::from_static("undefined"));
+        Item::Name(name, node.atom().clone())
+    }
+}
+
+impl From<(&String, &NodeName)> for Item {
+    fn from((name, node): (&String, &NodeName)) -> Item {
+        Item::from((name.as_str(), node))
     }
 }
 

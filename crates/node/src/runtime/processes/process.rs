@@ -96,8 +96,14 @@ impl From<Item> for Destination {
     }
 }
 
-impl From<(&'static str, &NodeName)> for Destination {
-    fn from(named: (&'static str, &NodeName)) -> Destination {
+impl From<(&str, &NodeName)> for Destination {
+    fn from(named: (&str, &NodeName)) -> Destination {
+        Item::from(named).into()
+    }
+}
+
+impl From<(&String, &NodeName)> for Destination {
+    fn from(named: (&String, &NodeName)) -> Destination {
         Item::from(named).into()
     }
 }
