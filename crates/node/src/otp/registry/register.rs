@@ -1,8 +1,9 @@
 //! Registers processes of this node with `global`, and keeps them registered (`lib/kernel/src/global.erl`).
 //!
-//! Every member monitors the process, and dials this node for that. A member that cannot do so does not get the name, and nobody
-//! reports it. A member whose connection to this node breaks forgets the name, and the others keep it. Nothing in `global` fixes
-//! that. So this node connects to all members before it registers a process, and asks each of them that comes back.
+//! Every member monitors the process, and dials this node for that. A member that cannot do so does
+//! not get the name, and nobody reports it. A member whose connection to this node breaks forgets
+//! the name, and the others keep it. Nothing in `global` fixes that. So this node connects to all
+//! members before it registers a process, and asks each of them that comes back.
 
 use futures_util::future::join_all;
 
