@@ -154,6 +154,7 @@ fn a_name_that_was_taken_during_a_partition_has_one_living_holder() {
         // OTP kills nobody if a name is moved on purpose. A new member triggers the check.
         let moves = ":global.re_register_name(:moved, Process.whereis(:echo))";
         ground.expect(moves, ":yes");
+        // This node is in another cluster, so it learns neither of the loss nor of the conflict.
         let _apart = ground.another("apart@localhost", COOKIE);
         ground.host.connect(ground.node(), "apart");
         let runtime = ground.node().runtime().clone();
@@ -163,7 +164,10 @@ fn a_name_that_was_taken_during_a_partition_has_one_living_holder() {
         other.value("Node.disconnect(:zz_maint_rust@localhost)");
         let takes = "match?({:ok, _}, Agent.start(Map, :new, [], name: {:global, :single}))";
         other.wait_until(takes, "true", LIMIT);
-        assert_eq!(ground.run(single.ended()).reason(), &Term::atom("killed"));
+        // If `apart` is asked first, the conflict shows only when `other` is dialled again.
+        let ended = async { tokio::time::timeout(3 * LIMIT, single.ended()).await };
+        let ended = ground.tokio.block_on(ended).unwrap();
+        assert_eq!(ended.reason(), &Term::atom("killed"));
         ground.expect("node(:global.whereis_name(:single))", ":other@localhost");
     });
 }

@@ -3,7 +3,7 @@
 //! A member that loses its connection to this node forgets the name, and may give it to another
 //! process. `global` resolves such a conflict only between members, so the keeper does it here.
 
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -20,6 +20,8 @@ use crate::{NodeName, log};
 const SETTLED: Duration = Duration::from_secs(1);
 /// The longest pause between two checks while a member lacks the name.
 const LONGEST_PAUSE: Duration = Duration::from_secs(8);
+/// How many absent members a keeper remembers.
+const MOST_ABSENT: usize = 64;
 
 /// Keeps one global name until its process exits.
 pub(super) struct Keeper {
@@ -32,6 +34,8 @@ pub(super) struct Keeper {
     joined: HashSet<NodeName>,
     /// Members that have forgotten the name, because their connection was lost.
     lost: HashSet<NodeName>,
+    /// Lost members that seem to have left the cluster, the latest last. They are not dialled.
+    absent: VecDeque<NodeName>,
     /// The time of the next check.
     due: Option<Instant>,
     pause: Duration,
@@ -49,6 +53,7 @@ impl Keeper {
             lost: &informed - &members,
             due: (members != informed).then(|| Instant::now() + SETTLED),
             pause: SETTLED,
+            absent: VecDeque::new(),
             process,
             name,
             pid,
@@ -117,6 +122,9 @@ impl Keeper {
     fn node_up(&mut self, node: &Atom) {
         let mut members = self.process.global().members().into_iter();
         if let Some(node) = members.find(|member| member.atom() == node) {
+            if let Some(index) = self.absent.iter().position(|absent| *absent == node) {
+                self.lost.extend(self.absent.remove(index));
+            }
             self.members.insert(node.clone());
             self.joined.insert(node);
             self.check_soon();
@@ -168,8 +176,10 @@ impl Keeper {
         if !self.lost.is_empty()
             && let Some(cluster) = registry.cluster().await
         {
-            // If a node returns to the cluster, `global` tells it the name and resolves conflicts.
-            self.lost.retain(|node| cluster.contains(node));
+            let is_absent = |node: &_| !cluster.contains(node) && !self.members.contains(node);
+            self.absent.extend(self.lost.extract_if(is_absent));
+            let excess = self.absent.len().saturating_sub(MOST_ABSENT);
+            self.absent.drain(..excess);
             let runtime = self.process.runtime();
             for node in &self.lost {
                 let (runtime, node) = (runtime.clone(), node.clone());
