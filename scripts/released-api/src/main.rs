@@ -120,6 +120,7 @@ fn is_left_out(item: &str) -> bool {
 fn faults(released: &BTreeSet<String>, items: &BTreeSet<String>) -> Vec<String> {
     let released = &with_new_names(released, items);
     let gone = released.difference(items);
+    let gone = gone.filter(|item| !items.contains(&taking_any_str(item)));
     let gone = gone.map(|item| format!("gone or changed: {item}"));
     let grown = items.difference(released).filter_map(|item| {
         let path = item.strip_prefix("pub beamlink::")?;
@@ -146,6 +147,17 @@ fn faults(released: &BTreeSet<String>, items: &BTreeSet<String>) -> Vec<String> 
         }
     });
     gone.chain(grown).collect()
+}
+
+/// Returns a function or a `From` with `&str` for each parameter that was a `&'static str`. It
+/// accepts all that it accepted before.
+fn taking_any_str(item: &str) -> String {
+    let starts = ["pub fn ", "pub async fn ", "impl core::convert::From<"];
+    if !starts.iter().any(|start| item.starts_with(start)) {
+        return item.to_owned();
+    }
+    let (parameters, result) = item.split_at(item.find(" -> ").unwrap_or(item.len()));
+    parameters.replace("&'static str", "&str") + result
 }
 
 /// Returns the released items with the new names of types that have one. Programs can use the old name as long as there is a
@@ -198,6 +210,14 @@ mod tests {
         let released = set(&["pub fn beamlink::a()", "pub fn beamlink::b()"]);
         let items = set(&["pub fn beamlink::b(u8)"]);
         assert_eq!(faults(&released, &items).len(), 2);
+    }
+
+    #[test]
+    fn only_a_parameter_may_lose_its_static_lifetime() {
+        let released = set(&["pub fn beamlink::a(&'static str) -> &'static str"]);
+        let faults_with = |item| faults(&released, &set(&[item])).len();
+        assert_eq!(faults_with("pub fn beamlink::a(&str) -> &'static str"), 0);
+        assert_eq!(faults_with("pub fn beamlink::a(&str) -> &str"), 1);
     }
 
     #[test]
