@@ -5,7 +5,7 @@
 # Without jemalloc and the benchmarks, which take minutes to build. `scripts/test --all` has them.
 small='--workspace --exclude suite --exclude released-api --no-default-features'
 small+=' --features beamlink/cli,beamlink/eetf,beamlink/otel'
-small+=',beamlink/chrono,beamlink/rust_decimal'
+small+=',beamlink/chrono,beamlink/rust_decimal,beamlink/testing'
 # shellcheck disable=SC2034
 read -ra packages <<<"--locked ${TEST_PACKAGES:-$small}"
 

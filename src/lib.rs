@@ -40,6 +40,8 @@
 //! | write a process with links and monitors | [`Node::spawn`] | [`Process`](runtime::Process), [`Received`](runtime::Received), [`ProcessHandle`](runtime::ProcessHandle), [`MailboxLimit`](runtime::MailboxLimit) |
 //! | use `?` on all of this | [`Error`] | [`Exit`](runtime::Exit) |
 //! | convert between Rust types and terms | [how they correspond](term#typed-values) | [`Term`](term::Term), [`Atom`](term::Atom), [`Pid`](term::Pid), [`to_term`](term::to_term), [`from_term`](term::from_term) |
+//! | use dates, `Decimal`, `MapSet` and keyword lists | [`term::elixir`] | |
+//! | test against a mix project | `testing::Mix` | the feature `testing` |
 //! | ask one node without joining its cluster | [`Visitor`](node::Visitor) | [`PeerAddress`](runtime::PeerAddress), [`DialError`](runtime::DialError) |
 //! | report health and metrics | [`Node::observer`] | [`Observer`](node::Observer) |
 //! | find out why a cluster does not form | [`Doctor`](doctor::Doctor) | [`Report`](doctor::Report), [`Finding`](doctor::Finding) |
@@ -64,6 +66,9 @@ pub use beamlink_node::eventstore;
 pub use beamlink_node::{Error, Node, cluster, discovery, node, otp, runtime};
 #[doc(inline)]
 pub use beamlink_term as term;
+#[cfg(feature = "testing")]
+#[doc(inline)]
+pub use beamlink_testing as testing;
 #[doc(inline)]
 pub use beamlink_wire::{
     Cookie, GossipSecret, NodeName, NodeNameError, dist, epmd, gossip, throttle, tls,
@@ -77,4 +82,5 @@ pub use beamlink_wire::{
 #[cfg_attr(feature = "dns", doc = include_str!("../docs/DISCOVERY.md"))]
 #[cfg_attr(feature = "tls", doc = include_str!("../docs/TLS.md"))]
 #[cfg_attr(feature = "eventstore", doc = include_str!("../docs/EVENTSTORE.md"))]
+#[cfg_attr(feature = "testing", doc = include_str!("../docs/TESTING.md"))]
 struct Examples;

@@ -32,6 +32,8 @@ mod simultaneous;
 mod stack;
 mod strange_peers;
 mod term;
+#[cfg(feature = "testing")]
+mod testing;
 mod tls;
 mod validate;
 mod visit;

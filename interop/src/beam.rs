@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
+use beamlink_testing::process::Launch;
+
 use crate::child::Running;
 use crate::fixture;
 use crate::net::Namespace;
@@ -155,52 +157,25 @@ impl BeamNode {
         }
         let modules = modules(&options.otp);
         let mut command = options.otp.command(options.namespace, "elixir");
-        let is_long = options
-            .name
-            .rsplit('@')
-            .next()
-            .is_some_and(|host| host.contains(['.', ':']));
         let mut erl = options.erl.join(" ");
-        if options.namespace.is_none() {
-            // No other host may connect to it, and nothing would end an EPMD that it starts.
-            let loopback = if erl.contains("inet6_") {
-                "{0,0,0,0,0,0,0,1}"
-            } else {
-                "{127,0,0,1}"
-            };
-            erl.push_str(&format!(
-                " -kernel inet_dist_use_interface {loopback} -start_epmd false"
-            ));
-        }
-        if cfg!(debug_assertions) {
-            // Idle schedulers would spin, and take the cores from other tests. Benchmarks are
-            // optimized builds, and keep the default.
-            erl.push_str(" +sbwt none +sbwtdcpu none +sbwtdio none");
-        }
         if let Some(seconds) = options.net_ticktime {
             erl.push_str(&format!(" -kernel net_ticktime {seconds}"));
         }
-        command.args([
-            "--no-halt",
-            if is_long { "--name" } else { "--sname" },
-            &options.name,
-        ]);
-        command.args(["--cookie", &options.cookie, "--erl", &erl]);
+        let launch = Launch {
+            name: &options.name,
+            cookie: &options.cookie,
+            epmd_port: options.epmd_port,
+            is_on_loopback: options.namespace.is_none(),
+            // Benchmarks are optimized builds, and keep the default of OTP.
+            spins: !cfg!(debug_assertions),
+            erl: &erl,
+        };
+        launch.apply(command.arg("--no-halt").env("LC_ALL", "C.UTF-8"));
         for folder in modules {
             command.arg("-pa").arg(folder);
         }
         command.args(["-e", "Fixture.start()"]);
-        let port = options.epmd_port.to_string();
-        let set = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
-        let mut env: Vec<(String, String)> = [
-            ("ERL_EPMD_PORT", &*port),
-            ("ERL_CRASH_DUMP_SECONDS", "0"),
-            ("LC_ALL", "C.UTF-8"),
-        ]
-        .map(set)
-        .into();
-        env.extend(options.env);
-        let running = Running::start(command, &env).or_broken("elixir");
+        let running = Running::start(command, &options.env).or_broken("elixir");
         Ok(BeamNode {
             running,
             name: options.name,

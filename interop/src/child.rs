@@ -1,12 +1,12 @@
-//! Runs a child process, and collects its output line by line.
+//! Runs the programs of our tests as children of `beamlink::testing`, and measures them.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::io;
+use std::ops::{Deref, DerefMut};
+use std::process::Command;
+use std::sync::LazyLock;
+use std::time::Duration;
 
-use beamlink_wire::lock::Lock;
+use beamlink_testing::process::{Child, Watchdog};
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
 
@@ -39,146 +39,44 @@ pub(crate) fn send(pid: u32, name: &str) -> nix::Result<()> {
     kill(Pid::from_raw(pid.cast_signed()), Some(signal))
 }
 
-/// The lines that came so far, and whether more may come.
-#[derive(Debug, Default)]
-struct State {
-    lines: Vec<String>,
-    ended: bool,
-}
-
-/// Lines of one output stream.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Lines(Arc<(Mutex<State>, Condvar)>);
-
-impl Lines {
-    fn read(stream: impl Read + Send + 'static) -> Lines {
-        let lines = Lines::default();
-        let to = lines.clone();
-        thread::spawn(move || {
-            for line in BufReader::new(stream).split(b'\n') {
-                let Ok(line) = line else { break };
-                to.lock()
-                    .lines
-                    .push(String::from_utf8_lossy(&line).into_owned());
-                to.0.1.notify_all();
-            }
-            to.lock().ended = true;
-            to.0.1.notify_all();
-        });
-        lines
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.0.lock().unpoisoned()
-    }
-
-    pub(crate) fn count(&self) -> usize {
-        self.lock().lines.len()
-    }
-
-    pub(crate) fn all(&self) -> Vec<String> {
-        self.lock().lines.clone()
-    }
-
-    /// The first thing that `wanted` finds in a line from the `from`th on, within `limit`.
-    pub(crate) fn wait<T>(
-        &self,
-        from: usize,
-        limit: Duration,
-        wanted: impl Fn(&str) -> Option<T>,
-    ) -> Option<T> {
-        let deadline = Instant::now() + limit;
-        let mut seen = from;
-        let mut state = self.lock();
-        loop {
-            while let Some(line) = state.lines.get(seen) {
-                if let Some(found) = wanted(line) {
-                    return Some(found);
-                }
-                seen += 1;
-            }
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() || state.ended {
-                return None;
-            }
-            let waited = self.0.1.wait_timeout(state, left);
-            state = waited.unpoisoned().0;
-        }
-    }
-}
-
-/// A child that is killed when it is dropped.
+/// A [`Child`] with a clean environment, and the measurements that only our tests need.
 #[derive(Debug)]
-pub(crate) struct Running {
-    child: Child,
-    stdin: Option<ChildStdin>,
-    pub(crate) stdout: Lines,
-    pub(crate) stderr: Lines,
+pub(crate) struct Running(Child);
+
+impl Deref for Running {
+    type Target = Child;
+
+    fn deref(&self) -> &Child {
+        &self.0
+    }
+}
+
+impl DerefMut for Running {
+    fn deref_mut(&mut self) -> &mut Child {
+        &mut self.0
+    }
 }
 
 impl Running {
-    /// Starts it with the environment of the test and `env`. Variables of the test that would configure it are removed.
+    /// Starts it with the environment of the test and `env`. Variables of the test that would
+    /// configure it are removed, unless `command` sets them.
     pub(crate) fn start(mut command: Command, env: &[(String, String)]) -> io::Result<Running> {
+        static WATCHDOG: LazyLock<Watchdog> = LazyLock::new(|| Watchdog::start().or_broken("sh"));
         for (name, _) in std::env::vars_os() {
             let text = name.to_string_lossy();
-            if CONFIGURES.iter().any(|prefix| text.starts_with(prefix)) {
+            let is_set = command.get_envs().any(|(set, _)| set == name);
+            if !is_set && CONFIGURES.iter().any(|prefix| text.starts_with(prefix)) {
                 command.env_remove(&name);
             }
         }
-        command
-            .envs(env.iter().map(|(name, value)| (name, value)))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        let mut child = command.spawn()?;
-        let lines = |stream: Option<_>| stream.map(Lines::read).unwrap_or_default();
-        let stderr = child.stderr.take().map(Lines::read).unwrap_or_default();
-        Ok(Running {
-            stdin: child.stdin.take(),
-            stdout: lines(child.stdout.take()),
-            stderr,
-            child,
-        })
-    }
-
-    pub(crate) fn pid(&self) -> u32 {
-        self.child.id()
-    }
-
-    pub(crate) fn write_line(&mut self, line: &str) -> io::Result<()> {
-        let stdin = self.stdin.as_mut().ok_or(io::ErrorKind::BrokenPipe)?;
-        writeln!(stdin, "{line}")?;
-        stdin.flush()
-    }
-
-    pub(crate) fn close_stdin(&mut self) {
-        self.stdin = None;
+        command.envs(env.iter().map(|(name, value)| (name, value)));
+        Child::start(command, &WATCHDOG).map(Running)
     }
 
     /// Sends a signal by its name.
     pub(crate) fn signal(&self, name: &str) {
         // A process that has ended needs none.
         let _ = send(self.pid(), name);
-    }
-
-    /// How it ended, within `limit`.
-    pub(crate) fn wait(&mut self, limit: Duration) -> Option<ExitStatus> {
-        let deadline = Instant::now() + limit;
-        loop {
-            if let Ok(Some(status)) = self.child.try_wait() {
-                return Some(status);
-            }
-            if Instant::now() > deadline {
-                return None;
-            }
-            thread::sleep(Duration::from_millis(5));
-        }
-    }
-
-    pub(crate) fn kill(&mut self) {
-        // Both fail only when it has ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 
     /// The processor time that it has used, its threads together.
@@ -212,11 +110,5 @@ impl Running {
             .lines()
             .find_map(|line| line.strip_prefix("VmRSS:"))?;
         line.trim().trim_end_matches("kB").trim().parse().ok()
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.kill();
     }
 }

@@ -1,0 +1,88 @@
+//! The error of the test harness.
+
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{fmt, io};
+
+use beamlink_node::otp::erpc::RpcError;
+use beamlink_wire::NodeName;
+
+/// Why a step of a test failed. `Debug` writes the message, so that `unwrap` and `?` show it.
+#[derive(thiserror::Error)]
+#[non_exhaustive]
+pub enum TestError {
+    /// The directory has no `mix.exs` that can be read.
+    #[error("cannot read {}: {error}; give the directory of a mix project", .path.display())]
+    NoProject {
+        /// The absolute path of the file.
+        path: PathBuf,
+        /// The cause.
+        error: io::Error,
+    },
+    /// A program could not be started.
+    #[error("cannot run {program}: {error}; it must be installed and in PATH")]
+    Spawn {
+        /// Its name.
+        program: &'static str,
+        /// The cause.
+        error: io::Error,
+    },
+    /// Mix could not compile or configure the project.
+    #[error("mix could not compile or configure {}:\n{output}", .project.display())]
+    Compile {
+        /// The directory of the project.
+        project: PathBuf,
+        /// What mix printed.
+        output: String,
+    },
+    /// A node exited before its application ran.
+    #[error("{node} exited before its application ran:\n{output}")]
+    Start {
+        /// The node.
+        node: NodeName,
+        /// What it printed.
+        output: String,
+    },
+    /// Something did not happen in time. [`Mix::timeout`](crate::Mix::timeout) sets the limit.
+    #[error("{node}: waited {limit:?} for {what}")]
+    Timeout {
+        /// The node.
+        node: NodeName,
+        /// What the test waited for.
+        what: String,
+        /// The time limit.
+        limit: Duration,
+    },
+    /// A function or an expression raised, or its node did not answer.
+    #[error("{node}: {error}")]
+    Call {
+        /// The node.
+        node: NodeName,
+        /// The cause.
+        error: Box<RpcError>,
+    },
+    /// The step needs an answer from a node that is frozen.
+    #[error("{0} is frozen: thaw it first")]
+    Frozen(NodeName),
+    /// The test's own node or EPMD did not start, or did not connect.
+    #[error(transparent)]
+    Node(Box<beamlink_node::Error>),
+}
+
+impl TestError {
+    pub(crate) fn node(error: impl Into<beamlink_node::Error>) -> TestError {
+        TestError::Node(Box::new(error.into()))
+    }
+}
+
+impl fmt::Debug for TestError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+impl From<TestError> for beamlink_node::Error {
+    fn from(error: TestError) -> beamlink_node::Error {
+        beamlink_node::Error::Other(Box::new(error))
+    }
+}
