@@ -17,7 +17,7 @@ enum Request {
 impl GenServer for Counter {
     type Call = Request;
     type Reply = i64;
-    type Cast = Request;
+    type Cast = Term;
     type Info = Term;
     type Continue = ();
 

@@ -35,9 +35,14 @@ enum InvoiceEvent {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let node = shared::builder()?.start().await?;
-    println!("{} is up", node.name());
     let pubsub = node.pubsub("MyApp.PubSub")?;
     let mut orders = pubsub.subscribe::<OrderEvent>("orders")?;
+    for peer in std::env::args().skip(2) {
+        node.connect(&peer.parse()?).await?;
+    }
+    // From here on, no order of these peers is missed.
+    pubsub.ready().await?;
+    println!("{} is up", node.name());
     loop {
         tokio::select! {
             Some(event) = orders.recv() => match event {

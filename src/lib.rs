@@ -23,7 +23,7 @@
 //! | task | begin with | you will also need |
 //! |---|---|---|
 //! | start a node and find its cluster | [`Node::builder`] | [`NodeBuilder`](node::NodeBuilder), [`NodeName`], [`Cookie`], [`Gossip`](gossip::Gossip), [`GossipSecret`], [strategies](discovery) |
-//! | run under an Elixir supervisor | [`NodeBuilder::from_stdin`](node::NodeBuilder::from_stdin) | [`Node::serve_parent`], [`ParentError`](node::ParentError) |
+//! | run under an Elixir supervisor | [`serve`] | [`NodeBuilder::from_stdin`](node::NodeBuilder::from_stdin), [`Node::serve_parent`], [`ParentError`](node::ParentError) |
 //! | see nodes come and go | [`Node::events`], [`Node::nodes`] | [`Event`](cluster::Event), [`DownReason`](cluster::DownReason), [`Refusal`](cluster::Refusal), [`Outage`](cluster::Outage) |
 //! | call a function of a node | [`Node::rpc`], [`Node::multicall`], [`Node::rpc_cast`] | [`Rpc`](otp::erpc::Rpc), [`RpcError`](otp::erpc::RpcError) |
 //! | run Elixir or Erlang code on a node | [`Node::eval_elixir`], [`Node::eval_erlang`] | [`Eval`](otp::eval::Eval), [`Evaluated`](otp::eval::Evaluated) |
@@ -34,7 +34,7 @@
 //! | group processes of the whole cluster (`pg`) | [`Node::groups`] | [`Groups`](otp::pg::Groups), [`GroupEvents`](otp::pg::GroupEvents) |
 //! | call `{:global, name}` or `{:via, module, name}`, and register a global name | [`Node::global`], [`Node::via`] | [`Registry`](otp::registry::Registry) |
 //! | append, read and follow the events of ExESDB | `eventstore::Store` | the feature `eventstore` |
-//! | let other nodes call a function | [`Node::export`], [`Node::export_async`] | [`Raised`](otp::Raised) |
+//! | let other nodes call a function | [`Node::export`], [`Node::export_async`], [`Node::export_blocking`], [`Node::export_stream`] | [`Raised`](otp::Raised), [`Cancel`](otp::Cancel) |
 //! | write a GenServer | [`GenServer`](otp::gen_server::GenServer), [`Node::start_server`] | [`Answer`](otp::gen_server::Answer), [`Context`](otp::gen_server::Context), [`ReplyTo`](otp::gen_server::ReplyTo), [`Info`](otp::gen_server::Info) |
 //! | restart servers that end | [`Supervisor`](otp::supervisor::Supervisor) | [`ChildSpec`](otp::supervisor::ChildSpec), [`Restart`](otp::supervisor::Restart) |
 //! | write a process with links and monitors | [`Node::spawn`] | [`Process`](runtime::Process), [`Received`](runtime::Received), [`ProcessHandle`](runtime::ProcessHandle), [`MailboxLimit`](runtime::MailboxLimit) |
@@ -62,6 +62,8 @@ pub use beamlink_doctor as doctor;
 #[cfg(feature = "eventstore")]
 #[doc(inline)]
 pub use beamlink_node::eventstore;
+#[doc(inline)]
+pub use beamlink_node::node::serve;
 #[doc(inline)]
 pub use beamlink_node::{Error, Node, cluster, discovery, node, otp, runtime};
 #[doc(inline)]

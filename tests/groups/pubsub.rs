@@ -58,6 +58,60 @@ struct Update {
     n: i64,
 }
 
+/// The scope and the listener start anew for each subscription, because the last one was dropped.
+#[test]
+fn no_broadcast_is_missed_after_ready() {
+    on_ground("no_broadcast_is_missed_after_ready", |ground| {
+        let _tokio = ground.tokio.enter();
+        let [_a] = beams(ground, [("a", 4)]);
+        let node = ground.node(OWN, true);
+        ground.connect(&node, "a");
+        let a: NodeName = "a@localhost".parse().unwrap();
+        let pubsub = node.pubsub("MyApp.PubSub").unwrap();
+        let name = beamlink::term::Atom::from_static("Elixir.MyApp.PubSub");
+        for number in 0..20 {
+            let mut t = pubsub.subscribe::<i64>("t").unwrap();
+            let broadcast = (&name, "t", number);
+            ground.run(async {
+                pubsub.ready().await.unwrap();
+                let sent = node.rpc(&a, "Elixir.Fixture.PubSub", "broadcast", broadcast);
+                sent.timeout(LIMIT).await.unwrap();
+            });
+            assert_eq!(next(ground, &mut t), number);
+        }
+    });
+}
+
+#[test]
+fn ready_names_a_frozen_node() {
+    on_ground("ready_names_a_frozen_node", |ground| {
+        let _tokio = ground.tokio.enter();
+        let [mut a] = beams(ground, [("a", 1)]);
+        let node = ground.node(OWN, true);
+        ground.connect(&node, "a");
+        let pid = a.value("System.pid()").trim_matches('"').to_owned();
+        let signal = |name| {
+            let kill = format!("kill -s {name} {pid}");
+            let status = std::process::Command::new("sh")
+                .args(["-c", &kill])
+                .status();
+            assert!(status.unwrap().success());
+        };
+        signal("STOP");
+        let pubsub = node.pubsub("MyApp.PubSub").unwrap();
+        let _t = pubsub.subscribe::<i64>("t").unwrap();
+        let frozen = ground.run(pubsub.ready());
+        signal("CONT");
+        assert!(
+            frozen
+                .unwrap_err()
+                .to_string()
+                .starts_with("a@localhost has not")
+        );
+        ground.run(pubsub.ready()).unwrap();
+    });
+}
+
 /// Every broadcast of a BEAM comes from another process, so all workers of its pool take part.
 #[test]
 fn broadcasts_reach_all_subscribers_of_all_nodes_once() {

@@ -15,6 +15,7 @@ pub mod otp;
 #[doc(hidden)]
 pub mod resolve;
 pub mod runtime;
+mod stderr_log;
 mod stream;
 mod tally;
 mod timer;

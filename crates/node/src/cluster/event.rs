@@ -342,7 +342,7 @@ impl RefusalKind {
     }
 
     /// Trying again soon cannot help, and costs an error line in the peer's log each time.
-    pub(super) fn wants_quiet(self) -> bool {
+    pub(crate) fn wants_quiet(self) -> bool {
         use RefusalKind::*;
         matches!(
             self,

@@ -19,7 +19,9 @@ use crate::discovery::{Heartbeats, Prepared, Strategy, Wanted, is_here};
 use crate::dist::HandshakeError;
 use crate::epmd::{EpmdKeeper, EpmdMode, EpmdSettings};
 use crate::gossip::{Gossip, GossipSocket};
-use crate::runtime::{DialError, Listener, PeerAddress, Runtime, RuntimeSettings, VisitSettings};
+use crate::runtime::{
+    DialError, Listener, PeerAddress, Phase, Runtime, RuntimeSettings, VisitSettings,
+};
 use crate::tls::Tls;
 use crate::{Cookie, NodeName, otp};
 
@@ -307,7 +309,8 @@ impl NodeBuilder {
     }
 
     /// Starts it: listens, registers the name, and only then lets others know of it. It must be called inside a tokio
-    /// runtime. A [supervised](NodeBuilder::from_stdin) node also connects to its parent.
+    /// runtime. A [supervised](NodeBuilder::from_stdin) node also connects to its parent,
+    /// and to the parent's cluster.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -346,6 +349,12 @@ impl NodeBuilder {
         let functions = otp::Functions::default();
         if let Err(error) = otp::install(&runtime, &functions) {
             unreachable!("a new runtime has no names yet: {error}");
+        }
+        if self.parent.is_some() {
+            runtime.set_phase(Phase::Starting);
+            runtime.tick_while_blocked();
+            // A new runtime does not have this name yet.
+            let _ = otp::direct::start(&runtime, &functions);
         }
         let entrance = self.entrance(&runtime, last_life.as_ref());
         let gate = entrance.clone();

@@ -9,10 +9,11 @@ use serde::Serialize;
 use super::methods::methods_of;
 use super::{Node, NodeHandle, Observer};
 use crate::NodeName;
+use crate::otp::blocking::Measured;
 use crate::otp::erpc::{self, Request, Rpc, RpcError};
 use crate::otp::eval::Eval;
 use crate::otp::registry::Registry;
-use crate::otp::{FromArguments, IntoArguments, Raised};
+use crate::otp::{Failure, FromArguments, IntoArguments, Raised};
 use crate::runtime::{Process, SendError};
 use crate::term::{Atom, Term, to_term};
 
@@ -137,7 +138,11 @@ impl Node {
     /// use these. The arity is that of the tuple that `body` takes. If it returns an error or panics, the caller gets an
     /// exception whose stack names this place.
     ///
-    /// It runs on the threads of tokio and must not block them: see [`Node::export_async`].
+    /// An argument of another type raises `badarg`. The stack then has a `message` that names the
+    /// argument and the field.
+    ///
+    /// A function that returns within a millisecond runs on the threads of tokio, and a slower one
+    /// on other threads. For long work use [`Node::export_blocking`], which can be cancelled.
     ///
     /// ```no_run
     /// # fn example(node: &beamlink::Node) {
@@ -156,12 +161,11 @@ impl Node {
     ) {
         let key = [module, function].map(Atom::named);
         let rust = type_name_of_val(&body);
+        let measured = Measured::new(move |given| returned(&body(taken::<A>(&given)?)?));
+        self.runtime().tick_while_blocked();
         self.functions()
-            .export_as(key, A::ARITY, rust, move |_, given: Vec<Term>| {
-                let result = taken::<A>(&given)
-                    .and_then(&body)
-                    .and_then(|value| returned(&value));
-                std::future::ready(result)
+            .export_as(key, A::ARITY, rust, move |_, given| {
+                measured.clone().call(given)
             });
     }
 
@@ -183,6 +187,7 @@ impl Node {
     {
         let key = [module, function].map(Atom::named);
         let rust = type_name_of_val(&body);
+        self.runtime().tick_while_blocked();
         self.functions()
             .export_as(key, A::ARITY, rust, move |process, given: Vec<Term>| {
                 let running = taken::<A>(&given).map(|taken| body(process, taken));
@@ -192,10 +197,10 @@ impl Node {
 }
 
 /// Arguments of the right number that are not what the function takes are a `badarg`, as they would be for a BIF.
-fn taken<A: FromArguments>(given: &[Term]) -> Result<A, Raised> {
-    A::from_arguments(given).map_err(|_| Raised::bad_argument())
+pub(super) fn taken<A: FromArguments>(given: &[Term]) -> Result<A, Failure> {
+    A::from_arguments(given).map_err(Failure::Argument)
 }
 
-fn returned(value: &impl Serialize) -> Result<Term, Raised> {
-    Ok(to_term(value)?)
+pub(super) fn returned(value: &impl Serialize) -> Result<Term, Failure> {
+    Ok(to_term(value).map_err(Raised::from)?)
 }

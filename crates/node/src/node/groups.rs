@@ -14,7 +14,7 @@ methods_of! { Node, NodeHandle => {
     /// ```no_run
     /// # fn example(node: &beamlink::Node) -> Result<(), Box<dyn std::error::Error>> {
     /// let groups = node.groups("my_scope")?;
-    /// println!("{:?}", groups.members("workers"));
+    /// println!("{:?}", groups.members(beamlink::term::Atom::from_static("workers")));
     /// # Ok(())
     /// # }
     /// ```

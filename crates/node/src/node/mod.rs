@@ -2,17 +2,21 @@
 
 mod builder;
 mod error;
+mod follow;
 mod functions;
 mod groups;
 mod handle;
 mod last_life;
+mod long_calls;
 mod methods;
 mod observer;
 mod parent;
 mod parent_error;
+mod serve;
 mod servers;
 mod start_error;
 mod start_packet;
+mod stop;
 #[cfg(feature = "eventstore")]
 mod stores;
 mod supervised;
@@ -26,6 +30,7 @@ pub use error::Error;
 pub use handle::NodeHandle;
 pub use observer::Observer;
 pub use parent_error::ParentError;
+pub use serve::serve;
 /// Another name of [`ServerBuilder`].
 pub use servers::ServerBuilder as Starting;
 pub use servers::{MultiAnswer, ServerBuilder};
@@ -58,7 +63,7 @@ use crate::{Cookie, GossipSecret, NodeName};
 /// # }
 /// ```
 ///
-/// When it is dropped without [`Node::stop`], it leaves the cluster too, without waiting until that is done.
+/// If it is dropped without [`Node::stop`], it cuts off running calls and leaves at once.
 #[derive(Debug)]
 pub struct Node {
     handle: NodeHandle,
@@ -126,19 +131,5 @@ impl Node {
     pub fn set_gossip_secret(&self, secret: Option<GossipSecret>, old: Option<GossipSecret>) {
         let secrets = secret.into_iter().chain(old);
         self.handle.shared.traffic().set_secrets(secrets.collect());
-    }
-
-    /// Leaves the cluster at once: no more heartbeats, the name given back to EPMD, all connections closed together.
-    pub async fn stop(self) {
-        let Node {
-            epmd,
-            _alive: alive,
-            driver,
-            ..
-        } = self;
-        drop(alive);
-        // It closes all connections on that; a panic in it is nothing that leaving could mend.
-        let _ = driver.await;
-        epmd.stop().await;
     }
 }

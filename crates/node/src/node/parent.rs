@@ -1,17 +1,26 @@
 //! I/O: reads stdin of a supervised program, and watches the node that started it.
 
 use std::io::{self, IsTerminal};
+use std::net::IpAddr;
 use std::thread;
+use std::time::Duration;
 
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
+use tokio::time::timeout;
 
+use super::follow;
 use super::handle::NodeHandle;
 use super::parent_error::ParentError;
 use super::start_packet::StartPacket;
-use crate::NodeName;
 use crate::cluster::Event;
-use crate::term::{Atom, Pid};
+use crate::otp::{direct, pg, pubsub};
+use crate::runtime::{DialError, Phase, Runtime};
+use crate::term::{Atom, Pid, Term};
+use crate::{NodeName, log, stderr_log};
+
+/// How long a frozen node can delay the report that the program is ready.
+const ANNOUNCING: Duration = Duration::from_secs(2);
 
 /// The node that started this program.
 #[derive(Debug, Clone)]
@@ -21,6 +30,11 @@ pub(super) struct Parent {
     process: Pid,
     /// Its sender is dropped when stdin ends.
     stdin: watch::Receiver<()>,
+    /// The time from SIGTERM to SIGKILL, if the parent has told it.
+    pub(super) shutdown: Option<Duration>,
+    /// The address on which the parent listens, if it is a particular one.
+    address: Option<IpAddr>,
+    is_followed: bool,
 }
 
 impl Parent {
@@ -48,6 +62,9 @@ impl Parent {
             node: node.map_err(|_| ParentError::Invalid("parent".to_owned()))?,
             process: packet.parent.clone(),
             stdin,
+            shutdown: packet.shutdown.map(|ms| Duration::from_millis(ms.into())),
+            address: packet.address.as_ref().map(|address| address.0),
+            is_followed: packet.follow.unwrap_or(true),
         };
         Ok((parent, packet))
     }
@@ -60,7 +77,37 @@ impl Parent {
         tokio::select! {
             biased;
             () = self.stdin_ends() => Err(ParentError::Abandoned(self.node.clone())),
-            connected = node.connect(&self.node) => connected.map_err(|error| ParentError::Dial(error.into())),
+            dialled = self.dial(node) => dialled.map_err(|error| ParentError::Dial(error.into())),
+        }?;
+        self.adopt_leader(node).await;
+        if self.is_followed {
+            follow::start(node, &self.node).await;
+        }
+        Ok(())
+    }
+
+    /// The parent runs on this host, even if the host in its name is unknown or leads elsewhere.
+    async fn dial(&self, node: &NodeHandle) -> Result<(), DialError> {
+        let connected = node.connect(&self.node).await;
+        let Err(
+            DialError::Unresolvable { .. } | DialError::Epmd { .. } | DialError::Connect { .. },
+        ) = &connected
+        else {
+            return connected;
+        };
+        let address = self.address.filter(|address| !address.is_unspecified());
+        let host = address.map_or("localhost".to_owned(), |address| address.to_string());
+        node.runtime.look_at(&self.node, &host);
+        node.connect(&self.node).await.or(connected)
+    }
+
+    /// Lets the functions that the program calls print and log as the parent's application does.
+    async fn adopt_leader(&self, node: &NodeHandle) {
+        let arguments = vec![Term::Pid(self.process.clone()), Term::atom("group_leader")];
+        let info = node.rpc(&self.node, "erlang", "process_info", arguments);
+        match info.value::<(Atom, Pid)>().await {
+            Ok((_, leader)) => node.runtime.set_default_leader(leader),
+            Err(error) => log!(debug, %error, "the group leader of the parent is not known"),
         }
     }
 
@@ -69,10 +116,17 @@ impl Parent {
         let mut terminate = signal(SignalKind::terminate()).map_err(ParentError::Io)?;
         // Subscribe first: a loss then either fails the message or appears as an event.
         let mut events = node.events();
+        let runtime = &node.runtime;
+        stderr_log::install();
         let lost = async {
-            let ready = Atom::from_static("beamlink_ready");
-            if node.send(&self.process, &ready).await.is_err() {
-                return;
+            announce_members(runtime).await;
+            runtime.set_phase(Phase::Serving);
+            // A parent of release 0.1.0 ignores the first message.
+            let calls = Term::tuple([Term::atom(direct::NAME), Term::from(direct::VERSION)]);
+            for message in [calls, Term::atom("beamlink_ready")] {
+                if node.send(&self.process, &message).await.is_err() {
+                    return;
+                }
             }
             while let Some(event) = events.recv().await {
                 if matches!(event, Event::Down { node, .. } if node == self.node) {
@@ -84,7 +138,19 @@ impl Parent {
             biased;
             () = self.stdin_ends() => Ok(()),
             _ = terminate.recv() => Ok(()),
+            (name, reason) = runtime.root_crash() => Err(ParentError::Crashed { name, reason }),
             () = lost => Err(ParentError::Lost(self.node.clone())),
         }
+    }
+}
+
+/// Waits until the cluster knows the subscriptions and the group members of the program.
+async fn announce_members(runtime: &Runtime) {
+    let both = async { tokio::try_join!(pubsub::all_ready(runtime), pg::all_ready(runtime)) };
+    if !matches!(timeout(ANNOUNCING, both).await, Ok(Ok(_))) {
+        log!(
+            warn,
+            "a node has not confirmed our subscriptions and groups in {ANNOUNCING:?}"
+        );
     }
 }

@@ -4,6 +4,7 @@ use std::io;
 
 use crate::NodeName;
 use crate::runtime::DialError;
+use crate::term::{ExitReason, Term};
 
 /// Why a [supervised](super::NodeBuilder::from_stdin) program cannot work for its parent. No message contains the cookie.
 #[derive(Debug, thiserror::Error)]
@@ -41,6 +42,15 @@ pub enum ParentError {
     /// The connection to the parent ended. The program should end, so that its supervisor can start it again.
     #[error("lost the connection to the parent node {0}")]
     Lost(NodeName),
+    /// A server or supervisor that has no parent, and was started before the program was ready,
+    /// has crashed. The program should exit, so that its supervisor can start it again.
+    #[error("the program exits because its process {name} crashed: {}", ExitReason(.reason))]
+    Crashed {
+        /// Its registered name, or else its type.
+        name: String,
+        /// Its exit reason.
+        reason: Term,
+    },
     /// The node was not described by [`NodeBuilder::from_stdin`](super::NodeBuilder::from_stdin).
     #[error("this node has no parent: describe it by NodeBuilder::from_stdin")]
     NotSupervised,

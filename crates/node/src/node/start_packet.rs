@@ -31,6 +31,10 @@ pub(super) struct StartPacket {
     pub(super) ports: Ports,
     pub(super) address: Option<Parsed<IpAddr>>,
     pub(super) tls: Option<TlsFlags>,
+    /// The milliseconds from SIGTERM to SIGKILL.
+    pub(super) shutdown: Option<u32>,
+    /// Whether the program connects to the cluster of its parent. It does unless this is false.
+    pub(super) follow: Option<bool>,
 }
 
 /// How the port of a node is found.

@@ -7,6 +7,7 @@ use super::builder::NodeBuilder;
 use super::parent::Parent;
 use super::parent_error::ParentError;
 use super::start_packet::{Ports, TlsFlags};
+use super::stop::wind_down;
 use crate::NodeName;
 use crate::epmd::EpmdMode;
 use crate::tls::Tls;
@@ -16,6 +17,10 @@ impl NodeBuilder {
     ///
     /// Reads name, cookie, peers and the parent's network settings from stdin. Later calls on the builder override them. Call
     /// it once, and do not read stdin elsewhere. [`start`](NodeBuilder::start) then connects to the parent.
+    ///
+    /// The node also connects to all nodes of the parent's cluster, now and as they join. Functions
+    /// that it calls print and log on the parent. [`serve`](super::serve) is a shorter way to write
+    /// the example below.
     ///
     /// # Errors
     /// If stdin has no valid settings, or if the parent's TLS options cannot be used.
@@ -97,11 +102,24 @@ impl Node {
     /// returns, clean up and return from `main`: the program is killed after its `:shutdown` time, 5 s by default.
     /// [`NodeBuilder::from_stdin`] has an example.
     ///
+    /// Until this method is called, a call of a function that is not exported waits. If `tracing`
+    /// has no subscriber by then, this method installs one that writes to the parent's log.
+    ///
     /// # Errors
-    /// [`ParentError::Lost`] if the connection to the parent ends first, [`ParentError::NotSupervised`] if there is no parent,
+    /// [`ParentError::Lost`] if the connection to the parent ends first, and
+    /// [`ParentError::Crashed`] if a server crashes. The other servers were then
+    /// [stopped in order](Node::stop_within). [`ParentError::NotSupervised`] if there is no parent,
     /// and [`ParentError::Io`] if SIGTERM cannot be caught.
     pub async fn serve_parent(&self) -> Result<(), ParentError> {
         let parent = self.parent.as_ref().ok_or(ParentError::NotSupervised)?;
-        parent.serve(&self.handle).await
+        let served = parent.serve(&self.handle).await;
+        // A program that returns the error by `?` never calls `stop`.
+        if matches!(
+            served,
+            Err(ParentError::Lost(_) | ParentError::Crashed { .. })
+        ) {
+            wind_down(self.runtime(), self.stop_limit()).await;
+        }
+        served
     }
 }

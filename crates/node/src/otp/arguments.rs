@@ -46,6 +46,15 @@ impl FromArguments for () {
     }
 }
 
+/// Converts an argument. The path of an error ends with its `number`, which counts from 1.
+fn argument<T: DeserializeOwned>(term: &Term, number: usize) -> Result<T, DeserializeError> {
+    from_term(term).map_err(|mut error| {
+        let of = if error.path.is_empty() { "" } else { " of " };
+        error.path = format!("{}{of}argument {number}", error.path);
+        error
+    })
+}
+
 macro_rules! tuples {
     ($($arity:literal: $($name:ident $at:tt),*;)*) => {
         $(
@@ -59,7 +68,7 @@ macro_rules! tuples {
                 const ARITY: usize = $arity;
 
                 fn from_arguments(arguments: &[Term]) -> Result<Self, DeserializeError> {
-                    Ok(($(from_term::<$name>(&arguments[$at])?,)*))
+                    Ok(($(argument::<$name>(&arguments[$at], $at + 1)?,)*))
                 }
             }
         )*

@@ -10,13 +10,14 @@ use std::pin::Pin;
 use std::sync::{Arc, RwLock};
 use std::time::Instant;
 
+use futures_util::TryFutureExt as _;
 use tracing::Instrument as _;
 use tracing::field::Empty;
 
 use super::{SPANS, erlang, live_dashboard, observer_backend};
 use crate::lock::Lock;
-use crate::runtime::{Process, catch_panic};
-use crate::term::{Atom, Term};
+use crate::runtime::{Phase, Process, catch_panic};
+use crate::term::{Atom, DeserializeError, Reference, Term};
 
 /// How a function ended without a value: the three classes of an Erlang exception.
 #[derive(Debug, Clone, PartialEq)]
@@ -44,7 +45,25 @@ impl<E: std::error::Error> From<E> for Raised {
     }
 }
 
-type Returned = Pin<Box<dyn Future<Output = Result<Term, Raised>> + Send>>;
+/// Why an exported function returned no value.
+#[derive(Debug)]
+pub(crate) enum Failure {
+    Raised(Raised),
+    /// An argument does not have the type that the function takes.
+    Argument(DeserializeError),
+}
+
+impl From<Raised> for Failure {
+    fn from(raised: Raised) -> Failure {
+        Failure::Raised(raised)
+    }
+}
+
+/// Modules that nodes call to find out whether a peer is a BEAM. These calls never wait for a
+/// program to become ready, because two starting programs would wait for each other.
+const PROBED: [&str; 5] = ["application", "code", "erl_eval", "erlang", "global"];
+
+type Returned = Pin<Box<dyn Future<Output = Result<Term, Failure>> + Send>>;
 type Body = dyn Fn(Process, Vec<Term>) -> Returned + Send + Sync;
 
 struct Exported {
@@ -71,6 +90,19 @@ pub(crate) enum Outcome {
 }
 
 impl Outcome {
+    /// Returns the result as `erpc` expects it.
+    pub(super) fn tagged(self, tag: Reference) -> Term {
+        let tag = Term::Ref(tag);
+        match self {
+            Outcome::Value(value) => Term::tuple([tag, Term::atom("return"), value]),
+            Outcome::Throw(thrown) => Term::tuple([tag, Term::atom("throw"), thrown]),
+            Outcome::Exit(reason) => Term::tuple([tag, Term::atom("exit"), reason]),
+            Outcome::Error { reason, stack } => {
+                Term::tuple([tag, Term::atom("error"), reason, stack])
+            }
+        }
+    }
+
     /// In a word, where it brought no value.
     fn failure(&self) -> Option<&'static str> {
         match self {
@@ -97,7 +129,10 @@ impl Functions {
         F: Future<Output = Result<Term, Raised>> + Send + 'static,
     {
         let key = [module, function].map(Atom::clone);
-        self.export_as(key, arity, type_name_of_val(&body), body);
+        let rust = type_name_of_val(&body);
+        self.export_as(key, arity, rust, move |process, arguments| {
+            body(process, arguments).map_err(Failure::Raised)
+        });
     }
 
     /// The same for a `body` that calls the function whose name is `rust`.
@@ -109,7 +144,7 @@ impl Functions {
         rust: &'static str,
         body: impl Fn(Process, Vec<Term>) -> F + Send + Sync + 'static,
     ) where
-        F: Future<Output = Result<Term, Raised>> + Send + 'static,
+        F: Future<Output = Result<Term, Failure>> + Send + 'static,
     {
         let exported = Exported {
             rust,
@@ -140,6 +175,7 @@ impl Functions {
 
     /// Calls what three terms name, as `process`; anything but two atoms and a list is `badarg`.
     pub(super) async fn apply(&self, process: Process, call: [Term; 3]) -> Outcome {
+        process.count_as_call();
         let [
             Term::Atom(module),
             Term::Atom(function),
@@ -201,7 +237,7 @@ impl Functions {
         if let Some(exported) = self.find(&key) {
             return exported.run(process, key, arguments).await;
         }
-        let (module, function, _) = key;
+        let (module, function, _) = key.clone();
         let runtime = process.runtime();
         let name = function.as_str();
         let answer = match module.as_str() {
@@ -209,6 +245,13 @@ impl Functions {
             observer_backend::MODULE => observer_backend::call(runtime, name, &arguments).map(Ok),
             module => erlang::call(runtime, module, name, &arguments),
         };
+        if answer.is_none() && !PROBED.contains(&module.as_str()) {
+            // A program that is starting may be about to export the function.
+            runtime.started().await;
+            if let Some(exported) = self.find(&key) {
+                return exported.run(process, key, arguments).await;
+            }
+        }
         match answer {
             Some(Ok(value)) => Outcome::Value(value),
             failed => Outcome::Error {
@@ -226,11 +269,21 @@ impl Functions {
 
 impl Exported {
     async fn run(&self, process: Process, key: Key, arguments: Vec<Term>) -> Outcome {
+        if process.runtime().phase() == Phase::Stopping {
+            return Outcome::Exit(Term::tuple(["shutdown", "not_started"].map(Term::atom)));
+        }
         // A function that does not wait runs, and may panic, when it is asked for its future.
         let running = async { (self.body)(process, arguments).await };
+        let mut message = None;
         let raised = match catch_panic(running).await {
             Ok(Ok(value)) => return Outcome::Value(value),
-            Ok(Err(raised)) => raised,
+            Ok(Err(Failure::Raised(raised))) => raised,
+            Ok(Err(Failure::Argument(error))) => {
+                // The offset of the error would count the bytes of one argument.
+                let text = Term::from(format!("{}, in {}", error.fault, error.path));
+                message = Some(Term::tuple([Term::atom("message"), text]));
+                Raised::bad_argument()
+            }
             Err(panic) => Raised::Error(panic),
         };
         match raised {
@@ -240,7 +293,8 @@ impl Exported {
                 let (module, function, arity) = key;
                 let arity = Term::from(i64::try_from(arity).unwrap_or(i64::MAX));
                 let (module, function) = (Term::Atom(module), Term::Atom(function));
-                let stack = stack_of(module, function, arity, self.place());
+                let place = message.into_iter().chain(self.place()).collect();
+                let stack = stack_of(module, function, arity, place);
                 Outcome::Error { reason, stack }
             }
         }

@@ -6,15 +6,18 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::gen_server::{Call, System, tell_state};
+use super::gen_server::{Call, CallError, System, labelled, tell_state};
 use crate::runtime::{
-    Body, MailboxLimit, NameError, Overflow, Process, ProcessHandle, Runtime, SpawnOptions,
+    Body, Item, MailboxLimit, NameError, Overflow, Process, ProcessHandle, Runtime, SpawnOptions,
 };
 use crate::term::{Atom, Pid, Term};
 use crate::throttle::log_throttled;
 
 /// The time until a process is started again, so that a peer that ends it again and again costs little.
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// How long [`await_turn`] waits.
+pub(super) const TURN_LIMIT: Duration = Duration::from_secs(5);
 
 /// Starts a process that is registered as `name` and runs `body`. If it ends before `body` returns, it is started again. `overflow`
 /// says what happens when its mailbox is full.
@@ -93,6 +96,21 @@ where
         }
     });
     (process, ended)
+}
+
+/// Waits until the process `name` on `node` has handled all that this node has sent it, or does not
+/// exist. The system message that is used for this changes nothing.
+///
+/// # Errors
+/// Returns `node` if the process does not answer in time.
+pub(super) async fn await_turn(runtime: &Runtime, name: &Atom, node: &Atom) -> Result<(), Atom> {
+    let statistics = Term::tuple(["statistics", "get"].map(Term::atom));
+    let request = Term::tuple([Term::atom("debug"), statistics]);
+    let process = Item::Name(name.clone(), node.clone());
+    match labelled(runtime, "system", process, &request, TURN_LIMIT).await {
+        Err(CallError::Timeout(_)) => Err(node.clone()),
+        _ => Ok(()),
+    }
 }
 
 /// Answers a system message. A tool that looks at all registered processes must not wait for this one. It cannot be suspended.

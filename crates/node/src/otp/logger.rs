@@ -12,6 +12,7 @@ use super::gen_server::{Asked, next};
 use super::user::flush;
 use crate::NodeName;
 use crate::runtime::{Destination, Process};
+use crate::stderr_log;
 use crate::term::{Atom, Map, StructTexts, Term};
 
 /// The name to which OTP sends log events for another node.
@@ -106,9 +107,14 @@ pub struct LogEvent {
 }
 
 impl LogEvent {
-    /// Logs the event here, at the level of `tracing` that is next to its own.
+    /// Logs the event here, at the level of `tracing` that is next to its own. It goes to stderr if
+    /// the program has no subscriber.
     pub(super) fn trace(&self) {
         let LogEvent { level, node, text } = self;
+        if stderr_log::is_needed() {
+            let level = level.as_str().to_uppercase();
+            return stderr_log::write(&format!("{level} {TARGET}: {node}: {text}"));
+        }
         match level {
             Level::Debug => tracing::debug!(target: TARGET, %node, "{text}"),
             Level::Info | Level::Notice => tracing::info!(target: TARGET, %node, "{text}"),

@@ -6,7 +6,9 @@
 //! undecoded, as a BEAM does.
 
 mod arguments;
+pub(crate) mod blocking;
 pub mod chardata;
+pub(crate) mod direct;
 mod erlang;
 pub mod erpc;
 pub mod eval;
@@ -29,12 +31,15 @@ mod rpc;
 #[doc(hidden)]
 pub mod script;
 mod services;
+pub(crate) mod stream;
 pub mod supervisor;
 pub mod user;
 
 use std::sync::Arc;
 
 pub use arguments::{FromArguments, IntoArguments};
+pub use blocking::Cancel;
+pub(crate) use functions::Failure;
 pub use functions::{Functions, Raised};
 
 use crate::runtime::{NameError, Runtime};

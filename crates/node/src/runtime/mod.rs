@@ -29,13 +29,13 @@ pub use peers::{ConnectionTable, Stream, When, reach, resolve};
 pub use peers::{
     DialError, DownReason, HandshakeFailure, Listener, PeerAddress, PeerInfo, VisitSettings,
 };
-pub(crate) use processes::catch_panic;
 pub use processes::{
     AliasMode, Body, CallEnd, Caller, Destination, Exit, Item, MailboxLimit, NameError, NodeKinds,
     Overflow, Process, ProcessHandle, Received, SendError, SpawnOptions, Timer,
 };
-pub(crate) use signals::Connector;
+pub(crate) use processes::{Phase, RunningCall, catch_panic, is_orderly};
 pub(crate) use signals::Line;
+pub(crate) use signals::{Connector, Expectation};
 pub use signals::{
     OpenCall, Running, SpawnError, SpawnOpt, SpawnRequest, SpawnService, SpawnedProcess,
 };
@@ -49,7 +49,7 @@ use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 use cookies::Cookies;
 use peers::{Challenges, Claim, Connection, ticker};
-use processes::{Budget, Entry, Handles, Names, shrink};
+use processes::{Budget, Entry, Handles, Lifecycle, Names, shrink};
 use shared::Shared;
 pub(crate) use shared::{Held, Shareable};
 use signals::Demand;
@@ -135,6 +135,11 @@ struct Core {
     budget: Budget,
     demand: Demand,
     shared: Shared,
+    lifecycle: Lifecycle,
+    /// See [`Runtime::set_default_leader`].
+    leader: OnceLock<Pid>,
+    /// Whether the thread of [`Runtime::tick_while_blocked`] was started.
+    has_watchdog: AtomicBool,
     caller: OnceLock<Arc<Entry>>,
     events: UnboundedSender<PeerEvent>,
     started: Instant,
@@ -206,6 +211,9 @@ impl Runtime {
             budget: Budget::default(),
             demand: Demand::default(),
             shared: Shared::default(),
+            lifecycle: Lifecycle::default(),
+            leader: OnceLock::new(),
+            has_watchdog: AtomicBool::new(false),
             caller: OnceLock::new(),
             events,
             started: Instant::now(),
@@ -300,6 +308,17 @@ impl Runtime {
     /// Returns how many terms a message may have.
     pub(crate) fn most_terms(&self) -> usize {
         self.largest_message() / 16
+    }
+
+    /// Sets the group leader of the functions that this node calls. Only the first call counts.
+    pub(crate) fn set_default_leader(&self, leader: Pid) {
+        let _ = self.0.leader.set(leader);
+    }
+
+    /// Returns the group leader of the functions that this node calls: `user`, unless one was set.
+    pub(crate) fn default_leader(&self) -> Option<Pid> {
+        let set = self.0.leader.get().cloned();
+        set.or_else(|| self.whereis(&Atom::from_static("user")))
     }
 
     /// Returns how long ago this runtime was started.

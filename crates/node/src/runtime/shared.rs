@@ -51,6 +51,13 @@ impl Runtime {
         })
     }
 
+    /// Returns the names of all values of this type.
+    pub(crate) fn shared_names<T: Shareable>(&self) -> Vec<Atom> {
+        let values = self.0.shared.lock();
+        let keys = values.keys().filter(|(of, _)| *of == TypeId::of::<T>());
+        keys.map(|(_, name)| name.clone()).collect()
+    }
+
     /// Returns the value of this type and name. If it has no user, `make` makes it. `make` must neither ask for shared
     /// values nor drop one of their [`Held`].
     ///

@@ -81,8 +81,10 @@ pub(in crate::otp) fn raised(
 }
 
 pub(super) fn leader(caller: &impl Caller, wished: Option<Pid>) -> Pid {
-    let user = || caller.runtime().whereis(&Atom::from_static("user"));
-    wished.or_else(user).unwrap_or_else(|| caller.pid().clone())
+    let default = || caller.runtime().default_leader();
+    wished
+        .or_else(default)
+        .unwrap_or_else(|| caller.pid().clone())
 }
 
 /// What the exit reason of `erpc:execute_call/4` says.

@@ -4,6 +4,7 @@
 mod client;
 mod execute;
 pub(in crate::otp) mod guarded;
+pub(crate) mod nodes;
 mod request;
 mod rex;
 mod server;

@@ -2,7 +2,7 @@
 
 use crate::otp::functions::{Functions, Outcome};
 use crate::runtime::{Exit, Process, Running, SpawnRequest, SpawnService};
-use crate::term::{Atom, Reference, Term};
+use crate::term::{Atom, Term};
 
 /// Runs the functions of the table.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ impl SpawnService for Erpc {
                 ("erpc", "execute_call", Some(Term::Ref(tag))) if arguments.len() == 4 => {
                     let tag = tag.clone();
                     match three(arguments.split_off(1)) {
-                        Some(call) => Exit::with(result(tag, functions.apply(process, call).await)),
+                        Some(call) => Exit::with(functions.apply(process, call).await.tagged(tag)),
                         None => Exit::normal(),
                     }
                 }
@@ -47,17 +47,6 @@ impl SpawnService for Erpc {
 
 fn three(terms: Vec<Term>) -> Option<[Term; 3]> {
     <[Term; 3]>::try_from(terms).ok()
-}
-
-/// The exit reason that carries a result to `erpc`.
-fn result(tag: Reference, outcome: Outcome) -> Term {
-    let tag = Term::Ref(tag);
-    match outcome {
-        Outcome::Value(value) => Term::tuple([tag, Term::atom("return"), value]),
-        Outcome::Throw(thrown) => Term::tuple([tag, Term::atom("throw"), thrown]),
-        Outcome::Exit(reason) => Term::tuple([tag, Term::atom("exit"), reason]),
-        Outcome::Error { reason, stack } => Term::tuple([tag, Term::atom("error"), reason, stack]),
-    }
 }
 
 /// Returns the exit reason of a process that ran only this function.

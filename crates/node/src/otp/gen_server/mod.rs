@@ -11,6 +11,7 @@ mod sys;
 mod tests;
 mod typed;
 
+pub(crate) use client::labelled;
 pub use client::{CallError, call, cast, multi_call};
 pub(crate) use message::sent;
 pub use message::{Call, Message};

@@ -11,7 +11,7 @@ use super::sys::{Effect, System, asks_for_state, tell_state};
 use crate::runtime::{
     Body, Exit, Process, ProcessHandle, Received, Runtime, SpawnOptions, catch_panic,
 };
-use crate::term::{DeserializeError, Pid};
+use crate::term::{Atom, DeserializeError, Pid};
 use crate::throttle::log_throttled;
 
 /// Starts `server` and returns once its `init` has.
@@ -23,6 +23,7 @@ pub async fn start<S: GenServer>(
     server: S,
     options: ServerOptions,
 ) -> Result<ProcessHandle, StartError> {
+    runtime.tick_while_blocked();
     let (started, starting) = oneshot::channel();
     let spawn = SpawnOptions {
         mailbox: options.mailbox,
@@ -66,6 +67,9 @@ async fn run<S: GenServer>(
     if let Some(exit) = refused {
         let refused = StartError::Init(exit.reason().clone());
         return never_was(&process, &options, started, refused, exit);
+    }
+    if options.parent.is_none() {
+        process.become_root(options.name.as_ref().map_or(type_name::<S>(), Atom::as_str));
     }
     let _ = started.send(Ok(()));
     let mut serving = Serving {

@@ -9,7 +9,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::message::{Call, refusal, sent};
-use crate::runtime::{Destination, Exit, Item, MailboxLimit, Process, Runtime, SendError};
+use crate::runtime::{
+    Destination, Exit, Item, MailboxLimit, Process, RunningCall, Runtime, SendError,
+};
 use crate::term::{Atom, ExitReason, Pid, Reference, Term, Typed};
 use crate::throttle::log_throttled;
 
@@ -116,7 +118,7 @@ pub trait GenServer: Sized + Send + 'static {
     }
 
     /// Runs last, unless the server is killed: after [`Context::stop`], a panic, `sys:terminate/2`, or an exit of its parent
-    /// if it traps exits.
+    /// if it traps exits. Without a parent, it also runs at [`Node::stop`](crate::Node::stop).
     fn terminate(&mut self, reason: &Term) -> impl Future<Output = ()> + Send {
         let _ = reason;
         async {}
@@ -142,6 +144,7 @@ pub struct ReplyTo<R> {
     call: Call,
     runtime: Runtime,
     server: Pid,
+    running: RunningCall,
     reply: PhantomData<fn(R)>,
 }
 
@@ -151,6 +154,7 @@ impl<R: Serialize + Sync> ReplyTo<R> {
             call,
             runtime: process.runtime().clone(),
             server: process.pid().clone(),
+            running: process.runtime().begin_call(),
             reply: PhantomData,
         }
     }
@@ -181,6 +185,7 @@ impl<R> Clone for ReplyTo<R> {
             call: self.call.clone(),
             runtime: self.runtime.clone(),
             server: self.server.clone(),
+            running: self.running.clone(),
             reply: PhantomData,
         }
     }

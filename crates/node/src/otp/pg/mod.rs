@@ -15,7 +15,8 @@
 //!     }
 //! });
 //! let workers = Atom::from_static("workers");
-//! groups.join(workers.clone(), worker.pid())?; // :pg.get_members(:my_scope, :workers) has it now
+//! groups.join(workers.clone(), worker.pid())?;
+//! groups.ready().await?; // :pg.get_members(:my_scope, :workers) has it now
 //! groups.broadcast(workers, &"hello").await?;
 //! # Ok(())
 //! # }
@@ -26,6 +27,7 @@
 
 mod members;
 mod process;
+mod ready;
 mod scope;
 #[cfg(test)]
 mod tests;
@@ -42,6 +44,7 @@ use serde::Serialize;
 use crate::runtime::{Caller as _, Held, NameError, Runtime, SendError, Shareable, When};
 use crate::term::{Atom, Pid, Term, Typed};
 use process::Core;
+pub(crate) use ready::all_ready;
 pub use watch::{GroupEvent, GroupEvents};
 
 /// Why a process did not join a group.
@@ -58,6 +61,9 @@ pub enum JoinError {
          compare these; use an atom, a text or a tuple of them"
     )]
     Name,
+    /// This node did not answer [`Groups::ready`] in time.
+    #[error("{} has not confirmed the members: it is slow or unreachable", .0.as_str())]
+    Unconfirmed(Atom),
 }
 
 /// A scope of `pg` on this node, as `pg:start_link(Scope)` starts it. Clones share it, and it ends with the last of them. Then the

@@ -154,6 +154,29 @@ impl Core {
     }
 }
 
+/// Waits until the listener of `group` is in all groups of the pools, and the peers know that.
+///
+/// # Errors
+/// Returns a node that did not answer in time.
+pub(super) async fn ready(runtime: &Runtime, group: &Atom) -> Result<(), Atom> {
+    let Some(listener) = runtime.shared::<Listener>(group) else {
+        return Ok(());
+    };
+    // The first round tells us how large the pools of the peers are.
+    let learned = listener.groups().synchronize().await;
+    kept::await_turn(runtime, group, runtime.name().atom()).await?;
+    learned?;
+    listener.groups().synchronize().await
+}
+
+/// Does the same as [`ready`] for all listeners.
+pub(crate) async fn all_ready(runtime: &Runtime) -> Result<(), Atom> {
+    for group in runtime.shared_names::<Listener>() {
+        ready(runtime, &group).await?;
+    }
+    Ok(())
+}
+
 /// Ends the subscriptions if the process ends together with its node.
 struct Ending(Arc<Core>);
 
@@ -212,6 +235,10 @@ async fn run(mut process: Process, ending: Ending) {
         if is_broadcast.is_none()
             && let Message::System(call, request) = Message::of(body)
         {
+            // `ready` relies on this: the events of these groups may still be unread.
+            for group in core.groups.which_groups() {
+                pool.see(&group, &process, core);
+            }
             kept::answer_system(&process, call, request);
         }
     }

@@ -18,6 +18,7 @@
 //!
 //! // Phoenix.PubSub.subscribe(MyApp.PubSub, "room:1")
 //! let mut room = pubsub.subscribe::<Broadcast<Price>>("room:1")?;
+//! pubsub.ready().await?; // the connected nodes know of the subscription now
 //! while let Some(message) = room.recv().await {
 //!     match message {
 //!         Ok(broadcast) => println!("{}: {}", broadcast.event, broadcast.payload.cents),
@@ -30,7 +31,9 @@
 //!
 //! The library speaks to `phoenix_pubsub` 2.0 and later with its default adapter, whatever the size of the pool. A broadcast goes to
 //! all nodes that this one is connected to at that moment. A program that has just started can wait for a connection with
-//! [`Node::connect`](crate::Node::connect). Whether a node has a PubSub of that name is not known: as in Phoenix, a
+//! [`Node::connect`](crate::Node::connect). A [supervised](crate::node::NodeBuilder::from_stdin)
+//! program reaches all nodes of its parent's cluster.
+//! Whether a node has a PubSub of that name is not known: as in Phoenix, a
 //! broadcast without a receiver is not an error.
 //!
 //! Some messages end processes of the other nodes, or close channels in browsers. They are refused with a
@@ -51,9 +54,11 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use crate::NodeName;
+use crate::dist::Payload;
 use crate::runtime::{Caller as _, Destination, NameError, Runtime, SendError, When};
 use crate::term::{Atom, SerializeError, Term, to_term};
 use forward::{CHANNELS, Content, Forward, PLAIN};
+pub(crate) use listener::all_ready;
 use listener::{Listener, Waiting};
 use names::ADAPTER;
 pub use names::{names, scope};
@@ -93,6 +98,17 @@ pub enum PubSubError {
     /// within 5 s all subscribers of that node.
     #[error("the payload was not broadcast, because Phoenix cannot convert it to JSON: {0}")]
     Payload(#[from] PayloadError),
+    /// This node of the parent's cluster has not been reachable for 15 s. All other nodes got the
+    /// broadcast.
+    #[error(
+        "the broadcast reached all nodes but {}: the parent is connected to it, and this program \
+         cannot connect; the log says why",
+        .0.as_str()
+    )]
+    Unreachable(Atom),
+    /// This node did not answer [`ready`](PubSub::ready) in time.
+    #[error("{} has not confirmed the subscriptions: it is slow or unreachable", .0.as_str())]
+    Unconfirmed(Atom),
 }
 
 impl From<SerializeError> for PubSubError {
@@ -162,6 +178,8 @@ impl PubSub {
     /// Subscribes to a topic (`Phoenix.PubSub.subscribe/2`). It must be called inside a tokio runtime. Messages that do not fit
     /// into the queue of a slow subscriber are dropped. Nobody waits for it, and it learns how many it has missed.
     ///
+    /// Other nodes learn of the subscription a moment later: see [`PubSub::ready`].
+    ///
     /// # Errors
     /// [`PubSubError::Taken`].
     pub fn subscribe<T>(&self, topic: &str) -> Result<Subscription<T>, PubSubError> {
@@ -173,11 +191,23 @@ impl PubSub {
         Ok(Subscription::new(listener, topic, self.queue))
     }
 
+    /// Waits until all connected nodes send their broadcasts to the subscriptions of this node.
+    /// [`Node::serve_parent`](crate::Node::serve_parent) does this by itself. The [module](self)
+    /// has an example.
+    ///
+    /// # Errors
+    /// [`PubSubError::Unconfirmed`] if a node does not answer within 5 s. The subscriptions stay.
+    pub async fn ready(&self) -> Result<(), PubSubError> {
+        let ready = listener::ready(&self.runtime, &self.group).await;
+        ready.map_err(PubSubError::Unconfirmed)
+    }
+
     /// Sends a message to the subscribers of a topic on all nodes (`Phoenix.PubSub.broadcast/3`). Waits while 256 KiB are
     /// queued for one of the nodes.
     ///
     /// # Errors
-    /// [`PubSubError::SocketMessage`], or [`PubSubError::Send`] if the message cannot be encoded.
+    /// [`PubSubError::SocketMessage`], [`PubSubError::Unreachable`], or [`PubSubError::Send`] if
+    /// the message cannot be encoded.
     pub async fn broadcast(
         &self,
         topic: &str,
@@ -235,7 +265,8 @@ impl PubSub {
     /// topic has subscribers. Use [`PubSub::broadcast`] for such applications.
     ///
     /// # Errors
-    /// [`PubSubError::Event`], [`PubSubError::Payload`], or [`PubSubError::Send`] if the payload cannot be encoded.
+    /// [`PubSubError::Event`], [`PubSubError::Payload`], [`PubSubError::Unreachable`], or
+    /// [`PubSubError::Send`] if the payload cannot be encoded.
     pub async fn endpoint_broadcast(
         &self,
         topic: &str,
@@ -258,7 +289,7 @@ impl PubSub {
     /// as `users_socket:42`, or the `live_socket_id` in the session.
     ///
     /// # Errors
-    /// Does not fail at present.
+    /// [`PubSubError::Unreachable`].
     pub async fn disconnect(&self, socket_id: &str) -> Result<(), PubSubError> {
         let payload = Term::Map([].into_iter().collect());
         self.endpoint_broadcast(socket_id, "disconnect", &payload)
@@ -278,7 +309,21 @@ impl PubSub {
             message,
             dispatcher,
         };
-        let receivers = self.receivers();
+        // In this order, so that a node that connects meanwhile is in at least one of the lists.
+        let expected = self.runtime.expected();
+        let mut receivers = self.receivers();
+        let mut unreachable = None;
+        for (node, state) in expected {
+            let to = Destination::Remote(self.group.clone(), node.clone());
+            if receivers.contains(&to) {
+                continue;
+            }
+            if state.is_overdue {
+                unreachable = unreachable.or(state.is_member.then_some(node));
+            } else if !self.queue_for(&node, &forward)? {
+                receivers.push(to);
+            }
+        }
         let sending = receivers.iter().map(async |to| {
             match self.send(to, &forward).await {
                 // A node that has gone needs no broadcast.
@@ -288,7 +333,16 @@ impl PubSub {
         });
         // A node that does not read must not delay the others.
         let sent = join_all(sending).await;
-        Ok(sent.into_iter().collect::<Result<(), _>>()?)
+        sent.into_iter().collect::<Result<(), _>>()?;
+        unreachable.map_or(Ok(()), |node| Err(PubSubError::Unreachable(node)))
+    }
+
+    /// Queues a broadcast for a node that is about to be connected. Returns false if it cannot.
+    fn queue_for(&self, node: &Atom, forward: &Forward<'_>) -> Result<bool, SerializeError> {
+        let payload = Payload::of(forward)?;
+        let size = payload.len();
+        let queue = |message| self.runtime.queue_for(&self.group, node, size, message);
+        Ok(payload.decode().is_ok_and(queue))
     }
 
     fn to_own(

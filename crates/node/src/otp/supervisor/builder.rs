@@ -10,6 +10,7 @@ use super::handle::SupervisorHandle;
 use super::running::{Orders, Running};
 use super::spec::ChildSpec;
 use super::strategy::{AutoShutdown, Intensity, Strategy};
+use crate::log;
 use crate::runtime::{Exit, Process, ProcessHandle, Runtime, SpawnOptions};
 use crate::term::{Atom, Pid, Term};
 
@@ -127,9 +128,13 @@ impl Supervisor {
             process.link(parent);
         }
         let (runtime, pid) = (process.runtime().clone(), process.pid().clone());
-        let name = self.name.clone();
+        let (name, is_root) = (self.name.clone(), self.parent.is_none());
         let error = match self.begin(process).await {
             Ok(mut running) => {
+                if is_root {
+                    let name = name.as_ref().map_or("Supervisor", Atom::as_str);
+                    running.process().become_root(name);
+                }
                 // The process that started it may have ended.
                 let _ = started.send(Ok(running.orders()));
                 return running.run().await;
@@ -154,6 +159,14 @@ impl Supervisor {
         let mut children = Children::new(self.strategy, self.auto_shutdown, intensity);
         for spec in self.children {
             let child = spec.id.clone();
+            // OTP refuses this. Release 0.1.0 did not, so such programs must still start.
+            if children.get(&(&child).into()).is_ok() {
+                log!(
+                    warn,
+                    child = child.as_str(),
+                    "two children have this id: rename one"
+                );
+            }
             children.add(spec).map_err(|error| ChildError {
                 child,
                 reason: error.reason(),

@@ -111,6 +111,16 @@ struct Entry {
     state: ChildState,
 }
 
+impl Entry {
+    fn child(&self) -> Child {
+        Child {
+            id: self.spec.id.clone(),
+            state: self.state.clone(),
+            is_supervisor: self.spec.is_supervisor,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Children {
     strategy: Strategy,
@@ -146,7 +156,7 @@ impl Children {
         &self.intensity
     }
 
-    fn is_simple(&self) -> bool {
+    pub(super) fn is_simple(&self) -> bool {
         self.strategy == Strategy::SimpleOneForOne
     }
 
@@ -196,6 +206,13 @@ impl Children {
 
     pub(super) fn spec(&self, key: Key) -> Option<&ChildSpec> {
         self.entries.get(&key).map(|entry| &entry.spec)
+    }
+
+    /// Returns the specification and the process of a child.
+    pub(super) fn get(&self, child: &ChildRef) -> Result<(&ChildSpec, Child), SupervisorError> {
+        let entry = self.entries.get(&self.find(child)?);
+        let entry = entry.ok_or(SupervisorError::NotFound)?;
+        Ok((&entry.spec, entry.child()))
     }
 
     /// The child that runs as this process.
@@ -375,11 +392,7 @@ impl Children {
 
     /// All children, the youngest first.
     pub(super) fn which(&self) -> impl Iterator<Item = Child> {
-        self.entries.values().rev().map(|entry| Child {
-            id: entry.spec.id.clone(),
-            state: entry.state.clone(),
-            is_supervisor: entry.spec.is_supervisor,
-        })
+        self.entries.values().rev().map(Entry::child)
     }
 
     pub(super) fn count(&self) -> ChildCounts {

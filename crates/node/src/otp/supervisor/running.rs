@@ -9,10 +9,10 @@ use super::children::{Child, ChildCounts, ChildRef, Children, Key, Step, Verdict
 use super::ending;
 use super::error::{ChildError, SupervisorError};
 use super::requests::{self, Request};
-use super::spec::{ChildSpec, is_orderly};
+use super::spec::ChildSpec;
 use crate::log;
 use crate::otp::gen_server::{Effect, Message, System, asks_for_state, sent, tell_state};
-use crate::runtime::{Caller as _, Exit, Process, Received, Runtime, catch_panic};
+use crate::runtime::{Caller as _, Exit, Process, Received, Runtime, catch_panic, is_orderly};
 use crate::term::{Atom, Pid, Term};
 use crate::throttle::log_throttled;
 
@@ -76,6 +76,10 @@ impl Running {
             begin: Instant::now(),
             exit: None,
         }
+    }
+
+    pub(super) fn process(&self) -> &Process {
+        &self.process
     }
 
     pub(super) fn orders(&self) -> Orders {
@@ -173,6 +177,11 @@ impl Running {
                 child = child.as_str(),
                 "the supervisor gives up: {limit}"
             );
+            // Its exit reason `shutdown` would look like an orderly exit.
+            let why = Term::atom("reached_max_restart_intensity");
+            let reason = Term::tuple([Term::atom("shutdown"), why]);
+            let runtime = self.process.runtime();
+            runtime.root_exited(self.process.pid(), Some(reason));
         }
         if verdict != Verdict::GoOn {
             self.exit = Some(Exit::with(Term::atom("shutdown")));
@@ -208,7 +217,7 @@ impl Running {
                 let Ok(request) = request.term() else {
                     return;
                 };
-                let state = requests::listed(self.children.which());
+                let state = requests::listed(&self.children);
                 if asks_for_state(&request) {
                     return tell_state(&self.process, call, state);
                 }
@@ -241,8 +250,16 @@ impl Running {
 
     async fn answer(&mut self, request: Request) -> Term {
         match request {
-            Request::WhichChildren => requests::listed(self.children.which()),
+            Request::WhichChildren => requests::listed(&self.children),
             Request::CountChildren => requests::counted(&self.children.count()),
+            Request::WhichChild(child) => {
+                let child = self.children.get(&child);
+                requests::found(child.map(|(_, child)| requests::described(&self.children, child)))
+            }
+            Request::GetChildspec(child) => {
+                let child = self.children.get(&child);
+                requests::found(child.map(|(spec, _)| requests::specified(spec)))
+            }
             Request::TerminateChild(child) => {
                 requests::done(self.terminate_child(child).await.map(|()| None))
             }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::otp::gen_server::{self, GenServer, ServerOptions};
-use crate::runtime::{Exit, Process, Runtime, SpawnOptions};
+use crate::runtime::{Exit, Process, Runtime, SpawnOptions, is_orderly};
 use crate::term::{Atom, Pid, Term};
 
 /// When a child that ended is started again.
@@ -29,13 +29,6 @@ impl Restart {
             Restart::Transient => !is_orderly(reason),
             Restart::Temporary => false,
         }
-    }
-}
-
-pub(super) fn is_orderly(reason: &Term) -> bool {
-    match reason.as_tuple() {
-        Some([head, _]) => head.as_atom() == Some("shutdown"),
-        _ => matches!(reason.as_atom(), Some("normal" | "shutdown")),
     }
 }
 

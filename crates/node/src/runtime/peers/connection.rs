@@ -334,6 +334,15 @@ impl Connection {
         }
     }
 
+    /// Writes a tick and all that is queued, without the help of any task.
+    pub(super) fn tick_now(&self) {
+        if self.push(&TICK, When::Later).is_ok()
+            && let Some(batch) = self.outbox.take_now()
+        {
+            self.write(batch);
+        }
+    }
+
     /// Returns how soon the connection must be replaced.
     pub(super) fn wear(&self) -> Wear {
         self.stream.wear()
@@ -343,6 +352,11 @@ impl Connection {
     pub(crate) fn traffic(&self) -> (u64, u64) {
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         (read(&self.bytes_received), read(&self.bytes_sent))
+    }
+
+    /// Returns whether the socket has taken all that was sent.
+    pub(super) fn is_flushed(&self) -> bool {
+        self.outbox.is_idle()
     }
 
     /// Returns how many bytes wait to be written.

@@ -155,6 +155,11 @@ impl Runtime {
         true
     }
 
+    /// Returns whether the sockets have taken all that was sent.
+    pub(crate) fn is_flushed(&self) -> bool {
+        self.connections().iter().all(|peer| peer.is_flushed())
+    }
+
     /// Ends all connections, and all processes with the reason `shutdown`. No new connection is made afterwards.
     pub fn stop(&self) {
         if self.refuses("stop") {

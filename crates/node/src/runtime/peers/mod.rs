@@ -21,6 +21,7 @@ mod table;
 pub(super) mod ticker;
 mod visit;
 mod visit_name;
+mod watchdog;
 
 pub use accept::Listener;
 pub(crate) use ask_name::ask_name;

@@ -10,6 +10,7 @@
 //! | a caller, or a server that replies | its frames at once ([`When::Now`]), if no other task writes or is about to |
 //! | the reader | what other tasks have queued while it dispatched a batch of frames. The processes that it wakes often reply at once, and one write carries all replies |
 //! | the task that closes the connection | what is queued then, if no other task writes |
+//! | the watchdog thread | what is queued while tokio is blocked, if no task writes |
 //! | the writer task | everything else: frames that may wait for others ([`When::Soon`]), and what the socket did not take |
 //!
 //! Only the writer task waits for the socket. The other tasks write what it takes at once, and leave the rest to the writer
@@ -275,6 +276,18 @@ impl Outbox {
         queue.dispatching = false;
         let is_free = !queue.writing && queue.rest.is_none();
         (is_free && queue.has_more()).then(|| self.hand_out(queue))
+    }
+
+    /// Returns what is queued, unless a task is writing. The caller must write it.
+    pub(crate) fn take_now(&self) -> Option<Batch> {
+        let queue = self.lock();
+        (!queue.writing).then(|| self.hand_out(queue))
+    }
+
+    /// Returns whether nothing is queued or being written.
+    pub(crate) fn is_idle(&self) -> bool {
+        let queue = self.lock();
+        !queue.writing && !queue.has_more()
     }
 
     /// Takes a batch back after it was written. If the socket did not take all of it, the writer task continues. Otherwise,

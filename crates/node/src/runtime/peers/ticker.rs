@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::connection::{DownReason, millis};
 use super::renewal::{Renewals, Seen};
+use super::watchdog::BLOCKED;
 use crate::NodeName;
 use crate::dist::Liveness;
 use crate::runtime::{Access, Core, Runtime};
@@ -74,7 +75,10 @@ impl Runtime {
 
     fn tick(&self, silences: &mut Silences) {
         let now = self.uptime();
-        let gap = u64::try_from(self.since_tick().as_micros()).unwrap_or(u64::MAX);
+        let gap = self.since_tick();
+        // The readers were blocked, too, so the ticks of the peers may be unread.
+        let was_blocked = gap > BLOCKED && self.0.has_watchdog.load(Ordering::Relaxed);
+        let gap = u64::try_from(gap.as_micros()).unwrap_or(u64::MAX);
         let counters = self.counters();
         counters.longest_gap.fetch_max(gap, Ordering::Relaxed);
         self.0.ticked.store(millis(now), Ordering::Relaxed);
@@ -84,6 +88,7 @@ impl Runtime {
             match connection.liveness(now) {
                 Liveness::Quiet => {}
                 Liveness::TickDue => connection.tick(now),
+                Liveness::Dead if was_blocked => connection.tick(now),
                 Liveness::Dead => connection.close(DownReason::NetTickTimeout),
             }
             let silent = connection.silent(now).as_millis() / quarter.as_millis();

@@ -44,6 +44,10 @@ impl Drop for Share {
     }
 }
 
+/// Counts as a running call until it is dropped.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct RunningCall(pub(super) Arc<()>);
+
 #[cfg(test)]
 mod tests {
     use super::*;

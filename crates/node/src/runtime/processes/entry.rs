@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{LazyLock, Mutex, MutexGuard};
 use std::task::Waker;
 
-use super::budget::Share;
+use super::budget::{RunningCall, Share};
 use super::mailbox::{Load, Mailbox, MailboxLimit, Priority, Put};
 use super::message::{Item, NodeKinds, Reason, Received};
 use super::shrink;
@@ -36,6 +36,10 @@ pub(crate) struct State {
     pub(crate) task: Option<Waker>,
     /// Whether the process has ended. Then nothing may be added.
     pub(crate) ended: bool,
+    /// Whether it is a server or supervisor without a parent.
+    pub(crate) is_root: bool,
+    /// Whether it was spawned with a link or a monitor.
+    pub(crate) was_awaited: bool,
     /// `None` saves memory: most processes have no ties.
     ties: Option<Box<Ties>>,
 }
@@ -88,6 +92,8 @@ pub(crate) struct Ties {
     pub(crate) group_leader: Option<Pid>,
     /// Its share in the budget of the peer that spawned it.
     pub(crate) share: Option<Share>,
+    /// Set if it runs a call that an orderly stop waits for.
+    pub(crate) call: Option<RunningCall>,
     /// The links and monitors that were made with priority.
     pub(crate) priority: Option<Box<Preferred>>,
 }
@@ -182,7 +188,12 @@ impl Entry {
         }
         match self.mailbox.put(load, message, priority) {
             Put::Done => None,
-            Put::Refused(message) => Some(message),
+            Put::Refused(message) => {
+                if message.is_call() {
+                    log_throttled!(warn, pid = ?self.pid, "a full mailbox refused a call");
+                }
+                Some(message)
+            }
             Put::Overflowed => {
                 log_throttled!(warn, pid = ?self.pid, "mailbox_overflow: a process does not receive as fast as it is sent to");
                 self.must_end(Term::atom("mailbox_overflow"));

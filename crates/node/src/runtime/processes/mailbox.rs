@@ -19,7 +19,8 @@ use crate::lock::Lock;
 /// What a mailbox does with a message that does not fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Overflow {
-    /// The process ends with the reason `mailbox_overflow`.
+    /// The process ends with the reason `mailbox_overflow`. Calls of a GenServer never cause this:
+    /// they may fill seven eighths of the mailbox, and further callers exit with `system_limit`.
     #[default]
     End,
     /// The message is dropped, and counted.
@@ -145,6 +146,15 @@ impl Mailbox {
         let cost = size.max(LEAST_COST);
         let mut waiting = self.waiting();
         let bytes = self.bytes.load(Ordering::Relaxed);
+        // Calls leave some room, so that the next other message does not end the process.
+        if self.limit.overflow == Overflow::End
+            && bytes > 0
+            && bytes.saturating_add(cost) > limit - limit / 8
+            && message.is_call()
+        {
+            self.dropped.fetch_add(1, Ordering::Relaxed);
+            return Put::Refused(Box::new(message));
+        }
         // An empty mailbox accepts every message. The size of frames is limited already.
         if bytes > 0 && bytes.saturating_add(cost) > limit {
             drop(waiting);

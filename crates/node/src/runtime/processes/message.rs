@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 use crate::NodeName;
 use crate::dist::Payload;
 use crate::term::{
-    Atom, DecodeError, DeserializeError, Pid, Reference, SerializeError, Term, deserialize,
+    Atom, DecodeError, DeserializeError, Fields, Pid, Reference, SerializeError, Term, deserialize,
     from_term,
 };
 
@@ -178,6 +178,23 @@ pub enum Received {
         /// Whether it was a hidden node.
         hidden: bool,
     },
+}
+
+impl Received {
+    /// Returns whether this is `{'$gen_call', From, Request}`.
+    pub(super) fn is_call(&self) -> bool {
+        match self {
+            Received::Message(Body::Encoded(payload)) => {
+                let bytes = payload.bytes();
+                let mut fields = Fields::new(&bytes);
+                fields.tuple() == Some(3) && fields.word("$gen_call").is_some()
+            }
+            Received::Message(Body::Term(term)) => {
+                matches!(term.as_tuple(), Some([head, _, _]) if head.as_atom() == Some("$gen_call"))
+            }
+            _ => false,
+        }
+    }
 }
 
 /// Which nodes [`Process::monitor_nodes`](crate::runtime::Process::monitor_nodes) reports.

@@ -42,6 +42,13 @@ impl Exit {
     }
 }
 
+pub(crate) fn is_orderly(reason: &Term) -> bool {
+    match reason.as_tuple() {
+        Some([head, _]) => head.as_atom() == Some("shutdown"),
+        _ => matches!(reason.as_atom(), Some("normal" | "shutdown")),
+    }
+}
+
 impl From<()> for Exit {
     fn from((): ()) -> Exit {
         Exit::normal()

@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use foldhash::HashMap;
 
+use super::expected::Expected;
 use crate::NodeName;
 use crate::lock::Lock;
 use crate::runtime::peers::Connection;
-use crate::runtime::{Runtime, SendError};
-use crate::term::Atom;
+use crate::runtime::{Caller as _, Destination, Runtime, SendError};
+use crate::term::{Atom, Term};
 
 /// Connects to nodes that somebody wants to reach now.
 pub(crate) trait Connector: Send + Sync {
@@ -35,6 +36,7 @@ pub(in crate::runtime) struct Demand {
     waiting: Mutex<HashMap<Atom, Vec<Signal>>>,
     /// Whether `waiting` has any. Messages to a connected node look at it.
     has_waiting: AtomicBool,
+    pub(super) expected: Expected,
 }
 
 impl Runtime {
@@ -57,9 +59,10 @@ impl Runtime {
         self.0.demand.connector.get().is_some()
     }
 
-    fn connects_on_demand(&self) -> bool {
+    fn connects_on_demand(&self, node: &Atom) -> bool {
         let connector = self.0.demand.connector.get();
         connector.is_some_and(|connector| connector.is_on_demand())
+            || self.0.demand.expected.has(node)
     }
 
     /// Returns the connection to `node`, or `None` if `node` is this node. Connects to it first, if this node does so on demand.
@@ -68,9 +71,10 @@ impl Runtime {
         node: &Atom,
     ) -> Result<Option<Arc<Connection>>, SendError> {
         let known = self.connection_to(node);
-        if known.is_ok() || !self.connects_on_demand() {
+        if known.is_ok() || !self.connects_on_demand(node) {
             self.send_waiting_if_any(node);
-            return known;
+            // An expected node may have been connected between the two checks.
+            return known.or_else(|_| self.connection_to(node));
         }
         // The box keeps the futures of all calls small.
         Box::pin(self.connect_and_send_waiting(node)).await;
@@ -78,7 +82,9 @@ impl Runtime {
     }
 
     async fn connect_and_send_waiting(&self, node: &Atom) {
-        if let Ok(peer) = NodeName::new(node.as_str()) {
+        if self.0.demand.expected.has(node) {
+            self.await_expected(node).await;
+        } else if let Ok(peer) = NodeName::new(node.as_str()) {
             self.seek(&peer).await;
         }
         self.send_waiting(node);
@@ -110,18 +116,32 @@ impl Runtime {
         node: &Atom,
         signal: impl FnOnce(&Runtime) + Send + 'static,
     ) {
-        if self.connection(node).is_some() || !self.connects_on_demand() {
+        if self.connection(node).is_some() || !self.connects_on_demand(node) {
             self.send_waiting_if_any(node);
             return signal(self);
         }
         let mut waiting = self.0.demand.waiting.lock().unpoisoned();
-        waiting
-            .entry(node.clone())
-            .or_default()
-            .push(Box::new(signal));
+        let signals = waiting.entry(node.clone()).or_default();
+        signals.push(Box::new(signal));
+        let is_first = signals.len() == 1;
         self.0.demand.has_waiting.store(true, Ordering::Release);
         drop(waiting);
-        let (runtime, node) = (self.clone(), node.clone());
-        tokio::spawn(async move { runtime.connect_and_send_waiting(&node).await });
+        if is_first {
+            let (runtime, node) = (self.clone(), node.clone());
+            tokio::spawn(async move { runtime.connect_and_send_waiting(&node).await });
+        }
+    }
+
+    /// Queues a message of `size` bytes for the process `name` on an expected node. Returns false
+    /// if the node is not expected, or its queue is full.
+    pub(crate) fn queue_for(&self, name: &Atom, node: &Atom, size: usize, message: Term) -> bool {
+        let fits = self.0.demand.expected.reserve(node, size);
+        if fits {
+            let to = Destination::Remote(name.clone(), node.clone());
+            self.signal_on_demand(node, move |runtime| {
+                runtime.answer(runtime.pid(), &to, message);
+            });
+        }
+        fits
     }
 }

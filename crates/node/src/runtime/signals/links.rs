@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use crate::dist::{Control, Flags, Target};
 use crate::runtime::peers::When;
 use crate::runtime::processes::{Alias, Body, Entry, Handle, Item, Link, Priority, Reason, Ties};
-use crate::runtime::{AliasMode, Runtime};
+use crate::runtime::{AliasMode, Runtime, is_orderly};
 use crate::term::{Atom, Pid, Reference, Term};
 
 /// A monitor, the process that owns it, and the pid or name that it monitors.
@@ -321,6 +321,14 @@ impl Runtime {
     /// Removes a process that has ended, and sends exit signals and `DOWN` messages to the processes that are linked to it or
     /// monitor it, those of this node first. A peer that does not read delays only its own ones.
     pub(in crate::runtime) async fn process_ended(&self, entry: &Arc<Entry>, reason: &Term) {
+        let (is_root, ties) = {
+            let mut state = entry.lock();
+            (state.is_root, state.end())
+        };
+        if is_root {
+            let crash = (!is_orderly(reason)).then(|| reason.clone());
+            self.root_exited(&entry.pid, crash);
+        }
         let Ties {
             links,
             monitored_by,
@@ -329,8 +337,9 @@ impl Runtime {
             aliases,
             // Kept until every peer has its signals, because a result that the peer does not read takes memory, too.
             share: _share,
+            call: _call,
             ..
-        } = entry.lock().end();
+        } = ties;
         self.drop_names(&names, &entry.pid);
         for number in aliases {
             self.0.handles.remove(number);

@@ -2,6 +2,7 @@
 
 mod calls;
 mod demand;
+mod expected;
 mod links;
 mod outgoing;
 mod priority;
@@ -14,6 +15,7 @@ mod spawned;
 pub use calls::OpenCall;
 pub(crate) use demand::Connector;
 pub(super) use demand::Demand;
+pub(crate) use expected::Expectation;
 pub(crate) use send::Line;
 pub use spawn_opt::{SpawnError, SpawnOpt, SpawnedProcess};
 pub use spawned::{Running, SpawnRequest, SpawnService};

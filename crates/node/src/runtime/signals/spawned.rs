@@ -100,6 +100,7 @@ impl Runtime {
     fn prepare_spawned(&self, asked: &Spawn, share: Option<Share>) -> Arc<Entry> {
         let entry = self.prepare(SpawnOptions::default());
         let mut state = entry.lock();
+        state.was_awaited = asked.link || asked.monitor;
         state.tie().share = share;
         state.tie().group_leader = Some(asked.group_leader.clone());
         if asked.link {

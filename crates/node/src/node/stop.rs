@@ -1,0 +1,107 @@
+//! Stops a node in order: first its calls, then its servers, then its connections.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
+
+use super::Node;
+use crate::log;
+use crate::runtime::{CallEnd, Phase, Runtime};
+use crate::term::{Pid, Term};
+
+/// The time limit of a node whose parent has given none.
+const LIMIT: Duration = Duration::from_secs(4);
+/// How long the last answers may take to be written. A peer that does not read costs this time.
+const FLUSH: Duration = Duration::from_secs(1);
+const POLL: Duration = Duration::from_millis(2);
+
+impl Node {
+    /// Stops the node in order and leaves the cluster, as [`Node::stop_within`] does. The time
+    /// limit is 4 s, or four fifths of the `:shutdown` of a supervised program.
+    pub async fn stop(self) {
+        let limit = self.stop_limit();
+        self.stop_within(limit).await;
+    }
+
+    /// Stops the node in order, and leaves the cluster after `limit` at the latest:
+    ///
+    /// 1. New calls of exported functions exit with `{:shutdown, :not_started}`.
+    /// 2. Running calls of functions and GenServers may take three quarters of `limit`.
+    /// 3. The servers and supervisors without a parent exit with `shutdown`, the youngest first.
+    ///    Each handles its mailbox before, and a server runs its `terminate`.
+    /// 4. The node closes all connections together, and gives its name back to EPMD.
+    ///
+    /// Returns false, and logs a warning, if a call or a server was cut off.
+    ///
+    /// ```no_run
+    /// # async fn example(node: beamlink::Node) {
+    /// let is_complete = node.stop_within(std::time::Duration::from_secs(30)).await;
+    /// # }
+    /// ```
+    pub async fn stop_within(self, limit: Duration) -> bool {
+        let is_complete = wind_down(self.runtime(), limit).await;
+        let Node {
+            epmd,
+            _alive: alive,
+            driver,
+            ..
+        } = self;
+        drop(alive);
+        // The driver closes all connections now. If it has panicked, there is nothing left to do.
+        let _ = driver.await;
+        epmd.stop().await;
+        is_complete
+    }
+
+    pub(super) fn stop_limit(&self) -> Duration {
+        let shutdown = self.parent.as_ref().and_then(|parent| parent.shutdown);
+        shutdown.map_or(LIMIT, |shutdown| shutdown / 5 * 4)
+    }
+}
+
+/// Carries out the first three steps of [`Node::stop_within`]. Returns false if time ran out.
+pub(super) async fn wind_down(runtime: &Runtime, limit: Duration) -> bool {
+    let begin = Instant::now();
+    let left = || limit.saturating_sub(begin.elapsed());
+    runtime.set_phase(Phase::Stopping);
+    let has_work = runtime.running_calls() > 0 || !runtime.roots().is_empty();
+    let mut is_complete = poll(limit / 4 * 3, || runtime.running_calls() == 0).await;
+    for (pid, name) in runtime.roots().into_iter().rev() {
+        if timeout(left(), terminate(runtime, pid)).await.is_err() {
+            log!(warn, "{name} did not exit within {limit:?} of the stop");
+            return false;
+        }
+    }
+    if !is_complete {
+        let calls = runtime.running_calls();
+        is_complete = calls == 0;
+        if !is_complete {
+            log!(warn, "the stop has cut off {calls} running calls");
+        }
+    }
+    if has_work {
+        poll(left().min(FLUSH), || runtime.is_flushed()).await;
+    }
+    is_complete
+}
+
+/// Waits until `holds`. Returns false if that takes longer than `limit`.
+async fn poll(limit: Duration, holds: impl Fn() -> bool) -> bool {
+    let polling = async {
+        while !holds() {
+            sleep(POLL).await;
+        }
+    };
+    timeout(limit, polling).await.is_ok()
+}
+
+/// Does what `sys:terminate(Pid, shutdown)` does, and waits until the process has exited.
+async fn terminate(runtime: &Runtime, pid: Pid) -> Option<CallEnd> {
+    let call = runtime.open_call(runtime, pid.into(), |from, _| {
+        // The answer does not have the tag of this call, so only the exit ends the call.
+        let from = Term::tuple([Term::Pid(from.clone()), Term::atom("stop")]);
+        let request = Term::tuple(["terminate", "shutdown"].map(Term::atom));
+        Term::tuple([Term::atom("system"), from, request])
+    });
+    Some(call.await.ok()?.end().await)
+}

@@ -1,0 +1,157 @@
+//! Runs functions that block their thread, so that they do not delay the tasks of the node.
+
+use std::num::NonZero;
+use std::panic::resume_unwind;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, LazyLock};
+use std::thread::available_parallelism;
+use std::time::{Duration, Instant};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::spawn_blocking;
+
+use super::direct::Invocation;
+use super::functions::{Failure, Raised};
+use crate::runtime::Process;
+use crate::term::Term;
+
+/// How often a running function's caller is checked.
+const CHECK: Duration = Duration::from_millis(20);
+/// A call that takes this long is worth a thread, which costs some 30 µs.
+const SLOW: Duration = Duration::from_millis(1);
+/// How many calls in a row must be fast before a function runs on the threads of tokio.
+const PROOF: u32 = 16;
+
+static CORES: LazyLock<usize> = LazyLock::new(|| available_parallelism().map_or(1, NonZero::get));
+/// All blocking functions of the program share the cores.
+static THREADS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(*CORES)));
+
+type Returned = Result<Term, Failure>;
+
+/// Tells a [blocking function](crate::Node::export_blocking) that nobody waits for its result.
+///
+/// The default is never cancelled. Use it in unit tests.
+#[derive(Debug, Clone, Default)]
+pub struct Cancel(Arc<AtomicBool>);
+
+impl Cancel {
+    /// Returns whether the caller has exited, timed out or lost its connection, or this node has
+    /// stopped. It only reads a flag.
+    pub fn is_cancelled(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Does the same as [`Cancel::is_cancelled`], for use with `?`.
+    ///
+    /// # Errors
+    /// Returns the exit reason `cancelled`.
+    pub fn check(&self) -> Result<(), Raised> {
+        match self.is_cancelled() {
+            true => Err(cancelled()),
+            false => Ok(()),
+        }
+    }
+}
+
+fn cancelled() -> Raised {
+    Raised::Exit(Term::atom("cancelled"))
+}
+
+/// Cancels the function however its process exits.
+struct CancelOnDrop(Cancel);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Runs `body` on a thread once a core is free, unless the caller of `process` is gone by then.
+pub(crate) async fn run(
+    mut process: Process,
+    body: impl FnOnce(&Cancel) -> Returned + Send + 'static,
+) -> Returned {
+    let invocation = Invocation::current();
+    if let Some(invocation) = &invocation {
+        process.monitor((&invocation.caller).into());
+    }
+    let mut is_gone = || match &invocation {
+        Some(invocation) => invocation.is_over(&mut process),
+        None => process.is_abandoned(),
+    };
+    let permit = THREADS.clone().acquire_owned().await.ok();
+    let guard = CancelOnDrop(Cancel::default());
+    let cancel = guard.0.clone();
+    let running = on_thread(permit, move || body(&cancel));
+    tokio::pin!(running);
+    while !is_gone() {
+        if let Ok(returned) = tokio::time::timeout(CHECK, &mut running).await {
+            return returned;
+        }
+    }
+    Err(cancelled().into())
+}
+
+/// The thread keeps the permit, because it runs on when this future is dropped.
+async fn on_thread(
+    permit: Option<OwnedSemaphorePermit>,
+    body: impl FnOnce() -> Returned + Send + 'static,
+) -> Returned {
+    let thread = spawn_blocking(move || {
+        let _permit = permit;
+        body()
+    });
+    match thread.await.map_err(|error| error.try_into_panic()) {
+        Ok(returned) => returned,
+        Err(Ok(panic)) => resume_unwind(panic),
+        Err(Err(_)) => Err(cancelled().into()),
+    }
+}
+
+/// A function that may or may not block. It runs on other threads until it has proved to be fast.
+pub(crate) struct Measured {
+    body: Box<dyn Fn(Vec<Term>) -> Returned + Send + Sync>,
+    /// How many more calls must be fast.
+    unproved: AtomicU32,
+    /// Its own limit, so that it never waits for other functions.
+    threads: Arc<Semaphore>,
+}
+
+impl Measured {
+    pub(crate) fn new(body: impl Fn(Vec<Term>) -> Returned + Send + Sync + 'static) -> Arc<Self> {
+        Arc::new(Measured {
+            body: Box::new(body),
+            unproved: AtomicU32::new(PROOF),
+            threads: Arc::new(Semaphore::new(*CORES)),
+        })
+    }
+
+    pub(crate) async fn call(self: Arc<Self>, arguments: Vec<Term>) -> Returned {
+        if self.unproved.load(Ordering::Relaxed) == 0 {
+            return self.measure(arguments);
+        }
+        // The box keeps the futures of fast calls small.
+        Box::pin(async move {
+            let permit = self.threads.clone().acquire_owned().await.ok();
+            on_thread(permit, move || self.measure(arguments)).await
+        })
+        .await
+    }
+
+    fn measure(&self, arguments: Vec<Term>) -> Returned {
+        let begin = Instant::now();
+        let returned = (self.body)(arguments);
+        let is_slow = begin.elapsed() >= SLOW;
+        let next = |left: u32| {
+            if is_slow {
+                Some(PROOF)
+            } else {
+                left.checked_sub(1)
+            }
+        };
+        let _ = self
+            .unproved
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, next);
+        returned
+    }
+}

@@ -1,0 +1,37 @@
+//! Learns at once when the connections of a BEAM change, without polling it.
+
+use super::execute::execute_plainly;
+use super::guarded::{evaluation, expression};
+use super::request::RpcError;
+use crate::NodeName;
+use crate::runtime::Runtime;
+use crate::term::Term;
+
+/// `nodes/changed.erl`, parsed.
+const CHANGED: &[u8] = include_bytes!("nodes/changed.etf");
+
+/// The nodes to which a BEAM is connected. The default equals no answer of a BEAM.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Nodes(Vec<Term>);
+
+impl Nodes {
+    pub(crate) fn visible(&self) -> Vec<NodeName> {
+        self.0.first().map(NodeName::all_in).unwrap_or_default()
+    }
+
+    pub(crate) fn hidden(&self) -> Vec<NodeName> {
+        self.0.get(1).map(NodeName::all_in).unwrap_or_default()
+    }
+}
+
+/// Waits until the nodes of `peer` may differ from `known`, and returns them. It has no time limit.
+pub(crate) async fn changed(
+    runtime: &Runtime,
+    peer: &NodeName,
+    known: Nodes,
+) -> Result<Nodes, RpcError> {
+    let known = Term::tuple([Term::atom("Known"), Term::tuple(known.0)]);
+    let request = evaluation(peer, expression(CHANGED), Term::list([known]));
+    let answer = execute_plainly(runtime, request).await?;
+    Ok(Nodes(answer.as_tuple().unwrap_or_default().to_vec()))
+}

@@ -1,0 +1,63 @@
+//! Waits until the scopes of the peers and ours have exchanged their members.
+
+use futures_util::future::join_all;
+use tokio::time::timeout;
+
+use super::{Groups, Handle, JoinError};
+use crate::dist::Flags;
+use crate::otp::kept::{TURN_LIMIT, await_turn};
+use crate::runtime::Runtime;
+use crate::term::Atom;
+
+impl Groups {
+    /// Waits until all connected nodes know the processes that have joined here, and this node
+    /// knows their members. [`Node::serve_parent`](crate::Node::serve_parent) does this by itself.
+    /// The [module](super) has an example.
+    ///
+    /// # Errors
+    /// [`JoinError::Unconfirmed`] if a node does not answer within 5 s. The members stay.
+    pub async fn ready(&self) -> Result<(), JoinError> {
+        self.synchronize().await.map_err(JoinError::Unconfirmed)
+    }
+
+    /// Does the same as [`Groups::ready`], and returns the node that did not answer.
+    pub(in crate::otp) async fn synchronize(&self) -> Result<(), Atom> {
+        let runtime = &self.0.core.runtime;
+        let expected = runtime.expected().into_iter();
+        let members = expected.filter(|(_, state)| state.is_member);
+        let mut nodes: Vec<Atom> = members.map(|(node, _)| node).collect();
+        for peer in runtime.peers() {
+            // A C node has no scope, and no monitors that would say so.
+            let is_asked = !peer.hidden || runtime.is_hidden();
+            if is_asked && peer.flags.contains(Flags::SPAWN) {
+                nodes.push(peer.name.atom().clone());
+            }
+        }
+        let answers = join_all(nodes.iter().map(|node| self.exchange(node))).await;
+        answers.into_iter().collect()
+    }
+
+    async fn exchange(&self, node: &Atom) -> Result<(), Atom> {
+        let runtime = &self.0.core.runtime;
+        let _ = timeout(TURN_LIMIT, runtime.await_expected(node)).await;
+        if runtime.expected().iter().any(|(other, _)| other == node) {
+            return Err(node.clone());
+        }
+        // We send `discover`, the peer answers and asks back, we answer, and the peer reads that.
+        let own = runtime.name().atom();
+        for side in [own, node, own, node] {
+            await_turn(runtime, self.scope(), side).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Does the same as [`Groups::ready`] for all scopes, and returns a node that did not answer.
+pub(crate) async fn all_ready(runtime: &Runtime) -> Result<(), Atom> {
+    for scope in runtime.shared_names::<Handle>() {
+        if let Ok(groups) = Groups::start(runtime, &scope) {
+            groups.synchronize().await?;
+        }
+    }
+    Ok(())
+}

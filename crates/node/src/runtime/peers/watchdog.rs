@@ -1,0 +1,64 @@
+//! A thread that keeps the connections alive while the program blocks the threads of tokio.
+
+use std::sync::atomic::Ordering;
+use std::thread;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+
+use crate::log;
+use crate::runtime::{Runtime, WeakRuntime};
+use crate::throttle::log_throttled;
+
+/// How often the thread checks the ticker.
+const PERIOD: Duration = Duration::from_millis(250);
+/// The ticker is blocked if it has not run for this long.
+pub(super) const BLOCKED: Duration = Duration::from_millis(500);
+/// The number of checks in a row after which a warning is logged.
+const WARNED_AFTER: u32 = 8;
+/// A program that is blocked for longer is stuck, and its peers must notice that.
+const STUCK: Duration = Duration::from_secs(600);
+
+impl Runtime {
+    /// Starts the thread, unless it runs. It exits when the runtime stops.
+    pub(crate) fn tick_while_blocked(&self) {
+        let Ok(tokio) = Handle::try_current() else {
+            return;
+        };
+        if self.0.has_watchdog.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let runtime = self.downgrade();
+        let thread = thread::Builder::new().name("beamlink-ticks".to_owned());
+        if let Err(error) = thread.spawn(move || watch(&runtime, &tokio)) {
+            log!(warn, %error, "no thread for ticks: blocking code can close connections");
+        }
+    }
+}
+
+fn watch(runtime: &WeakRuntime, tokio: &Handle) {
+    let mut checks = 0;
+    loop {
+        thread::sleep(PERIOD);
+        let Some(runtime) = runtime.upgrade().filter(|runtime| !runtime.is_stopped()) else {
+            return;
+        };
+        if !(BLOCKED..STUCK).contains(&runtime.since_tick()) {
+            checks = 0;
+            continue;
+        }
+        // If the blocked thread is the one that polls the sockets, this wakes an idle one.
+        tokio.spawn(async {});
+        for connection in runtime.connections() {
+            connection.tick_now();
+        }
+        checks += 1;
+        if checks == WARNED_AFTER {
+            log_throttled!(
+                warn,
+                "a function or server blocks the threads of tokio, so all calls wait: \
+                 use export_blocking or spawn_blocking"
+            );
+        }
+    }
+}
