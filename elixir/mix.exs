@@ -1,15 +1,23 @@
 defmodule Beamlink.MixProject do
   use Mix.Project
 
+  @files ~w(lib templates mix.exs .formatter.exs)
+
   def project do
     [
       app: :beamlink,
       version: "0.1.0",
       elixir: "~> 1.14",
       description: "Runs Rust programs as nodes under an Elixir supervisor, and the command beamlink from mix",
-      package: [licenses: ["MIT", "Apache-2.0"], links: %{}],
+      package: [licenses: ["MIT", "Apache-2.0"], links: %{}, files: @files],
       deps: []
-    ]
+    ] ++ xref()
+  end
+
+  # Elixir 1.14 ignores `:no_warn_undefined` in this check, and 1.20 deprecates `:xref`.
+  defp xref do
+    applications = [:crypto, :httpc, :public_key]
+    if Version.match?(System.version(), "< 1.18.0"), do: [xref: [exclude: applications]], else: []
   end
 
   def application, do: [extra_applications: [:logger | if(Mix.env() == :test, do: [:crypto, :public_key], else: [])]]

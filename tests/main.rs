@@ -28,6 +28,7 @@ mod pair;
 mod readme;
 mod release;
 mod scenarios;
+mod service;
 mod simultaneous;
 mod stack;
 mod strange_peers;

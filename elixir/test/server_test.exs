@@ -163,6 +163,11 @@ defmodule Beamlink.ServerTest do
     assert log =~ "unfinished"
   end
 
+  test "a backtrace is one entry", %{name: name} do
+    {_, log} = failure(name, ~S(printf 'stack backtrace:\n  0: main\n  1: \033\n'))
+    assert log =~ "[error] #{inspect(name)}: stack backtrace:\n  0: main\n  1: \\x1B"
+  end
+
   test "a backlog of output is dropped and counted", %{name: name} do
     server = start_supervised!({Server, program: rust(), name: name})
     port = :sys.get_state(server).program.port

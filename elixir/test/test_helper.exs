@@ -4,6 +4,7 @@ defmodule Helper do
   import ExUnit.Assertions
 
   def rust, do: Path.expand("../../target/debug/examples/under_elixir", __DIR__)
+  def service, do: Path.expand("../../target/debug/examples/service", __DIR__)
   def cookie, do: "not_for_any_log"
 
   @doc "Returns the options for a shell script, in which `$0` is the Rust program."

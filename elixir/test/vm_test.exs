@@ -47,8 +47,59 @@ defmodule Beamlink.VmTest do
     assert line(vm(named("secure"), code, ["ERL_FLAGS=" <> flags]), ~r/sum: (\d+)/) == ["7"]
   end
 
+  test "a VM that is not a node becomes one on loopback, with EPMD and without" do
+    {:ok, socket} = :gen_tcp.listen(0, ip: :loopback)
+    {:ok, unused} = :inet.port(socket)
+    :gen_tcp.close(socket)
+
+    code = """
+    [{:ok, _}, {:ok, _}] =
+      for(name <- [A, B], do: Task.async(fn ->
+        started = Beamlink.Server.start_link(program: "#{rust()}", name: name)
+        tap(started, &Process.unlink(elem(&1, 1)))
+      end))
+      |> Task.await_many(60_000)
+    sum = Enum.sum(for name <- [A, B], do: GenServer.call({:sum, Beamlink.Server.node(name)}, 2))
+    pids = [System.pid(), Beamlink.Server.os_pid(A)]
+    IO.puts(Enum.join(["is", sum, node(), Node.get_cookie() | pids], " "))
+    Process.sleep(:infinity)
+    """
+
+    cookies =
+      for port <- [System.fetch_env!("ERL_EPMD_PORT"), unused] do
+        env = ["ELIXIR_ERL_OPTIONS=", "ERL_EPMD_PORT=#{port}", "HOME=#{folder()}"]
+        ["4", node, cookie | pids] = line(vm([], code, env), ~r/^is (\d+) (\S+) (\S+) (\d+) (\d+)/)
+        assert node =~ ~r/@127.0.0.1$/
+        for pid <- pids, do: assert(listening(pid) == ["0100007F"])
+        cookie
+      end
+
+    assert [<<_::256>> = one, other] = cookies
+    assert one != other
+    assert {:error, :econnrefused} = :gen_tcp.connect({127, 0, 0, 1}, unused, [])
+  end
+
+  test "the program finds a parent whose host name leads elsewhere" do
+    code = "#{start(program: rust(), name: A)} |> elem(0) |> IO.inspect(label: :started)"
+    vm = vm(["--name", "elsewhere@127.0.0.9", "--hidden", "--cookie", cookie()], code)
+    assert line(vm, ~r/started: (.*)/) == [":ok"]
+  end
+
+  # Returns the addresses of the listening sockets of a process, as the kernel writes them.
+  defp listening(pid) do
+    links = for fd <- File.ls!("/proc/#{pid}/fd"), do: File.read_link("/proc/#{pid}/fd/#{fd}")
+
+    for file <- ~w(tcp tcp6),
+        {:ok, table} <- [File.read("/proc/net/#{file}")],
+        row <- String.split(table, "\n"),
+        [_, address, _, "0A", _, _, _, _, _, inode | _] <- [String.split(row)],
+        {:ok, "socket:[#{inode}]"} in links,
+        do: hd(String.split(address, ":"))
+  end
+
   test "a VM that is not a node is told so" do
-    vm = vm([], "Process.flag(:trap_exit, true); #{start(program: rust(), name: A)}; Logger.flush()")
+    code = start(program: rust(), name: A, distribution: :required)
+    vm = vm([], "Process.flag(:trap_exit, true); #{code}; Logger.flush()")
     assert line(vm, ~r/A: this VM is not a node: (.*)/) == ["start it with --sname or --name"]
   end
 end

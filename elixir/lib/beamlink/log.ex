@@ -4,8 +4,9 @@ defmodule Beamlink.Log do
 
   require Logger
 
-  # `level` is that of a long line whose rest is still to come.
-  defstruct [:name, :level, dropped: 0]
+  # `level` is that of a long line whose rest is still to come, or of a panic whose message is.
+  # `frames` are the lines of an incomplete backtrace, the last one first.
+  defstruct [:name, :level, dropped: 0, frames: []]
 
   # A port cannot slow its program down. Lines are dropped while more than this many wait.
   @backlog 1000
@@ -13,7 +14,22 @@ defmodule Beamlink.Log do
   @levels %{"ERROR" => :error, "WARN" => :warning, "INFO" => :info, "DEBUG" => :debug, "TRACE" => :debug}
 
   @doc "Logs a line from the port, or a piece of a long one."
-  def output(log, {ending, text}) do
+  def output(%{frames: frames} = log, {:eol, " " <> _ = text}) when length(frames) in 1..500 do
+    %{log | frames: [text | frames]}
+  end
+
+  def output(log, {:eol, "stack backtrace:" = text}), do: %{flush(log) | frames: [text]}
+  def output(log, line), do: log |> flush() |> line(line)
+
+  @doc "Logs the lines of a backtrace as one entry."
+  def flush(%{frames: []} = log), do: log
+
+  def flush(log) do
+    write(log, :error, log.frames |> Enum.reverse() |> Enum.map_intersperse("\n", &escape/1))
+    %{log | frames: []}
+  end
+
+  defp line(log, {ending, text}) do
     case Process.info(self(), :message_queue_len) do
       {_, waiting} when waiting > @backlog ->
         %{log | dropped: log.dropped + 1, level: nil}
@@ -22,12 +38,14 @@ defmodule Beamlink.Log do
         if log.dropped > 0, do: write(log, :warning, "dropped #{log.dropped} lines: the program writes too fast")
         level = log.level || level(text)
         if text != "", do: write(log, level, escape(text))
-        %{log | dropped: 0, level: if(ending == :noeol, do: level)}
+        %{log | dropped: 0, level: if(ending == :noeol or panic?(text), do: level)}
     end
   end
 
   @doc "Logs `text` under the name of the server."
   def write(log, level, text), do: Logger.log(level, [inspect(log.name), ": ", text], beamlink: log.name)
+
+  defp panic?(text), do: String.starts_with?(text, "thread '") and String.ends_with?(text, ":")
 
   # Rust prints this if `main` returns an error.
   defp level("Error: " <> _), do: :error

@@ -7,8 +7,9 @@ defmodule Beamlink.Server do
 
       GenServer.call({:sum, Beamlink.Server.node(MyApp.Rust)}, 5)
 
-  The program is a node of its own, so this VM must be one, too. The server exits when the program ends, and the program
-  ends when the server or the VM does. Its output goes to `Logger`, with the metadata `beamlink: name`.
+  The program is a node of its own. The server exits when the program ends, and the program ends
+  when the server or the VM does. Its output goes to `Logger`, with the metadata `beamlink: name`.
+  `use Beamlink` also builds the program, and defines functions that call it.
 
   ## Options
 
@@ -18,6 +19,10 @@ defmodule Beamlink.Server do
     * `:args` - a list of strings. Other users of the host can read them
     * `:env` - more variables, as `[{"RUST_LOG", "debug"}]`
     * `:peers` - more nodes for the program to connect to. The start does not wait for them
+    * `:follow` - `false` keeps the program from connecting to all nodes in `Node.list()`. Its
+      broadcasts and groups then reach only this node and `:peers`. Default: `true`
+    * `:distribution` - what happens if this VM is not a node. With `:auto` it becomes one, on
+      loopback and with a random cookie. With `:required` the start fails. Default: `:auto`
     * `:hidden` - `false` puts the program into every `Node.list()`. Beside ExESDB, a restart may then take 10 s. Default: `true`
     * `:node` - the node name. Default: `:"remsh_MyApp-Rust_app@host"`, or with `zz_maint` for `remsh` if not hidden
     * `:timeout` - milliseconds for the program to become ready. Default: 30000
@@ -27,11 +32,12 @@ defmodule Beamlink.Server do
   use GenServer
   import Kernel, except: [node: 1]
 
-  alias Beamlink.{Log, Options, Program, StartPacket}
+  alias Beamlink.{Distribution, Log, Options, Program, StartPacket}
 
   @typedoc "Why the server did not start, or exited. It exits with `:normal` if a ready program ends with status 0."
   @type reason ::
           :not_alive
+          | {:no_distribution, term()}
           | {:not_executable, Path.t()}
           | {:not_ready, milliseconds :: non_neg_integer()}
           | {:exit_status, non_neg_integer()}
@@ -68,6 +74,14 @@ defmodule Beamlink.Server do
       raise ArgumentError, "no Beamlink.Server named #{inspect(name)} was started"
   end
 
+  @doc false
+  # Returns how the program is called: `false` while it is not ready, `nil` if it never ran.
+  @spec calls(atom()) :: :direct | :erpc | false | nil
+  def calls(name), do: :persistent_term.get({__MODULE__, name, :calls}, nil)
+
+  # The value is an atom, because replacing any other term makes the VM scan all processes.
+  defp set_calls(state, way), do: :persistent_term.put({__MODULE__, state.log.name, :calls}, way)
+
   @doc "Returns the operating system's process id of the program."
   @spec os_pid(GenServer.server()) :: pos_integer()
   def os_pid(server), do: GenServer.call(server, :os_pid)
@@ -79,12 +93,15 @@ defmodule Beamlink.Server do
     options = options.()
     path = Options.path(options)
     # `ended` is set when the program's port closes.
-    state = %{node: Options.node_name(options), log: %Log{name: options.name}, program: nil, ended: nil}
+    state = %{node: nil, log: %Log{name: options.name}, program: nil, ended: nil, calls: :erpc}
+    set_calls(state, false)
 
-    cond do
-      not Node.alive?() -> {:stop, report(state, :not_alive)}
-      System.find_executable(path) == nil -> {:stop, report(state, {:not_executable, path})}
-      true -> await_ready(%{state | program: open(state.node, path, options)})
+    with :ok <- if(System.find_executable(path), do: :ok, else: {:error, {:not_executable, path}}),
+         :ok <- Distribution.ensure(options.distribution) do
+      node = Options.node_name(options)
+      await_ready(%{state | node: node, program: open(node, path, options)})
+    else
+      {:error, reason} -> {:stop, report(state, reason)}
     end
   end
 
@@ -92,7 +109,7 @@ defmodule Beamlink.Server do
     await_free_name(node, System.monotonic_time(:millisecond) + options.shutdown + @margin)
     :persistent_term.put({__MODULE__, options.name}, node)
     Process.send_after(self(), {:not_ready, options.timeout}, options.timeout)
-    packet = StartPacket.encode(node, options.peers, options.hidden)
+    packet = StartPacket.encode(node, options.peers, options.hidden, options)
     Program.open([path | options.args], packet, options.shutdown, env: Options.env(options))
   end
 
@@ -106,8 +123,13 @@ defmodule Beamlink.Server do
 
   defp await_ready(%{ended: nil, program: %{port: port, watchdog: watchdog}} = state) do
     receive do
+      # A program that was built with release 0.1.0 does not send this.
+      {:beamlink_calls, 1} ->
+        await_ready(%{state | calls: :direct})
+
       :beamlink_ready ->
         Node.monitor(state.node, true)
+        set_calls(state, state.calls)
         {:ok, state}
 
       {^port, event} ->
@@ -177,13 +199,17 @@ defmodule Beamlink.Server do
 
   # Ends the program, and forwards its output until both ports are closed.
   defp finish(%{program: program} = state, order) do
+    set_calls(state, false)
     Program.finish(program, order)
     Process.send_after(self(), :overdue, program.shutdown + @margin)
     {outcome, state} = drain(state, Enum.map([program.port, program.watchdog], &Port.monitor/1), :ended)
+    state = %{state | log: Log.flush(state.log)}
 
     if outcome == :killed,
       do: Log.write(state.log, :warning, "killed the program: it did not end within #{program.shutdown} ms")
 
+    # Callers give up when this process exits. The last answers must have arrived by then.
+    await_free_name(state.node, System.monotonic_time(:millisecond) + 1000)
     {outcome, %{state | program: nil}}
   end
 
@@ -205,6 +231,7 @@ defmodule Beamlink.Server do
   end
 
   defp explain(:not_alive), do: "this VM is not a node: start it with --sname or --name"
+  defp explain({:no_distribution, why}), do: "cannot become a node (#{inspect(why)}): use --sname"
   defp explain({:not_executable, path}), do: "#{path} is missing or not executable: check :program and :otp_app"
   defp explain({:not_ready, ms}), do: "the program was not ready within #{ms} ms: it must connect and call serve_parent"
   defp explain({:exit_status, 0}), do: "the program ended before it was ready: it must connect and call serve_parent"

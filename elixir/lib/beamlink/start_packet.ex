@@ -5,7 +5,7 @@ defmodule Beamlink.StartPacket do
   @version 1
 
   @doc "Returns the packet for a program that reports to the calling process. It contains the cookie."
-  def encode(node, peers, hidden) do
+  def encode(node, peers, hidden, more \\ %{}) do
     body =
       :erlang.term_to_binary(%{
         name: Atom.to_string(node),
@@ -14,9 +14,11 @@ defmodule Beamlink.StartPacket do
         peers: Enum.map(peers, &Atom.to_string/1),
         hidden: hidden,
         net_ticktime: with({:ongoing_change_to, seconds} <- :net_kernel.get_net_ticktime(), do: seconds),
-        ports: ports(),
+        ports: Beamlink.Distribution.ports() || ports(),
         address: address(),
-        tls: tls()
+        tls: tls(),
+        shutdown: more[:shutdown],
+        follow: more[:follow]
       })
 
     ["BEAMLINK", @version, <<byte_size(body)::32>>, body]
@@ -25,9 +27,12 @@ defmodule Beamlink.StartPacket do
   defp ports do
     case Application.get_env(:kernel, :erl_epmd_node_listen_port) do
       port when is_integer(port) and port > 0 -> {:fixed, port}
-      _ -> if port = port_flag(:erl_epmd_port), do: {:fixed, port}, else: {:epmd, port_flag(:epmd_port) || 4369}
+      _ -> if port = port_flag(:erl_epmd_port), do: {:fixed, port}, else: {:epmd, epmd_port()}
     end
   end
+
+  @doc "Returns the port of EPMD."
+  def epmd_port, do: port_flag(:epmd_port) || 4369
 
   defp port_flag(name), do: name |> flag() |> Enum.map(&String.to_integer/1) |> Enum.find(&(&1 > 0))
 

@@ -45,6 +45,7 @@ impl GenServer for Echo {
 async fn node() -> Outcome {
     let node = NodeBuilder::from_stdin().await?.start().await?;
     node.start_server(Echo).name("echo").start().await?;
+    node.export("Elixir.Echo", "echo", |(term,): (Term,)| Ok(term));
     Ok(node.serve_parent().await?)
 }
 

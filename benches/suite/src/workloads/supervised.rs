@@ -15,7 +15,15 @@ use crate::row::{Cells, OURS, Row};
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/workloads/supervised");
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../elixir/lib/beamlink");
-const WAYS: [&str; 6] = [OURS, "NIF", "dirty NIF", "port", "C node", "HTTP"];
+const WAYS: [&str; 7] = [
+    OURS,
+    "defrust",
+    "NIF",
+    "dirty NIF",
+    "port",
+    "C node",
+    "HTTP",
+];
 /// The name of each term, its expression, and the number of calls in a round.
 const TERMS: [(&str, &str, usize); 2] = [
     ("a small term", "{:get, :key}", 4_000),
@@ -53,7 +61,8 @@ fn start(lab: &Lab, folder: &Path) -> Result<Beam, Failure> {
     compile("c_node.c", &folder.join("c_node"), &["-lei", "-lpthread"])?;
     let options = BeamOptions::new(&Otp::host()?, "beside@localhost", COOKIE, lab.epmd.port());
     let mut beam = Beam::start(NEAR, options.erl(HIDDEN))?;
-    for file in ["log", "options", "program", "start_packet", "server"] {
+    let files = "log options program distribution start_packet server error call";
+    for file in files.split(' ') {
         beam.run(&format!(
             "Code.require_file(\"{file}.ex\", {LIBRARY:?}); :ok"
         ))?;

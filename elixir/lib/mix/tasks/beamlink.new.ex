@@ -1,0 +1,96 @@
+defmodule Mix.Tasks.Beamlink.New do
+  @shortdoc "Generates a Rust program, and the module that calls it"
+  @moduledoc """
+  Generates a Rust program, the Elixir module that builds and calls it, and a test.
+
+      mix beamlink.new pricing
+
+  In `:my_app` this creates the crate `native/pricing` and the module `MyApp.Pricing`.
+  The crate gets beamlink from the same source as `mix.exs` does. No file is overwritten.
+  """
+
+  use Mix.Task
+
+  @directory Path.expand("../../../templates", __DIR__)
+  @templates Map.new(~w(Cargo.toml main.rs module.ex test.exs), fn name ->
+               path = Path.join(@directory, name <> ".template")
+               Module.put_attribute(__MODULE__, :external_resource, path)
+               {name, File.read!(path)}
+             end)
+
+  # Cargo refuses these names for a binary.
+  @reserved ~w(beamlink build deps examples incremental serde)
+
+  @impl true
+  @spec run([String.t()]) :: :ok
+  def run([name]) do
+    app = Mix.Project.config()[:app] || Mix.raise("run this in an application, not in an umbrella")
+
+    if not (name =~ ~r/\A[a-z][a-z0-9_]*\z/) or name in @reserved do
+      Mix.raise("#{inspect(name)} cannot name a program: use a name such as pricing or image_tools")
+    end
+
+    module = "#{Macro.camelize("#{app}")}.#{Macro.camelize(name)}"
+    values = %{"$APP" => "#{app}", "$NAME" => name, "$MODULE" => module, "$SOURCE" => source()}
+    render = fn file -> String.replace(@templates[file], Map.keys(values), &values[&1]) end
+
+    files = [
+      {"native/#{name}/Cargo.toml", render.("Cargo.toml")},
+      {"native/#{name}/src/main.rs", render.("main.rs")},
+      {"native/#{name}/.gitignore", "/target\n"},
+      {"lib/#{app}/#{name}.ex", render.("module.ex")},
+      {"test/#{app}/#{name}_test.exs", render.("test.exs")}
+    ]
+
+    for {path, _} <- files, File.exists?(path), do: Mix.raise("#{path} exists: choose another name")
+    for {path, text} <- files, do: Mix.Generator.create_file(path, text)
+    ignore = "priv/native/.gitignore"
+    if not File.exists?(ignore), do: Mix.Generator.create_file(ignore, "*\n!.gitignore\n")
+
+    Mix.shell().info("""
+
+    Add this child to your supervisor, usually in lib/#{app}/application.ex:
+
+        #{module}
+
+    Then call #{module}.add(1, 2) in iex -S mix. The first build takes a minute or two.
+    With import_deps: [:beamlink] in .formatter.exs, mix format adds no parentheses to defrust.
+    """)
+  end
+
+  def run(_), do: Mix.raise("give one name, as in: mix beamlink.new pricing")
+
+  # Returns the keys of Cargo.toml that name the same beamlink as mix.exs does.
+  defp source do
+    directory = Mix.Project.deps_paths()[:beamlink]
+    checkout = directory && Path.dirname(directory)
+
+    case {Mix.Project.deps_scms()[:beamlink], Mix.Dep.Lock.read()[:beamlink]} do
+      {Mix.SCM.Git, {:git, url, revision, _}} ->
+        "git = #{toml(git_url(url))}, rev = #{toml(revision)}"
+
+      {Mix.SCM.Path, _} ->
+        crate? = File.exists?(Path.join(checkout, "Cargo.toml"))
+        if crate?, do: "path = #{toml(checkout)}", else: version()
+
+      _ ->
+        version()
+    end
+  end
+
+  defp version do
+    Application.load(:beamlink)
+    ~s(version = "#{Application.spec(:beamlink, :vsn)}")
+  end
+
+  # Git also accepts `host:path` and directories. Cargo needs a URL.
+  defp git_url(url) do
+    cond do
+      url =~ "://" -> url
+      url =~ ~r{\A[^/]+:} -> "ssh://" <> String.replace(url, ":", "/", global: false)
+      true -> "file://" <> URI.encode(Path.expand(url), &(URI.char_unreserved?(&1) or &1 == ?/))
+    end
+  end
+
+  defp toml(text), do: ~s("#{String.replace(text, ["\\", "\""], &("\\" <> &1))}")
+end
