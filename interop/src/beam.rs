@@ -284,7 +284,7 @@ impl BeamNode {
 
     /// Stops its process (SIGSTOP).
     pub fn freeze(&self) {
-        self.running.signal("STOP");
+        self.running.freeze();
     }
 
     /// Lets it go on (SIGCONT).

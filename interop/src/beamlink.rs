@@ -145,7 +145,7 @@ impl Beamlink {
 
     /// Stops its process (SIGSTOP).
     pub fn freeze(&self) {
-        self.running.signal("STOP");
+        self.running.freeze();
     }
 
     /// Lets it go on (SIGCONT).

@@ -206,7 +206,7 @@ impl Beam {
 
     pub(crate) async fn stop(&mut self) -> Result<(), TestError> {
         self.child.send(Signal::TERM);
-        self.set_frozen(false);
+        self.thaw();
         let begin = Instant::now();
         while self.child.wait(Duration::ZERO).is_none() {
             if begin.elapsed() > self.limit {
@@ -218,14 +218,17 @@ impl Beam {
         Ok(())
     }
 
-    pub(crate) fn set_frozen(&mut self, is_frozen: bool) {
-        if self.state != State::Stopped {
-            let (signal, state) = match is_frozen {
-                true => (Signal::STOP, State::Frozen),
-                false => (Signal::CONT, State::Running),
-            };
-            self.child.send(signal);
-            self.state = state;
+    pub(crate) fn freeze(&mut self) {
+        if self.state == State::Running {
+            self.child.freeze();
+            self.state = State::Frozen;
+        }
+    }
+
+    pub(crate) fn thaw(&mut self) {
+        if self.state == State::Frozen {
+            self.child.send(Signal::CONT);
+            self.state = State::Running;
         }
     }
 }

@@ -80,12 +80,12 @@ impl Cluster {
 
     /// Freezes a node with SIGSTOP. Its connections stay open until `net_ticktime` has passed.
     pub fn freeze(&mut self, index: usize) {
-        self.beams[index].set_frozen(true);
+        self.beams[index].freeze();
     }
 
     /// Lets a frozen node continue. If its connections have timed out, call [`Cluster::heal`].
     pub fn thaw(&mut self, index: usize) {
-        self.beams[index].set_frozen(false);
+        self.beams[index].thaw();
     }
 
     /// Disconnects the given nodes from all others, and keeps the two sides from connecting again.

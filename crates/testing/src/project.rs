@@ -8,11 +8,12 @@ use std::ffi::OsString;
 use std::fs::{File, TryLockError};
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::Mutex;
+use std::sync::{LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
 use beamlink_wire::NodeName;
 use beamlink_wire::lock::Lock;
+use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::error::TestError;
@@ -32,6 +33,10 @@ pub(crate) type Env = BTreeMap<OsString, OsString>;
 /// The builds that this process has compiled: a project, and the variables of Mix.
 static BUILDS: Mutex<BTreeSet<(PathBuf, Env)>> = Mutex::new(BTreeSet::new());
 
+/// Lets one BEAM boot on each core. If those of all tests did at once, all would miss their limit.
+static BOOTS: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(std::thread::available_parallelism().map_or(2, usize::from)));
+
 /// What the nodes of one cluster have in common.
 #[derive(Debug)]
 pub(crate) struct Project {
@@ -50,12 +55,18 @@ impl Project {
         of_mix.retain(|name, _| name.as_encoded_bytes().starts_with(b"MIX_"));
         let build = (self.directory.clone(), of_mix);
         let lock = self.lock_unless_compiled(&build).await?;
+        let (turn, limit) = match lock {
+            Some(_) => (None, COMPILE_LIMIT),
+            None => (BOOTS.acquire().await.ok(), self.limit),
+        };
         let mut child = self.spawn(name, env, lock.is_some())?;
+        if !printed(&mut child, name, COMPILED, limit).await? {
+            let (project, output) = (self.directory.clone(), text(&child.stdout));
+            return Err(TestError::Compile { project, output });
+        }
+        // The application may wait for other nodes, so they must be able to boot now.
+        drop(turn);
         if let Some(lock) = lock {
-            if !printed(&mut child, name, COMPILED, COMPILE_LIMIT).await? {
-                let (project, output) = (self.directory.clone(), text(&child.stdout));
-                return Err(TestError::Compile { project, output });
-            }
             BUILDS.lock().unpoisoned().insert(build);
             // A process that another thread is starting may hold a copy of the file.
             let _ = lock.unlock();

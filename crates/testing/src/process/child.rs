@@ -4,7 +4,7 @@ use std::io::{self, Write as _};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use super::lines::Lines;
 use super::watchdog::Watchdog;
@@ -75,6 +75,16 @@ impl Child {
     pub(crate) fn send(&self, signal: Signal) {
         if !self.has_exited {
             let _ = kill_process(Pid::from_child(&self.process), signal);
+        }
+    }
+
+    /// Sends SIGSTOP, and waits until it takes effect. Until then, its threads still answer calls.
+    pub fn freeze(&self) {
+        if !self.has_exited {
+            self.send(Signal::STOP);
+            let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+            let stopped = || waitid(WaitId::Pid(Pid::from_child(&self.process)), options);
+            let _ = rustix::io::retry_on_intr(stopped);
         }
     }
 
