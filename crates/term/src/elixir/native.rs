@@ -37,9 +37,9 @@ pub fn deserialize<'de, T: AsElixir, D: Deserializer<'de>>(from: D) -> Result<T,
 /// An argument or a result that travels as its counterpart in Elixir.
 ///
 /// ```
-/// use beamlink::term::{elixir::Elixir, to_term};
+/// use beamlink::term::{Term, elixir::Elixir, to_term};
 ///
-/// assert_eq!(to_term(&Elixir(1..=3))?.to_elixir().to_string(), "1..3");
+/// assert_eq!(to_term(&Elixir(1..=3))?, Term::parse_elixir("1..3")?);
 /// # Ok::<(), beamlink::Error>(())
 /// ```
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
