@@ -76,11 +76,11 @@ fn a_node_of_ours_is_visited() {
     join.signal("TERM");
     let (_, log) = join.end();
     let visitors: Vec<&str> = log.lines().filter(|line| line.contains("nodeup")).collect();
-    // Each name is an atom there for good: there are 16.
+    // Each name is an atom there for good. Twenty visits at once need four beyond the first 16.
     let is_ours = |line: &&str| {
         let (_, name) = line.split_once(" remsh")?;
         let number: u32 = name.split_once('@')?.0.parse().ok()?;
-        (number < 16 && line.contains("(hidden)")).then_some(())
+        (matches!(number, 0..16 | 32..256) && line.contains("(hidden)")).then_some(())
     };
     assert!(visitors.iter().all(|line| is_ours(line).is_some()), "{log}");
     assert!(visitors.len() >= 40 && !log.contains("WARN"), "{log}");

@@ -47,6 +47,17 @@ impl Target {
         }
     }
 
+    /// Starts the nodes `b` and `c`, and connects all three.
+    pub(crate) fn with_two_more(&mut self) -> Vec<BeamNode> {
+        let mut others = self.host.beams(&["b", "c"]);
+        self.beam
+            .value("Enum.each([:b@localhost, :c@localhost], &Node.connect/1)");
+        for node in &mut others {
+            node.wait_until("length(Node.list())", "2", LIMIT);
+        }
+        others
+    }
+
     /// Runs `test`. Afterwards the node must have no process that it did not have before, and no visitor.
     pub(crate) fn leaving_no_process(&mut self, test: impl FnOnce(&mut Target)) {
         // A node starts these at their first use. It needs the resolver if a shell writes to a visitor that is gone.
@@ -139,9 +150,14 @@ impl Said {
 }
 
 /// Runs `test` with each release of [`Otp::each`].
-pub(crate) fn with_each(name: &str, mut test: impl FnMut(&mut Target)) {
+pub(crate) fn with_each(name: &str, test: impl FnMut(&mut Target)) {
+    with_each_named(name, PEER, test);
+}
+
+/// Does the same with a node that is called `node`.
+pub(crate) fn with_each_named(name: &str, node: &str, mut test: impl FnMut(&mut Target)) {
     for otp in Otp::each() {
-        match otp.and_then(|otp| Target::of(&otp, PEER)) {
+        match otp.and_then(|otp| Target::of(&otp, node)) {
             Ok(mut ground) => test(&mut ground),
             Err(missing) => interop::skip(name, &missing),
         }

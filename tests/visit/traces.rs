@@ -5,7 +5,7 @@ use std::time::Duration;
 use beamlink::Cookie;
 use beamlink::runtime::{PeerAddress, Runtime, RuntimeSettings};
 
-use crate::visit::ground::{COOKIE, PEER, Target, with_each};
+use crate::visit::ground::{COOKIE, PEER, Target, with_each, with_each_named};
 
 /// Each of them once; the node may load code for it.
 const ROUND: &[&[&str]] = &[
@@ -103,7 +103,9 @@ fn visits_have_one_of_sixteen_names() {
 /// Nodes of others that have the names of visits, as a remote shell has.
 #[test]
 fn a_visit_leaves_the_names_of_others_alone() {
-    with_each("a_visit_leaves_the_names_of_others_alone", |ground| {
+    // The visits of this host claim a name for the name of a node, so no other test may have it.
+    const PEER: &str = "crowded@localhost";
+    with_each_named("a_visit_leaves_the_names_of_others_alone", PEER, |ground| {
         let tokio = tokio::runtime::Runtime::new().unwrap();
         let epmd = PeerAddress::Epmd(ground.epmd.port());
         let connected = |number: u32| {
