@@ -44,6 +44,7 @@
 //! | test against a mix project | `testing::Mix` | the feature `testing` |
 //! | ask one node without joining its cluster | [`Visitor`](node::Visitor) | [`PeerAddress`](runtime::PeerAddress), [`DialError`](runtime::DialError) |
 //! | report health and metrics | [`Node::observer`] | [`Observer`](node::Observer) |
+//! | find the process that makes a node slow | [`Probe`](probe::Probe) | [`Trace`](probe::Trace) |
 //! | find out why a cluster does not form | [`Doctor`](doctor::Doctor) | [`Report`](doctor::Report), [`Finding`](doctor::Finding) |
 //!
 //! [The guide] has an example for most of these tasks, and the repository has [whole programs].
@@ -56,6 +57,8 @@
 //!
 #![doc = concat!("[The guide]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/LIBRARY.md")]
 #![doc = concat!("[whole programs]: ", env!("CARGO_PKG_REPOSITORY"), "/tree/HEAD/examples")]
+
+pub mod probe;
 
 #[doc(inline)]
 pub use beamlink_doctor as doctor;

@@ -8,6 +8,8 @@ use std::io::{self, ErrorKind, Write};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use beamlink::NodeName;
+
 use super::exit::Exit;
 use super::foreign;
 
@@ -54,8 +56,8 @@ pub(crate) fn error(message: impl Display) {
 }
 
 /// Writes a log event of a node to stderr: `[LEVEL] TEXT`.
-pub(crate) fn log(level: impl Display, text: &str) {
-    let line = format!("[{level}] {text}\n");
+pub(crate) fn log(label: Option<&NodeName>, level: impl Display, text: &str) {
+    let line = foreign::labelled(label, &format!("[{level}] {text}\n"));
     let written = write(io::stderr().lock(), foreign::lines(&line).as_bytes());
     note_message(&written);
 }

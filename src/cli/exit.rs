@@ -2,14 +2,14 @@
 
 use std::process::ExitCode;
 
-/// How a command ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// How a command ended, in the order of the statuses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Exit {
     /// Done, or ended by a signal that asks it to leave.
     Done,
     /// The node could not start: a port, an address or a name cannot be had.
     NotStarted,
-    /// The doctor found faults.
+    /// `doctor` or `inspect` has a finding.
     Findings,
     /// The command line, the environment or a file holds something that cannot be used.
     Usage,

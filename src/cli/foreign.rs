@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
+use beamlink::NodeName;
 use beamlink::term::is_hidden;
 use serde::Serialize;
 
@@ -17,6 +18,15 @@ pub(crate) fn lines(text: &str) -> Cow<'_, str> {
 /// Like [`lines`], for a place that has room for one line only: a log entry or a cell of a table.
 pub(crate) fn line(text: &str) -> Cow<'_, str> {
     escaped(text, is_hidden)
+}
+
+/// Begins each line of `text` with the name of `node`, if there is one.
+pub(crate) fn labelled(node: Option<&NodeName>, text: &str) -> String {
+    let Some(node) = node.map(|node| line(node.as_str())) else {
+        return text.to_owned();
+    };
+    let lines = text.split_inclusive('\n');
+    lines.flat_map(|line| [&node, ": ", line]).collect()
 }
 
 /// Returns a message without the names and passwords in its URLs.

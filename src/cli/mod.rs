@@ -13,6 +13,7 @@ mod foreign;
 mod gossip;
 mod health;
 mod http_get;
+mod inspect;
 mod join;
 mod limits;
 mod log;
@@ -30,6 +31,8 @@ mod term;
 mod terminal;
 mod time;
 mod top;
+mod trace;
+mod units;
 mod validate;
 mod visit;
 
@@ -45,6 +48,7 @@ use exit::Exit;
 use explain::ExplainArgs;
 use gossip::GossipArgs;
 use health::HealthArgs;
+use inspect::InspectArgs;
 use logs::LogsArgs;
 use names::NamesArgs;
 use pages::{CompletionsArgs, ManArgs};
@@ -52,6 +56,7 @@ use remote::RemoteArgs;
 use settings::{Flags, Settings, Surroundings};
 use term::TermArgs;
 use top::TopArgs;
+use trace::TraceArgs;
 use validate::ValidateArgs;
 use visit::{
     ApplyArgs, CallArgs, CastArgs, GroupsArgs, NodesArgs, PingArgs, PublishArgs, PubsubArgs,
@@ -93,6 +98,8 @@ enum Command {
     Gossip(GossipArgs),
     Health(HealthArgs),
     Top(TopArgs),
+    Inspect(InspectArgs),
+    Trace(TraceArgs),
     Config(ConfigArgs),
     Epmd(EpmdArgs),
     Validate(ValidateArgs),
@@ -131,10 +138,10 @@ pub(crate) fn run() -> ExitCode {
     let exit = match command {
         Command::Join(args) => join(*args),
         Command::Ping(args) => visit::run(args),
-        Command::Rpc(args) => visit::run(args),
-        Command::Apply(args) => visit::run(args),
+        Command::Rpc(args) => visit::all::run(args),
+        Command::Apply(args) => visit::all::run(args),
         Command::Remote(args) => visit::run(args),
-        Command::Logs(args) => visit::run(args),
+        Command::Logs(args) => visit::all::run(args),
         Command::Call(args) => visit::run(args),
         Command::Cast(args) => visit::run(args),
         Command::Send(args) => visit::run(args),
@@ -148,6 +155,8 @@ pub(crate) fn run() -> ExitCode {
         Command::Config(args) => config::run(&args),
         Command::Health(args) => health::run(&args),
         Command::Top(args) => top::run(args),
+        Command::Inspect(args) => visit::all::run(args),
+        Command::Trace(args) => visit::run(args),
         Command::Epmd(args) => epmd::run(&args),
         Command::Validate(args) => validate::run(&args),
         Command::Term(args) => term::run(&args),

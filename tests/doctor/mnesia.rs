@@ -86,6 +86,31 @@ fn a_rabbitmq_that_is_split_or_stopped_is_not_healthy() {
     }
 }
 
+#[test]
+#[ignore = "long"]
+fn inspect_finds_nothing_on_a_busy_rabbitmq() {
+    let test = Rabbits::new().and_then(|ground| {
+        let mut nodes = [ground.node(0, COOKIE)?, ground.node(1, COOKIE)?];
+        nodes[0].value("Fixture.Rabbit.start([])");
+        nodes[1].value("Fixture.Rabbit.start([:rabbit@r1])");
+        nodes[0].value("Fixture.Rabbit.declare()");
+        let publish = "spawn(fn -> for _ <- 1..100_000, do: Fixture.Rabbit.publish(500) end)";
+        for node in &mut nodes {
+            node.value(&format!("for _ <- 1..2, do: {publish}"));
+        }
+        for _ in 0..10 {
+            let output = ground.beamlink(&["inspect", "--all", NODES[0]]);
+            assert!(output.status.success(), "{output:?}");
+        }
+        let published = "elem(elem(Fixture.Rabbit.state(), 2), 1) > 10_000";
+        assert_eq!(nodes[0].value(published), "true");
+        Ok(())
+    });
+    if let Err(missing) = test {
+        skip("inspect_finds_nothing_on_a_busy_rabbitmq", &missing);
+    }
+}
+
 fn run(ground: &Rabbits, mut nodes: Vec<BeamNode>) -> Result<(), Missing> {
     assert_eq!(nodes[0].value("Fixture.Rabbit.start([])"), ":ok");
     assert_eq!(nodes[1].value("Fixture.Rabbit.start([:rabbit@r1])"), ":ok");

@@ -35,6 +35,28 @@ fn the_examples_use_the_store() {
     on_ground("the_examples_use_the_store", &[the_examples_keep_accounts]);
 }
 
+#[test]
+#[ignore = "long"]
+fn inspect_finds_nothing_on_a_busy_store() {
+    on_ground("inspect_finds_nothing_on_a_busy_store", &[nothing_is_found]);
+}
+
+fn nothing_is_found(ground: &mut OpenStore) {
+    for round in 0..5 {
+        let mut command = Command::new(BEAMLINK);
+        command.args(["inspect", "--all", ground.cluster.members[0].name()]);
+        let mut child = prepared(ground, &mut command).spawn().unwrap();
+        let mut appended = 0;
+        while child.try_wait().unwrap().is_none() {
+            appended += 1;
+            let id = format!("event-{round}-{appended}");
+            ground.append(&format!("busy-{round}"), Any, &id).unwrap();
+        }
+        let output = child.wait_with_output().unwrap();
+        assert!(output.status.success() && appended > 10, "{output:?}");
+    }
+}
+
 /// Gives a program the settings of the cluster, and pipes.
 pub(crate) fn prepared<'a>(ground: &OpenStore, command: &'a mut Command) -> &'a mut Command {
     command

@@ -41,6 +41,11 @@ const COMMANDS: &[(&str, &str, i32)] = &[
     ("events streams --node NODE", "", 17),
     ("doctor NODE --only nodes", "", 0),
     ("validate NODE --expect 1", "", 0),
+    ("inspect NODE --all --interval {}s", "", 0),
+    ("inspect NODE echo --state --messages", "", 0),
+    ("inspect NODE --tree", "", 0),
+    ("trace NODE Fixture.Witness.emit --args --count {}0", "", 0),
+    ("logs NODE --all --count {}0", "", 0),
 ];
 
 /// The states of `Fixture.Witness`.
@@ -129,7 +134,7 @@ fn visit(
     if let Some(name) = ending {
         // With no free slot, OTP 25 stops at the next connection. The doctor makes several, and
         // code that prints makes the node dial its killed command.
-        let is_passive = ["logs", "pubsub", "top"]
+        let is_passive = ["logs", "pubsub", "top", "trace"]
             .iter()
             .any(|it| words.starts_with(it));
         let (begun, free) = if is_passive {
@@ -155,7 +160,15 @@ fn visit(
     for child in children {
         let output = child.wait_with_output().unwrap();
         let stderr = String::from_utf8_lossy(&output.stderr);
-        let is_refused = state == "near_limit" && stderr.contains("system_limit");
+        let is_refused = state == "near_limit" && stderr.contains("system_limit")
+            || stderr.contains("trace sessions of OTP 27")
+            || count == 5 && stderr.contains("four traces");
+        let is_finding = state != "idle" && words.contains("--interval");
+        let status = if is_finding && output.status.code() == Some(1) {
+            1
+        } else {
+            status
+        };
         if ending.is_none() && !is_refused {
             assert_eq!(output.status.code(), Some(status), "{case}: {stderr}");
         }

@@ -1,9 +1,11 @@
 //! The one-shot commands against real BEAMs of every release that is here, and nodes that are none.
 
+mod all;
 mod commands;
 mod foreign;
 mod ground;
 mod harmless;
+mod incidents;
 mod inspect;
 mod job;
 mod limits;
@@ -11,6 +13,7 @@ mod listening;
 mod logs;
 mod names;
 mod pager;
+mod process;
 mod pubsub;
 mod remote;
 mod remsh;
@@ -18,4 +21,5 @@ mod shell;
 mod shell_endings;
 mod tmux;
 mod top;
+mod trace;
 mod traces;

@@ -124,6 +124,35 @@ fn the_system_monitor_stays_with_its_owner() {
 }
 
 #[test]
+#[ignore = "system"]
+fn a_process_of_any_node_is_opened_beside_a_frozen_node() {
+    with_tmux(
+        "a_process_of_any_node_is_opened_beside_a_frozen_node",
+        |ground| {
+            let mut others = ground.with_two_more();
+            others[0].value("Fixture.Incident.plant(:binaries); Fixture.Incident.plant(:table)");
+            let tmux = Tmux::beamlink(ground, &["top", PEER, "--all", "--delay", "200ms"]);
+            let has = |screen: &str, words: &[&str]| {
+                let has_all = |line: &str| words.iter().all(|word| line.contains(word));
+                screen.lines().any(has_all)
+            };
+            tmux.wait(|screen| screen.matches("schedulers").count() == 3);
+            others[1].freeze();
+            tmux.press("b");
+            tmux.wait(|screen| has(screen, &["b@localhost", "hoarder", "100 MB"]));
+            tmux.press("Enter");
+            tmux.wait(|screen| has(screen, &["Process", "hoarder", "on b@localhost"]));
+            tmux.press("e");
+            tmux.wait(|screen| has(screen, &["b@localhost", "sessions", "collector"]));
+            tmux.wait(|screen| has(screen, &["c@localhost", "does not answer"]));
+            others[1].thaw();
+            tmux.press("q");
+            tmux.wait_ended();
+        },
+    );
+}
+
+#[test]
 #[ignore = "system, alone"]
 fn an_idle_node_is_shown_as_idle() {
     with_each("an_idle_node_is_shown_as_idle", |ground| {

@@ -96,7 +96,7 @@ impl Action for Tail {
 
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
         match self.finish()? {
-            None => self.follow.timed_out(limit),
+            None => self.follow.timed_out(None, limit),
             Some(left) => Err(Failure::new(
                 Exit::Timeout,
                 format!("timeout: not caught up within {limit:?}: {left}; raise --timeout"),
@@ -135,7 +135,7 @@ impl Tail {
         let mut reader = self.reader.lock().await;
         let reader = reader.insert(self.subscribe(&store).await?);
         self.save(reader)?;
-        let mut left = self.follow.begin().unwrap_or(u64::MAX);
+        let mut left = self.follow.begin(None).unwrap_or(u64::MAX);
         let (mut later_visit, mut printing, mut saved) = (None, None, Instant::now());
         while left > 0 {
             // The event that is being printed is kept outside of this future, which Ctrl+Z drops.

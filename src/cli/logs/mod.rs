@@ -16,6 +16,7 @@ use jiff::tz::TimeZone;
 use super::console;
 use super::settings::Visit;
 use super::terminal::is_in_colour;
+use super::visit::all::{All, ForAll};
 use super::visit::follow::Follow;
 use super::visit::{AT_ONCE, Answer, Command, Failure, Target};
 use entry::Entry;
@@ -36,6 +37,8 @@ pub(crate) struct LogsArgs {
     wait: bool,
     #[command(flatten)]
     follow: Follow,
+    #[command(flatten)]
+    all: All,
 }
 
 /// Reads the names of the levels, and `warn`, which is Elixir's older name for `warning`.
@@ -47,6 +50,16 @@ fn levels() -> impl TypedValueParser<Value = Level> {
         .map(|name| Level::from_name(&name.to_lowercase()).unwrap_or(Level::Warning))
 }
 
+impl ForAll for LogsArgs {
+    fn is_for_all(&self) -> bool {
+        self.all.all
+    }
+
+    async fn ended(&self) {
+        self.follow.ended().await;
+    }
+}
+
 impl Command for LogsArgs {
     fn target(&self) -> &Target {
         &self.target
@@ -56,8 +69,8 @@ impl Command for LogsArgs {
         self.wait
     }
 
-    fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
-        self.follow.timed_out(limit)
+    fn timed_out(&self, settings: &Visit, limit: Duration) -> Result<Answer, Failure> {
+        self.follow.timed_out(settings.label.as_ref(), limit)
     }
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {

@@ -110,7 +110,7 @@ impl Screen {
     pub(super) fn log(&mut self, event: &LogEvent) {
         let text = event.text.trim_end();
         if self.terminal.is_none() {
-            return console::log(event.level, text);
+            return console::log(None, event.level, text);
         }
         self.print(
             NO_JOB,

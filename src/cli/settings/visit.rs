@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use beamlink::Cookie;
 use beamlink::tls::Tls;
+use beamlink::{Cookie, NodeName};
 
 use super::error::{Problem, SettingsError};
 use super::flags::{Only, Subset};
@@ -55,6 +55,10 @@ pub(crate) struct Visit {
     pub(crate) peer: Peer,
     /// Whether the host of the peer was given. Otherwise it is this one.
     pub(crate) names_host: bool,
+    /// The port of all nodes, if the cluster has no EPMD.
+    pub(crate) peer_port: Option<u16>,
+    /// The name that stands before each result, if the command runs on several nodes.
+    pub(crate) label: Option<NodeName>,
     pub(crate) cookie: Cookie,
     /// Where the cookie came from.
     pub(crate) cookie_origin: Option<Origin>,
@@ -83,6 +87,20 @@ impl Visit {
         Visit::to(peer, node.contains('@'), &mut from)
     }
 
+    /// Returns the same settings for another node of the cluster, with its name as the label.
+    pub(crate) fn of_listed(&self, node: NodeName) -> Visit {
+        Visit {
+            label: Some(node.clone()),
+            peer: Peer {
+                node,
+                port: self.peer_port,
+                host: None,
+            },
+            names_host: true,
+            ..self.clone()
+        }
+    }
+
     /// Reads the settings of a visit to `peer`, and takes the warnings of `from`.
     pub(super) fn to(
         peer: Peer,
@@ -96,6 +114,8 @@ impl Visit {
         Ok(Visit {
             peer: peer.or_at(peer_port),
             names_host,
+            peer_port,
+            label: None,
             epmd_port: from.with_default(&table::EPMD_PORT, resolve::port)?,
             timeout: timeout(from)?,
             json: from.with_default(&table::ANSWER_JSON, resolve::switch)?,

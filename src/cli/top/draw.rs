@@ -8,8 +8,9 @@ use ratatui::widgets::{Block, Paragraph, Wrap};
 
 use super::hour;
 use super::model::{Pane, Sort, Top};
-use super::style::{BAD, HEAD, SOFT, amount, cut, key_bar, time};
+use super::style::{BAD, HEAD, SOFT, cut, key_bar};
 use super::table;
+use crate::cli::units::{amount, time};
 use crate::http::State;
 
 pub(super) fn draw(frame: &mut Frame<'_>, top: &Top) {

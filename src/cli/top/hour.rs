@@ -3,7 +3,8 @@
 use ratatui::style::{Color, Style};
 use ratatui::text::{Line, Span};
 
-use super::style::{BAD, SOFT, time};
+use super::style::{BAD, SOFT};
+use crate::cli::units::time;
 use crate::http::{Entry, EntryKind};
 
 const MINUTES: usize = 60;

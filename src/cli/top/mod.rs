@@ -19,6 +19,7 @@ use super::exit::Exit;
 use super::health::own;
 use super::settings::VisitFlags;
 use super::time::time;
+use super::visit::all::{self, All};
 use super::visit::{self, Target};
 use super::{console, http_get};
 use crate::http::ClusterView;
@@ -33,16 +34,19 @@ const LONGEST_DELAY: Duration = Duration::from_secs(3600);
 
 /// Watch a node or a cluster in the terminal; the keys are htop's
 ///
-/// With NODE: the processes, schedulers, memory and connections of any Erlang or Elixir node. With --json, or if the output is
-/// no terminal, it prints them once. With URL: the cluster as `beamlink join --http` sees it; only --delay applies then.
+/// With NODE: the processes, ETS tables, schedulers, memory and connections of any Erlang or Elixir
+/// node. With --json, or if the output is not a terminal, it prints them once. With URL: the cluster
+/// as `beamlink join --http` sees it; only --delay applies then.
 #[derive(clap::Args)]
 pub(crate) struct TopArgs {
     /// A node, or the server of `join --http` [default: the address of BEAMLINK_HTTP, else http://127.0.0.1:4000]
     #[arg(value_name = "NODE|URL")]
     watched: Option<String>,
-    /// Time between two looks
+    /// Refresh interval
     #[arg(long, short, value_name = "TIME", default_value = "2", value_parser = time)]
     delay: Duration,
+    #[command(flatten)]
+    all: All,
     #[command(flatten)]
     flags: VisitFlags,
 }
@@ -55,7 +59,11 @@ pub(crate) fn run(args: TopArgs) -> Exit {
     let url = match args.watched {
         Some(node) if is_node(&node) => {
             let target = Target::new(node, args.flags);
-            return visit::run(TopNode { target, delay });
+            return all::run(TopNode::new(target, delay, args.all.all));
+        }
+        _ if args.all.all => {
+            console::error("--all needs a NODE");
+            return Exit::Usage;
         }
         Some(url) => format!("{}/api/cluster", url.trim_end_matches('/')),
         None => own("/api/cluster"),

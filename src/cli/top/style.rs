@@ -1,4 +1,4 @@
-//! Colours, times and amounts, as all parts of the screen show them.
+//! Colours and keys, as all parts of the screen show them.
 
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
@@ -6,26 +6,6 @@ use ratatui::text::{Line, Span};
 pub(super) const HEAD: Style = Style::new().fg(Color::Black).bg(Color::Green);
 pub(super) const BAD: Style = Style::new().fg(Color::Red).add_modifier(Modifier::BOLD);
 pub(super) const SOFT: Style = Style::new().fg(Color::DarkGray);
-
-pub(super) fn time(seconds: f64) -> String {
-    match seconds {
-        s if s < 10.0 => format!("{s:.1} s"),
-        s if s < 120.0 => format!("{s:.0} s"),
-        s if s < 7200.0 => format!("{:.0} min", s / 60.0),
-        s if s < 172_800.0 => format!("{:.0} h", s / 3600.0),
-        s => format!("{:.0} d", s / 86_400.0),
-    }
-}
-
-pub(super) fn amount(mut bytes: f64) -> String {
-    for unit in ["B", "kB", "MB"] {
-        if bytes < 1000.0 {
-            return format!("{bytes:.0} {unit}");
-        }
-        bytes /= 1000.0;
-    }
-    format!("{bytes:.0} GB")
-}
 
 /// Cuts a text that is wider than `width` columns.
 pub(super) fn cut(text: String, width: u16) -> String {

@@ -6,7 +6,8 @@ use ratatui::style::{Color, Style};
 use ratatui::widgets::{Cell, Row, Table, TableState};
 
 use super::model::{Sort, Top};
-use super::style::{BAD, HEAD, SOFT, amount, time};
+use super::style::{BAD, HEAD, SOFT};
+use crate::cli::units::{amount, time};
 use crate::http::{Node, State, shorten};
 
 /// The least room for names.
@@ -142,6 +143,7 @@ fn fitting(width: u16, sort: Sort) -> Vec<&'static Column> {
 fn state(node: &Node) -> Cell<'static> {
     let (state, style) = match node.state {
         _ if node.own => ("this node", Style::new().fg(Color::Blue)),
+        State::Up if node.unresponsive => ("no answer", BAD),
         State::Up if node.hidden => ("hidden", SOFT),
         State::Up => ("connected", Style::new().fg(Color::Green)),
         State::Connecting => ("connecting", Style::new().fg(Color::Yellow)),

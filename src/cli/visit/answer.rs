@@ -1,5 +1,6 @@
 //! I/O: what a command found out, on stdout; what went wrong, on stderr. With `--json` all of it is one object on stdout.
 
+use beamlink::NodeName;
 use beamlink::node::Visitor;
 use beamlink::otp::inspect::Inspector;
 use beamlink::term::{StructTexts, Term};
@@ -48,7 +49,7 @@ impl Format {
 }
 
 /// Asks the node for the text of the structs in `terms` that may hide fields.
-pub(super) async fn structs(visitor: &Visitor, terms: &[Term]) -> Result<StructTexts, Failure> {
+pub(crate) async fn structs(visitor: &Visitor, terms: &[Term]) -> Result<StructTexts, Failure> {
     let mut inspector = Inspector::default();
     let texts = inspector
         .texts(visitor.runtime(), visitor.peer(), terms)
@@ -75,6 +76,9 @@ pub(crate) struct Answer {
     behind_output: bool,
     /// The command has printed all of it, so that no object of `--json` follows.
     is_printed: bool,
+    status: Exit,
+    /// Why a part is missing.
+    failure: Option<Failure>,
 }
 
 /// A pipe that is empty takes more than this (pipe(7)).
@@ -88,6 +92,8 @@ impl Answer {
             output: None,
             behind_output: false,
             is_printed: false,
+            status: Exit::Done,
+            failure: None,
         }
     }
 
@@ -106,6 +112,19 @@ impl Answer {
 
     pub(crate) fn of(term: &Term, format: Format) -> Answer {
         Answer::new(format.write(term), json::json(term))
+    }
+
+    pub(crate) fn with_status(self, status: Exit) -> Answer {
+        Answer { status, ..self }
+    }
+
+    /// Marks the answer as incomplete. Both it and the failure are printed.
+    pub(crate) fn despite(self, failure: Failure) -> Answer {
+        Answer {
+            status: failure.exit,
+            failure: Some(failure),
+            ..self
+        }
     }
 
     pub(crate) fn with_text(mut self, text: String) -> Answer {
@@ -167,43 +186,56 @@ pub(crate) fn refused<S>(error: SettingsError, flags: &Only<S>) -> Exit {
 
 /// Tells how a command ended, and returns its status.
 pub(crate) fn tell(result: Result<Answer, Failure>, as_json: bool) -> Exit {
-    match result {
-        Ok(answer) if answer.is_printed => Exit::Done,
-        Ok(answer) if as_json => {
-            print_json(&Told {
-                ok: true,
-                value: Some(&answer.value),
-                output: answer.output.as_deref(),
-                error: None,
-            });
-            Exit::Done
-        }
-        Ok(answer) => {
-            print(&answer.text);
-            Exit::Done
-        }
-        Err(failure) => {
-            if as_json {
-                print_json(&Told {
-                    ok: false,
-                    value: None,
-                    output: failure.output.as_deref(),
-                    error: Some(Fault {
-                        kind: failure.exit.kind(),
-                        message: &foreign::without_passwords(&failure.message),
-                    }),
-                });
-            } else {
-                console::error(&failure.message);
-            }
-            failure.exit
-        }
+    tell_of(None, result, as_json)
+}
+
+/// Does the same for one of several nodes, with its name as a label.
+pub(super) fn tell_of(
+    node: Option<&NodeName>,
+    result: Result<Answer, Failure>,
+    as_json: bool,
+) -> Exit {
+    let (answer, failure, output, status) = match &result {
+        Ok(answer) if answer.is_printed => return answer.status,
+        Ok(it) => (Some(it), it.failure.as_ref(), &it.output, it.status),
+        Err(failure) => (None, Some(failure), &failure.output, failure.exit),
+    };
+    if as_json {
+        let message = failure.map(|failure| foreign::without_passwords(&failure.message));
+        print_json(&Told {
+            node: node.map(NodeName::as_str),
+            ok: failure.is_none(),
+            value: answer.map(|answer| &answer.value),
+            output: output.as_deref(),
+            error: failure.zip(message.as_deref()).map(|(it, message)| Fault {
+                kind: it.exit.kind(),
+                message,
+            }),
+        });
+        return status;
     }
+    if let Some(output) = output.as_deref().filter(|_| node.is_some()) {
+        print(&foreign::labelled(
+            node,
+            output.strip_suffix('\n').unwrap_or(output),
+        ));
+    }
+    match answer {
+        Some(answer) if node.is_some() => print(&foreign::labelled(node, &answer.text)),
+        Some(answer) => print(&answer.text),
+        None => {}
+    }
+    if let Some(failure) = failure {
+        console::error(foreign::labelled(node, &failure.message));
+    }
+    status
 }
 
 /// The object of `--json`.
 #[derive(Serialize)]
 struct Told<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<&'a str>,
     ok: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<&'a Value>,

@@ -3,7 +3,8 @@
 use beamlink::node::Visitor;
 use beamlink::term::{Atom, Term};
 
-use super::printed::Printed;
+use super::all::{All, ForAll};
+use super::printed::PrintedByNode;
 use super::rpc::{explained, log};
 use super::{AS_LONG_AS_IT_TAKES, Answer, Command, Failure, Format, Target, words};
 use crate::cli::settings::Visit;
@@ -32,10 +33,12 @@ pub(crate) struct ApplyArgs {
     /// Output format [default: Elixir, without the fields that Inspect hides]
     #[arg(short, long, value_enum)]
     output: Option<Format>,
+    #[command(flatten)]
+    all: All,
     #[arg(skip)]
     called: Option<Called>,
     #[arg(skip)]
-    printed: Printed,
+    printed: PrintedByNode,
 }
 
 /// What is called.
@@ -46,12 +49,18 @@ struct Called {
     arguments: Vec<Term>,
 }
 
+impl ForAll for ApplyArgs {
+    fn is_for_all(&self) -> bool {
+        self.all.all
+    }
+}
+
 impl Command for ApplyArgs {
     fn target(&self) -> &Target {
         &self.target
     }
 
-    fn printed(&self) -> Option<&Printed> {
+    fn printed(&self) -> Option<&PrintedByNode> {
         Some(&self.printed)
     }
 
@@ -74,13 +83,16 @@ impl Command for ApplyArgs {
             return Err(Failure::usage("give a module and a function"));
         };
         let rpc = visitor.rpc(&called.module, &called.function, called.arguments);
-        let rpc = rpc
+        let printed = self.printed.of(settings);
+        let mut rpc = rpc
             .timeout(settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES))
             .ends_with_call()
-            .output(self.printed.print(settings.json))
-            .log(log)
-            .input(self.printed.read());
-        let Some(result) = self.printed.while_read(rpc.into_future()).await? else {
+            .output(printed.print(settings))
+            .log(log(settings));
+        if !self.all.all {
+            rpc = rpc.input(printed.read());
+        }
+        let Some(result) = printed.while_read(rpc.into_future()).await? else {
             return Ok(Answer::done());
         };
         match result {

@@ -7,6 +7,7 @@ use beamlink::epmd::{AskError, LookupError};
 use beamlink::otp::erpc::RpcError;
 use beamlink::otp::eval::EvalError;
 use beamlink::otp::gen_server::CallError;
+use beamlink::probe::ProbeError;
 use beamlink::runtime::{DialError, SendError};
 
 use crate::cli::exit::Exit;
@@ -118,6 +119,19 @@ impl From<RpcError> for Failure {
             _ => Exit::Remote,
         };
         Failure::new(exit, error)
+    }
+}
+
+impl From<ProbeError> for Failure {
+    fn from(error: ProbeError) -> Failure {
+        match error {
+            ProbeError::Rpc(RpcError::Undefined { .. } | RpcError::RunsNoCode(_)) => {
+                Failure::remote("the node evaluates no code, because it is not a BEAM")
+            }
+            ProbeError::Rpc(error) => error.into(),
+            ProbeError::Silent(_) => Failure::new(Exit::Timeout, error),
+            error => Failure::remote(error),
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The commands that ask one node something and go. Each is a hidden node for that long.
 
+pub(crate) mod all;
 mod answer;
 mod apply;
 mod failure;
@@ -23,7 +24,7 @@ use beamlink::dist::Flags;
 use beamlink::node::Visitor;
 use beamlink::runtime::{DownReason, PeerAddress, Runtime};
 
-pub(crate) use answer::{Answer, Format, refused, tell};
+pub(crate) use answer::{Answer, Format, refused, structs, tell};
 pub(crate) use apply::ApplyArgs;
 pub(crate) use failure::Failure;
 pub(crate) use groups::GroupsArgs;
@@ -34,7 +35,7 @@ pub(crate) use rpc::RpcArgs;
 pub(crate) use server::{CallArgs, CastArgs, SendArgs};
 pub(crate) use table::aligned;
 
-use printed::Printed;
+use printed::PrintedByNode;
 
 use super::exit::Exit;
 use super::output::{LogFormat, start_log};
@@ -80,7 +81,7 @@ pub(crate) trait Command {
     }
 
     /// What remote code prints, where it runs any.
-    fn printed(&self) -> Option<&Printed> {
+    fn printed(&self) -> Option<&PrintedByNode> {
         None
     }
 
@@ -90,7 +91,7 @@ pub(crate) trait Command {
     }
 
     /// What it means that `--timeout` has passed.
-    fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
+    fn timed_out(&self, _settings: &Visit, limit: Duration) -> Result<Answer, Failure> {
         Err(Failure::timeout(limit))
     }
 
@@ -104,33 +105,55 @@ pub(crate) trait Command {
 
 /// Visits the node that `command` is for, does it there, and tells what came of it.
 pub(crate) fn run(mut command: impl Command) -> Exit {
-    let Target { node, flags } = command.target();
-    let settings = match Visit::resolve(node, flags, &Surroundings::of_this_process()) {
+    let settings = match prepare(&mut command) {
         Ok(settings) => settings,
-        Err(error) => return refused(error, flags),
+        Err(exit) => return exit,
     };
-    begin(&settings);
-    if let Err(failure) = command.check() {
-        return tell(Err(failure), settings.json);
-    }
+    // The command is dropped before its answer is printed, because it may hold the terminal.
     let answer = async {
-        let visited = async {
-            let visitor = if command.waits() {
-                wait_for(&settings).await?
-            } else {
-                arrive(&settings).await?
-            };
-            let result = command.run(&visitor, &settings).await;
-            result.map_err(|failure| with_cause(failure, &visitor))
-        };
-        let visited = within(&settings, visited).await;
-        let visited = visited.unwrap_or_else(|limit| command.timed_out(limit));
-        match command.printed() {
-            Some(printed) => answer::with_output(visited, printed),
-            None => visited,
-        }
+        let command = command;
+        run_on(&command, &settings, reach(&command, &settings)).await
     };
     in_tokio(settings.json, pin!(answer))
+}
+
+/// Returns the settings of a command whose words make sense. Otherwise it tells the user why not.
+fn prepare(command: &mut impl Command) -> Result<Visit, Exit> {
+    let Target { node, flags } = command.target();
+    let settings = Visit::resolve(node, flags, &Surroundings::of_this_process());
+    let settings = settings.map_err(|error| refused(error, flags))?;
+    begin(&settings);
+    match command.check() {
+        Ok(()) => Ok(settings),
+        Err(failure) => Err(tell(Err(failure), settings.json)),
+    }
+}
+
+async fn reach(command: &impl Command, settings: &Visit) -> Result<Visitor, Failure> {
+    if command.waits() {
+        wait_for(settings).await
+    } else {
+        arrive(settings).await
+    }
+}
+
+/// Runs the command on one node, within `--timeout`.
+async fn run_on(
+    command: &impl Command,
+    settings: &Visit,
+    visitor: impl Future<Output = Result<Visitor, Failure>>,
+) -> Result<Answer, Failure> {
+    let visited = async {
+        let visitor = visitor.await?;
+        let result = command.run(&visitor, settings).await;
+        result.map_err(|failure| with_cause(failure, &visitor))
+    };
+    let visited = within(settings, visited).await;
+    let visited = visited.unwrap_or_else(|limit| command.timed_out(settings, limit));
+    match command.printed() {
+        Some(printed) => answer::with_output(visited, &printed.of(settings)),
+        None => visited,
+    }
 }
 
 /// Replaces the failure if we have closed the connection because a message was too large.

@@ -1,18 +1,33 @@
 //! What remote code prints and reads.
 
+use std::cell::RefCell;
+use std::collections::HashMap;
 use std::future::Future;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use beamlink::NodeName;
 use tokio::sync::Notify;
 
 use super::Failure;
 use crate::cli::exit::Exit;
+use crate::cli::settings::Visit;
 use crate::cli::{console, limits};
 use crate::lock::Lock;
 
-/// What the remote code prints: to stdout at once, or kept for the one object of `--json`.
+/// A [`Printed`] for each node of a command.
+#[derive(Default)]
+pub(crate) struct PrintedByNode(RefCell<HashMap<Option<NodeName>, Printed>>);
+
+impl PrintedByNode {
+    pub(super) fn of(&self, settings: &Visit) -> Printed {
+        let mut all = self.0.borrow_mut();
+        all.entry(settings.label.clone()).or_default().clone()
+    }
+}
+
+/// What the remote code prints: to stdout at once, or kept for the answer of `--json` or `--all`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Printed {
     /// None: it is not kept, or no code has begun.
@@ -26,8 +41,8 @@ pub(crate) struct Printed {
 
 impl Printed {
     /// What takes it; it waits while nobody reads stdout.
-    pub(super) fn print(&self, keep: bool) -> impl FnMut(&str) + Send + 'static {
-        *self.lock() = keep.then(String::new);
+    pub(super) fn print(&self, settings: &Visit) -> impl FnMut(&str) + Send + use<> {
+        *self.lock() = (settings.json || settings.label.is_some()).then(String::new);
         let printed = self.clone();
         move |text| {
             if let Some(kept) = &mut *printed.lock() {
@@ -35,7 +50,8 @@ impl Printed {
                     return kept.push_str(text);
                 }
                 let more = limits::exceeded(limits::message());
-                let message = format!("the code was stopped: for --json, it has printed {more}");
+                let message =
+                    format!("the code was stopped: for --json or --all, it has printed {more}");
                 return printed.fail(Failure::new(Exit::Unwritten, message));
             }
             printed.out.store(true, Ordering::Relaxed);

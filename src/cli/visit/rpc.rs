@@ -9,10 +9,11 @@ use beamlink::otp::logger::LogEvent;
 use beamlink::term::{Atom, StructTexts, Term};
 use serde_json::Value;
 
-use super::printed::Printed;
+use super::all::{All, ForAll};
+use super::printed::PrintedByNode;
 use super::{AS_LONG_AS_IT_TAKES, Answer, Command, Failure, Format, Target};
 use crate::cli::settings::Visit;
-use crate::cli::{console, limits};
+use crate::cli::{console, foreign, limits};
 use crate::encoding::in_utf8;
 
 /// Evaluate an expression on a node
@@ -31,11 +32,19 @@ pub(crate) struct RpcArgs {
     /// Output format [default: as the node's inspect/2 or ~tp shows the value]
     #[arg(short, long, value_enum)]
     output: Option<Format>,
+    #[command(flatten)]
+    all: All,
     #[arg(skip)]
-    printed: Printed,
+    printed: PrintedByNode,
     /// Whether the code came from stdin, so that none is left for the code to read.
     #[arg(skip)]
     is_piped: bool,
+}
+
+impl ForAll for RpcArgs {
+    fn is_for_all(&self) -> bool {
+        self.all.all
+    }
 }
 
 impl Command for RpcArgs {
@@ -43,7 +52,7 @@ impl Command for RpcArgs {
         &self.target
     }
 
-    fn printed(&self) -> Option<&Printed> {
+    fn printed(&self) -> Option<&PrintedByNode> {
         Some(&self.printed)
     }
 
@@ -69,24 +78,25 @@ impl Command for RpcArgs {
         } else {
             visitor.eval_elixir(source)
         };
+        let printed = self.printed.of(settings);
         let mut eval = eval
             .timeout(settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES))
             .ends_with_call()
-            .output(self.printed.print(settings.json))
-            .log(log);
-        if !self.is_piped {
-            eval = eval.input(self.printed.read());
+            .output(printed.print(settings))
+            .log(log(settings));
+        if !self.is_piped && !self.all.all {
+            eval = eval.input(printed.read());
         }
         if settings.json || self.output.is_some() {
             eval = eval.without_text();
         }
-        let Some(evaluated) = self.printed.while_read(eval.run()).await? else {
+        let Some(evaluated) = printed.while_read(eval.run()).await? else {
             return Ok(Answer::done());
         };
         match evaluated {
             Ok(evaluated) => {
                 for warning in &evaluated.warnings {
-                    console::warning(warning);
+                    console::warning(foreign::labelled(settings.label.as_ref(), warning));
                 }
                 if self.output.is_none() && !settings.json {
                     return Ok(Answer::new(evaluated.shown, Value::Null));
@@ -115,9 +125,10 @@ impl Command for RpcArgs {
     }
 }
 
-/// Writes what remote code logs to stderr.
-pub(super) fn log(event: &LogEvent) {
-    console::log(event.level, &event.text);
+/// Returns the function that writes what remote code logs to stderr.
+pub(super) fn log(settings: &Visit) -> impl Fn(&LogEvent) + Send + Sync + use<> {
+    let label = settings.label.clone();
+    move |event| console::log(label.as_ref(), event.level, &event.text)
 }
 
 /// What went wrong in the remote code, in the words of its language: `** (ArithmeticError) …` where the node has Elixir.

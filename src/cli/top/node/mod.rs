@@ -1,39 +1,92 @@
-//! `beamlink top NODE`: the load of any BEAM, which `sampler.erl` measures there during a visit.
+//! `beamlink top NODE`: the load of any BEAM, or with `--all` of a cluster.
 
-mod load;
-mod sample;
 #[cfg(test)]
 mod tests;
 mod text;
 mod view;
 
+use std::cell::OnceCell;
 use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use beamlink::NodeName;
 use beamlink::node::Visitor;
-use beamlink::otp::job::{Job, Report};
-use beamlink::term::{Term, from_term};
+use beamlink::probe::{Probe, ProbeError};
 use serde_json::json;
-use tokio::sync::oneshot;
+use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::{SHORTEST_DELAY, ending, screen};
+use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
+use crate::cli::visit::all::ForAll;
 use crate::cli::visit::{Answer, Command, Failure, Target};
-use load::Load;
-use sample::Sample;
-use view::View;
+use view::{Opened, Update, View};
 
-/// How many processes the node reports for each order.
-const MOST: i64 = 50;
-/// The least time between two samples for each process of the node. It bounds the share of a scheduler that the sampler takes.
+/// The least time between two samples for each process of the node. It bounds the share of a scheduler that the probe takes.
 const MICROSECONDS_PER_PROCESS: u64 = 100;
 
 pub(super) struct TopNode {
-    pub(super) target: Target,
-    pub(super) delay: Duration,
+    target: Target,
+    delay: Duration,
+    is_for_all: bool,
+    /// Set once the settings say that there is a screen.
+    has_screen: AtomicBool,
+    /// It is opened for the first update.
+    terminal: OnceCell<Terminal>,
+    /// Set when the screen is closed, with the reason if that was a failure.
+    closed: watch::Sender<Option<Option<String>>>,
+}
+
+impl TopNode {
+    pub(super) fn new(target: Target, delay: Duration, is_for_all: bool) -> TopNode {
+        TopNode {
+            target,
+            delay,
+            is_for_all,
+            has_screen: AtomicBool::new(false),
+            terminal: OnceCell::new(),
+            closed: watch::Sender::new(None),
+        }
+    }
+
+    fn terminal(&self) -> &Terminal {
+        let open = || Terminal::open(self.is_for_all, self.closed.clone());
+        self.terminal.get_or_init(open)
+    }
+
+    /// Sends the screen the load of a node and the process that is open, again and again.
+    async fn measure(&self, probe: &mut Probe) -> Result<Answer, Failure> {
+        let mut load = probe.load(SHORTEST_DELAY).await?;
+        let terminal = self.terminal();
+        let mut opened = terminal.opened.clone();
+        loop {
+            let least = load
+                .process_table
+                .count
+                .saturating_mul(MICROSECONDS_PER_PROCESS);
+            let delay = self.delay.max(Duration::from_micros(least));
+            let (node, next) = (load.node.clone(), Instant::now() + delay);
+            terminal.update(Update::Load(Box::new(load), delay));
+            opened.mark_changed();
+            while let Ok(Ok(())) = tokio::time::timeout_at(next, opened.changed()).await {
+                let wanted = opened.borrow_and_update().clone();
+                if let Some(wanted) = wanted.filter(|wanted| wanted.node == node) {
+                    let info = match probe.process(wanted.pid.as_str()).await {
+                        Err(ProbeError::NoProcess(_)) => None,
+                        info => Some(Box::new(info?)),
+                    };
+                    terminal.update(Update::Process(wanted, info));
+                }
+            }
+            load = probe
+                .load(next.saturating_duration_since(Instant::now()))
+                .await?;
+        }
+    }
 }
 
 impl Command for TopNode {
@@ -42,84 +95,72 @@ impl Command for TopNode {
     }
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
-        let mut sampler = Sampler::start(visitor).await?;
-        if settings.json || !io::stdout().is_terminal() {
-            let load = sampler.load_after(self.delay).await?;
+        let has_screen = !settings.json && io::stdout().is_terminal();
+        self.has_screen.store(has_screen, Ordering::Relaxed);
+        let mut probe = Probe::start(visitor.runtime(), visitor.peer()).await?;
+        if !has_screen {
+            let load = probe.load(self.delay).await?;
             return Ok(Answer::new(text::report(&load), json!(load)));
         }
-        let mut terminal = Terminal::open(View::new(sampler.load_after(SHORTEST_DELAY).await?));
-        loop {
-            let delay = self.delay.max(sampler.least_delay());
-            tokio::select! {
-                // If the screen takes no more, `closed` says why.
-                load = sampler.load_after(delay) => drop(terminal.loads.send(load?)),
-                closed = &mut terminal.closed => {
-                    return closed.unwrap_or(Ok(())).map(|()| Answer::printed());
-                }
-            }
+        tokio::select! {
+            failed = self.measure(&mut probe) => failed,
+            () = self.ended() => match self.closed.borrow().clone().flatten() {
+                Some(message) => Err(Failure::new(Exit::NotStarted, message)),
+                None => Ok(Answer::printed()),
+            },
         }
     }
 }
 
-struct Sampler<'a> {
-    node: &'a str,
-    job: Job,
-    last: Sample,
-}
-
-impl Sampler<'_> {
-    async fn start(visitor: &Visitor) -> Result<Sampler<'_>, Failure> {
-        let job = Job::builder(include_str!("sampler.erl")).bind("Most", MOST);
-        let mut job = job.start(visitor.runtime(), visitor.peer()).await?;
-        let node = visitor.peer().as_str();
-        let last = sample(node, &mut job).await?;
-        Ok(Sampler { node, job, last })
+impl ForAll for TopNode {
+    fn is_for_all(&self) -> bool {
+        self.is_for_all
     }
 
-    /// Waits for `delay`, and returns what the node did since the last sample.
-    async fn load_after(&mut self, delay: Duration) -> Result<Load, Failure> {
-        tokio::time::sleep(delay).await;
-        self.job.send(Term::atom("sample"));
-        let now = sample(self.node, &mut self.job).await?;
-        let before = std::mem::replace(&mut self.last, now);
-        Ok(Load::between(self.node, &before, &self.last))
+    async fn ended(&self) {
+        // `self` has the sender, so this does not fail.
+        let _ = self.closed.subscribe().wait_for(Option::is_some).await;
     }
 
-    fn least_delay(&self) -> Duration {
-        let [(processes, _), ..] = self.last.counts;
-        Duration::from_micros(processes.saturating_mul(MICROSECONDS_PER_PROCESS))
+    fn show(&self, node: &NodeName, why: &str) -> bool {
+        let has_screen = self.has_screen.load(Ordering::Relaxed);
+        if has_screen {
+            let update = Update::Failed(node.to_string(), why.to_owned());
+            self.terminal().update(update);
+        }
+        has_screen
     }
-}
-
-async fn sample(node: &str, job: &mut Job) -> Result<Sample, Failure> {
-    let Report::Items(mut samples) = job.next().await? else {
-        return Err(Failure::remote(format!("{node} has stopped measuring")));
-    };
-    from_term(&samples.pop().unwrap_or_else(Term::nil))
-        .map_err(|error| Failure::remote(format!("cannot read the figures of {node}: {error}")))
 }
 
 /// The thread that draws, so that ticks go on while the terminal blocks. Dropping this restores the terminal.
 struct Terminal {
-    loads: mpsc::Sender<Load>,
-    closed: oneshot::Receiver<Result<(), Failure>>,
+    updates: mpsc::Sender<Update>,
+    opened: watch::Receiver<Option<Opened>>,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Terminal {
-    fn open(view: View) -> Terminal {
-        let (loads, answers) = mpsc::channel();
-        let (close, closed) = oneshot::channel();
+    fn open(is_for_all: bool, closed: watch::Sender<Option<Option<String>>>) -> Terminal {
+        let (updates, answers) = mpsc::channel();
+        let (open, opened) = watch::channel(None);
         let stop = ending::watch();
         let stopped = stop.clone();
-        let show = move || drop(close.send(screen::show(view, &answers, &stopped)));
+        let show = move || {
+            let shown = screen::show(View::new(is_for_all, open), &answers, &stopped);
+            closed.send_replace(Some(shown.err().map(|failure| failure.message)));
+        };
         Terminal {
-            loads,
-            closed,
+            updates,
+            opened,
             stop,
             thread: Some(thread::spawn(show)),
         }
+    }
+
+    fn update(&self, update: Update) {
+        // If the screen takes no more, `closed` says why.
+        let _ = self.updates.send(update);
     }
 }
 

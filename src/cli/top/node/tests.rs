@@ -1,57 +1,58 @@
-use beamlink::term::{Atom, Pid, Term, from_term};
+use std::time::Duration;
+
+use beamlink::probe::Load;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::KeyCode;
+use serde_json::json;
+use tokio::sync::watch;
 
-use super::load::Load;
-use super::sample::{Process, Sample};
 use super::text;
-use super::view::View;
+use super::view::{Opened, Update, View};
 use crate::cli::top::screen::Screen;
 
-/// Returns a sample in which all counters have grown evenly for `seconds`. The peer `new@h` has connected again each time.
-fn sample(seconds: u64) -> Sample {
-    let socket = format!("%{{recv_oct: {seconds}000, send_oct: {seconds}000000, send_pend: 1000}}");
-    let text = format!(
-        "%{{uptime: {seconds}000000, otp: \"27\", counts: {{{{50, 100}}, {{1, 100}}, {{9, 10}}}}, memory: nil, \
-         schedulers: [{{1, {seconds}, {seconds}}}, {{2, 0, {seconds}}}], run_queues: [3, 4, 1, 2], has_monitor: true, processes: [], \
-         schedulers_after: [{{1, {seconds}, {seconds}}}, {{2, 0, {seconds}}}], \
-         peers: [%{{node: :\"new@h\", controller: {seconds}, socket: {socket}, buffered: nil, suspensions: 0}}, \
-                 %{{node: :\"slow@h\", controller: :port, socket: {socket}, buffered: 4000, suspensions: 7}}]}}"
-    );
-    let term = |text: &str| Term::parse_elixir(text).unwrap();
-    let process = |id, name, (reductions, memory, message_queue_len), waited_for| Process {
-        pid: Pid {
-            node: Atom::from_static("a@h"),
-            id,
-            serial: 0,
-            creation: 1,
-        },
-        name: term(name),
-        current_function: term("{:gen_server, :loop, 7}"),
-        status: Atom::from_static("waiting"),
-        memory,
-        reductions,
-        message_queue_len,
-        waited_for: term(waited_for),
+fn load(node: &str) -> Load {
+    let process = |id, name, [reductions, memory, binaries, messages]: [u64; 4], waited_for| {
+        json!({
+            "pid": format!("<0.{id}.0>"), "name": name, "current_function": "gen_server:loop/7",
+            "status": "waiting", "memory": memory, "binaries": binaries, "waited_for": waited_for,
+            "reductions_per_second": reductions, "message_queue_len": messages,
+        })
     };
-    Sample {
-        processes: vec![
-            process(1, "{App.Large, :init, 1}", (0, 9000, 0), "nil"),
-            process(2, r#":"busy\e[2J""#, (600, 10, 0), "nil"),
-            process(3, "[{:room, 1}]", (2, 20, 80), ":port"),
+    let usage = |count, limit| json!({"count": count, "limit": limit});
+    let owner = json!({"node": node, "pid": "<0.9.0>", "name": "Cache"});
+    serde_json::from_value(json!({
+        "node": node, "otp": "27", "uptime_seconds": 3.0, "interval_seconds": 2.0,
+        "process_table": usage(50, 100), "port_table": usage(1, 100), "atom_table": usage(9, 10),
+        "schedulers": [1.0, 0.0], "counts_suspensions": true,
+        "run_queues": {"normal": [3, 4], "dirty_cpu": 1, "dirty_io": 2},
+        "processes": [
+            process(1, "App.Large.init/1", [0, 9000, 0, 0], None),
+            process(2, "busy\x1b[2J", [300, 10, 0, 0], None),
+            process(3, "{:room, 1}", [1, 20, 0, 80], Some("slow@h")),
+            process(4, "holder", [0, 30, 300_000_000, 0], None),
         ],
-        ..from_term(&term(&text)).unwrap()
-    }
+        "tables": [{"name": "cache", "owner": owner, "objects": 7, "memory": 5000}],
+        "peers": [
+            {"node": "new@h", "waiting_bytes": 1000, "suspensions": 0},
+            {"node": "slow@h", "waiting_bytes": 5000, "suspensions": 7,
+             "received_bytes_per_second": 1000, "sent_bytes_per_second": 1_000_000},
+        ],
+    }))
+    .unwrap()
 }
 
-fn load() -> Load {
-    Load::between("a@h", &sample(1), &sample(3))
+/// Returns a line of the screen with single blanks.
+fn line(view: &View, y: u16) -> String {
+    let mut terminal = Terminal::new(TestBackend::new(90, 24)).unwrap();
+    let drawn = terminal.draw(|frame| view.draw(frame)).unwrap();
+    let row: String = (0..90).map(|x| drawn.buffer[(x, y)].symbol()).collect();
+    row.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]
-fn rates_are_the_differences_of_two_samples() {
-    let load = load();
+fn a_load_is_summarized() {
+    let load = load("a@h");
     let expected = [
         "a@h  OTP 27  up for 3.0 s  measured over 2.0 s",
         "Schedulers  50% of 2  █▁",
@@ -65,27 +66,65 @@ fn rates_are_the_differences_of_two_samples() {
         ["slow@h", "1 kB", "1 MB", "5 kB", "7"],
         ["new@h", "–", "–", "1 kB", "0"],
     ];
-    assert_eq!(text::peers(&load)[1..], peers);
+    assert_eq!(text::peers(&[&load]).cells(2)[1..], peers);
     let suspended = [["<0.3.0>", "{:room, 1}", "slow@h", "waiting"]];
-    assert_eq!(text::suspended(&load)[1..], suspended);
+    assert_eq!(text::suspended(&[&load]).cells(2)[1..], suspended);
 }
 
 #[test]
 fn keys_choose_the_first_row() {
-    let mut view = View::new(load());
+    let mut view = View::new(false, watch::Sender::new(None));
+    view.take(Update::Load(Box::new(load("a@h")), Duration::ZERO));
     for (key, expected) in [
-        (KeyCode::Up, "<0.2.0> busy\\u{1b}[2J 300 10 B 0"),
-        (KeyCode::Char('M'), "<0.1.0> App.Large.init/1 0 9 kB 0"),
-        (KeyCode::F(6), "<0.3.0> {:room, 1} 1 20 B 80"),
-        (KeyCode::End, "<0.2.0>"),
+        (KeyCode::Up, "<0.2.0> busy\\u{1b}[2J 300 10 B 0 B 0"),
+        (KeyCode::Char('M'), "<0.1.0> App.Large.init/1 0 9 kB 0 B 0"),
+        (KeyCode::F(6), "<0.4.0> holder 0 30 B 300 MB 0"),
+        (KeyCode::Char('L'), "<0.3.0> {:room, 1} 1 20 B 0 B 80"),
+        (KeyCode::Char('E'), "cache 7 5 kB Cache <0.9.0>"),
         (KeyCode::F(5), "slow@h"),
-        (KeyCode::PageDown, "new@h"),
     ] {
         view.key(key.into());
-        let mut terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
-        let drawn = terminal.draw(|frame| view.draw(frame)).unwrap();
-        let row: String = (0..80).map(|x| drawn.buffer[(x, 8)].symbol()).collect();
-        let row = row.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(row.starts_with(expected), "{key}: {row}");
+        assert!(
+            line(&view, 8).starts_with(expected),
+            "{key}: {}",
+            line(&view, 8)
+        );
     }
+}
+
+#[test]
+fn enter_opens_the_selected_process_of_its_node() {
+    let (open, opened) = watch::channel(None);
+    let mut view = View::new(true, open);
+    for node in ["a@h", "b@h"] {
+        view.take(Update::Load(Box::new(load(node)), Duration::from_secs(600)));
+    }
+    view.take(Update::Failed("c@h".into(), "timeout".into()));
+    assert_eq!(
+        line(&view, 0),
+        "a@h schedulers 50%, run queue 7, memory –, 50 processes"
+    );
+    assert_eq!(line(&view, 2), "c@h timeout");
+    let mut press = |keys: &[KeyCode]| {
+        for key in keys {
+            view.key((*key).into());
+        }
+        opened
+            .borrow()
+            .clone()
+            .map(|Opened { node, pid }| node + &pid)
+    };
+    assert_eq!(
+        press(&[KeyCode::Down, KeyCode::Enter]).unwrap(),
+        "b@h<0.2.0>"
+    );
+    assert_eq!(press(&[KeyCode::Esc]), None);
+    assert_eq!(
+        press(&[KeyCode::End, KeyCode::Enter]).unwrap(),
+        "b@h<0.4.0>"
+    );
+    assert_eq!(
+        press(&[KeyCode::Char('e'), KeyCode::Enter]).unwrap(),
+        "a@h<0.9.0>"
+    );
 }

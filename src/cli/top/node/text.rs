@@ -2,12 +2,13 @@
 
 use std::cmp::Reverse;
 
-use super::load::{Load, Peer, Process, Usage};
+use beamlink::probe::{Load, Peer, Process, Usage};
+
 use crate::cli::foreign;
-use crate::cli::top::style::{amount, time};
+use crate::cli::units::{amount, time};
 use crate::cli::visit::aligned;
 
-/// How many processes a pipe gets for each order.
+/// How many processes a pipe gets for each order, and how many ETS tables.
 const PRINTED: usize = 10;
 
 /// The column by which processes are sorted, the greatest first.
@@ -15,33 +16,83 @@ const PRINTED: usize = 10;
 pub(super) enum Sort {
     Reductions,
     Memory,
+    Binaries,
     Messages,
 }
 
 impl Sort {
-    pub(super) const ALL: [Sort; 3] = [Sort::Reductions, Sort::Memory, Sort::Messages];
+    pub(super) const ALL: [Sort; 4] = [
+        Sort::Reductions,
+        Sort::Memory,
+        Sort::Binaries,
+        Sort::Messages,
+    ];
 
     fn value(self, process: &Process) -> u64 {
         match self {
             Sort::Reductions => process.reductions_per_second,
             Sort::Memory => process.memory,
+            Sort::Binaries => process.binaries,
             Sort::Messages => process.message_queue_len,
         }
     }
 }
 
-/// The cells of a table. The first row is its head.
-pub(super) type Rows = Vec<Vec<String>>;
+/// A table about one or more nodes.
+pub(super) struct Listing {
+    pub(super) head: Vec<String>,
+    pub(super) rows: Vec<Row>,
+}
+
+pub(super) struct Row {
+    pub(super) node: String,
+    /// The process that the row is about.
+    pub(super) pid: Option<String>,
+    pub(super) cells: Vec<String>,
+}
+
+impl Listing {
+    /// Lists what `items` returns for each node, in the order of `key`. `row` returns the pid and
+    /// the cells.
+    fn new<'a, T, K: Ord, const N: usize>(
+        head: [&str; N],
+        loads: &[&'a Load],
+        items: fn(&'a Load) -> &'a [T],
+        key: impl Fn(&'a T) -> K,
+        row: impl Fn(&'a T) -> Option<(Option<&'a str>, [String; N])>,
+    ) -> Listing {
+        let of_node = |load: &&'a Load| items(load).iter().zip(std::iter::repeat(&load.node));
+        let mut all: Vec<_> = loads.iter().flat_map(of_node).collect();
+        all.sort_by_key(|(item, _)| key(item));
+        let rows = all.into_iter().filter_map(|(item, node)| {
+            let (pid, cells) = row(item)?;
+            Some(Row {
+                node: node.clone(),
+                pid: pid.map(str::to_owned),
+                cells: cells.into(),
+            })
+        });
+        Listing {
+            head: head.map(str::to_owned).into(),
+            rows: rows.collect(),
+        }
+    }
+
+    /// Returns the head and the first `count` rows.
+    pub(super) fn cells(self, count: usize) -> Vec<Vec<String>> {
+        let rows = self.rows.into_iter().take(count).map(|row| row.cells);
+        [self.head].into_iter().chain(rows).collect()
+    }
+}
 
 /// Returns everything as plain text.
 pub(super) fn report(load: &Load) -> String {
-    let leading = Sort::ALL.map(|sort| {
-        let mut rows = processes(load, sort);
-        rows.truncate(1 + PRINTED);
-        rows
-    });
-    let tables = leading.into_iter().chain([peers(load), suspended(load)]);
-    let tables = tables
+    let loads = &[load];
+    let leading = Sort::ALL.map(|sort| processes(loads, sort)).into_iter();
+    let leading = leading.chain([tables(loads)]).map(|it| it.cells(PRINTED));
+    let whole = [peers(loads), suspended(loads)].map(|it| it.cells(usize::MAX));
+    let tables = leading
+        .chain(whole)
         .filter(|rows| rows.len() > 1)
         .map(|rows| aligned(&rows).trim_end().to_owned());
     let parts: Vec<String> = [summary(load).join("\n")]
@@ -51,14 +102,20 @@ pub(super) fn report(load: &Load) -> String {
     parts.join("\n\n")
 }
 
+pub(super) fn in_one_line(load: &Load) -> String {
+    format!(
+        "schedulers {:.0}%, run queue {}, memory {}, {} processes",
+        percent(&load.schedulers),
+        sum(load.run_queues.normal.iter().copied()),
+        load.memory
+            .map_or_else(unknown, |memory| bytes(memory.total)),
+        load.process_table.count
+    )
+}
+
 /// Returns the lines about the node as a whole. They fit into 80 columns.
 pub(super) fn summary(load: &Load) -> [String; 6] {
-    let usage = |Usage { count, limit }| {
-        format!(
-            "{count} ({:.0}%)",
-            100.0 * count as f64 / limit.max(1) as f64
-        )
-    };
+    let usage = |usage: Usage| format!("{} ({:.0}%)", usage.count, 100.0 * usage.share());
     let memory = load.memory.map_or(unknown(), |memory| {
         let [total, processes, binary, ets, code] = [
             memory.total,
@@ -98,8 +155,12 @@ fn schedulers(shares: &[f64]) -> String {
         .iter()
         .map(|share| BARS[((share * 8.0) as usize).min(7)])
         .collect();
-    let average = shares.iter().sum::<f64>() / shares.len().max(1) as f64;
-    format!("{:.0}% of {}  {bars}", 100.0 * average.abs(), shares.len())
+    format!("{:.0}% of {}  {bars}", percent(shares), shares.len())
+}
+
+/// Returns the average of shares.
+fn percent(shares: &[f64]) -> f64 {
+    100.0 * shares.iter().sum::<f64>().abs() / shares.len().max(1) as f64
 }
 
 fn distribution(load: &Load) -> String {
@@ -115,61 +176,87 @@ fn distribution(load: &Load) -> String {
     )
 }
 
-pub(super) fn processes(load: &Load, sort: Sort) -> Rows {
-    let mut sorted: Vec<&Process> = load.processes.iter().collect();
-    sorted.sort_by_key(|process| Reverse((sort.value(process), process.memory)));
-    let rows = sorted.into_iter().map(|process| {
+pub(super) fn processes(loads: &[&Load], sort: Sort) -> Listing {
+    let mut listing = Listing::new(
         [
-            process.pid.clone(),
-            shown(&process.name),
-            process.reductions_per_second.to_string(),
-            bytes(process.memory),
-            process.message_queue_len.to_string(),
-            shown(&process.current_function),
-        ]
-    });
-    let mut rows = table(
-        ["PID", "NAME", "REDS/s", "MEMORY", "MSGQ", "FUNCTION"],
-        rows,
+            "PID", "NAME", "REDS/s", "MEMORY", "BINARY", "MSGQ", "FUNCTION",
+        ],
+        loads,
+        |load| &load.processes,
+        |process| Reverse((sort.value(process), process.memory)),
+        |process| {
+            let cells = [
+                process.pid.clone(),
+                shown(&process.name),
+                process.reductions_per_second.to_string(),
+                bytes(process.memory),
+                bytes(process.binaries),
+                process.message_queue_len.to_string(),
+                shown(&process.current_function),
+            ];
+            Some((Some(&process.pid), cells))
+        },
     );
-    rows[0][2 + sort as usize].push('▼');
-    rows
+    listing.head[2 + sort as usize].push('▼');
+    listing
+}
+
+pub(super) fn tables(loads: &[&Load]) -> Listing {
+    Listing::new(
+        ["ETS TABLE", "OBJECTS", "MEMORY▼", "OWNER"],
+        loads,
+        |load| &load.tables,
+        |table| Reverse(table.memory),
+        |table| {
+            let cells = [
+                shown(&table.name),
+                table.objects.to_string(),
+                bytes(table.memory),
+                shown(&table.owner.to_string()),
+            ];
+            Some((Some(&table.owner.pid), cells))
+        },
+    )
 }
 
 /// Returns the peers. The one for which most bytes wait comes first.
-pub(super) fn peers(load: &Load) -> Rows {
-    let mut sorted: Vec<&Peer> = load.peers.iter().collect();
-    sorted.sort_by_key(|peer| (Reverse(peer.waiting_bytes), &peer.node));
+pub(super) fn peers(loads: &[&Load]) -> Listing {
     let not_counted = || "monitor in use".to_owned();
-    let rows = sorted.into_iter().map(|peer| {
-        [
-            shown(&peer.node),
-            peer.received_bytes_per_second.map_or_else(unknown, bytes),
-            peer.sent_bytes_per_second.map_or_else(unknown, bytes),
-            peer.waiting_bytes.map_or_else(unknown, bytes),
-            peer.suspensions
-                .map_or_else(not_counted, |count| count.to_string()),
-        ]
-    });
-    table(["PEER", "IN/s", "OUT/s", "WAITING", "BUSY_DIST_PORT"], rows)
+    Listing::new(
+        ["PEER", "IN/s", "OUT/s", "WAITING", "BUSY_DIST_PORT"],
+        loads,
+        |load| &load.peers,
+        |peer| (Reverse(peer.waiting_bytes), &peer.node),
+        |peer| {
+            let cells = [
+                shown(&peer.node),
+                peer.received_bytes_per_second.map_or_else(unknown, bytes),
+                peer.sent_bytes_per_second.map_or_else(unknown, bytes),
+                peer.waiting_bytes.map_or_else(unknown, bytes),
+                peer.suspensions
+                    .map_or_else(not_counted, |count| count.to_string()),
+            ];
+            Some((None, cells))
+        },
+    )
 }
 
-pub(super) fn suspended(load: &Load) -> Rows {
-    let suspended = load.processes.iter().filter(|one| one.was_suspended());
-    let rows = suspended.map(|process| {
-        [
-            process.pid.clone(),
-            shown(&process.name),
-            process.waited_for.as_deref().map_or_else(unknown, shown),
-            shown(&process.status),
-        ]
-    });
-    table(["SUSPENDED", "NAME", "WAITED FOR", "NOW"], rows)
-}
-
-fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> Rows {
-    let head = head.map(str::to_owned);
-    [head].into_iter().chain(rows).map(Vec::from).collect()
+pub(super) fn suspended(loads: &[&Load]) -> Listing {
+    Listing::new(
+        ["SUSPENDED", "NAME", "WAITED FOR", "NOW"],
+        loads,
+        |load| &load.processes,
+        |_| (),
+        |process| {
+            let cells = [
+                process.pid.clone(),
+                shown(&process.name),
+                process.waited_for.as_deref().map_or_else(unknown, shown),
+                shown(&process.status),
+            ];
+            process.was_suspended().then_some((None, cells))
+        },
+    )
 }
 
 fn sum(counts: impl Iterator<Item = u64>) -> u64 {

@@ -1,80 +1,227 @@
 //! The screen of `beamlink top NODE`, and what its keys change.
 
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use beamlink::probe::{Load, Process, ProcessInfo};
 use ratatui::Frame;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use ratatui::layout::Constraint::{self, Fill, Length};
-use ratatui::layout::Layout;
+use ratatui::layout::{Layout, Rect};
+use ratatui::style::{Color, Style};
 use ratatui::text::Line;
-use ratatui::widgets::{Paragraph, Row, Table};
+use ratatui::widgets::{Paragraph, Row, Table, TableState};
+use tokio::sync::watch;
 
-use super::load::{Load, Process};
-use super::text::{self, Rows, Sort};
+use super::text::{self, Listing, Sort};
+use crate::cli::foreign;
+use crate::cli::inspect::process_rows;
 use crate::cli::top::model::Step;
 use crate::cli::top::screen::Screen;
 use crate::cli::top::style::{BAD, HEAD, key_bar};
+use crate::cli::visit::aligned;
 
-const KEYS: [(&str, &str); 5] = [
+const KEYS: [(&str, &str); 8] = [
     ("P", "Reductions "),
     ("M", "Memory "),
+    ("B", "Binaries "),
     ("L", "Messages "),
+    ("E", "ETS "),
     ("F5", "Peers "),
+    ("Enter", "Open "),
     ("F10", "Quit"),
 ];
-const PROCESS_COLUMNS: [Constraint; 6] = [
-    Length(13),
+const PROCESS_COLUMNS: [Constraint; 7] = [
+    Length(12),
     Fill(3),
-    Length(10),
+    Length(9),
+    Length(7),
     Length(7),
     Length(7),
     Fill(2),
 ];
+const TABLE_COLUMNS: [Constraint; 4] = [Fill(1), Length(10), Length(8), Fill(1)];
 const PEER_COLUMNS: [Constraint; 5] = [Fill(1), Length(8), Length(8), Length(8), Length(14)];
 const SUSPENDED_COLUMNS: [Constraint; 4] = [Length(13), Fill(1), Fill(1), Length(14)];
+const SELECTED: Style = Style::new().bg(Color::Cyan).fg(Color::Black);
+
+/// The process that the user has opened.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Opened {
+    pub(super) node: String,
+    pub(super) pid: String,
+}
+
+pub(super) enum Update {
+    /// The load of a node, and the time until its next one.
+    Load(Box<Load>, Duration),
+    /// `None` if the process has exited.
+    Process(Opened, Option<Box<ProcessInfo>>),
+    /// A node, and why it has no load.
+    Failed(String, String),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Page {
+    Processes,
+    Tables,
+    Peers,
+}
 
 pub(super) struct View {
-    load: Load,
+    is_for_all: bool,
+    /// The load of each node, and the moment from which it is overdue.
+    nodes: BTreeMap<String, Result<(Load, Instant), String>>,
     sort: Sort,
-    shows_peers: bool,
-    /// How many rows have left the screen at its top.
-    scrolled: usize,
+    page: Page,
+    selected: usize,
+    opened: watch::Sender<Option<Opened>>,
+    /// The text about the open process.
+    details: String,
 }
 
 impl View {
-    pub(super) fn new(load: Load) -> View {
+    pub(super) fn new(is_for_all: bool, opened: watch::Sender<Option<Opened>>) -> View {
         View {
-            load,
+            is_for_all,
+            nodes: BTreeMap::new(),
             sort: Sort::Reductions,
-            shows_peers: false,
-            scrolled: 0,
+            page: Page::Processes,
+            selected: 0,
+            opened,
+            details: String::new(),
         }
     }
 
-    fn show(&mut self, sort: Sort, shows_peers: bool) {
-        (self.sort, self.shows_peers, self.scrolled) = (sort, shows_peers, 0);
+    fn loads(&self) -> Vec<&Load> {
+        self.nodes
+            .values()
+            .flatten()
+            .map(|(load, _)| load)
+            .collect()
+    }
+
+    fn listing(&self) -> Listing {
+        match self.page {
+            Page::Processes => text::processes(&self.loads(), self.sort),
+            Page::Tables => text::tables(&self.loads()),
+            Page::Peers => text::peers(&self.loads()),
+        }
+    }
+
+    fn show(&mut self, sort: Sort, page: Page) {
+        (self.sort, self.page, self.selected) = (sort, page, 0);
+        self.opened.send_replace(None);
+    }
+
+    fn toggle(&mut self, page: Page) {
+        self.show(
+            self.sort,
+            if self.page == page {
+                Page::Processes
+            } else {
+                page
+            },
+        );
     }
 
     fn sort_by_next(&mut self, step: usize) {
         let next = (self.sort as usize + step) % Sort::ALL.len();
-        self.show(Sort::ALL[next], false);
+        self.show(Sort::ALL[next], Page::Processes);
     }
 
-    fn scroll(&mut self, rows: isize) {
-        let count = if self.shows_peers {
-            self.load.peers.len()
-        } else {
-            self.load.processes.len()
+    fn select(&mut self, rows: isize) {
+        let last = self.listing().rows.len().saturating_sub(1);
+        self.selected = self.selected.saturating_add_signed(rows).min(last);
+    }
+
+    /// Opens the selected process, or the owner of the selected table.
+    fn open(&mut self) {
+        let row = self.listing().rows.into_iter().nth(self.selected);
+        if let Some((node, pid)) = row.and_then(|row| Some((row.node, row.pid?))) {
+            self.details.clear();
+            self.opened.send_replace(Some(Opened { node, pid }));
+        }
+    }
+
+    fn is_open(&self) -> bool {
+        self.opened.borrow().is_some()
+    }
+
+    /// Returns the lines about the node, or one line for each node.
+    fn summary(&self) -> Vec<Line<'static>> {
+        let is_suspending = |load: &Load| load.processes.iter().any(Process::was_suspended);
+        if let (false, [load]) = (self.is_for_all, &self.loads()[..]) {
+            let mut summary = text::summary(load).map(Line::from);
+            let [title, .., distribution] = &mut summary;
+            title.style = title.style.bold();
+            if is_suspending(load) {
+                distribution.style = BAD;
+            }
+            return summary.to_vec();
+        }
+        let line = |(node, state): (&String, &Result<(Load, Instant), String>)| {
+            let (words, is_bad) = match state {
+                Ok((_, overdue)) if *overdue < Instant::now() => ("does not answer".into(), true),
+                Ok((load, _)) => (text::in_one_line(load), is_suspending(load)),
+                Err(why) => (why.clone(), true),
+            };
+            (vec![node.clone(), words], is_bad)
         };
-        let scrolled = self.scrolled.saturating_add_signed(rows);
-        self.scrolled = scrolled.min(count.saturating_sub(1));
+        let (rows, are_bad): (Vec<_>, Vec<_>) = self.nodes.iter().map(line).unzip();
+        let style = |is_bad| if is_bad { BAD } else { Style::new() };
+        let text = aligned(&rows);
+        let mut lines: Vec<_> = text.lines().zip(are_bad).collect();
+        // A large cluster has more lines than there is room for.
+        lines.sort_by_key(|(_, is_bad)| !is_bad);
+        let styled = |(line, is_bad): (&str, bool)| Line::styled(line.to_owned(), style(is_bad));
+        lines.into_iter().map(styled).collect()
+    }
+
+    fn table(
+        &self,
+        frame: &mut Frame<'_>,
+        area: Rect,
+        listing: Listing,
+        widths: &[Constraint],
+        selected: Option<usize>,
+    ) {
+        let with_node = |node: &str, cells: Vec<String>| {
+            let node = self.is_for_all.then(|| foreign::line(node).into_owned());
+            Row::new(node.into_iter().chain(cells))
+        };
+        let widths = self
+            .is_for_all
+            .then_some(Fill(2))
+            .into_iter()
+            .chain(widths.to_vec());
+        let rows = listing
+            .rows
+            .into_iter()
+            .map(|row| with_node(&row.node, row.cells));
+        let table = Table::new(rows, widths)
+            .header(with_node("NODE", listing.head).style(HEAD))
+            .row_highlight_style(SELECTED);
+        let mut state = TableState::new().with_selected(selected);
+        frame.render_stateful_widget(table, area, &mut state);
     }
 }
 
 impl Screen for View {
-    type Answer = Load;
+    type Answer = Update;
 
-    fn take(&mut self, load: Load) {
-        self.load = load;
-        self.scroll(0);
+    fn take(&mut self, update: Update) {
+        match update {
+            Update::Load(load, delay) => {
+                let overdue = Instant::now() + 2 * delay + Duration::from_secs(3);
+                self.nodes.insert(load.node.clone(), Ok((*load, overdue)));
+            }
+            Update::Failed(node, why) => drop(self.nodes.insert(node, Err(why))),
+            Update::Process(process, _) if Some(&process) != self.opened.borrow().as_ref() => {}
+            Update::Process(_, Some(info)) => self.details = aligned(&process_rows(&info)),
+            Update::Process(process, None) => self.details = format!("{} has exited", process.pid),
+        }
+        self.select(0);
     }
 
     fn key(&mut self, key: KeyEvent) -> Step {
@@ -83,52 +230,54 @@ impl Screen for View {
                 return Step::Quit;
             }
             KeyCode::F(10) | KeyCode::Char('q') => return Step::Quit,
-            KeyCode::Char('P' | 'p') => self.show(Sort::Reductions, false),
-            KeyCode::Char('M' | 'm') => self.show(Sort::Memory, false),
-            KeyCode::Char('L' | 'l') => self.show(Sort::Messages, false),
+            KeyCode::Char('P' | 'p') => self.show(Sort::Reductions, Page::Processes),
+            KeyCode::Char('M' | 'm') => self.show(Sort::Memory, Page::Processes),
+            KeyCode::Char('B' | 'b') => self.show(Sort::Binaries, Page::Processes),
+            KeyCode::Char('L' | 'l') => self.show(Sort::Messages, Page::Processes),
             KeyCode::F(6) | KeyCode::Char('>' | '.') => self.sort_by_next(1),
             KeyCode::Char('<' | ',') => self.sort_by_next(Sort::ALL.len() - 1),
-            KeyCode::F(5) | KeyCode::Char('t') => self.show(self.sort, !self.shows_peers),
-            KeyCode::Esc => self.show(self.sort, false),
-            KeyCode::Up | KeyCode::Char('k') => self.scroll(-1),
-            KeyCode::Down | KeyCode::Char('j') => self.scroll(1),
-            KeyCode::PageUp => self.scroll(-10),
-            KeyCode::PageDown => self.scroll(10),
-            KeyCode::Home => self.scroll(isize::MIN),
-            KeyCode::End => self.scroll(isize::MAX),
+            KeyCode::Char('E' | 'e') => self.toggle(Page::Tables),
+            KeyCode::F(5) | KeyCode::Char('t') => self.toggle(Page::Peers),
+            KeyCode::Enter | KeyCode::Esc if self.is_open() => drop(self.opened.send_replace(None)),
+            KeyCode::Enter => self.open(),
+            KeyCode::Esc => self.show(self.sort, Page::Processes),
+            KeyCode::Up | KeyCode::Char('k') => self.select(-1),
+            KeyCode::Down | KeyCode::Char('j') => self.select(1),
+            KeyCode::PageUp => self.select(-10),
+            KeyCode::PageDown => self.select(10),
+            KeyCode::Home => self.select(isize::MIN),
+            KeyCode::End => self.select(isize::MAX),
             _ => {}
         }
         Step::Continue
     }
 
     fn draw(&self, frame: &mut Frame<'_>) {
-        let load = &self.load;
-        let [top, middle, bottom] =
-            Layout::vertical([Length(7), Fill(1), Length(1)]).areas(frame.area());
-        let mut summary = text::summary(load).map(Line::from);
-        let [title, .., distribution] = &mut summary;
-        title.style = title.style.bold();
-        if load.processes.iter().any(Process::was_suspended) {
-            distribution.style = BAD;
-        }
-        frame.render_widget(Paragraph::new(summary.to_vec()), top);
-        if self.shows_peers {
-            let [upper, lower] = Layout::vertical([Fill(3), Fill(2)]).areas(middle);
-            frame.render_widget(
-                table(text::peers(load), &PEER_COLUMNS, self.scrolled),
-                upper,
-            );
-            frame.render_widget(table(text::suspended(load), &SUSPENDED_COLUMNS, 0), lower);
-        } else {
-            let rows = text::processes(load, self.sort);
-            frame.render_widget(table(rows, &PROCESS_COLUMNS, self.scrolled), middle);
-        }
+        let summary = self.summary();
+        let most = (frame.area().height / 3).max(6);
+        let height = u16::try_from(summary.len()).map_or(most, |lines| lines.min(most));
+        let [top, _, middle, bottom] =
+            Layout::vertical([Length(height), Length(1), Fill(1), Length(1)]).areas(frame.area());
+        frame.render_widget(Paragraph::new(summary), top);
         frame.render_widget(key_bar(&KEYS), bottom);
+        let selected = Some(self.selected);
+        match self.page {
+            _ if self.is_open() => frame.render_widget(Paragraph::new(&*self.details), middle),
+            Page::Processes => {
+                self.table(frame, middle, self.listing(), &PROCESS_COLUMNS, selected)
+            }
+            Page::Tables => self.table(frame, middle, self.listing(), &TABLE_COLUMNS, selected),
+            Page::Peers => {
+                let [upper, lower] = Layout::vertical([Fill(3), Fill(2)]).areas(middle);
+                self.table(frame, upper, self.listing(), &PEER_COLUMNS, selected);
+                self.table(
+                    frame,
+                    lower,
+                    text::suspended(&self.loads()),
+                    &SUSPENDED_COLUMNS,
+                    None,
+                );
+            }
+        }
     }
-}
-
-fn table(rows: Rows, columns: &[Constraint], scrolled: usize) -> Table<'static> {
-    let mut rows = rows.into_iter().map(Row::new);
-    let head = rows.next().unwrap_or_default().style(HEAD);
-    Table::new(rows.skip(scrolled), columns).header(head)
 }

@@ -3,23 +3,26 @@
 mod printer;
 pub(crate) mod suspend;
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::HashSet;
 use std::pin::pin;
 use std::time::Duration;
 
+use beamlink::NodeName;
 use beamlink::node::Visitor;
 use beamlink::otp::chardata;
 use beamlink::otp::inspect::Inspector;
 use beamlink::otp::job::{Job, JobBuilder, Report};
 use beamlink::term::{StructTexts, Term};
 use futures_util::FutureExt as _;
+use tokio::sync::SetOnce;
 
 use super::rpc::explained;
 use super::{Answer, Failure, wait_for};
-use crate::cli::console;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
+use crate::cli::{console, foreign};
 use printer::{Printer, Show};
 
 /// How many reports are collected for one write, if so many have arrived. Each has up to 64 KiB,
@@ -32,24 +35,39 @@ const SLOW_START: Duration = Duration::from_secs(5);
 /// When such a command ends by itself.
 #[derive(clap::Args)]
 pub(crate) struct Follow {
-    /// End after printing so many
-    #[arg(short, long, value_parser = clap::value_parser!(u64).range(1..))]
+    /// Exit after N messages
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
+    /// The labels of the nodes that the command has begun to follow.
     #[arg(skip)]
-    is_following: Cell<bool>,
+    followed: RefCell<HashSet<Option<NodeName>>>,
+    /// How many items all nodes together have printed.
+    #[arg(skip)]
+    printed: Cell<u64>,
+    #[arg(skip)]
+    ended: SetOnce<()>,
 }
 
 impl Follow {
     /// Notes that the command has begun to follow, and returns how many items it should print. `None` means all.
-    pub(crate) fn begin(&self) -> Option<u64> {
-        self.is_following.set(true);
+    pub(crate) fn begin(&self, label: Option<&NodeName>) -> Option<u64> {
+        self.followed.borrow_mut().insert(label.cloned());
         self.count
     }
 
+    /// Waits until the command has stopped following a node, which ends it for all nodes.
+    pub(crate) async fn ended(&self) {
+        self.ended.wait().await;
+    }
+
     /// Returns the result of a command whose time is over. Without `--count`, the time limit is the end that the user wants.
-    pub(crate) fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
+    pub(crate) fn timed_out(
+        &self,
+        label: Option<&NodeName>,
+        limit: Duration,
+    ) -> Result<Answer, Failure> {
         match self.count {
-            None if self.is_following.get() => Ok(Answer::printed()),
+            None if self.followed.borrow().contains(&label.cloned()) => Ok(Answer::printed()),
             _ => Err(Failure::timeout(limit)),
         }
     }
@@ -68,17 +86,22 @@ impl Follow {
         let not_started = |error| Failure::new(Exit::NotStarted, error);
         let mut signals = Signals::new().map_err(not_started)?;
         let mut suspend = suspend::requests().map_err(not_started)?;
-        let mut printer = Printer::new(show, settings.json, self.count);
+        let label = settings.label.as_ref();
+        let mut printer = Printer::new(show, settings.json, label, self.count, &self.printed);
         let mut later = None;
         loop {
             let visitor = later.as_ref().unwrap_or(visitor);
             let peer = visitor.peer().clone();
             tokio::select! {
-                printed = self.print(visitor, job, settings.json, &mut printer) => match printed {
+                printed = self.print(visitor, job, settings, &mut printer) => match printed {
                     Err(failure) if waits && failure.exit == Exit::Lost => {}
                     printed => break printed?,
                 },
                 _ = signals.next() => break,
+                () = self.ended() => {
+                    printer.is_written().await;
+                    break;
+                }
                 _ = suspend.recv() => match suspend::until_continued(visitor, settings).await {
                     Ok(visitor) => {
                         later = Some(visitor);
@@ -94,9 +117,12 @@ impl Follow {
             tokio::select! {
                 visitor = wait_for(settings) => later = Some(visitor?),
                 _ = signals.next() => break,
+                () = self.ended() => break,
             }
             console::note(format_args!("{peer} is back"));
         }
+        // Another node may have set it.
+        let _ = self.ended.set(());
         Ok(Answer::printed())
     }
 
@@ -105,14 +131,14 @@ impl Follow {
         &self,
         visitor: &Visitor,
         job: &JobBuilder,
-        is_raw: bool,
+        settings: &Visit,
         printer: &mut Printer<'_>,
     ) -> Result<(), Failure> {
         loop {
             let job = start(visitor, job).await?;
-            self.begin();
-            match print(visitor, job, is_raw, printer).await? {
-                Some(warning) => console::warning(warning),
+            self.begin(settings.label.as_ref());
+            match print(visitor, job, settings.json, printer).await? {
+                Some(why) => console::warning(foreign::labelled(settings.label.as_ref(), &why)),
                 None => return Ok(()),
             }
         }

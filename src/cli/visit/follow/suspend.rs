@@ -1,6 +1,7 @@
 //! Ctrl+Z during a visit. The command disconnects before it stops, or the node would log that its ticks do not come.
 
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use beamlink::node::Visitor;
@@ -23,9 +24,14 @@ pub(crate) async fn until_continued(
     visitor: &Visitor,
     settings: &Visit,
 ) -> Result<Visitor, Failure> {
+    // With `--all`, each visit gets the signal, and only the first one stops the process.
+    static STOPS: AtomicU64 = AtomicU64::new(0);
+    let stops = STOPS.load(Ordering::Relaxed);
     visitor.runtime().stop();
     tokio::time::sleep(CLOSING).await;
-    // If this fails, the command just goes on.
-    let _ = kill_process(getpid(), Signal::STOP);
+    if STOPS.fetch_max(stops + 1, Ordering::Relaxed) == stops {
+        // If this fails, the command just goes on.
+        let _ = kill_process(getpid(), Signal::STOP);
+    }
     connect(settings).await
 }

@@ -45,8 +45,8 @@ impl Command for PubsubArgs {
         Ok(())
     }
 
-    fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
-        self.follow.timed_out(limit)
+    fn timed_out(&self, settings: &Visit, limit: Duration) -> Result<Answer, Failure> {
+        self.follow.timed_out(settings.label.as_ref(), limit)
     }
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {

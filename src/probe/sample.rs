@@ -1,7 +1,9 @@
-//! What `sampler.erl` sends: the counters of a node at one moment.
+//! What `script/sample.erl` sends: the counters of a node at one moment.
 
-use beamlink::term::{Atom, Pid, Term};
 use serde::{Deserialize, Serialize};
+
+use super::name::Identity;
+use crate::term::{Atom, Pid, Term};
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Sample {
@@ -20,20 +22,40 @@ pub(super) struct Sample {
     pub(super) run_queues: Vec<u64>,
     /// Whether the sampler is the system monitor of the node.
     pub(super) has_monitor: bool,
-    /// The processes that lead by memory, reductions or messages, and the suspended ones.
+    /// The processes that lead by heap, binaries, reductions or messages, and the suspended ones.
     pub(super) processes: Vec<Process>,
+    /// The tables that lead by memory or by objects.
+    pub(super) tables: Vec<Table>,
     pub(super) peers: Vec<Peer>,
 }
 
-/// Bytes, as `erlang:memory/1` returns them.
-#[derive(Debug, Clone, Copy, Deserialize, Serialize)]
-pub(super) struct Memory {
-    pub(super) total: u64,
-    pub(super) processes: u64,
-    pub(super) binary: u64,
-    pub(super) ets: u64,
-    pub(super) code: u64,
-    pub(super) atom: u64,
+/// The memory of a node in bytes, as `erlang:memory/1` returns it, without that of the probe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
+#[non_exhaustive]
+pub struct Memory {
+    /// All that the node has allocated.
+    pub total: u64,
+    /// Heaps, stacks and mailboxes.
+    pub processes: u64,
+    /// Binaries of more than 64 bytes, which processes and tables share.
+    pub binary: u64,
+    /// ETS tables.
+    pub ets: u64,
+    /// Loaded modules.
+    pub code: u64,
+    /// The atom table.
+    pub atom: u64,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Table {
+    pub(super) id: Term,
+    pub(super) name: Term,
+    pub(super) owner: Identity,
+    /// The initial call of the owner.
+    pub(super) owner_call: Term,
+    pub(super) objects: u64,
+    pub(super) memory: u64,
 }
 
 #[derive(Debug, Deserialize)]
@@ -44,6 +66,7 @@ pub(super) struct Process {
     pub(super) current_function: Term,
     pub(super) status: Atom,
     pub(super) memory: u64,
+    pub(super) binaries: u64,
     /// Since the previous sample.
     pub(super) reductions: i64,
     pub(super) message_queue_len: u64,

@@ -1,0 +1,171 @@
+//! `--all`: runs a command on the named node and on those that it lists, at once.
+
+use std::future::pending;
+use std::pin::pin;
+use std::time::Duration;
+
+use beamlink::NodeName;
+use beamlink::node::Visitor;
+use beamlink::otp::erpc::RpcError;
+use beamlink::term::{Atom, Term};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+
+use super::answer::tell_of;
+use super::{AT_ONCE, Answer, Command, Failure, is_beam, prepare, reach, run_on, within};
+use crate::cli::exit::Exit;
+use crate::cli::settings::Visit;
+use crate::cli::{console, foreign};
+
+/// How long a node may still take to connect once the command is over.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// The flag.
+#[derive(clap::Args)]
+pub(crate) struct All {
+    /// Also run on each node that NODE lists, at once, and label each result
+    #[arg(long)]
+    pub(crate) all: bool,
+}
+
+/// A command that can run on several nodes at once. Their [`Visit`]s then have a label.
+pub(crate) trait ForAll: Command {
+    /// Returns whether `--all` was given.
+    fn is_for_all(&self) -> bool;
+
+    /// Waits until the command is over for all nodes, because the user has stopped it, for example.
+    async fn ended(&self) {
+        pending().await
+    }
+
+    /// Shows why a node has no result, if the command has taken over the terminal. Returns whether
+    /// it has; the message is then printed at the end.
+    fn show(&self, _node: &NodeName, _why: &str) -> bool {
+        false
+    }
+
+    /// Returns a result about several nodes, if one is complete.
+    fn summary(&self) -> Option<Answer> {
+        None
+    }
+}
+
+/// Runs the command. With `--all`, the status is the highest that a node has.
+pub(crate) fn run(mut command: impl ForAll) -> Exit {
+    if !command.is_for_all() {
+        return super::run(command);
+    }
+    match prepare(&mut command) {
+        Ok(settings) => super::in_tokio(settings.json, pin!(run_on_all(command, &settings))),
+        Err(exit) => exit,
+    }
+}
+
+/// The result of a node, or `None` if it is not a BEAM.
+type Outcome = Option<Result<Answer, Failure>>;
+
+const SKIPPED: &str = "skipped, because it is not a BEAM";
+
+async fn run_on_all(command: impl ForAll, settings: &Visit) -> Result<Answer, Failure> {
+    let listing = within(settings, list(&command, settings)).await;
+    let (first, others) = listing.map_err(Failure::timeout)??;
+    let own = Visit {
+        label: Some(first.peer().clone()),
+        ..settings.clone()
+    };
+    let (mut status, mut postponed) = (Exit::Done, Vec::new());
+    let others = others
+        .into_iter()
+        .map(|node| (settings.of_listed(node), None));
+    let mut visits: FuturesUnordered<_> = [(own, Some(first))]
+        .into_iter()
+        .chain(others)
+        .map(async |(settings, visitor)| {
+            let outcome = visit(&command, &settings, visitor).await;
+            (settings.label, outcome)
+        })
+        .collect();
+    while let Some((node, outcome)) = visits.next().await {
+        let why = match &outcome {
+            Some(result) => result.as_ref().err().map(|failure| &*failure.message),
+            None => Some(SKIPPED),
+        };
+        match why.zip(node.as_ref()) {
+            Some((why, name)) if command.show(name, why) => postponed.push((node, outcome)),
+            _ => status = status.max(tell(node, outcome, settings.json).await),
+        }
+        if let Some(summary) = command.summary() {
+            status = status.max(tell(None, Some(Ok(summary)), settings.json).await);
+        }
+    }
+    // This restores the terminal.
+    drop(visits);
+    drop(command);
+    for (node, outcome) in postponed {
+        status = status.max(tell(node, outcome, settings.json).await);
+    }
+    Ok(Answer::printed().with_status(status))
+}
+
+/// Connects to the named node, and returns the nodes that it lists.
+async fn list(
+    command: &impl Command,
+    settings: &Visit,
+) -> Result<(Visitor, Vec<NodeName>), Failure> {
+    let visitor = reach(command, settings).await?;
+    let nodes = ask(&visitor, settings, "nodes", "visible").await?;
+    Ok((visitor, NodeName::all_in(&nodes)))
+}
+
+async fn visit(command: &impl ForAll, settings: &Visit, visitor: Option<Visitor>) -> Outcome {
+    let arriving = async {
+        let visitor = match visitor {
+            Some(visitor) => visitor,
+            None => reach(command, settings).await?,
+        };
+        if !is_beam(visitor.runtime()) {
+            return Ok(None);
+        }
+        // Another beamlink can spawn, too.
+        let machine = ask(&visitor, settings, "system_info", "machine").await?;
+        Ok((machine == Term::charlist("BEAM")).then_some(visitor))
+    };
+    let given_up = async {
+        command.ended().await;
+        tokio::time::sleep(GRACE).await;
+        Failure::new(Exit::Timeout, "timeout: it has not answered")
+    };
+    let arrived = tokio::select! {
+        arrived = within(settings, arriving) => arrived.map_err(Failure::timeout).flatten(),
+        failure = given_up => Err(failure),
+    };
+    match arrived.transpose()? {
+        Ok(visitor) => Some(run_on(command, settings, async { Ok(visitor) }).await),
+        Err(failure) => Some(Err(failure)),
+    }
+}
+
+/// Calls a function of the module `erlang` with an atom.
+async fn ask(
+    visitor: &Visitor,
+    settings: &Visit,
+    function: &'static str,
+    argument: &'static str,
+) -> Result<Term, RpcError> {
+    let [module, function] = ["erlang", function].map(Atom::from_static);
+    let rpc = visitor.rpc(&module, &function, vec![Term::atom(argument)]);
+    rpc.timeout(settings.timeout.unwrap_or(AT_ONCE)).await
+}
+
+/// Prints on another thread, so that ticks go on while nobody reads.
+async fn tell(node: Option<NodeName>, outcome: Outcome, as_json: bool) -> Exit {
+    let print = move || match outcome {
+        Some(result) => tell_of(node.as_ref(), result, as_json),
+        None => {
+            console::note(foreign::labelled(node.as_ref(), SKIPPED));
+            Exit::Done
+        }
+    };
+    let printed = tokio::task::spawn_blocking(print).await;
+    printed.unwrap_or(Exit::NotStarted)
+}

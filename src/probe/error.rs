@@ -1,0 +1,99 @@
+//! Why a probe or a trace has no answer.
+
+use crate::NodeName;
+use crate::otp::erpc::RpcError;
+use crate::term::{Atom, Term, from_term};
+
+/// Why a [`Probe`](super::Probe) or a [`Trace`](super::Trace) has no answer.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ProbeError {
+    /// The node did not run the code, did not answer in time, or is gone.
+    #[error(transparent)]
+    Rpc(#[from] RpcError),
+    /// The process does not exist, or has exited.
+    #[error("noproc: {0} has no such process")]
+    NoProcess(NodeName),
+    /// The process runs on another node, which did not answer within a second.
+    #[error("the process runs on a node that does not answer {0}")]
+    Silent(NodeName),
+    /// The process or the value has this many bytes, which is too many to copy.
+    #[error("{0} bytes are too many to copy: the limit is 8 MB for a process, 1 MB for a value")]
+    TooLarge(u64),
+    /// The process cannot tell its state now.
+    #[error("the process is busy or waits for another one, so it cannot tell its state")]
+    Busy,
+    /// The process does not answer system messages.
+    #[error("only a GenServer, gen_statem or gen_event can tell its state")]
+    NoBehaviour,
+    /// The node has this OTP release, which lacks trace sessions.
+    #[error("{0} runs OTP {1}, but tracing needs the trace sessions of OTP 27 or later")]
+    NoTraceSessions(NodeName, String),
+    /// The module is not loaded.
+    #[error("{0} has not loaded this module: check its name, or load it with code:ensure_loaded/1")]
+    NotLoaded(NodeName),
+    /// The module has no such function.
+    #[error("the module on {0} has no such function")]
+    NoFunction(NodeName),
+    /// Another tracer uses the trace control word, of which a node has only one.
+    #[error("the trace control word of {0} is not 0, so another tracer uses it: stop that tracer")]
+    ControlWordInUse(NodeName),
+    /// Four traces already run on the node.
+    #[error("four traces already run on {0}: stop one of them")]
+    TooManyTraces(NodeName),
+    /// The node dropped an answer or trace events, because they were too large or not read in time.
+    #[error("{0} has dropped data that was too large or was not read in time")]
+    Dropped(NodeName),
+}
+
+/// What the scripts throw.
+#[derive(serde::Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Reason {
+    NoProcess,
+    Silent,
+    TooLarge(u64),
+    Busy,
+    NoBehaviour,
+    OldRelease(String),
+    NotLoaded,
+    NoFunction,
+    WordInUse,
+    TooMany,
+}
+
+impl ProbeError {
+    /// Reads `{ok, Value}` or `{error, Reason}`.
+    pub(super) fn result(node: &NodeName, result: &Term) -> Result<Term, ProbeError> {
+        let (tag, value): (Atom, Term) = read(result)?;
+        if tag.as_str() == "ok" {
+            return Ok(value);
+        }
+        let node = node.clone();
+        Err(match read(&value)? {
+            Reason::NoProcess => ProbeError::NoProcess(node),
+            Reason::Silent => ProbeError::Silent(node),
+            Reason::TooLarge(bytes) => ProbeError::TooLarge(bytes),
+            Reason::Busy => ProbeError::Busy,
+            Reason::NoBehaviour => ProbeError::NoBehaviour,
+            Reason::OldRelease(release) => ProbeError::NoTraceSessions(node, release),
+            Reason::NotLoaded => ProbeError::NotLoaded(node),
+            Reason::NoFunction => ProbeError::NoFunction(node),
+            Reason::WordInUse => ProbeError::ControlWordInUse(node),
+            Reason::TooMany => ProbeError::TooManyTraces(node),
+        })
+    }
+}
+
+impl From<ProbeError> for crate::Error {
+    fn from(error: ProbeError) -> crate::Error {
+        match error {
+            ProbeError::Rpc(error) => error.into(),
+            error => crate::Error::Other(Box::new(error)),
+        }
+    }
+}
+
+pub(super) fn read<T: serde::de::DeserializeOwned>(term: &Term) -> Result<T, ProbeError> {
+    from_term(term).map_err(|error| RpcError::Answer(error).into())
+}

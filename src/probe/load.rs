@@ -1,0 +1,298 @@
+//! What a node did between two samples.
+
+use serde::{Deserialize, Serialize};
+
+use super::name::{ProcessRef, local_pid, name};
+use super::sample::{self, Memory, Sample, Socket};
+
+/// What a node did during an interval, and its state at the end. See [`Probe::load`].
+///
+/// [`Probe::load`]: super::Probe::load
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Load {
+    /// The name of the node.
+    pub node: String,
+    /// Its OTP release.
+    pub otp: String,
+    /// The time since it started.
+    pub uptime_seconds: f64,
+    /// The time between the two samples.
+    pub interval_seconds: f64,
+    /// The number of processes.
+    pub process_table: Usage,
+    /// The number of ports.
+    pub port_table: Usage,
+    /// The number of atoms.
+    pub atom_table: Usage,
+    /// `None` if the node runs without its own allocators.
+    pub memory: Option<Memory>,
+    /// The share of the time in which each scheduler worked, from 0 to 1.
+    pub schedulers: Vec<f64>,
+    /// The work that waits for a scheduler.
+    pub run_queues: RunQueues,
+    /// Whether suspensions are counted. They are not if another process is the system monitor.
+    pub counts_suspensions: bool,
+    /// The 50 greatest processes by heap, by binaries, by reductions and by messages, and up to
+    /// 100 suspended ones, in no order.
+    pub processes: Vec<Process>,
+    /// The 50 greatest ETS tables by memory and by objects, the largest first.
+    pub tables: Vec<Table>,
+    /// Its connections, except that of the probe.
+    pub peers: Vec<Peer>,
+}
+
+/// How much of a limit is used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Usage {
+    /// The number in use.
+    pub count: u64,
+    /// The greatest possible number.
+    pub limit: u64,
+}
+
+/// How many processes and ports are ready to run.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RunQueues {
+    /// The queue of each scheduler.
+    pub normal: Vec<u64>,
+    /// The queue of the dirty CPU schedulers.
+    pub dirty_cpu: u64,
+    /// The queue of the dirty I/O schedulers.
+    pub dirty_io: u64,
+}
+
+/// One of the largest or busiest processes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Process {
+    /// As its own node prints it: `<0.85.0>`.
+    pub pid: String,
+    /// Its registered name, its label or its initial call.
+    pub name: String,
+    /// The function that it runs.
+    pub current_function: String,
+    /// As `process_info/2` returns it, such as `waiting` or `running`.
+    pub status: String,
+    /// The bytes of its heap, stack and mailbox.
+    pub memory: u64,
+    /// The bytes of the binaries that it refers to, which other processes may share. With a heap of
+    /// more than 2 MB, a binary counts once for each reference.
+    pub binaries: u64,
+    /// The average over the interval.
+    pub reductions_per_second: u64,
+    /// The number of messages in its mailbox.
+    pub message_queue_len: u64,
+    /// The peer whose full connection has suspended the process.
+    pub waited_for: Option<String>,
+}
+
+/// An ETS table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Table {
+    /// Several tables can have the same name.
+    pub name: String,
+    /// The process that owns it.
+    pub owner: ProcessRef,
+    /// The number of objects.
+    pub objects: u64,
+    /// In bytes, without binaries of more than 64 bytes.
+    pub memory: u64,
+}
+
+/// A connection to another node. Its figures are `None` if the node cannot tell them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Peer {
+    /// The other node.
+    pub node: String,
+    /// The average over the interval.
+    pub received_bytes_per_second: Option<u64>,
+    /// The average over the interval.
+    pub sent_bytes_per_second: Option<u64>,
+    /// The bytes that the node has not handed to its kernel yet.
+    pub waiting_bytes: Option<u64>,
+    /// How often the full connection has suspended a process during the interval.
+    pub suspensions: Option<u64>,
+}
+
+impl Load {
+    pub(super) fn between(node: &str, before: &Sample, now: &Sample) -> Load {
+        let seconds = now.uptime.saturating_sub(before.uptime).max(1) as f64 / 1e6;
+        let [process_table, port_table, atom_table] =
+            now.counts.map(|(count, limit)| Usage { count, limit });
+        let processes = now.processes.iter().map(|one| process(one, now, seconds));
+        let peers = now
+            .peers
+            .iter()
+            .map(|one| peer(one, before, seconds, now.has_monitor));
+        let mut tables: Vec<Table> = now.tables.iter().map(Table::of).collect();
+        tables.sort_by_key(|table| std::cmp::Reverse(table.memory));
+        Load {
+            node: node.to_owned(),
+            otp: now.otp.clone(),
+            uptime_seconds: now.uptime as f64 / 1e6,
+            interval_seconds: seconds,
+            process_table,
+            port_table,
+            atom_table,
+            memory: now.memory,
+            schedulers: schedulers(before, now),
+            run_queues: match now.run_queues[..] {
+                [ref normal @ .., dirty_cpu, dirty_io] => RunQueues {
+                    normal: normal.to_vec(),
+                    dirty_cpu,
+                    dirty_io,
+                },
+                _ => RunQueues::default(),
+            },
+            counts_suspensions: now.has_monitor,
+            processes: processes.collect(),
+            tables,
+            peers: peers.collect(),
+        }
+    }
+}
+
+impl Process {
+    /// Returns whether the process is suspended, or was since the previous sample.
+    pub fn was_suspended(&self) -> bool {
+        self.waited_for.is_some() || self.status == "suspended"
+    }
+}
+
+impl Usage {
+    /// Returns the share that is used, from 0 to 1.
+    pub fn share(self) -> f64 {
+        self.count as f64 / self.limit.max(1) as f64
+    }
+}
+
+impl Table {
+    pub(super) fn of(table: &sample::Table) -> Table {
+        Table {
+            name: name(&table.name),
+            owner: table.owner.to_ref(),
+            objects: table.objects,
+            memory: table.memory,
+        }
+    }
+}
+
+fn schedulers(before: &Sample, now: &Sample) -> Vec<f64> {
+    let [before, now] = [&before.schedulers_after, &now.schedulers].map(|it| it.iter().flatten());
+    let shares = before
+        .zip(now)
+        .map(|(&(_, was_active, was_total), &(_, active, total))| {
+            let total = total.saturating_sub(was_total).max(1);
+            active.saturating_sub(was_active).min(total) as f64 / total as f64
+        });
+    shares.collect()
+}
+
+fn process(process: &sample::Process, now: &Sample, seconds: f64) -> Process {
+    let waited_for = now
+        .peers
+        .iter()
+        .find(|peer| peer.controller == process.waited_for);
+    Process {
+        pid: local_pid(&process.pid),
+        name: name(&process.name),
+        current_function: name(&process.current_function),
+        status: process.status.as_str().to_owned(),
+        memory: process.memory,
+        binaries: process.binaries,
+        reductions_per_second: (process.reductions as f64 / seconds) as u64,
+        message_queue_len: process.message_queue_len,
+        waited_for: waited_for.map(|peer| peer.node.as_str().to_owned()),
+    }
+}
+
+fn peer(peer: &sample::Peer, before: &Sample, seconds: f64, has_monitor: bool) -> Peer {
+    let earlier = before
+        .peers
+        .iter()
+        .find(|earlier| earlier.controller == peer.controller);
+    let rate = |count: fn(Socket) -> u64| {
+        let more = count(peer.socket?).checked_sub(count(earlier?.socket?))?;
+        Some((more as f64 / seconds) as u64)
+    };
+    let waiting = [peer.buffered, peer.socket.map(|socket| socket.send_pend)];
+    Peer {
+        node: peer.node.as_str().to_owned(),
+        received_bytes_per_second: rate(|socket| socket.recv_oct),
+        sent_bytes_per_second: rate(|socket| socket.send_oct),
+        waiting_bytes: waiting.into_iter().flatten().reduce(u64::saturating_add),
+        suspensions: has_monitor.then_some(peer.suspensions),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::term::{Term, from_term};
+
+    /// Returns a sample in which all counters have grown evenly for `seconds`. The peer `new@h` has
+    /// connected again each time.
+    fn sample(seconds: u64) -> Sample {
+        let socket = format!(
+            "socket: %{{recv_oct: {seconds}000, send_oct: {seconds}000000, send_pend: 1000}}"
+        );
+        let schedulers = format!("[{{1, {seconds}, {seconds}}}, {{2, 0, {seconds}}}]");
+        let text = format!(
+            "%{{uptime: {seconds}000000, otp: \"27\", counts: {{{{5, 10}}, {{1, 10}}, {{9, 10}}}},
+             memory: nil, schedulers: {schedulers}, schedulers_after: {schedulers}, tables: [],
+             run_queues: [3, 4, 1, 2], has_monitor: true, processes: [], peers: [
+             %{{node: :\"new@h\", controller: {seconds}, {socket}, buffered: nil, suspensions: 0}},
+             %{{node: :\"slow@h\", controller: :port, {socket}, buffered: 4000, suspensions: 7}}]}}"
+        );
+        let term = |text: &str| Term::parse_elixir(text).unwrap();
+        let process = sample::Process {
+            pid: crate::probe::name::tests::pid("a@h", 3),
+            name: term("[{:room, 1}]"),
+            current_function: term("{App.Large, :init, 1}"),
+            status: crate::term::Atom::from_static("waiting"),
+            memory: 20,
+            binaries: 0,
+            reductions: 600,
+            message_queue_len: 80,
+            waited_for: term(":port"),
+        };
+        Sample {
+            processes: vec![process],
+            ..from_term(&term(&text)).unwrap()
+        }
+    }
+
+    #[test]
+    fn rates_are_the_differences_of_two_samples() {
+        let load = Load::between("a@h", &sample(1), &sample(3));
+        assert_eq!(
+            (load.interval_seconds, &*load.schedulers),
+            (2.0, &[1.0, 0.0][..])
+        );
+        let queues = &load.run_queues;
+        assert_eq!(
+            (&*queues.normal, queues.dirty_cpu, queues.dirty_io),
+            (&[3, 4][..], 1, 2)
+        );
+        let figures = |peer: &Peer| {
+            [
+                peer.received_bytes_per_second,
+                peer.sent_bytes_per_second,
+                peer.waiting_bytes,
+            ]
+        };
+        assert_eq!(figures(&load.peers[0]), [None, None, Some(1000)]);
+        assert_eq!(figures(&load.peers[1]), [1000, 1_000_000, 5000].map(Some));
+        let process = &load.processes[0];
+        assert_eq!(
+            [&process.pid, &process.name, &process.current_function],
+            ["<0.3.0>", "{:room, 1}", "App.Large.init/1"]
+        );
+        assert_eq!(process.reductions_per_second, 300);
+        assert_eq!(process.waited_for.as_deref(), Some("slow@h"));
+    }
+}

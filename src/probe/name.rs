@@ -1,0 +1,128 @@
+//! How processes and functions are named.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::term::{Pid, StructTexts, Term};
+
+/// Stands for a name or a pid that a node has not told.
+const UNKNOWN: &str = "unknown";
+
+/// Names a process. It displays as `MyApp.Cache <0.85.0>`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ProcessRef {
+    /// The node that it runs on.
+    pub node: String,
+    /// As that node prints it, such as `<0.85.0>`, or `unknown` if the node did not answer.
+    pub pid: String,
+    /// Its registered name, its label or its initial call, or `unknown`.
+    pub name: String,
+}
+
+impl fmt::Display for ProcessRef {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.name.as_str(), self.pid.as_str()) {
+            (known, UNKNOWN) | (UNKNOWN, known) => f.write_str(known),
+            (name, pid) => write!(f, "{name} {pid}"),
+        }
+    }
+}
+
+/// A process as the scripts name it.
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Identity {
+    /// A pid, or `{Name, Node}`.
+    pub(super) id: Term,
+    pub(super) name: Option<Term>,
+}
+
+impl Identity {
+    pub(super) fn to_ref(&self) -> ProcessRef {
+        process_ref(&self.id, self.name.as_ref())
+    }
+}
+
+pub(super) fn process_ref(id: &Term, known_name: Option<&Term>) -> ProcessRef {
+    let (node, pid, known_name) = match (id, id.as_tuple()) {
+        (Term::Pid(pid), _) => (pid.node.as_str(), local_pid(pid), known_name),
+        (_, Some([name, Term::Atom(node)])) => (node.as_str(), UNKNOWN.into(), Some(name)),
+        _ => (UNKNOWN, UNKNOWN.into(), None),
+    };
+    ProcessRef {
+        node: node.to_owned(),
+        pid,
+        name: known_name.map_or(UNKNOWN.into(), name),
+    }
+}
+
+/// Returns a pid as its own node prints it.
+pub(super) fn local_pid(pid: &Pid) -> String {
+    format!("<0.{}.{}>", pid.id, pid.serial)
+}
+
+/// A function and a line in it.
+pub(super) type Frame = (Term, Option<u32>);
+
+pub(super) fn frame((function, line): &Frame) -> String {
+    match line {
+        Some(line) => format!("{}, line {line}", name(function)),
+        None => name(function),
+    }
+}
+
+/// Writes a registered name, a `[Label]` or a function as its own language does.
+pub(super) fn name(term: &Term) -> String {
+    const ELIXIR: &str = "Elixir.";
+    let label = match term.as_list() {
+        Some([label]) => label,
+        _ => term,
+    };
+    if let Some(name) = label.as_atom() {
+        return name.strip_prefix(ELIXIR).unwrap_or(name).to_owned();
+    }
+    if let Some([Term::Atom(module), Term::Atom(function), Term::Int(arity)]) = term.as_tuple() {
+        let (module, function) = (module.as_str(), function.as_str());
+        return match module.strip_prefix(ELIXIR) {
+            Some(module) => format!("{module}.{function}/{arity}"),
+            None => format!("{module}:{function}/{arity}"),
+        };
+    }
+    opaque(label)
+}
+
+/// Writes a term in Elixir's syntax, without the fields of its structs.
+pub(super) fn opaque(term: &Term) -> String {
+    let structs = StructTexts::opaque(std::slice::from_ref(term));
+    term.to_elixir().with(&structs).to_string()
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::term::Atom;
+
+    pub(in crate::probe) fn pid(node: &'static str, id: u32) -> Pid {
+        Pid {
+            node: Atom::from_static(node),
+            id,
+            serial: 0,
+            creation: 1,
+        }
+    }
+
+    #[test]
+    fn a_process_is_shown_with_what_is_known_of_it() {
+        let term = |text| Term::parse_elixir(text).unwrap();
+        let shown = |id: &Term, name: Option<Term>| process_ref(id, name.as_ref()).to_string();
+        let id = Term::Pid(pid("a@h", 7));
+        assert_eq!(shown(&id, Some(term("App.Cache"))), "App.Cache <0.7.0>");
+        assert_eq!(
+            shown(&id, Some(term("[%User{pin: 1}]"))),
+            "#User<...> <0.7.0>"
+        );
+        assert_eq!(shown(&id, None), "<0.7.0>");
+        assert_eq!(shown(&term("{:db, :b@h}"), None), "db");
+    }
+}

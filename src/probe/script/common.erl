@@ -1,0 +1,128 @@
+% The functions that the other files share. The node evaluates all files as one sequence, so a
+% variable that is bound at the top of one file must not be bound again in a later one.
+%
+% Evaluated code is slow. Only compiled functions and match specifications run for each process.
+
+% On an overloaded node, each process_info/2 at normal priority would wait for the whole run queue.
+% So this process has high priority, and Yield() lets the others run after each 2 ms of work.
+process_flag(priority, high),
+Millis = fun() -> erlang:monotonic_time(millisecond) end,
+put(yielded, Millis()),
+Yield = fun() ->
+    Millis() - get(yielded) >= 2 andalso begin
+        erlang:statistics(total_run_queue_lengths) > 0 andalso timer:sleep(1),
+        put(yielded, Millis())
+    end
+end,
+
+% Room for the answers of one part of the processes, which saves most garbage collections.
+process_flag(min_heap_size, 500000),
+
+Try = fun(Get) -> try Get() catch _:_ -> nil end end,
+% Returns the results of Fun for those elements for which it does not fail.
+Collect = fun(Fun, List) ->
+    [Result || One <- List, Result <- [Try(fun() -> Yield(), Fun(One) end)], Result =/= nil]
+end,
+Each = fun(Fun, List, Second) ->
+    lists:zipwith(Fun, List, lists:duplicate(length(List), Second))
+end,
+% Returns {Pid, Answer} for each of Pids.
+AskEach = fun(Pids, Items) -> lists:zip(Pids, Each(fun erlang:process_info/2, Pids, Items)) end,
+Select = fun(List, Spec) -> ets:match_spec_run(List, ets:match_spec_compile(Spec)) end,
+% Folds over parts of List, which bounds the memory.
+FoldParts = fun
+    FoldParts(_, Acc, []) -> Acc;
+    FoldParts(Fun, Acc, List) ->
+        Yield(),
+        Part = lists:sublist(List, 1000),
+        FoldParts(Fun, Fun(Part, Acc), lists:nthtail(length(Part), List))
+end,
+Greatest = fun(Count, Position, Tuples) ->
+    lists:sublist(lists:reverse(lists:keysort(Position, Tuples)), Count)
+end,
+
+% Calls a function on this node or on one that is connected. Throws `silent` if that takes a
+% second, and from then on. Another process calls, because a full connection suspends the sender.
+CallOn = fun
+    (Node, Module, Function, Arguments) when Node =:= node() ->
+        apply(Module, Function, Arguments);
+    (Node, Module, Function, Arguments) ->
+        true = lists:member(Node, nodes(connected)),
+        lists:member(Node, get(silent)) andalso throw(silent),
+        {Self, Tag} = {self(), make_ref()},
+        Caller = spawn_opt(fun() ->
+            Self ! {Tag, Try(fun() -> {ok, erpc:call(Node, Module, Function, Arguments)} end)}
+        end, [link, {priority, high}]),
+        Timer = erlang:send_after(1000, Self, {Tag, silent}),
+        Answer = receive {Tag, Any} -> Any end,
+        erlang:cancel_timer(Timer),
+        unlink(Caller),
+        exit(Caller, kill),
+        Answer =:= silent andalso begin put(silent, [Node | get(silent)]), throw(silent) end,
+        {ok, Result} = Answer,
+        Result
+end,
+% Fails if the process has exited.
+Ask = fun(Pid, Items) -> maps:from_list(CallOn(node(Pid), erlang, process_info, [Pid, Items])) end,
+
+% Before OTP 27 the initial call is found in a copy of the whole dictionary, so large processes are
+% not asked for it. Those that trap exits may be larger, because they may be supervisors.
+HasLabels = erlang:function_exported(proc_lib, get_label, 1),
+InitialCall = fun(Pid) ->
+    #{initial_call := Call, memory := Bytes, trap_exit := Traps} =
+        Ask(Pid, [initial_call, memory, trap_exit]),
+    IsCheap = (HasLabels andalso node(Pid) =:= node())
+        orelse Bytes < 4000000 orelse (Traps andalso Bytes < 64000000),
+    case element(1, Call) =:= proc_lib andalso IsCheap of
+        true -> CallOn(node(Pid), proc_lib, translate_initial_call, [Pid]);
+        false -> Call
+    end
+end,
+IsSupervisor = fun(Pid) ->
+    lists:member(element(1, InitialCall(Pid)), [supervisor, supervisor2])
+end,
+% Returns the registered name, [Label], or the initial call.
+NameOf = fun(Pid) ->
+    case Ask(Pid, [registered_name]) of
+        #{registered_name := Name} when is_atom(Name) -> Name;
+        _ ->
+            GetLabel = fun() -> CallOn(node(Pid), proc_lib, get_label, [Pid]) end,
+            Label = HasLabels andalso Try(GetLabel),
+            IsLabel = not lists:member(Label, [false, nil, undefined]),
+            case IsLabel andalso erlang:external_size(Label) < 200 of
+                true -> [Label];
+                false -> InitialCall(Pid)
+            end
+    end
+end,
+Identify = fun(Pid) -> #{id => Pid, name => Try(fun() -> NameOf(Pid) end)} end,
+
+% Returns the pid for a name on Node, or fails. A binary is a pid as that node prints it.
+Resolve = fun(Node, Name) ->
+    Pid = case Name of
+        _ when is_pid(Name) -> Name;
+        _ when is_binary(Name) -> CallOn(Node, erlang, list_to_pid, [binary_to_list(Name)]);
+        _ when is_atom(Name) -> CallOn(Node, erlang, whereis, [Name]);
+        {global, Key} -> CallOn(Node, global, whereis_name, [Key]);
+        {via, Module, Key} -> CallOn(Node, Module, whereis_name, [Key]);
+        {Local, Other} -> CallOn(Other, erlang, whereis, [Local])
+    end,
+    true = is_pid(Pid),
+    Pid
+end,
+
+% Returns the bytes of the binaries that a process refers to. The estimate of the garbage collector
+% counts a binary once for each reference, and the exact list is as long as the heap allows.
+EstimateBinaries = fun(Pid) ->
+    #{garbage_collection_info := Info} = Ask(Pid, [garbage_collection_info]),
+    #{bin_vheap_size := Young, bin_old_vheap_size := Old} = maps:from_list(Info),
+    (Young + Old) * erlang:system_info(wordsize)
+end,
+CountBinaries = fun(Pid, Estimate) ->
+    case Estimate >= 1000000 andalso map_get(total_heap_size, Ask(Pid, [total_heap_size])) of
+        Words when is_integer(Words), Words < 250000 ->
+            #{binary := Binaries} = Ask(Pid, [binary]),
+            lists:sum(element(2, lists:unzip3(lists:ukeysort(1, Binaries))));
+        _ -> Estimate
+    end
+end.

@@ -1,0 +1,49 @@
+% Answers each {request, Number, Request} with {Number, {ok, Value} | {error, Reason}}.
+
+WithProcess = fun(Name, Fun) ->
+    Pid = try Resolve(node(), Name) catch error:_ -> throw(no_process) end,
+    try Fun(Pid)
+    catch Class:Reason:Stack when Class =/= throw ->
+        Try(fun() -> Ask(Pid, [status]) end) =:= nil andalso throw(no_process),
+        erlang:raise(Class, Reason, Stack)
+    end
+end,
+Handle = fun
+    (sample, Suspensions) -> TakeSample(Suspensions);
+    ({gauges, Pids, Tables}, _) -> ReadGauges(Pids, Tables);
+    ({restarts, Seconds}, _) -> FindRestarts(Seconds);
+    ({waits, Pids}, _) -> Follow(Pids ++ FindCallers());
+    ({follow, Pids}, _) -> Follow(Pids);
+    ({process, Name}, _) -> WithProcess(Name, DescribeFully);
+    ({state, Name}, _) -> WithProcess(Name, CopyState);
+    ({messages, Name}, _) -> WithProcess(Name, CopyMessages);
+    ({tree, Name}, _) ->
+        WithProcess(Name, fun(Pid) ->
+            node(Pid) =:= node() orelse throw(no_process),
+            DescribeTree(Pid, 0)
+        end);
+    (trees, _) -> lists:append(Collect(fun(Pid) -> DescribeTree(Pid, 0) end, FindRoots()))
+end,
+(fun Serve({Counts, Waited} = Suspensions) ->
+    receive
+        {request, Number, Request} ->
+            [put(Key, Value) || {Key, Value} <- [{silent, []}, {printed, 0}, {described, 0}]],
+            Words = 16777216 + 20 * erlang:system_info(process_count),
+            process_flag(max_heap_size, #{size => Words, kill => true, error_logger => false}),
+            Answer = try {ok, Handle(Request, Suspensions)} catch throw:Why -> {error, Why} end,
+            Send([{Number, Answer}]),
+            Next = case {Request, Answer} of
+                % The system monitor reports a suspension only when it begins.
+                {sample, {ok, #{processes := Processes}}} ->
+                    Still = [Pid || #{pid := Pid, status := suspended} <- Processes],
+                    {#{}, maps:with(Still, Waited)};
+                _ -> Suspensions
+            end,
+            Serve(Next);
+        {monitor, Pid, busy_dist_port, Controller} ->
+            Yield(),
+            More = if map_size(Waited) < Most -> Waited#{Pid => Controller}; true -> Waited end,
+            Serve({Counts#{Controller => maps:get(Controller, Counts, 0) + 1}, More});
+        _ -> Serve(Suspensions)
+    end
+end)({#{}, #{}}).

@@ -1,0 +1,121 @@
+% FindCallers() returns processes that wait for another one. Follow(Pids) describes what each does,
+% and those that they wait for, also on other nodes. activity.rs has the type.
+
+% The functions in which a process waits for one other process.
+WaitKinds = #{
+    {gen, do_call, 4} => call, {gen, receive_response, 2} => call, {gen, wait_response, 2} => call,
+    {gen_statem, call_clean, 4} => call, {erpc, call, 5} => rpc,
+    {'Elixir.Task', await, 2} => task, {'Elixir.Task', await_receive, 3} => task,
+    {proc_lib, sync_start, 2} => start, {proc_lib, sync_start_link, 2} => start
+},
+
+% Returns the 100 callers with the longest mailboxes, because a deadlock always has such a caller.
+% It leaves out those whose server is idle: it has put off its reply, as for ssl:recv/2.
+FindCallers = fun() ->
+    IsWaiting = {is_map_key, '$2', {const, WaitKinds}},
+    IsLocal = {'andalso', {is_pid, '$2'}, {'=:=', {node, '$2'}, {node}}},
+    Loops = #{gen_server => 1, gen_statem => 1, gen_event => 1},
+    IsIdle = {'orelse', {is_map_key, '$2', {const, Loops}}, {'=:=', '$3', hibernate}},
+    Add = fun(Part, Found) ->
+        Functions = AskEach(Part, current_function),
+        Waiting = Select(Functions, [{{'$1', {'_', '$2'}}, [IsWaiting], ['$1']}]),
+        Monitors = AskEach(Waiting, [monitors]),
+        {Callers, Servers} = lists:unzip(Select(Monitors, [
+            {{'$1', [{'_', [{process, '$2'}]}]}, [IsLocal], [{{'$1', '$2'}}]}])),
+        States = Each(fun erlang:process_info/2, Servers, [current_function, message_queue_len]),
+        Deferred = Select(lists:zip(Callers, States), [
+            {{'$1', [{'_', {'$2', '$3', '_'}}, {'_', 0}]}, [IsIdle], ['$1']}]),
+        Lengths = AskEach(Waiting -- Deferred, message_queue_len),
+        Greatest(100, 2, Select(Lengths, [{{'$1', {'_', '$2'}}, [], [{{'$1', '$2'}}]}]) ++ Found)
+    end,
+    [Pid || {Pid, _} <- FoldParts(Add, [], lists:delete(self(), processes()))]
+end,
+
+% Returns the short values in the stack frames of the call. Only a backtrace has them. It prints
+% every term on the stack, so large processes are not asked, and none after 8 MB in one request.
+StackValues = fun(Pid, #{stack_size := Stack, total_heap_size := Words} = Info) ->
+    Modules = [gen, gen_server, gen_statem, 'Elixir.GenServer', 'Elixir.Task', erpc, proc_lib],
+    IsOfCall = fun(Frame) -> lists:member(element(1, Frame), Modules) end,
+    Depth = min(3, length(lists:takewhile(IsOfCall, map_get(current_stacktrace, Info)))),
+    case Stack < 1000 andalso Words < 1000000 andalso get(printed) < 8000000 of
+        false -> [];
+        true ->
+            #{backtrace := Text} = Ask(Pid, [backtrace]),
+            put(printed, get(printed) + byte_size(Text)),
+            Frames = [Frame || Frame <- binary:split(Text, <<"Return addr">>, [global]),
+                               binary:match(Frame, <<"\ny(">>) =/= nomatch],
+            Options = [global, multiline, {capture, all_but_first, binary}],
+            case re:run(lists:sublist(Frames, Depth), "^y\\(\\d+\\) +(.{1,200})$", Options) of
+                {match, Values} -> lists:append(Values);
+                nomatch -> []
+            end
+    end
+end,
+% Returns the process that such a value names, or fails.
+ResolveValue = fun
+    (Node, <<"<", Digit, _/binary>> = Value) when Digit =/= $< -> Resolve(Node, Value);
+    (Node, Value) ->
+        Forms = "^([a-z']|\\{global,|\\{via,'Elixir.Registry',|\\{[^,]+,[^,]+@[^,]+\\}$)",
+        {match, _} = re:run(Value, Forms),
+        {ok, Tokens, _} = erl_scan:string(unicode:characters_to_list(Value) ++ "."),
+        {ok, Name} = erl_parse:parse_term(Tokens),
+        Resolve(Node, Name)
+end,
+% A caller monitors its server. With several monitors, the values on its stack decide.
+DescribeWait = fun(Pid, {_, Function, _} = Current, Info) ->
+    Values = StackValues(Pid, Info),
+    Candidates = case Function of
+        sync_start_link -> map_get(links, Ask(Pid, [links]));
+        _ -> proplists:get_all_values(process, map_get(monitors, Ask(Pid, [monitors])))
+    end,
+    Pids = fun(Names) ->
+        [case Try(fun() -> Resolve(node(Pid), Name) end) of nil -> Name; Found -> Found end
+         || Name <- Names]
+    end,
+    Callees = case Candidates of
+        [_] -> Pids(Candidates);
+        _ ->
+            Monitored = Pids(lists:sublist(lists:filter(fun erlang:is_tuple/1, Candidates), 20)),
+            Named = Collect(fun(Value) -> ResolveValue(node(Pid), Value) end, Values),
+            [One || One <- Named, lists:member(One, Candidates) orelse lists:member(One, Monitored)]
+    end,
+    % Each call has a new reference.
+    References = [Value || <<"#Ref<", _/binary>> = Value <- Values],
+    #{kind => map_get(Current, WaitKinds), callee => hd(Callees ++ [nil]),
+      reference => hd(References ++ [nil])}
+end,
+
+% Id is a pid, or {Name, Node} if that node has not answered.
+DescribeActivity = fun(Id) ->
+    Unknown = #{id => Id, name => nil, stack => [], message_queue_len => 0, reductions => 0,
+                wait => nil},
+    try
+        Pid = Resolve(node(), Id),
+        Info = Ask(Pid, [status, message_queue_len, reductions, current_function,
+                         current_stacktrace, stack_size, total_heap_size]),
+        #{current_function := Current, current_stacktrace := Stack} = Info,
+        Wait = case is_map_key(Current, WaitKinds) of
+            true -> DescribeWait(Pid, Current, Info);
+            false -> nil
+        end,
+        Frames = [{{Module, Function, Arity}, proplists:get_value(line, Place, nil)}
+                  || {Module, Function, Arity, Place} <- Stack],
+        Figures = maps:with([status, message_queue_len, reductions], Info),
+        maps:merge(Unknown, Figures#{name => NameOf(Pid), stack => Frames, wait => Wait})
+    catch
+        throw:silent -> Unknown#{status => silent};
+        _:_ -> Unknown#{status => unknown}
+    end
+end,
+Follow = fun(First) ->
+    (fun
+        Next([], _) -> [];
+        Next(_, Seen) when map_size(Seen) >= 400 -> [];
+        Next([Id | Rest], Seen) when Id =:= nil; is_map_key(Id, Seen) -> Next(Rest, Seen);
+        Next([Id | Rest], Seen) ->
+            Yield(),
+            Activity = DescribeActivity(Id),
+            Callees = [Callee || #{wait := #{callee := Callee}} <- [Activity]],
+            [Activity | Next(Callees ++ Rest, Seen#{Id => true})]
+    end)(First, #{})
+end.

@@ -1,0 +1,95 @@
+//! `--all`: three nodes, a beamlink among them, and one that is frozen.
+
+use std::io::{BufRead as _, BufReader};
+
+use serde_json::Value;
+
+use crate::visit::ground::{PEER, signal, with_each};
+
+fn sorted(text: &str) -> Vec<&str> {
+    let mut lines: Vec<&str> = text.lines().collect();
+    lines.sort_unstable();
+    lines
+}
+
+#[test]
+fn each_result_is_labelled_and_a_frozen_node_delays_no_other() {
+    with_each(
+        "each_result_is_labelled_and_a_frozen_node_delays_no_other",
+        |ground| {
+            let mut others = ground.with_two_more();
+            let guest = ground.node("zz_guest@localhost", false);
+            ground.connect(&guest, "app");
+            let code = "IO.puts(node()); 1";
+            let said = ground.command(&["rpc", PEER, "--all", code], "");
+            let expected = ["app", "b", "c"]
+                .map(|name| format!("{name}@localhost: 1\n{name}@localhost: {name}@localhost\n"));
+            assert_eq!(
+                (said.status, sorted(&said.stdout)),
+                (Some(0), sorted(&expected.concat()))
+            );
+            assert!(
+                said.stderr.contains("zz_guest@localhost: skipped"),
+                "{said:?}"
+            );
+
+            let said = ground.command(&["rpc", PEER, "--all", "true = node() != :b@localhost"], "");
+            assert_eq!(
+                (said.status, said.stdout.lines().count()),
+                (Some(17), 2),
+                "{said:?}"
+            );
+            assert!(
+                said.stderr.contains("b@localhost: ** (MatchError)"),
+                "{said:?}"
+            );
+
+            for node in others.iter_mut().chain([&mut ground.beam]) {
+                node.value(
+                    "spawn(fn -> for _ <- Stream.interval(100), do: :logger.info(\"x\") end)",
+                );
+            }
+            let mut logs = ground.start(&["logs", PEER, "--all"]);
+            let mut lines = BufReader::new(logs.stdout.take().unwrap()).lines();
+            let mut unseen = vec![PEER, "b@localhost", "c@localhost"];
+            while !unseen.is_empty() {
+                let line = lines.next().unwrap().unwrap();
+                unseen.retain(|node| !line.starts_with(&format!("{node}: ")));
+            }
+            signal(logs.id(), "INT");
+            assert!(logs.wait().unwrap().success());
+            let said = ground.command(&["logs", PEER, "--all", "--count", "7"], "");
+            assert_eq!(said.stdout.lines().count(), 7, "{said:?}");
+
+            others[1].freeze();
+            std::thread::scope(|scope| {
+                for words in [
+                    ["apply", PEER, "erlang", "node"],
+                    ["top", PEER, "--delay", "200ms"],
+                ] {
+                    let mut child = ground.start(&[&words[..], &["--all", "--json"]].concat());
+                    scope.spawn(move || {
+                        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+                        let read = |line: String| serde_json::from_str::<Value>(&line).unwrap();
+                        let told: Vec<Value> = lines.map(|line| read(line.unwrap())).collect();
+                        let failed: Vec<_> = told.iter().filter(|it| it["ok"] == false).collect();
+                        assert_eq!((told.len(), failed.len()), (3, 1), "{told:?}");
+                        assert_eq!(failed[0]["node"], "c@localhost");
+                        assert_eq!(child.wait().unwrap().code(), Some(16));
+                    });
+                }
+                let said = ground.command(&["logs", PEER, "--all", "--timeout", "5s"], "");
+                assert_eq!(said.status, Some(16), "{said:?}");
+                assert!(said.stderr.contains("c@localhost: timeout"), "{said:?}");
+            });
+            // The others print while this node has not answered.
+            others[1].thaw();
+            let code = "if node() == :c@localhost, do: Process.sleep(:infinity), else: 1";
+            let mut child = ground.start(&["rpc", PEER, "--all", code]);
+            let lines = BufReader::new(child.stdout.take().unwrap()).lines();
+            assert_eq!(lines.take(2).count(), 2);
+            child.kill().unwrap();
+            child.wait().unwrap();
+        },
+    );
+}

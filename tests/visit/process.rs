@@ -1,0 +1,103 @@
+//! `beamlink inspect NODE PROCESS`, `--tree`, and the same from Rust.
+
+use beamlink::probe::{Probe, ProbeError, WaitKind};
+use beamlink::term::Term;
+use serde_json::Value;
+
+use crate::visit::ground::{PEER, Target, with_each};
+
+fn value(ground: &Target, words: &[&str]) -> Value {
+    let said = ground.command(&[&["inspect", PEER, "--json"], words].concat(), "");
+    assert_eq!(said.status, Some(0), "{said:?}");
+    serde_json::from_str::<Value>(&said.stdout).unwrap()["value"].take()
+}
+
+#[test]
+fn state_and_messages_are_copied_only_on_request_and_if_small() {
+    with_each(
+        "state_and_messages_are_copied_only_on_request_and_if_small",
+        |ground| {
+            let beam = &mut ground.beam;
+            beam.value(
+                "Agent.start(fn -> %Fixture.Account{password: \"hunter2\"} end, name: :small)",
+            );
+            beam.value("Agent.start(Enum, :to_list, [1..1_000_000], name: :large)");
+            beam.value("Process.register(spawn(Process, :sleep, [:infinity]), :deaf)");
+            beam.value("Enum.each(1..30, &send(:deaf, &1))");
+            let deaf = value(ground, &["deaf"]);
+            assert_eq!(
+                (&deaf["message_queue_len"], deaf.get("messages")),
+                (&30.into(), None)
+            );
+            let pid = deaf["process"]["pid"].as_str().unwrap();
+            let messages = value(ground, &[pid, "--messages"])["messages"].take();
+            assert_eq!(messages, Value::from_iter(1..=20));
+
+            let small = ground.command(&["inspect", PEER, "small", "--state"], "");
+            assert!(
+                small.stdout.contains("state:\n#Fixture.Account<"),
+                "{small:?}"
+            );
+            assert!(!small.stdout.contains("hunter2"), "{small:?}");
+            for (name, why) in [("large", "too many to copy"), ("deaf", "only a GenServer")] {
+                let said = ground.command(&["inspect", PEER, name, "--state"], "");
+                assert_eq!(said.status, Some(17), "{said:?}");
+                assert!(
+                    said.stdout.contains("Reductions") && said.stderr.contains(why),
+                    "{said:?}"
+                );
+            }
+            assert_eq!(value(ground, &["deaf"])["message_queue_len"], 30);
+            ground.expect_failure(&["inspect", PEER, "nobody"], 17, &["noproc"]);
+            ground.expect_failure(&["inspect", PEER, "<0.30000.0>"], 17, &["noproc"]);
+        },
+    );
+}
+
+#[test]
+fn a_tree_is_read_while_its_supervisor_is_stuck() {
+    with_each("a_tree_is_read_while_its_supervisor_is_stuck", |ground| {
+        ground.beam.value(
+            "{:ok, pid} = DynamicSupervisor.start_link(strategy: :one_for_one, name: :boss); \
+             Process.unlink(pid); \
+             start = &DynamicSupervisor.start_child(:boss, {Agent, &1}); \
+             Enum.each(1..120, fn _ -> start.(&self/0) end); \
+             spawn(fn -> start.(fn -> Process.sleep(:infinity) end) end); \
+             spawn(fn -> Process.link(pid); Process.sleep(:infinity) end)",
+        );
+        let text = ground.command(&["inspect", PEER, "--tree"], "").stdout;
+        assert!(
+            text.contains("\nkernel_sup (kernel) ") && text.contains("\n  rex "),
+            "{text}"
+        );
+        let boss = text.lines().find(|line| line.starts_with("boss")).unwrap();
+        assert!(boss.ends_with(" 121, 100 listed"), "{boss}");
+        assert_eq!(
+            value(ground, &["boss", "--tree"]).as_array().unwrap().len(),
+            101
+        );
+
+        let (node, peer) = (
+            ground.node("remsh_probe@localhost", true),
+            PEER.parse().unwrap(),
+        );
+        ground.connect(&node, "app");
+        ground.run(async {
+            let mut probe = Probe::start(node.runtime(), &peer).await.unwrap();
+            let waits = probe.waits().await.unwrap();
+            let boss = waits
+                .iter()
+                .find(|wait| wait.caller.name == "boss")
+                .unwrap();
+            assert_eq!(boss.kind, WaitKind::Start);
+            let child = probe
+                .process(boss.callee.as_ref().unwrap().pid.as_str())
+                .await;
+            assert!(child.unwrap().stack[0].starts_with("Process.sleep/1"));
+            let state = probe.state(Term::atom("boss")).await;
+            assert!(matches!(state, Err(ProbeError::Busy)), "{state:?}");
+            let boss = probe.process(Term::atom("boss")).await.unwrap();
+            assert_eq!(boss.message_queue_len, 0);
+        });
+    });
+}
