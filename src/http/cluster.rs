@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use beamlink::NodeName;
 use beamlink::cluster::{Direction, NodeState, NodeView, Overview};
-use beamlink::doctor::{Facts, Survey, findings};
+use beamlink::doctor::{Facts, Limits, Survey, findings};
 use beamlink::gossip::VerdictKind;
 use beamlink::node::Observer;
 use beamlink::runtime::PeerUsage;
@@ -75,6 +75,23 @@ pub(crate) struct Node {
     pub(crate) lists: Option<Vec<String>>,
     /// Why it is not connected.
     pub(crate) refused: Option<String>,
+    /// Whether it is connected, but has not answered our last question within a second.
+    #[serde(default)]
+    pub(crate) unresponsive: bool,
+    /// Its memory in bytes, and the number of processes that wait for a scheduler.
+    pub(crate) memory: Option<i64>,
+    pub(crate) run_queue: Option<i64>,
+    /// The limit of which it uses the greatest share.
+    pub(crate) nearest_limit: Option<Limit>,
+}
+
+/// How much of a limit a node uses.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Limit {
+    /// `processes`, `ports` or `atoms`.
+    resource: String,
+    count: i64,
+    limit: i64,
 }
 
 /// The state of our connection to a node.
@@ -139,6 +156,7 @@ struct Sources<'a> {
     facts: HashMap<&'a NodeName, &'a Facts>,
     /// When the peers gave the answers of the survey.
     answered_at: Instant,
+    unresponsive: &'a [NodeName],
     usage: Vec<PeerUsage>,
 }
 
@@ -159,6 +177,7 @@ pub(super) async fn look(view: &View, poll: &Poll, past: &Past) -> Option<Cluste
             .filter_map(|node| Some((&node.node, node.facts.as_ref()?)))
             .collect(),
         answered_at: answers.at,
+        unresponsive: &answers.peers.unresponsive,
         usage: observer.runtime().peer_usage(),
     };
     Some(sources.cluster(Health::of(view), past))
@@ -300,6 +319,10 @@ impl Sources<'_> {
             outbox: usage.map_or(0, |peer| peer.waiting as u64),
             lists: facts.map(|facts| facts.nodes.iter().map(NodeName::to_string).collect()),
             refused: refusal.map(|(_, refusal)| refusal.to_string()),
+            unresponsive: state == State::Up && self.unresponsive.contains(&view.node),
+            memory: facts.and_then(|facts| facts.limits.memory),
+            run_queue: facts.and_then(|facts| facts.limits.run_queue),
+            nearest_limit: facts.and_then(|facts| nearest_limit(&facts.limits)),
             ..Node::new(view.node.as_str(), state)
         }
     }
@@ -388,6 +411,23 @@ fn release(facts: &Facts) -> Option<String> {
     }
 }
 
+fn nearest_limit(limits: &Limits) -> Option<Limit> {
+    let all = [
+        ("processes", limits.processes, limits.process_limit),
+        ("ports", limits.ports, limits.port_limit),
+        ("atoms", limits.atoms, limits.atom_limit),
+    ];
+    let known = all.into_iter().filter_map(|(resource, count, limit)| {
+        Some(Limit {
+            resource: resource.to_owned(),
+            count: count?,
+            limit: limit?,
+        })
+    });
+    let share = |it: &Limit| it.count as f64 / it.limit.max(1) as f64;
+    known.max_by(|one, other| share(one).total_cmp(&share(other)))
+}
+
 impl Node {
     fn new(name: &str, state: State) -> Node {
         Node {
@@ -409,6 +449,10 @@ impl Node {
             outbox: 0,
             lists: None,
             refused: None,
+            unresponsive: false,
+            memory: None,
+            run_queue: None,
+            nearest_limit: None,
         }
     }
 }

@@ -76,6 +76,9 @@ fn an_edge_is_cut_and_the_page_shows_it() {
         reachable_by_keys(&browser);
         browser.wait("document.getElementById('rows').innerText.includes('/s')");
 
+        browser
+            .wait("/\\d MB\\s+\\d+\\s+atoms \\d%/.test(document.getElementById('rows').innerText)");
+
         // Each of both stays connected with all others.
         cut(&ground, 1, 3);
         nodes[1].wait_until("length(Node.list())", "4", LONG_LIMIT);
@@ -126,6 +129,33 @@ fn an_edge_is_cut_and_the_page_shows_it() {
         let phone = json!({"width": 390, "height": 844, "deviceScaleFactor": 1, "mobile": true});
         browser.devtools("Emulation.setDeviceMetricsOverride", &phone);
         browser.wait("document.documentElement.scrollWidth <= 390");
+        assert_eq!(browser.complaints(), Vec::<String>::new());
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_frozen_node_is_not_green_and_an_error_stays_in_its_column() {
+    let name = "a_frozen_node_is_not_green_and_an_error_stays_in_its_column";
+    on_ground(name, Network::new(&["node0", "rust0"]), |ground| {
+        let mut node = BeamNode::start(ENCRYPTED.of_beam(ground.beam("app", 0))).unwrap();
+        let options = ENCRYPTED.of_beamlink(ground.beamlink(1));
+        let _beamlink = ready(options.args(&["--http", PORT, "--peer", "nobody@node0"]));
+        lists(&mut node, &ground.guest(1), LONG_LIMIT);
+        let browser = match Browser::start(&ground.hosts[1], (1280, 1100)) {
+            Ok(browser) => browser,
+            Err(missing) => return interop::skip(name, &missing),
+        };
+        browser.open(&format!("http://127.0.0.1:{PORT}/"));
+        browser.wait("document.querySelectorAll('.tag.up').length === 2");
+        browser.wait("document.querySelector('td.error')?.textContent.length > 40");
+        browser
+            .wait("(box => box.scrollWidth <= box.clientWidth)(document.getElementById('nodes'))");
+        node.freeze();
+        browser.wait("document.querySelectorAll('.tag.silent, g.dot.silent').length === 2");
+        browser.picture("page-frozen.png");
+        node.thaw();
+        browser.wait("document.querySelectorAll('.tag.up').length === 2");
         assert_eq!(browser.complaints(), Vec::<String>::new());
     });
 }

@@ -15,7 +15,7 @@ function partsOf(nodes, edges) {
       near.get(from).push(to);
       near.get(to).push(from);
     }
-  const isUp = new Set(nodes.filter(node => node.state === "up").map(node => node.name)), parts = [];
+  const isUp = new Set(nodes.filter(isConnected).map(node => node.name)), parts = [];
   for (const name of near.keys()) {
     if (parts.some(part => part.has(name))) continue;
     // A set also visits what is added to it meanwhile.
@@ -105,7 +105,7 @@ class Layout {
   sides(nodes) {
     if (this.isCut) {
       const [, ...others] = this.parts, of = part => nodes.filter(node => part.has(node.name));
-      const guests = nodes.filter(node => isGuest(node) && node.state === "up");
+      const guests = nodes.filter(node => isGuest(node) && isConnected(node));
       const left = nodes.filter(node => !guests.includes(node) && this.partOf(node.name) <= 0);
       return [this.itemsOf(left), others.flatMap((part, at) => [...at ? [null] : [], ...this.itemsOf(of(part))]), this.itemsOf(guests, false)];
     }

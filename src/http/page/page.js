@@ -26,7 +26,9 @@ const amount = n => {
     n /= 1000;
   }
 };
-const states = {up: "connected", connecting: "connecting", down: "not connected", told_of: "only listed"};
+const states = {up: "connected", silent: "not answering",
+  connecting: "connecting", down: "not connected", told_of: "only listed"};
+const isConnected = node => node.state === "up" || node.state === "silent";
 const words = {heartbeat: "heartbeats of peers", own_echo: "our own, echoed", undecryptable: "under another secret",
   encrypted_but_no_secret: "encrypted, we have no secret", plain_but_secret: "plain, we have a secret", malformed: "no heartbeat at all"};
 const kept = new Map(); // The elements of the page by kind and key. They are changed in place, so that focus stays where it is.
@@ -74,7 +76,8 @@ function table(nodes, leaders) {
   for (const node of nodes) {
     const row = keep("row", node.name, $("rows"), () => {
       const row = make("tr");
-      for (const label of ["", "State", "OTP", "Up for", "Connected", "Heartbeat", "Last frame", "In", "Out", "Outbox", "Lists"]) {
+      for (const {cellIndex, textContent} of document.querySelectorAll("thead th")) {
+        const label = cellIndex && textContent;
         const cell = make("td");
         if (label) cell.dataset.label = label;
         row.append(cell);
@@ -84,20 +87,24 @@ function table(nodes, leaders) {
     });
     const flow = field => {
       const now = rate(node, field);
-      return node.state !== "up" ? "–" : now == null ? amount(node[field]) : amount(now) + "/s";
+      return !isConnected(node) ? "–" : now == null ? amount(node[field]) : amount(now) + "/s";
     };
+    const limit = node.nearest_limit, percent = limit && Math.round(100 * limit.count / limit.limit);
     const values = [(leaders.has(node.name) ? "★ " : "") + node.name, null, node.otp || "–", time(node.uptime),
+      amount(node.memory), node.run_queue ?? "–", limit ? limit.resource + " " + percent + "%" : "–",
       node.own ? "–" : time(node.connected), node.heartbeat == null ? "–" : time(node.heartbeat) + " ago",
       node.silent == null ? "–" : time(node.silent) + " ago", flow("received"), flow("sent"), amount(node.outbox),
       node.lists ? node.lists.length + (node.lists.length === 1 ? " node" : " nodes") : node.refused || "–"];
     values.forEach((value, at) => {
       if (value !== null) row.cells[at].textContent = value;
     });
+    row.cells[6].className = percent >= 80 ? "bad" : "";
+    row.lastChild.className = node.lists || !node.refused ? "" : "error";
     const state = node.own ? "this node" : states[node.state] + (node.hidden ? ", hidden" : "");
     if (row.state === state) continue;
     row.state = state;
     row.cells[1].replaceChildren(make("span", state, "tag " + node.state));
-    if (node.state !== "up") {
+    if (!isConnected(node)) {
       const button = make("button", "Dismiss");
       button.setAttribute("aria-label", "Dismiss " + node.name);
       button.addEventListener("click", () => dismiss([...dismissed(), node.name]));
@@ -136,7 +143,7 @@ const counts = (view, node) => !node.hidden || node.own
 
 function figures(view) {
   const own = view.nodes.find(node => node.own);
-  const up = view.nodes.filter(node => node.state === "up" && !node.own && counts(view, node)).length;
+  const up = view.nodes.filter(node => isConnected(node) && !node.own && counts(view, node)).length;
   const missing = view.edges.filter(edge => !edge.up).length;
   const items = [[up + (view.wanted ? " / " + view.wanted : ""), "peers", up < view.wanted],
     [view.edges.length - missing, "connections"], [missing, "missing", missing > 0],
@@ -191,7 +198,8 @@ function withoutDismissed(view) {
   $("dismissed").hidden = !names.size;
   $("dismissed").firstChild.textContent = "Dismissed: " + [...names].join(", ");
   const isShown = name => !names.has(name);
-  return {...view, nodes: view.nodes.filter(node => isShown(node.name)),
+  const withState = node => node.unresponsive ? {...node, state: "silent"} : node;
+  return {...view, nodes: view.nodes.filter(node => isShown(node.name)).map(withState),
     edges: view.edges.filter(edge => isShown(edge.from) && isShown(edge.to)),
     findings: view.findings.filter(finding => [].concat(...Object.values(finding.subject)).some(isShown))};
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 
 use super::cluster::{Refused, Survey};
-use super::facts::Facts;
+use super::facts::{Facts, Limits};
 use super::node::Examined;
 use super::peer::Peer;
 use super::questions::{identity, visible_nodes};
@@ -16,6 +16,7 @@ use super::stores::{Stores, stores, streams};
 use super::swarm::Swarm;
 use crate::NodeName;
 use crate::cluster::{NodeState, Overview};
+use crate::dist::Flags;
 use crate::heartbeats::Table;
 use crate::node::Observer;
 use crate::runtime::PeerInfo;
@@ -29,9 +30,10 @@ const MOST_REFUSED: usize = 64;
 
 /// Asks the peers of a running node about the cluster, again and again: for a page that somebody looks at.
 ///
-/// Each time, a visible peer is called once, once more if it runs Mnesia, and three times more if it runs stores. Every 20 seconds,
-/// ten more calls ask for what hardly changes, such as its applications, and some more for the state of Swarm and the number of streams. No
-/// answer is waited for longer than a second.
+/// Each time, a BEAM is called ten times for its peers and its limits, once more if it runs Mnesia,
+/// and three times more if it runs stores. Every 20 seconds, ten more calls ask for what hardly
+/// changes, such as its applications, and some more for the state of Swarm and the number of
+/// streams. No answer is waited for longer than a second.
 ///
 /// ```no_run
 /// use beamlink::doctor::{ConnectedPeers, Survey, findings};
@@ -61,6 +63,8 @@ pub struct PeerAnswers {
     pub nodes: Vec<Examined>,
     /// What they say about the distributed systems on them.
     pub services: BTreeMap<NodeName, Services>,
+    /// The peers that can run code, but have not answered in time.
+    pub unresponsive: Vec<NodeName>,
 }
 
 /// What hardly changes while a peer runs.
@@ -91,6 +95,11 @@ impl ConnectedPeers {
     /// It must be called inside a tokio runtime.
     pub async fn ask(&mut self) -> PeerAnswers {
         let peers = self.observer.runtime().peers().into_iter();
+        // Nodes in C and Java never answer.
+        let can_spawn = peers
+            .clone()
+            .filter(|peer| peer.flags.contains(Flags::SPAWN));
+        let can_spawn: Vec<NodeName> = can_spawn.map(|peer| peer.name).collect();
         let asked = peers
             .filter(|peer| is_member(&self.observer, peer))
             .map(|info| {
@@ -104,6 +113,9 @@ impl ConnectedPeers {
         for (identity, node, services) in answers {
             self.known
                 .extend(identity.map(|identity| (node.node.clone(), identity)));
+            if node.facts.is_none() && can_spawn.contains(&node.node) {
+                all.unresponsive.push(node.node.clone());
+            }
             all.services.insert(node.node.clone(), services);
             all.nodes.push(node);
         }
@@ -168,7 +180,14 @@ async fn ask(
             known.has_exesdb_defect
         }
     };
-    let (stores, swarm, defect, mut services) = tokio::join!(stores, swarm, defect, services);
+    let limits = async {
+        if !known.facts.is_beam() {
+            return Limits::default();
+        }
+        Limits::ask(peer).await
+    };
+    let (stores, swarm, defect, mut services, limits) =
+        tokio::join!(stores, swarm, defect, services, limits);
     known.has_exesdb_defect = defect;
     services.has_exesdb_defect = defect;
     if let Some(stores) = &stores
@@ -184,6 +203,7 @@ async fn ask(
     let uptime = known.facts.uptime;
     examined.facts = Some(Facts {
         nodes,
+        limits,
         uptime: uptime.map(|uptime| uptime + known.at.elapsed()),
         ..known.facts.clone()
     });

@@ -183,7 +183,7 @@ async fn cookie_file(peer: Peer<'_>) -> Option<CookieSource> {
 }
 
 impl Limits {
-    async fn ask(peer: Peer<'_>) -> Limits {
+    pub(super) async fn ask(peer: Peer<'_>) -> Limits {
         let number = |term: Option<Term>| term.and_then(|term| term.as_int());
         let (atoms, atom_limit, processes, process_limit, ports, port_limit, schedulers) = tokio::join!(
             peer.system_info("atom_count"),
