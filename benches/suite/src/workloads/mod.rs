@@ -9,6 +9,7 @@ mod gossip;
 mod growth;
 mod memory;
 mod messages;
+mod probing;
 mod pubsub;
 mod served;
 mod shell;
@@ -131,6 +132,11 @@ pub(crate) const GROUPS: &[Group] = &[
         name: "shell",
         title: "A remote shell",
         measure: shell::measure,
+    },
+    Group {
+        name: "probing",
+        title: "Probing a node",
+        measure: probing::measure,
     },
     Group {
         name: "memory",
