@@ -9,10 +9,10 @@ use super::exit::Exit;
 use super::settings::{self, Flags, Settings, Surroundings};
 use super::{console, foreign};
 
-/// Show the settings that `join` would use, where they come from, and what is wrong with them
+/// Show and check the settings that `join` would use
 ///
-/// Takes the flags of `join`. Secrets are shown as fingerprints. The exit status is 0 when nothing was found, 1 when something
-/// was, 2 when a value cannot be used.
+/// Takes the flags of `join`. Secrets are shown as fingerprints. Exits with 1 if it finds a
+/// problem, and with 2 if a value is invalid.
 #[derive(clap::Args)]
 pub(crate) struct ConfigArgs {
     #[command(flatten)]

@@ -6,12 +6,12 @@ use super::console;
 use super::exit::Exit;
 use super::terminal::{self, Terminal};
 
-/// Explain the code of a finding of the doctor
+/// Explain a finding of `doctor`
 #[derive(clap::Args)]
 pub(crate) struct ExplainArgs {
     /// The code, such as cookie-mismatch; without one, all are listed
     code: Option<String>,
-    /// All of them, as docs/TROUBLESHOOTING.md has them
+    /// Print all explanations as Markdown
     #[arg(long, conflicts_with = "code")]
     all: bool,
 }

@@ -12,15 +12,15 @@ use super::settings::http_address;
 use super::time::time;
 use super::{console, foreign};
 
-/// Ask a node's HTTP server whether all is well: status 0 when it answers 200, else 1
+/// Check the health endpoint of `join --http`; exit with 0 for HTTP 200, else 1
 #[derive(clap::Args)]
 pub(crate) struct HealthArgs {
     /// Where to ask [default: /health at the address of BEAMLINK_HTTP, else http://127.0.0.1:4000/health]
     url: Option<String>,
-    /// How long the answer may take
+    /// Time limit for the response
     #[arg(long, value_name = "TIME", default_value = "3", value_parser = time)]
     timeout: Duration,
-    /// Say nothing
+    /// Print nothing
     #[arg(long, short)]
     quiet: bool,
 }

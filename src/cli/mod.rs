@@ -12,6 +12,7 @@ mod files;
 mod foreign;
 mod gossip;
 mod health;
+mod help;
 mod http_get;
 mod inspect;
 mod join;
@@ -38,7 +39,7 @@ mod visit;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use config::ConfigArgs;
 use doctor::DoctorArgs;
@@ -63,7 +64,7 @@ use visit::{
     RpcArgs, SendArgs,
 };
 
-/// Joins running BEAM clusters as a full, visible and harmless member, and asks their nodes.
+/// An Erlang distribution node: joins BEAM clusters, calls their nodes, and finds their problems
 #[derive(Parser)]
 #[command(
     name = "beamlink",
@@ -77,7 +78,9 @@ struct Cli {
     command: Command,
 }
 
+// To define the arguments of all commands would take longer than a short command does.
 #[derive(Subcommand)]
+#[command(defer = true)]
 enum Command {
     // The boxed ones are far larger than the others.
     Join(Box<JoinArgs>),
@@ -110,11 +113,11 @@ enum Command {
     Man(ManArgs),
 }
 
-/// Join a cluster and stay until told to leave.
+/// Join a cluster, and stay in it until stopped
 ///
-/// Each setting comes from the first of: its flag, BEAMLINK_*, RELEASE_* and ERL_*, the other variables
-/// named below, --config, its default. An empty variable counts as not set; one that is not set is looked up in
-/// --env-file. --print-config shows what came out, and from where.
+/// Each setting comes from the first of: its flag, BEAMLINK_*, RELEASE_* and ERL_*, the other
+/// variables named below, --config, its default. An empty variable counts as unset, and an unset
+/// one is looked up in --env-file.
 #[derive(clap::Args)]
 struct JoinArgs {
     /// Connect to this node, as --peer does
@@ -122,7 +125,7 @@ struct JoinArgs {
     nodes: Vec<String>,
     #[command(flatten)]
     flags: Flags,
-    /// Show every effective setting and where it came from (secrets as fingerprints), then leave
+    /// Print each setting and its source, with secrets as fingerprints, and exit
     #[arg(long)]
     print_config: bool,
 }
@@ -130,7 +133,16 @@ struct JoinArgs {
 /// Runs the command that the arguments name.
 pub(crate) fn run() -> ExitCode {
     let words = settings::with_dashed_secrets(std::env::args_os());
-    let command = match Cli::try_parse_from(words) {
+    let mut parser = Cli::command();
+    if words
+        .get(1)
+        .and_then(|word| parser.find_subcommand(word))
+        .is_none()
+    {
+        parser = help::with_groups(parser);
+    }
+    let matches = parser.try_get_matches_from(words);
+    let command = match matches.and_then(|mut matches| Cli::from_arg_matches_mut(&mut matches)) {
         Ok(cli) => cli.command,
         Err(error) => return console::status(console::help_or_usage(&error)).into(),
     };

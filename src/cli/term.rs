@@ -17,26 +17,26 @@ pub(crate) struct TermArgs {
 
 #[derive(Subcommand)]
 enum Direction {
-    /// From text to bytes, as term_to_binary/1 does
+    /// Encode a term, as term_to_binary/1 does
     Encode {
-        /// A term in the syntax of Elixir, or else of Erlang; without it, or with -, it is read from stdin
+        /// A term in Elixir or Erlang syntax. Omit it, or use -, to read it from stdin
         #[arg(allow_hyphen_values = true)]
         term: Option<String>,
-        /// The term is one of Erlang: "text" is a list there, and 'text' an atom
+        /// Use Erlang syntax, in which "text" is a list and 'text' an atom
         #[arg(long)]
         erlang: bool,
-        /// How the bytes are written
+        /// Encoding of the bytes
         #[arg(short, long, value_enum, default_value = "hex")]
         to: Bytes,
     },
-    /// From bytes to text, as binary_to_term/1 does
+    /// Decode a term, as binary_to_term/1 does
     Decode {
-        /// The bytes, also as a shell shows them (<<131, …>>); without it, or with -, they are read from stdin
+        /// The bytes, also in the form <<131, …>>. Omit them, or use -, to read them from stdin
         data: Option<String>,
-        /// How the bytes are written
+        /// Encoding of the bytes
         #[arg(short, long, value_enum, default_value = "hex")]
         from: Bytes,
-        /// How the term is written
+        /// Output format
         #[arg(short, long, value_enum, default_value = "elixir")]
         output: Format,
     },
@@ -46,7 +46,7 @@ enum Direction {
 enum Bytes {
     Hex,
     Base64,
-    /// As they are
+    /// Unencoded bytes
     Raw,
 }
 

@@ -34,7 +34,7 @@ const HEALTH: &str = "4000/health";
 /// begins with the nodes whose heartbeats arrive and those that the EPMD of this host lists, which takes five seconds. It is a
 /// hidden node.
 ///
-/// Exit status: 0 all is as it should be, 1 it is not, 2 usage.
+/// Exit status: 0 all checks pass, 1 a check fails, 2 usage.
 #[derive(clap::Args)]
 pub(crate) struct ValidateArgs {
     /// A node to begin with: name@host, name@host=port (without EPMD), or the name of a node on this host
@@ -51,7 +51,7 @@ pub(crate) struct ValidateArgs {
     /// Each member must have a health endpoint at http://<its address>:PORT/PATH [default: 4000/health, where there is one]
     #[arg(long, value_name = "PORT/PATH")]
     health: Option<String>,
-    /// Look again each second, for this time at most, until all is as it should be
+    /// Retry every second until the checks pass, for this time at most
     #[arg(long, value_name = "TIME", value_parser = time)]
     wait: Option<Duration>,
     #[command(flatten)]

@@ -24,23 +24,25 @@ const LONGEST_LISTENING: Duration = Duration::from_secs(3600);
 
 /// Find out why a cluster does not form, or does not stay together
 ///
-/// Examines all nodes at the same time, and those that they list, as a hidden node. Listens for their heartbeats. Says what
-/// is wrong, on which machine, and what to do, the likeliest cause first. Without NODE it begins with the nodes that it
-/// hears and those that the EPMD of this host lists.
+/// Examines the given nodes and those that they list, as a hidden node, and listens for their
+/// heartbeats. Reports what is wrong, on which machine, and what to do, the likeliest cause first.
+/// Without NODE, it starts with the nodes that it hears and those in this host's EPMD.
 ///
-/// Exit status: 0 healthy, starting, or hints alone; 1 faults were found; 2 could not look.
+/// Exit status: 0 healthy, starting, or only hints; 1 problems were found; 2 the check could not
+/// run.
 #[derive(clap::Args)]
 pub(crate) struct DoctorArgs {
     /// name@host, name@host=port (without EPMD), or the name of a node on this host
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
-    /// Look at this alone (again for more)
+    /// Run only this section; may be repeated
     #[arg(long, value_name = "SECTION", value_parser = ["host", "discovery", "nodes", "whole", "exesdb"])]
     only: Vec<String>,
-    /// How long to listen for heartbeats, which come 5 s apart at most; 4.7 hears 996 nodes of 1,000, 6 hears all
+    /// How long to listen for heartbeats. They are up to 5 s apart, so the default misses 0.4% of
+    /// the nodes, and 6 misses none
     #[arg(long, value_name = "TIME", default_value = "4.7", value_parser = listening_time)]
     listen: Duration,
-    /// Look again and again, until told to stop
+    /// Repeat until stopped
     #[arg(long)]
     watch: bool,
     #[command(flatten)]

@@ -29,7 +29,7 @@ pub(super) struct Append {
     /// The type of the event. Without it, events are read from stdin
     #[arg(value_name = "TYPE")]
     event_type: Option<String>,
-    /// A JSON object, which is stored as a JSON text, or a term of Elixir or Erlang [default: %{}]
+    /// A JSON object, which is stored as a string, or an Elixir or Erlang term [default: %{}]
     #[arg(allow_negative_numbers = true)]
     data: Option<String>,
     /// The metadata, written as DATA is [default: %{}]

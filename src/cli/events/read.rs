@@ -13,13 +13,13 @@ use crate::cli::visit::{Answer, Failure};
 pub(super) struct Read {
     /// The stream
     stream: String,
-    /// Begin with this version; the first event has version 0
+    /// Start at this version; the first event has version 0
     #[arg(long, value_name = "VERSION")]
     from: Option<u64>,
     /// Print newer events first
     #[arg(short, long)]
     backwards: bool,
-    /// End after so many events
+    /// Maximum number of events to print
     #[arg(short, long, value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
 }

@@ -33,7 +33,7 @@ const REDRAW: Duration = Duration::from_secs(1);
 /// secret.
 #[derive(clap::Args)]
 pub(crate) struct ListenArgs {
-    /// Stop after so many seconds [default: at SIGINT or SIGTERM]
+    /// Stop after N seconds [default: at SIGINT or SIGTERM]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     seconds: Option<u32>,
     #[command(flatten)]

@@ -13,8 +13,8 @@ use crate::cli::visit::{Answer, Failure, refused, tell};
 
 /// Send one heartbeat for a node
 ///
-/// Every libcluster node that can read it dials the node at once, and logs a warning when that fails; the name stays in its
-/// atom table for good. So send it for a node that is yours and that runs.
+/// Every libcluster node that can read it connects to the node at once, logs a warning if that
+/// fails, and keeps the name in its atom table. Send it only for a running node of your own.
 #[derive(clap::Args)]
 pub(crate) struct SendArgs {
     /// The node, as name@host

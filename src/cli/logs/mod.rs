@@ -23,8 +23,8 @@ use entry::Entry;
 
 /// Show the log events of a node as they happen
 ///
-/// The application never waits for this command: events that the output does not take in time are counted and dropped. The
-/// node's own level and handlers stay as they are. Ctrl+C ends it.
+/// The application never waits for this command: events that cannot be printed in time are counted
+/// and dropped. The node's level and handlers do not change. Press Ctrl+C to stop.
 #[derive(clap::Args)]
 pub(crate) struct LogsArgs {
     #[command(flatten)]

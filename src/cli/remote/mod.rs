@@ -22,8 +22,8 @@ use super::visit::{Answer, Command, Failure, Target};
 
 /// Open a shell on a node
 ///
-/// It is the node's own IEx, or Erlang's shell if the node has no Elixir. Ctrl+C interrupts what is being evaluated, Ctrl+D leaves.
-/// Lines can also come from a pipe; the output is then plain.
+/// It is the node's own IEx, or Erlang's shell if the node has no Elixir. Ctrl+C interrupts the
+/// evaluation, and Ctrl+D exits. Input can also come from a pipe; the output is then plain.
 #[derive(clap::Args)]
 pub(crate) struct RemoteArgs {
     #[command(flatten)]

@@ -118,8 +118,8 @@ fn augmented(command: Command, settings: &'static [&'static Setting]) -> Command
         ))
         .arg(file(
             "env-file",
-            "Read environment variables that are not set from this file, as docker compose does, \
-                 `$` taken as it stands [env: BEAMLINK_ENV_FILE]",
+            "Read unset environment variables from this file, as docker compose does, but without \
+                 expanding `$` [env: BEAMLINK_ENV_FILE]",
         ))
         .args(settings.iter().map(|setting| flag(setting)))
 }
@@ -184,7 +184,9 @@ fn takes_secret(flag: &OsStr) -> bool {
 fn flag(setting: &'static Setting) -> Arg {
     let arg = Arg::new(setting.flag)
         .long(setting.flag)
-        .help(help(setting))
+        .help(setting.help)
+        .long_help(long_help(setting))
+        .hide_short_help(!table::COMMON.iter().any(|it| it.flag == setting.flag))
         .help_heading(setting.heading);
     match setting.shape {
         Shape::Value(name) | Shape::Secret(name) => arg.value_name(name),
@@ -198,7 +200,7 @@ fn flag(setting: &'static Setting) -> Arg {
     }
 }
 
-fn help(setting: &Setting) -> String {
+fn long_help(setting: &Setting) -> String {
     let default = setting.default.map(|text| format!(" [default: {text}]"));
     format!(
         "{}{} [env: {}]",

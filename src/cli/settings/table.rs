@@ -1,14 +1,14 @@
-//! Every setting, one row each: where it may be given and what it is without.
+//! Every setting, one row each: its flag, variables, key and default.
 
 pub(super) use super::row::{Setting, Shape};
 
 const NODE: &str = "Node";
 const GOSSIP: &str = "Gossip (libcluster's settings)";
-const REACH: &str = "Finding and being found";
+const REACH: &str = "Connections";
 const RECKON: &str = "ReckonDB";
 const TLS: &str = "TLS (-proto_dist inet_tls)";
-const WATCH: &str = "Watch";
-const RUN: &str = "Run";
+const WATCH: &str = "Monitoring";
+const RUN: &str = "Output and exit";
 
 const A_PORT: &str = "a port from 1 to 65535";
 const A_PEM_FILE: &str = "a PEM file";
@@ -23,7 +23,7 @@ pub(super) const NAME: Setting = Setting {
     default: None,
     expects: "a node name",
     heading: NODE,
-    help: "name@host, or a name alone to which this host is added [default: zz_maint_beamlink@<host>]",
+    help: "Node name: name@host, or name on this host [default: zz_maint_beamlink@<host>]",
 };
 
 pub(super) const LONG: Setting = Setting {
@@ -34,7 +34,7 @@ pub(super) const LONG: Setting = Setting {
     default: None,
     expects: A_SWITCH,
     heading: NODE,
-    help: "Add the fully qualified host to a name without one [default: as the peers are named, else false]",
+    help: "Use the fully qualified host name [default: if the peers' names do]",
 };
 
 pub(super) const COOKIE: Setting = Setting {
@@ -45,7 +45,7 @@ pub(super) const COOKIE: Setting = Setting {
     default: None,
     expects: "a cookie",
     heading: NODE,
-    help: "The cluster's cookie; as a flag every user of this host can see it in ps [default: ~/.erlang.cookie]",
+    help: "The cluster's cookie. Other users can see a flag in ps [default: ~/.erlang.cookie]",
 };
 
 pub(super) const COOKIE_FILE: Setting = Setting {
@@ -67,7 +67,8 @@ pub(super) const TLS_OPTFILE: Setting = Setting {
     default: None,
     expects: "an option file of OTP",
     heading: TLS,
-    help: "Connect over TLS with the options in this file, the one that the nodes have for -ssl_dist_optfile [default: as the flags of the BEAM on this host say: ERL_FLAGS, vm.args]",
+    help: "Connect over TLS with this -ssl_dist_optfile [default: that of the BEAM on this host, \
+           from ERL_FLAGS or vm.args]",
 };
 
 pub(super) const TLS_CERT: Setting = Setting {
@@ -89,7 +90,7 @@ pub(super) const TLS_KEY: Setting = Setting {
     default: None,
     expects: A_PEM_FILE,
     heading: TLS,
-    help: "The key of the certificate [default: in the file with the certificate]",
+    help: "File with the certificate's private key [default: the certificate's file]",
 };
 
 /// The variable with the password of the key. There is no flag for it, because every user of this host could see it.
@@ -103,7 +104,7 @@ pub(super) const TLS_PASSWORD_FILE: Setting = Setting {
     default: None,
     expects: "a path",
     heading: TLS,
-    help: "Read the password of the key from this file, if it is encrypted; or set BEAMLINK_TLS_PASSWORD",
+    help: "Read the key's password from this file, instead of BEAMLINK_TLS_PASSWORD",
 };
 
 pub(super) const TLS_CA: Setting = Setting {
@@ -125,9 +126,9 @@ pub(super) const TLS_VERIFY: Setting = Setting {
     default: None,
     expects: "one of full, chain, none",
     heading: TLS,
-    help: "Connect over TLS, and verify certificates: full: authority and host; chain: authority \
-           only; none [default: as the options of OTP say; without them full with --tls-ca or \
-           --tls-pin, else none]",
+    help: "Connect over TLS, and verify authority and host (full), the authority only (chain), or \
+           nothing (none) [default: as in the OTP options; otherwise full with --tls-ca or \
+           --tls-pin, and none without]",
 };
 
 pub(super) const TLS_PIN: Setting = Setting {
@@ -149,7 +150,7 @@ pub(super) const HIDDEN: Setting = Setting {
     default: Some("false"),
     expects: A_SWITCH,
     heading: NODE,
-    help: "Join as a hidden node: others list it in Node.list(:hidden) only",
+    help: "Join as a hidden node, listed only in Node.list(:hidden)",
 };
 
 pub(super) const FORCE_VISIBLE: Setting = Setting {
@@ -230,7 +231,7 @@ pub(super) const MULTICAST_ADDR: Setting = Setting {
     default: Some("233.252.1.32"),
     expects: AN_IPV4,
     heading: GOSSIP,
-    help: "Where heartbeats go: a multicast or a broadcast address",
+    help: "Multicast or broadcast address of the heartbeats",
 };
 
 pub(super) const MULTICAST_TTL: Setting = Setting {
@@ -252,7 +253,7 @@ pub(super) const BROADCAST_ONLY: Setting = Setting {
     default: Some("false"),
     expects: A_SWITCH,
     heading: GOSSIP,
-    help: "Join no multicast group; the multicast address is a broadcast address",
+    help: "Treat the multicast address as a broadcast address",
 };
 
 pub(super) const SECRET: Setting = Setting {
@@ -263,7 +264,8 @@ pub(super) const SECRET: Setting = Setting {
     default: None,
     expects: "a secret",
     heading: GOSSIP,
-    help: "Encrypts the heartbeats; as a flag every user of this host can see it in ps [default: none, plain heartbeats]",
+    help: "Secret that encrypts the heartbeats. Other users can see a flag in ps [default: no \
+           encryption]",
 };
 
 pub(super) const SECRET_FILE: Setting = Setting {
@@ -285,7 +287,8 @@ pub(super) const OLD_SECRET_FILE: Setting = Setting {
     default: None,
     expects: "a path",
     heading: GOSSIP,
-    help: "While the cluster changes its secret: heartbeats go out, and are taken, under the one in this file too, as long as it is there",
+    help: "Also send and accept heartbeats with the secret in this file while it exists, to \
+           change the secret of a running cluster",
 };
 
 pub(super) const PEER: Setting = Setting {
@@ -296,7 +299,7 @@ pub(super) const PEER: Setting = Setting {
     default: None,
     expects: "name@host, name@host=port or name@host=address:port",
     heading: REACH,
-    help: "Connect to this node, gossip or not; with a port EPMD is not asked (again for more)",
+    help: "Connect to this node; a port bypasses EPMD. May be repeated",
 };
 
 pub(super) const DISCOVER: Setting = Setting {
@@ -307,7 +310,8 @@ pub(super) const DISCOVER: Setting = Setting {
     default: None,
     expects: "dns=NAME, srv=NAME, kubernetes=SELECTOR, hosts=HOST,…, reckon or gossip",
     heading: REACH,
-    help: "Look for nodes in this way too: dns=NAME, srv=NAME, kubernetes=SELECTOR, hosts=HOST,…, reckon (again for more; see docs/DISCOVERY.md)",
+    help: "Also find nodes by dns=NAME, srv=NAME, kubernetes=SELECTOR, hosts=HOST,… or reckon. \
+           May be repeated",
 };
 
 pub(super) const RECKON_SECRET: Setting = Setting {
@@ -318,7 +322,8 @@ pub(super) const RECKON_SECRET: Setting = Setting {
     default: None,
     expects: "a secret",
     heading: RECKON,
-    help: "Find the nodes of ReckonDB that have this secret; as a flag every user of this host can see it in ps [default: do not look for them]",
+    help: "Find the ReckonDB nodes that have this secret. Other users can see a flag in ps \
+           [default: off]",
 };
 
 pub(super) const RECKON_SECRET_FILE: Setting = Setting {
@@ -329,7 +334,7 @@ pub(super) const RECKON_SECRET_FILE: Setting = Setting {
     default: None,
     expects: "a path",
     heading: RECKON,
-    help: "Read the secret of ReckonDB from this file",
+    help: "Read the ReckonDB secret from this file",
 };
 
 pub(super) const RECKON_PORT: Setting = Setting {
@@ -354,7 +359,7 @@ pub(super) const RECKON_MULTICAST_ADDR: Setting = Setting {
     default: Some("239.255.0.1"),
     expects: AN_IPV4,
     heading: RECKON,
-    help: "Where ReckonDB's gossip goes",
+    help: "Multicast address of ReckonDB's gossip",
 };
 
 pub(super) const EPMD: Setting = Setting {
@@ -365,7 +370,8 @@ pub(super) const EPMD: Setting = Setting {
     default: Some("auto"),
     expects: "one of auto, external, embedded, none",
     heading: REACH,
-    help: "auto: use the EPMD of this host, or serve as one; external: only use it; embedded: only serve; none: fixed ports",
+    help: "Use this host's EPMD (external), run one (embedded), do whichever works (auto), or use \
+           fixed ports (none)",
 };
 
 pub(super) const EPMD_PORT: Setting = Setting {
@@ -387,7 +393,8 @@ pub(super) const EPMD_ADDR: Setting = Setting {
     default: None,
     expects: "an IP address",
     heading: REACH,
-    help: "Where beamlink is the EPMD, it listens on this address and on loopback (again for more) [default: all of this host]",
+    help: "Address on which beamlink's own EPMD listens, besides loopback. May be repeated \
+           [default: all]",
 };
 
 pub(super) const DIST_PORT: Setting = Setting {
@@ -398,7 +405,7 @@ pub(super) const DIST_PORT: Setting = Setting {
     default: None,
     expects: A_PORT,
     heading: REACH,
-    help: "Port on which peers connect to us [default: any that is free]",
+    help: "Port for incoming connections [default: any free port]",
 };
 
 pub(super) const PEER_PORT: Setting = Setting {
@@ -421,7 +428,7 @@ pub(super) const DIST_ADDR: Setting = Setting {
     default: None,
     expects: "an IP address",
     heading: REACH,
-    help: "Address on which peers connect to us [default: all of this host]",
+    help: "Address for incoming connections [default: all]",
 };
 
 pub(super) const STATE_DIR: Setting = Setting {
@@ -432,9 +439,9 @@ pub(super) const STATE_DIR: Setting = Setting {
     default: None,
     expects: "a path, or none",
     heading: REACH,
-    help: "Directory that records when this node left, for a restart in which no peer can be \
-           asked whether it may be visible; none: off \
-           [default: $XDG_RUNTIME_DIR/beamlink, else /tmp/beamlink-<uid>]",
+    help: "Directory that records when this node left, or none. It is used after a restart if no \
+           peer can be asked whether the node may be visible [default: $XDG_RUNTIME_DIR/beamlink, \
+           else /tmp/beamlink-<uid>]",
 };
 
 pub(super) const HTTP: Setting = Setting {
@@ -445,7 +452,8 @@ pub(super) const HTTP: Setting = Setting {
     default: None,
     expects: "an address with a port such as 127.0.0.1:4000, or a port",
     heading: WATCH,
-    help: "Serve health, metrics and a page here: ADDR:PORT, or a port for this host alone [default: not at all]",
+    help: "Serve health checks, metrics and a page at ADDR:PORT, or at a PORT on loopback \
+           [default: off]",
 };
 
 pub(super) const READY_WHEN: Setting = Setting {
@@ -456,7 +464,7 @@ pub(super) const READY_WHEN: Setting = Setting {
     default: Some("0"),
     expects: "a number",
     heading: WATCH,
-    help: "Be ready (/readyz, /health) only while at least N visible peers are up",
+    help: "Report ready (/readyz, /health) only while at least N visible peers are connected",
 };
 
 pub(super) const OTLP: Setting = Setting {
@@ -467,7 +475,8 @@ pub(super) const OTLP: Setting = Setting {
     default: None,
     expects: "an address",
     heading: WATCH,
-    help: "Export metrics and traces to the OpenTelemetry collector there, such as http://127.0.0.1:4318, if this beamlink was built with the feature otel [default: not at all]",
+    help: "Export metrics and traces to this OpenTelemetry collector, such as \
+           http://127.0.0.1:4318. Needs a build with the feature otel [default: off]",
 };
 
 pub(super) const EXIT_WHEN: Setting = Setting {
@@ -478,7 +487,7 @@ pub(super) const EXIT_WHEN: Setting = Setting {
     default: None,
     expects: "a number from 1 on",
     heading: RUN,
-    help: "Leave with status 0 once N peers are up",
+    help: "Exit with status 0 once N peers are connected",
 };
 
 pub(super) const TIMEOUT: Setting = Setting {
@@ -489,7 +498,7 @@ pub(super) const TIMEOUT: Setting = Setting {
     default: None,
     expects: "a time above 0 such as 5, 5s or 500ms",
     heading: RUN,
-    help: "Leave with status 16 after this time: 5s, 500ms",
+    help: "Exit with status 16 after this time, such as 5s or 500ms",
 };
 
 pub(super) const JSON: Setting = Setting {
@@ -500,7 +509,7 @@ pub(super) const JSON: Setting = Setting {
     default: Some("false"),
     expects: A_SWITCH,
     heading: RUN,
-    help: "One JSON object a line on stdout for each event",
+    help: "Print each event as a line of JSON",
 };
 
 pub(super) const LOG: Setting = Setting {
@@ -511,7 +520,7 @@ pub(super) const LOG: Setting = Setting {
     default: Some("info"),
     expects: "a log filter such as info or beamlink=debug",
     heading: RUN,
-    help: "What is logged on stderr",
+    help: "Filter for the log on stderr",
 };
 
 pub(super) const LOG_FORMAT: Setting = Setting {
@@ -522,7 +531,7 @@ pub(super) const LOG_FORMAT: Setting = Setting {
     default: Some("text"),
     expects: "one of text, json",
     heading: RUN,
-    help: "How log lines look: text, or json, one object a line",
+    help: "Format of the log: text or json",
 };
 
 /// `--json` of a command that asks a peer something.
@@ -562,20 +571,20 @@ pub(super) const ASK_EPMD: &[&Setting] = &[&EPMD_PORT, &TIMEOUT, &ANSWER_JSON];
 /// `--secret` of a command that tries many.
 pub(super) const LISTEN_SECRET: Setting = Setting {
     shape: Shape::List("SECRET"),
-    help: "Try this secret too (again for more); as a flag every user of this host can see it in ps",
+    help: "Also try this secret; may be repeated. Other users can see a flag in ps",
     ..SECRET
 };
 
 /// `--secret-file` of such a command.
 pub(super) const LISTEN_SECRET_FILE: Setting = Setting {
     shape: Shape::List("PATH"),
-    help: "Try the secret in this file too (again for more)",
+    help: "Also try the secret in this file; may be repeated",
     ..SECRET_FILE
 };
 
 /// `--json` of a command that listens.
 pub(super) const LISTEN_JSON: Setting = Setting {
-    help: "One JSON object per line on stdout for each sender, and one with all of them at the end",
+    help: "Print a line of JSON for each sender, and one with all of them at the end",
     ..JSON
 };
 
@@ -666,6 +675,26 @@ pub(super) const EVENTS_STORE: Setting = Setting {
 pub(super) fn all() -> impl Iterator<Item = &'static Setting> {
     ALL.iter().copied().chain([&EVENTS_NODE, &EVENTS_STORE])
 }
+
+/// The settings that `-h` shows. `--help` shows all.
+pub(super) const COMMON: &[&Setting] = &[
+    &NAME,
+    &COOKIE,
+    &COOKIE_FILE,
+    &HIDDEN,
+    &NO_GOSSIP,
+    &GOSSIP_PORT,
+    &MULTICAST_ADDR,
+    &SECRET_FILE,
+    &PEER,
+    &DISCOVER,
+    &EPMD_PORT,
+    &TLS_OPTFILE,
+    &HTTP,
+    &TIMEOUT,
+    &JSON,
+    &LOG,
+];
 
 /// Every row of `join`, in the order of the help and of `--print-config`.
 pub(super) const ALL: &[&Setting] = &[

@@ -32,7 +32,7 @@ const LIMIT: Duration = Duration::from_secs(5);
 const SHORTEST_DELAY: Duration = Duration::from_millis(200);
 const LONGEST_DELAY: Duration = Duration::from_secs(3600);
 
-/// Watch a node or a cluster in the terminal; the keys are htop's
+/// Watch the load of a node or a cluster in the terminal
 ///
 /// With NODE: the processes, ETS tables, schedulers, memory and connections of any Erlang or Elixir
 /// node. With --json, or if the output is not a terminal, it prints them once. With URL: the cluster

@@ -9,7 +9,7 @@ use super::rpc::{explained, log};
 use super::{AS_LONG_AS_IT_TAKES, Answer, Command, Failure, Format, Target, words};
 use crate::cli::settings::Visit;
 
-/// Call a function of a node, and show what it returns
+/// Call a function on a node, and print its result
 #[derive(clap::Args)]
 #[command(
     override_usage = "beamlink apply [OPTIONS] NODE MODULE FUNCTION [ARGS]\n       \
@@ -18,16 +18,16 @@ use crate::cli::settings::Visit;
 pub(crate) struct ApplyArgs {
     #[command(flatten)]
     target: Target,
-    /// lists, Enum, MyApp.Foo
+    /// The module, such as lists or MyApp.Foo
     #[arg(required_unless_present = "apply")]
     module: Option<String>,
     /// The name of the function
     #[arg(required_unless_present = "apply")]
     function: Option<String>,
-    /// The list of the arguments, in the syntax of Elixir, or else of Erlang
+    /// The list of arguments, in Elixir or Erlang syntax
     #[arg(default_value = "[]", allow_hyphen_values = true)]
     arguments: String,
-    /// All three in one, the arguments as terms of Erlang, as erl_call takes them
+    /// Module, function and Erlang arguments in one string, as for erl_call -a
     #[arg(short, long, value_name = "M F A", conflicts_with = "module")]
     apply: Option<String>,
     /// Output format [default: Elixir, without the fields that Inspect hides]

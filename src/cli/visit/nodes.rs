@@ -12,10 +12,10 @@ use crate::cli::settings::Visit;
 pub(crate) struct NodesArgs {
     #[command(flatten)]
     target: Target,
-    /// Hidden nodes too, but for this command itself: its Node.list(:connected)
+    /// Include hidden nodes, except this command: Node.list(:connected)
     #[arg(short, long, action = ArgAction::SetTrue)]
     all: bool,
-    /// How the list is written; without it one node a line
+    /// Output format [default: one node per line]
     #[arg(short, long, value_enum)]
     output: Option<Format>,
 }

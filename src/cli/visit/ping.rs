@@ -16,14 +16,14 @@ use crate::cli::settings::Visit;
 /// Between two pings.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Ask whether a node is there, as :net_adm.ping/1 does
+/// Check that a node is reachable, as :net_adm.ping/1 does
 ///
-/// The time is that of one question to net_kernel, without the connection set-up.
+/// The time is that of one request to net_kernel, without the connection setup.
 #[derive(clap::Args)]
 pub(crate) struct PingArgs {
     #[command(flatten)]
     target: Target,
-    /// Ask so many times, a second apart
+    /// Number of pings, a second apart
     #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     count: u32,
 }

@@ -18,15 +18,15 @@ use crate::encoding::in_utf8;
 
 /// Evaluate an expression on a node
 ///
-/// What the code prints comes as it is printed; then comes the value, as the node itself shows it.
+/// Prints the output of the code as it arrives, and then its value, as the node inspects it.
 #[derive(clap::Args)]
 pub(crate) struct RpcArgs {
     #[command(flatten)]
     target: Target,
-    /// Code of Elixir; a dot may end it. Without it, or with -, it is read from stdin
+    /// Elixir code. Omit it, or use -, to read it from stdin
     #[arg(allow_hyphen_values = true)]
     expression: Option<String>,
-    /// The code is Erlang
+    /// Evaluate Erlang code instead
     #[arg(long)]
     erlang: bool,
     /// Output format [default: as the node's inspect/2 or ~tp shows the value]

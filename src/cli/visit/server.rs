@@ -14,7 +14,7 @@ use super::rpc::{explained, failed, opaque};
 use super::{AT_ONCE, Answer, Command, Failure, Format, Target, words};
 use crate::cli::settings::Visit;
 
-/// Call a GenServer, and show what it answers
+/// Call a GenServer, and print its reply
 #[derive(clap::Args)]
 pub(crate) struct CallArgs {
     #[command(flatten)]
@@ -43,10 +43,10 @@ pub(crate) struct SendArgs {
 struct Message {
     #[command(flatten)]
     target: Target,
-    /// The name it is registered by (name, :name, MyApp.Server, {:global, name}, {:via, module, name}), or its pid as the
-    /// node shows it (#PID<0.85.0>)
+    /// A registered name (name, :name, MyApp.Server, {:global, name}, {:via, module, name}), or a
+    /// pid as the node prints it (#PID<0.85.0>)
     server: String,
-    /// A term in the syntax of Elixir, or else of Erlang
+    /// A term in Elixir or Erlang syntax
     #[arg(allow_hyphen_values = true)]
     term: String,
     #[arg(skip)]

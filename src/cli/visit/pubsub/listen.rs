@@ -17,10 +17,11 @@ use crate::cli::settings::Visit;
 use crate::cli::visit::follow::Follow;
 use crate::cli::visit::{AT_ONCE, Answer, Command, Failure, Format, Target, json, words};
 
-/// Show the messages on a topic of Phoenix.PubSub
+/// Show the messages on a Phoenix.PubSub topic
 ///
-/// Shows what a subscriber on the node gets, also from channels and LiveViews. The application never waits for this
-/// command: messages that the output does not take in time are counted and dropped. Ctrl+C ends it.
+/// Shows what a subscriber on the node receives, also from channels and LiveViews. The application
+/// never waits for this command: messages that cannot be printed in time are counted and dropped.
+/// Press Ctrl+C to stop.
 #[derive(clap::Args)]
 pub(crate) struct PubsubArgs {
     #[command(flatten)]

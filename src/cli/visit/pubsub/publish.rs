@@ -18,7 +18,7 @@ const PLAIN: &str = "Elixir.Phoenix.PubSub";
 /// Lets channels pass the message to their browsers. A worker ends if its node does not have this module.
 const CHANNELS: &str = "Elixir.Phoenix.Channel.Server";
 
-/// Send a message to the subscribers of a topic of Phoenix.PubSub
+/// Send a message to the subscribers of a Phoenix.PubSub topic
 ///
 /// It goes to all nodes that NODE lists in Node.list(), and to NODE.
 #[derive(clap::Args)]
@@ -29,7 +29,7 @@ pub(crate) struct PublishArgs {
     pubsub: String,
     /// The topic, such as room:1
     topic: String,
-    /// A term in the syntax of Elixir, or else of Erlang
+    /// A term in Elixir or Erlang syntax
     #[arg(allow_hyphen_values = true, required_unless_present = "event")]
     term: Option<String>,
     /// Send this event to channels and LiveViews, as MyAppWeb.Endpoint.broadcast/3 does. TERM is its payload, a map [default: %{}]
