@@ -99,7 +99,12 @@ function table(nodes, leaders) {
       if (value !== null) row.cells[at].textContent = value;
     });
     row.cells[6].className = percent >= 80 ? "bad" : "";
-    row.lastChild.className = node.lists || !node.refused ? "" : "error";
+    // An error takes the place of the last five figures, which only a connection has.
+    const hasError = !node.lists && !!node.refused;
+    for (const cell of [...row.cells].slice(-5, -1)) cell.hidden = hasError;
+    row.lastChild.colSpan = hasError ? 5 : 1;
+    row.lastChild.className = hasError ? "error" : "";
+    row.lastChild.dataset.label = hasError ? "Error" : "Lists";
     const state = node.own ? "this node" : states[node.state] + (node.hidden ? ", hidden" : "");
     if (row.state === state) continue;
     row.state = state;
