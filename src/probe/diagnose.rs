@@ -17,15 +17,26 @@ const MOST: usize = 5;
 impl Probe {
     /// Takes two samples `interval` apart, and returns what is wrong, the gravest first.
     ///
-    /// Three seconds are enough for most incidents. To tell restarts from other starts, it reads
-    /// the state of each supervisor that has worked meanwhile; that state stays on the node. No
-    /// other process gets a message.
+    /// Three seconds are enough for most incidents. If something grows, it watches that for a
+    /// second interval. To tell restarts from other starts, it reads the state of each supervisor
+    /// that has worked meanwhile; that state stays on the node. No other process gets a message.
     ///
     /// # Errors
     /// See [`Probe`].
     pub async fn inspect(&mut self, interval: Duration) -> Result<Vec<Finding>, ProbeError> {
-        let observation = self.observe(interval).await?;
-        Ok(diagnose(self.node.as_str(), &observation))
+        let mut seen = self.observe(interval).await?;
+        // A burst on a busy node can look like steady growth for one interval.
+        let is_growth = |finding: &Finding| {
+            use Problem::{Binaries, Limit, Mailbox, Table};
+            matches!(
+                finding.problem,
+                Binaries { .. } | Limit { .. } | Mailbox { .. } | Table { .. }
+            )
+        };
+        if diagnose(self.node.as_str(), &seen).iter().any(is_growth) {
+            self.prolong(&mut seen, interval).await?;
+        }
+        Ok(diagnose(self.node.as_str(), &seen))
     }
 }
 
@@ -146,7 +157,9 @@ fn gauges(seen: &Observation, process: &sample::Process) -> (Series, Series) {
 fn mailbox(seen: &Observation, process: &sample::Process) -> Option<Problem> {
     let (series, messages) = (gauges(seen, process).0, process.message_queue_len);
     let is_long = series.values.iter().min() >= Some(&10_000) && series.per_second() >= 0.0;
-    if !(is_long || series.grows()) || messages < 100 {
+    // Flow control allows some hundred messages, but then their number also falls.
+    let least = if series.values.is_sorted() { 100 } else { 1000 };
+    if !(is_long || series.grows()) || messages < least {
         return None;
     }
     let (id, look) = (Term::Pid(process.pid.clone()), &seen.looks[1]);

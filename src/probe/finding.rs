@@ -59,7 +59,8 @@ pub enum Problem {
         /// The exit reason, if one was seen and is short.
         reason: Option<String>,
     },
-    /// A mailbox grows steadily beyond 100 messages, or has 10,000 and does not shrink.
+    /// A mailbox grows beyond 1,000 messages, or beyond 100 without ever falling, or has 10,000 and
+    /// does not shrink.
     #[non_exhaustive]
     Mailbox {
         /// Its process.

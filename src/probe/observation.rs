@@ -11,8 +11,8 @@ use super::sample::Sample;
 use super::{Probe, ProbeError, request};
 use crate::term::{Pid, Term};
 
-/// How often the gauges are read between the two samples.
-const READINGS: u32 = 9;
+/// How often the gauges are read during an interval.
+const READINGS: u32 = 8;
 
 /// All that a node has said during one inspection.
 #[derive(Debug)]
@@ -67,16 +67,8 @@ impl Probe {
         let tables: Vec<Term> = before.tables.iter().map(|it| it.id.clone()).collect();
         let first: Activities = self.ask(request("waits", Term::nil())).await?;
 
-        let gauges = Term::tuple([
-            Term::atom("gauges"),
-            Term::list(pids.iter().cloned().map(Term::Pid)),
-            Term::list(tables.iter().cloned()),
-        ]);
-        let mut readings = vec![self.ask(gauges.clone()).await?];
-        for _ in 1..READINGS {
-            tokio::time::sleep(interval / (READINGS - 1)).await;
-            readings.push(self.ask(gauges.clone()).await?);
-        }
+        let mut readings = vec![self.ask(gauges(&pids, &tables)).await?];
+        readings.extend(self.read(gauges(&pids, &tables), interval).await?);
 
         let after = self.sample().await?;
         let with_messages = after.processes.iter().filter(|it| it.message_queue_len > 0);
@@ -96,6 +88,34 @@ impl Probe {
             looks: [first, second, third],
         })
     }
+
+    /// Adds the readings of another interval.
+    pub(super) async fn prolong(
+        &mut self,
+        seen: &mut Observation,
+        interval: Duration,
+    ) -> Result<(), ProbeError> {
+        let more = self.read(gauges(&seen.pids, &seen.tables), interval);
+        seen.readings.extend(more.await?);
+        Ok(())
+    }
+
+    async fn read(&mut self, gauges: Term, interval: Duration) -> Result<Vec<Reading>, ProbeError> {
+        let mut readings = Vec::new();
+        for _ in 0..READINGS {
+            tokio::time::sleep(interval / READINGS).await;
+            readings.push(self.ask(gauges.clone()).await?);
+        }
+        Ok(readings)
+    }
+}
+
+fn gauges(pids: &[Pid], tables: &[Term]) -> Term {
+    Term::tuple([
+        Term::atom("gauges"),
+        Term::list(pids.iter().cloned().map(Term::Pid)),
+        Term::list(tables.iter().cloned()),
+    ])
 }
 
 fn callers(look: &Activities) -> impl Iterator<Item = Term> {
