@@ -18,8 +18,8 @@ impl Probe {
     /// Takes two samples `interval` apart, and returns what is wrong, the gravest first.
     ///
     /// Three seconds are enough for most incidents. If something grows, it watches that for a
-    /// second interval. To tell restarts from other starts, it reads the state of each supervisor
-    /// that has worked meanwhile; that state stays on the node. No other process gets a message.
+    /// second interval. To tell restarts from other starts, it sends a system message to each
+    /// supervisor that has worked meanwhile. No other process gets a message.
     ///
     /// # Errors
     /// See [`Probe`].
@@ -42,17 +42,37 @@ impl Probe {
 
 fn diagnose(node: &str, seen: &Observation) -> Vec<Finding> {
     let processes = || seen.after.processes.iter();
+    let stuck = seen
+        .restarts
+        .stuck
+        .iter()
+        .map(|supervisor| Problem::Blocked {
+            process: supervisor.to_ref(),
+            stack: supervisor.frames(),
+            is_silent: false,
+            callers: Vec::new(),
+        });
+    let mailboxes: Vec<_> = processes().filter_map(|it| mailbox(seen, it)).collect();
+    let holders: Vec<_> = processes().filter_map(|it| binaries(seen, it)).collect();
+    // The memory of a table leaves out its binaries, so they show only in that of the node.
+    let all = Series::of(&seen.readings, |reading| reading.binaries);
+    let leaks = all.grows() && all.per_second() >= 1e6 && all.values.last() >= Some(&50_000_000);
+    let unexplained =
+        (leaks && mailboxes.is_empty() && holders.is_empty()).then(|| all.per_second());
     let kinds: [Vec<Problem>; 7] = [
         waits::deadlocks(&seen.looks),
-        waits::chains(&seen.looks),
+        waits::chains(&seen.looks)
+            .into_iter()
+            .chain(stuck)
+            .collect(),
         (0..3).filter_map(|at| limit(seen, at)).collect(),
         seen.restarts.crash_loops.iter().map(crash_loop).collect(),
-        processes().filter_map(|it| mailbox(seen, it)).collect(),
-        processes().filter_map(|it| binaries(seen, it)).collect(),
+        mailboxes,
+        holders,
         seen.after
             .tables
             .iter()
-            .filter_map(|it| table(seen, it))
+            .filter_map(|it| table(seen, it, unexplained))
             .collect(),
     ];
     let finding = |problem| {
@@ -167,6 +187,7 @@ fn mailbox(seen: &Observation, process: &sample::Process) -> Option<Problem> {
     Some(Problem::Mailbox {
         process: process_ref(&id, Some(&process.name)),
         messages,
+        memory: process.memory,
         per_second: series.per_second(),
         stack: activity.map_or_else(|| vec![name(&process.current_function)], |it| it.frames()),
         waits_for: activity.and_then(|it| Some(look.callee(it)?.to_ref())),
@@ -190,7 +211,8 @@ fn binaries(seen: &Observation, process: &sample::Process) -> Option<Problem> {
     })
 }
 
-fn table(seen: &Observation, table: &sample::Table) -> Option<Problem> {
+/// `binaries` is the growth of the node's binaries, if no process explains it.
+fn table(seen: &Observation, table: &sample::Table, binaries: Option<f64>) -> Option<Problem> {
     // Ra, which RabbitMQ and ExESDB use, fills these tables until it writes a segment.
     if name(&table.owner_call).starts_with("ra_log_") {
         return None;
@@ -201,10 +223,13 @@ fn table(seen: &Observation, table: &sample::Table) -> Option<Problem> {
     let bytes = Series::of(&seen.readings, |reading| Some(pair(reading)?.1));
     let grows = |series: &Series, least| series.grows() && series.per_second() >= least;
     let is_large = table.objects >= 5000 || table.memory >= 2_000_000;
-    (is_large && (grows(&objects, 100.0) || grows(&bytes, 1e5))).then(|| Problem::Table {
+    let binaries = binaries.filter(|_| objects.grows());
+    let leaks = is_large && (grows(&objects, 100.0) || grows(&bytes, 1e5));
+    (leaks || binaries.is_some()).then(|| Problem::Table {
         table: Table::of(table),
         objects_per_second: objects.per_second(),
         bytes_per_second: bytes.per_second(),
+        binary_bytes_per_second: binaries,
     })
 }
 

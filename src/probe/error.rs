@@ -20,12 +20,9 @@ pub enum ProbeError {
     /// The process or the value has this many bytes, which is too many to copy.
     #[error("{0} bytes are too many to copy: the limit is 8 MB for a process, 1 MB for a value")]
     TooLarge(u64),
-    /// The process cannot tell its state now.
-    #[error("the process is busy or waits for another one, so it cannot tell its state")]
+    /// The process does not wait in the loop of a GenServer or gen_statem.
+    #[error("only a GenServer or gen_statem that is idle for a moment can tell its state")]
     Busy,
-    /// The process does not answer system messages.
-    #[error("only a GenServer, gen_statem or gen_event can tell its state")]
-    NoBehaviour,
     /// The node has this OTP release, which lacks trace sessions.
     #[error("{0} runs OTP {1}, but tracing needs the trace sessions of OTP 27 or later")]
     NoTraceSessions(NodeName, String),
@@ -54,7 +51,6 @@ enum Reason {
     Silent,
     TooLarge(u64),
     Busy,
-    NoBehaviour,
     OldRelease(String),
     NotLoaded,
     NoFunction,
@@ -75,7 +71,6 @@ impl ProbeError {
             Reason::Silent => ProbeError::Silent(node),
             Reason::TooLarge(bytes) => ProbeError::TooLarge(bytes),
             Reason::Busy => ProbeError::Busy,
-            Reason::NoBehaviour => ProbeError::NoBehaviour,
             Reason::OldRelease(release) => ProbeError::NoTraceSessions(node, release),
             Reason::NotLoaded => ProbeError::NotLoaded(node),
             Reason::NoFunction => ProbeError::NoFunction(node),

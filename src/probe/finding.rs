@@ -67,6 +67,8 @@ pub enum Problem {
         process: ProcessRef,
         /// Its length.
         messages: u64,
+        /// The bytes of the process, with its mailbox.
+        memory: u64,
         /// Its growth.
         per_second: f64,
         /// The innermost functions of the process.
@@ -74,7 +76,8 @@ pub enum Problem {
         /// The process that it waits for.
         waits_for: Option<ProcessRef>,
     },
-    /// A call has waited for an occupied server during the whole inspection.
+    /// A call has waited for an occupied server during the whole inspection, or a supervisor has
+    /// not answered for six seconds.
     #[non_exhaustive]
     Blocked {
         /// The process at the end of the chain.
@@ -97,7 +100,8 @@ pub enum Problem {
         /// Their growth.
         bytes_per_second: f64,
     },
-    /// An ETS table of 5,000 objects or 2 MB grows steadily by 100 objects or 100 kB a second.
+    /// An ETS table of 5,000 objects or 2 MB grows steadily by 100 objects or 100 kB a second, or
+    /// any table grows together with the node's binaries.
     #[non_exhaustive]
     Table {
         /// The table and its owner.
@@ -106,6 +110,8 @@ pub enum Problem {
         objects_per_second: f64,
         /// Its growth.
         bytes_per_second: f64,
+        /// The growth of the node's binaries, if no process explains it.
+        binary_bytes_per_second: Option<f64>,
     },
 }
 

@@ -36,7 +36,7 @@ pub struct Load {
     /// The 50 greatest processes by heap, by binaries, by reductions and by messages, and up to
     /// 100 suspended ones, in no order.
     pub processes: Vec<Process>,
-    /// The 50 greatest ETS tables by memory and by objects, the largest first.
+    /// The 50 greatest ETS tables by memory, by objects and by growth, the largest first.
     pub tables: Vec<Table>,
     /// Its connections, except that of the probe.
     pub peers: Vec<Peer>,

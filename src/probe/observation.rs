@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use tokio::time::Instant;
 
-use super::activity::Activities;
+use super::activity::{Activities, Activity};
 use super::name::Identity;
 use super::sample::Sample;
 use super::{Probe, ProbeError, request};
@@ -38,6 +38,8 @@ pub(super) struct Reading {
     pub(super) processes: Vec<Option<(u64, u64)>>,
     /// Objects, and bytes.
     pub(super) tables: Vec<Option<(u64, u64)>>,
+    /// The bytes of all binaries of the node.
+    pub(super) binaries: Option<u64>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -45,6 +47,8 @@ pub(super) struct Restarts {
     /// The parent of most new processes.
     pub(super) spawner: Option<Identity>,
     pub(super) crash_loops: Vec<CrashLoop>,
+    /// Supervisors that have not answered.
+    pub(super) stuck: Vec<Activity>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -64,8 +68,11 @@ impl Probe {
         let may_grow = before.processes.iter();
         let may_grow = may_grow.filter(|it| it.message_queue_len > 0 || it.binaries > 0);
         let pids: Vec<Pid> = may_grow.map(|process| process.pid.clone()).collect();
-        let tables: Vec<Term> = before.tables.iter().map(|it| it.id.clone()).collect();
+        let mut tables: Vec<Term> = before.tables.iter().map(|it| it.id.clone()).collect();
         let first: Activities = self.ask(request("waits", Term::nil())).await?;
+        // A table that leaks need not be among the greatest yet.
+        tokio::time::sleep(interval / READINGS).await;
+        tables.extend(self.ask::<Vec<Term>>(Term::atom("growing_tables")).await?);
 
         let mut readings = vec![self.ask(gauges(&pids, &tables)).await?];
         readings.extend(self.read(gauges(&pids, &tables), interval).await?);

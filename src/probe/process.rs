@@ -86,12 +86,11 @@ impl Probe {
         })
     }
 
-    /// Returns the state of a GenServer or another behaviour, by `sys:get_state/2`. It includes
-    /// what `format_status` and `Inspect` hide.
+    /// Returns the state of a GenServer or gen_statem on this node, including what `format_status`
+    /// and `Inspect` hide. The process measures its state before it copies it.
     ///
     /// # Errors
-    /// Fails with [`ProbeError::TooLarge`], [`ProbeError::NoBehaviour`], or [`ProbeError::Busy`]
-    /// after two seconds, and see [`Probe::process`].
+    /// Fails with [`ProbeError::TooLarge`] or [`ProbeError::Busy`], and see [`Probe::process`].
     pub async fn state(&mut self, process: impl Into<Term>) -> Result<Term, ProbeError> {
         self.ask(request("state", process.into())).await
     }

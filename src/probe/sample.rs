@@ -24,7 +24,7 @@ pub(super) struct Sample {
     pub(super) has_monitor: bool,
     /// The processes that lead by heap, binaries, reductions or messages, and the suspended ones.
     pub(super) processes: Vec<Process>,
-    /// The tables that lead by memory or by objects.
+    /// The tables that lead by memory, objects or new objects.
     pub(super) tables: Vec<Table>,
     pub(super) peers: Vec<Peer>,
 }

@@ -52,6 +52,7 @@ try
               | Actions]}],
     Admit(Count),
     trace:process(Session, all, true, [call, monotonic_timestamp | Flags]),
+    [trace:process(Session, Pid, false, [call]) || Pid <- [Guard, Tracer]],
     [trace:function(Session, One, Spec, [local]) || One <- Functions],
     erlang:send_after(Milliseconds, self(), done),
     Send([ready]),

@@ -39,7 +39,11 @@ fn state_and_messages_are_copied_only_on_request_and_if_small() {
                 "{small:?}"
             );
             assert!(!small.stdout.contains("hunter2"), "{small:?}");
-            for (name, why) in [("large", "too many to copy"), ("deaf", "only a GenServer")] {
+            ground.beam.value("Fixture.Incident.fragile()");
+            let large = ["large", "sharer"].map(|name| (name, "too many to copy"));
+            let others = ["deaf", "sleeper", "receiver"].map(|name| (name, "only a GenServer"));
+            let refused = large.into_iter().chain(others);
+            for (name, why) in refused {
                 let said = ground.command(&["inspect", PEER, name, "--state"], "");
                 assert_eq!(said.status, Some(17), "{said:?}");
                 assert!(
@@ -48,6 +52,7 @@ fn state_and_messages_are_copied_only_on_request_and_if_small() {
                 );
             }
             assert_eq!(value(ground, &["deaf"])["message_queue_len"], 30);
+            assert_eq!(ground.beam.log(), "[]");
             ground.expect_failure(&["inspect", PEER, "nobody"], 17, &["noproc"]);
             ground.expect_failure(&["inspect", PEER, "<0.30000.0>"], 17, &["noproc"]);
         },

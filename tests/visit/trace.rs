@@ -75,6 +75,10 @@ fn calls_are_printed_by_two_traces_at_once() {
         );
         assert!(!full.contains("hunter2"), "{full}");
 
+        assert_eq!(
+            output(start(ground, &["erl_eval:expr", "--duration", "1s"])),
+            ""
+        );
         let timed = start(ground, &[ECHO, "--duration", "3s"]);
         ground
             .beam

@@ -113,6 +113,7 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
         Problem::Mailbox {
             process,
             messages,
+            memory,
             per_second,
             stack,
             waits_for,
@@ -126,12 +127,22 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
                     .iter()
                     .map(|it| format!("it waits for {}", shown(it))),
             );
+            let flag = if *memory < 6_000_000 {
+                " --messages"
+            } else {
+                ""
+            };
             let remedy = format!(
                 "make it faster, or slow its senders down with calls in place of casts. \
-                 `{} --messages` shows what it gets",
+                 `{}{flag}` shows more",
                 inspect(process)
             );
-            ("Growing mailbox", seen, remedy)
+            let title = if *per_second > 0.0 {
+                "Growing mailbox"
+            } else {
+                "Long mailbox"
+            };
+            (title, seen, remedy)
         }
         Problem::Blocked {
             process,
@@ -177,6 +188,7 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
             table,
             objects_per_second,
             bytes_per_second,
+            binary_bytes_per_second,
             ..
         } => {
             let (name, owner, objects) = (&table.name, shown(&table.owner), table.objects);
@@ -184,10 +196,12 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
                 amount(table.memory as f64),
                 amount(bytes_per_second.max(0.0)),
             );
-            let seen = vec![
+            let mut seen = vec![
                 format!("the table {name} of {owner} has {objects} objects and {size}"),
                 format!("it grows by {objects_per_second:.0} objects and {rate} a second"),
             ];
+            let binaries = |rate| format!("the node's binaries grow by {} a second", amount(rate));
+            seen.extend(binary_bytes_per_second.map(binaries));
             let remedy = "delete old objects, unless the table is only being filled".to_owned();
             ("Growing ETS table", seen, remedy)
         }
@@ -216,8 +230,9 @@ fn limit(resource: Resource, node: &str) -> (&'static str, String) {
         Resource::Atoms => (
             "atoms",
             format!(
-                "restart the node before it crashes, and find the code that creates atoms: \
-                 `beamlink trace {node} erlang:binary_to_atom`. The flag +t raises the limit"
+                "restart the node before it crashes, and find the code that creates atoms: from \
+                 OTP 27, with `beamlink trace {node} erlang:binary_to_atom`, or list_to_atom. \
+                 The flag +t raises the limit"
             ),
         ),
     }

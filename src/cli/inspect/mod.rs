@@ -4,7 +4,7 @@ mod findings;
 mod process;
 
 use std::cell::{Cell, RefCell};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use beamlink::node::Visitor;
 use beamlink::probe::{Finding, Probe, rank};
@@ -22,6 +22,9 @@ use super::visit::{AT_ONCE, Answer, Command, Failure, Format, Target, aligned, j
 
 /// A shorter interval cannot tell growth from chance.
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long the findings of a node wait for those of slower nodes, besides a second interval.
+const PATIENCE: Duration = Duration::from_secs(7);
 
 /// Find the process that makes a node slow, or show one process
 ///
@@ -56,6 +59,9 @@ pub(crate) struct InspectArgs {
     /// The nodes and the findings that are not printed yet.
     #[arg(skip)]
     collected: RefCell<(Vec<String>, Vec<Finding>)>,
+    /// When they are printed at the latest.
+    #[arg(skip)]
+    due: Cell<Option<Instant>>,
 }
 
 impl Command for InspectArgs {
@@ -93,6 +99,8 @@ impl Command for InspectArgs {
                     return Ok(findings::report(&[node], &found));
                 }
                 let (nodes, all) = &mut *self.collected.borrow_mut();
+                let due = Instant::now() + self.interval + PATIENCE;
+                self.due.update(|earlier| earlier.or(Some(due)));
                 nodes.push(node);
                 all.extend(found);
                 return Ok(Answer::printed());
@@ -151,9 +159,10 @@ impl ForAll for InspectArgs {
     /// The findings of all nodes are ranked together. A node that has not connected yet does not
     /// hold them back.
     fn summary(&self) -> Option<Answer> {
-        if self.running.get() > 0 {
+        if self.running.get() > 0 && Instant::now() < self.due.get()? {
             return None;
         }
+        self.due.set(None);
         let (mut nodes, found) = self.collected.take();
         nodes.sort();
         (!nodes.is_empty()).then(|| findings::report(&nodes, &rank(found)))

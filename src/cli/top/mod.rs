@@ -35,8 +35,8 @@ const LONGEST_DELAY: Duration = Duration::from_secs(3600);
 /// Watch the load of a node or a cluster in the terminal
 ///
 /// With NODE: the processes, ETS tables, schedulers, memory and connections of any Erlang or Elixir
-/// node. With --json, or if the output is not a terminal, it prints them once. With URL: the cluster
-/// as `beamlink join --http` sees it; only --delay applies then.
+/// node. With --json, or if the output is not a terminal, it prints them once. With URL: the
+/// cluster as `beamlink join --http` sees it; only --delay applies then.
 #[derive(clap::Args)]
 pub(crate) struct TopArgs {
     /// A node, or the server of `join --http` [default: the address of BEAMLINK_HTTP, else http://127.0.0.1:4000]

@@ -20,6 +20,9 @@ use crate::cli::{console, foreign};
 /// How long a node may still take to connect once the command is over.
 const GRACE: Duration = Duration::from_secs(1);
 
+/// How often the command is asked for a summary.
+const SUMMARY_PERIOD: Duration = Duration::from_millis(500);
+
 /// The flag.
 #[derive(clap::Args)]
 pub(crate) struct All {
@@ -85,7 +88,15 @@ async fn run_on_all(command: impl ForAll, settings: &Visit) -> Result<Answer, Fa
             (settings.label, outcome)
         })
         .collect();
-    while let Some((node, outcome)) = visits.next().await {
+    loop {
+        if let Some(summary) = command.summary() {
+            status = status.max(tell(None, Some(Ok(summary)), settings.json).await);
+        }
+        let (node, outcome) = match tokio::time::timeout(SUMMARY_PERIOD, visits.next()).await {
+            Ok(Some(next)) => next,
+            Ok(None) => break,
+            Err(_) => continue,
+        };
         let why = match &outcome {
             Some(result) => result.as_ref().err().map(|failure| &*failure.message),
             None => Some(SKIPPED),
@@ -93,9 +104,6 @@ async fn run_on_all(command: impl ForAll, settings: &Visit) -> Result<Answer, Fa
         match why.zip(node.as_ref()) {
             Some((why, name)) if command.show(name, why) => postponed.push((node, outcome)),
             _ => status = status.max(tell(node, outcome, settings.json).await),
-        }
-        if let Some(summary) = command.summary() {
-            status = status.max(tell(None, Some(Ok(summary)), settings.json).await);
         }
     }
     // This restores the terminal.

@@ -89,9 +89,10 @@ function table(nodes, leaders) {
       const now = rate(node, field);
       return !isConnected(node) ? "–" : now == null ? amount(node[field]) : amount(now) + "/s";
     };
-    const limit = node.nearest_limit, percent = limit && Math.round(100 * limit.count / limit.limit);
+    const limit = node.nearest_limit;
+    const percent = limit && Math.round(100 * limit.count / limit.limit);
     const values = [(leaders.has(node.name) ? "★ " : "") + node.name, null, node.otp || "–", time(node.uptime),
-      amount(node.memory), node.run_queue ?? "–", limit ? limit.resource + " " + percent + "%" : "–",
+      amount(node.memory), node.run_queue ?? "–", limit ? `${limit.resource} ${percent}%` : "–",
       node.own ? "–" : time(node.connected), node.heartbeat == null ? "–" : time(node.heartbeat) + " ago",
       node.silent == null ? "–" : time(node.silent) + " ago", flow("received"), flow("sent"), amount(node.outbox),
       node.lists ? node.lists.length + (node.lists.length === 1 ? " node" : " nodes") : node.refused || "–"];

@@ -121,7 +121,7 @@ mod tests {
             callees in prop::collection::vec(prop::option::weighted(0.8, 0..8u32), 8),
         ) {
             let looks = ["a"; 3].map(|reference| look(&callees, reference, 3));
-            let after = |steps, first| (0..steps).try_fold(first, |at: u32, _| callees[at as usize]);
+            let after = |steps, at| (0..steps).try_fold(at, |at: u32, _| callees[at as usize]);
             let is_in_cycle = |at: &u32| (1..=8).any(|steps| after(steps, *at) == Some(*at));
             let members = deadlocks(&looks).into_iter().map(|problem| match problem {
                 Problem::Deadlock { cycle } => cycle.len(),

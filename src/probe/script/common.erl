@@ -111,6 +111,13 @@ Resolve = fun(Node, Name) ->
     Pid
 end,
 
+% Returns a system message that makes a behaviour run Read(State), and leaves the state as it is.
+% A copy of the state would lose its sharing, and could be any multiple of the process's memory.
+StateRequest = fun(Tag, Read) ->
+    {system, {self(), Tag}, {replace_state, fun(State) -> throw({read, Read(State)}) end}}
+end,
+ReadReply = fun({error, {callback_failed, _, {throw, {read, Value}}}}) -> Value end,
+
 % Returns the bytes of the binaries that a process refers to. The estimate of the garbage collector
 % counts a binary once for each reference, and the exact list is as long as the heap allows.
 EstimateBinaries = fun(Pid) ->

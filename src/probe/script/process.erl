@@ -1,14 +1,16 @@
 % Describes one process, and copies its state or its messages. process.rs has the types.
 
-% The process, not this one, pays for a copy. Its memory is the only hint of the size beforehand.
-CopyIfSmall = fun(Pid, Copy) ->
+RefuseLarge = fun(Pid) ->
     #{memory := Bytes} = Ask(Pid, [memory]),
-    Bytes > LargestProcess andalso throw({too_large, Bytes}),
-    Value = Copy(),
-    Size = erlang:external_size(Value),
-    Size > LargestValue andalso throw({too_large, Size}),
-    Value
+    Bytes > LargestProcess andalso throw({too_large, Bytes})
 end,
+IfSmall = fun(Value) ->
+    case erlang:external_size(Value) of
+        Size when Size > LargestValue -> {too_large, Size};
+        _ -> {ok, Value}
+    end
+end,
+Unwrap = fun({ok, Value}) -> Value; (Refusal) -> throw(Refusal) end,
 
 DescribeFully = fun(Pid) ->
     #{links := Links, monitors := Monitors, monitored_by := Watchers, parent := Parent} = Info =
@@ -23,21 +25,37 @@ DescribeFully = fun(Pid) ->
       counts => {length(Links), length(Monitors), length(Watchers)}}
 end,
 
-% Any other process would keep the system message in its mailbox, or crash on it.
+% Returns whether a process waits in the loop of a GenServer or gen_statem. Anywhere else, a
+% `receive` of its own could take a system message and crash on it.
+IsInLoop = fun(Pid) ->
+    Behaviours = [gen_server, gen_server2, gen_statem, 'Elixir.GenServer'],
+    case Ask(Pid, [current_function, status]) of
+        #{current_function := {erlang, hibernate, 3}} ->
+            Attributes = Try(fun() ->
+                erlang:get_module_info(element(1, InitialCall(Pid)), attributes)
+            end),
+            IsSupervisor(Pid) orelse [Name || is_list(Attributes), {Key, Names} <- Attributes,
+                                              Key =:= behaviour orelse Key =:= behavior,
+                                              Name <- Names, lists:member(Name, Behaviours)] =/= [];
+        #{current_function := {Module, _, _}, status := Status} ->
+            Status =:= waiting andalso lists:member(Module, Behaviours);
+        _ -> false
+    end
+end,
 CopyState = fun(Pid) ->
-    #{current_stacktrace := Stack, current_function := Current, initial_call := {Spawner, _, _}} =
-        Ask(Pid, [current_stacktrace, current_function, initial_call]),
-    Behaviours = [gen_server, gen_server2, gen_statem, gen_event],
-    IsHibernating = Current =:= {erlang, hibernate, 3} andalso Spawner =:= proc_lib,
-    is_map_key(Current, WaitKinds) andalso throw(busy),
-    Frames = [Frame || Frame <- Stack, lists:member(element(1, Frame), Behaviours)],
-    IsHibernating orelse Frames =/= [] orelse throw(no_behaviour),
-    CopyIfSmall(Pid, fun() ->
-        try CallOn(node(Pid), sys, get_state, [Pid, 2000])
-        catch exit:{timeout, _} -> throw(busy)
-        end
-    end)
+    node(Pid) =:= node() orelse throw(no_process),
+    RefuseLarge(Pid),
+    IsIdle = fun(_) -> IsInLoop(Pid) orelse begin timer:sleep(20), false end end,
+    lists:any(IsIdle, lists:seq(1, 50)) orelse throw(busy),
+    Tag = make_ref(),
+    Pid ! StateRequest(Tag, IfSmall),
+    erlang:send_after(2000, self(), {Tag, busy}),
+    receive
+        {Tag, busy} -> throw(busy);
+        {Tag, Reply} -> Unwrap(ReadReply(Reply))
+    end
 end,
 CopyMessages = fun(Pid) ->
-    CopyIfSmall(Pid, fun() -> lists:sublist(map_get(messages, Ask(Pid, [messages])), 20) end)
+    RefuseLarge(Pid),
+    Unwrap(IfSmall(lists:sublist(map_get(messages, Ask(Pid, [messages])), 20)))
 end.

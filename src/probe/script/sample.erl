@@ -56,20 +56,35 @@ DescribeProcess = fun({Pid, _, Reductions, _, Words, _}, Waited) ->
           waited_for => maps:get(Pid, Waited, undefined)}
 end,
 
-GreatestTables = fun() ->
-    Add = fun(Part, Tops) ->
+% {Table, Objects} as of the last sample
+KnownTables = ets:new(beamlink_probe, [private]),
+% Returns {Words, Objects, new objects, Table} of the greatest tables by each of these Positions.
+ScanTables = fun(Positions) ->
+    Add = fun(Part, {Sizes, Tops}) ->
         [Memory, Size, Names] = [Each(fun ets:info/2, Part, Key) || Key <- [memory, size, name]],
+        Earlier = lists:zipwith(fun ets:lookup/2, lists:duplicate(length(Part), KnownTables), Part),
         IsWanted = [{is_integer, '$1'}, {is_integer, '$2'}, {'=/=', '$3', beamlink_probe}],
-        Rows = Select(lists:zip3(Memory, Size, lists:zip(Names, Part)),
-                      [{{'$1', '$2', {'$3', '$4'}}, IsWanted, [{{'$1', '$2', '$4'}}]}]),
-        [{Position, Greatest(Most, Position, Rows ++ Top)} || {Position, Top} <- Tops]
+        Rows = Select(lists:zip3(Memory, Size, lists:zip3(Names, Part, Earlier)),
+                      [{{'$1', '$2', {'$3', '$4', Found}}, IsWanted, [{{'$1', '$2', New, '$4'}}]}
+                       || {Found, New} <- [{[{'_', '$5'}], {'-', '$2', '$5'}}, {[], 0}]]),
+        Above = fun(Position) -> [{'$1', [{'>', {element, Position, '$1'}, 0}], ['$1']}] end,
+        {lists:zip(Part, Size) ++ Sizes,
+         [{Position, Greatest(Most, Position, Select(Rows, Above(Position)) ++ Top)}
+          || {Position, Top} <- Tops]}
     end,
-    Tops = FoldParts(Add, [{1, []}, {2, []}], ets:all()),
-    Collect(fun({Words, Size, Table}) ->
+    {Sizes, Tops} = FoldParts(Add, {[], [{Position, []} || Position <- Positions]}, ets:all()),
+    {Sizes, lists:usort(lists:append([Top || {_, Top} <- Tops]))}
+end,
+GrowingTables = fun() -> [Table || {_, _, _, Table} <- element(2, ScanTables([3]))] end,
+GreatestTables = fun() ->
+    {Sizes, Rows} = ScanTables([1, 2, 3]),
+    ets:delete_all_objects(KnownTables),
+    ets:insert(KnownTables, Sizes),
+    Collect(fun({Words, Size, _, Table}) ->
         Holder = ets:info(Table, owner),
         #{id => Table, name => ets:info(Table, name), owner => Identify(Holder),
           owner_call => InitialCall(Holder), objects => Size, memory => Words * WordSize}
-    end, lists:usort(lists:append([Top || {_, Top} <- Tops])))
+    end, Rows)
 end,
 
 % Over TLS the controller of a connection is a process. Another child of its supervisor owns the
@@ -135,7 +150,7 @@ TakeSample = fun({Counts, Waited}) ->
     % The scan must not count as the node's load, so the load is read before it.
     Before = #{uptime => ReadUptime(), schedulers => ReadSchedulers(), memory => Try(ReadMemory),
                run_queues => erlang:statistics(run_queue_lengths_all)},
-    Leading = Scan(lists:delete(self(), processes()), Number),
+    Leading = Scan(processes() -- [self(), Guard], Number),
     Rows = lists:ukeysort(1, Leading ++ [{Pid, 0, 0, 0, 0, true} || Pid <- maps:keys(Waited)]),
     Before#{
         otp => list_to_binary(erlang:system_info(otp_release)),
@@ -157,5 +172,5 @@ ReadGauges = fun(Pids, Tables) ->
     Table = fun(Id) -> {ets:info(Id, size) + 0, ets:info(Id, memory) * WordSize} end,
     Read = fun(Fun, Ids) -> [Try(fun() -> Yield(), Fun(Id) end) || Id <- Ids] end,
     #{uptime => ReadUptime(), counts => ReadCounts(), processes => Read(Process, Pids),
-      tables => Read(Table, Tables)}
+      tables => Read(Table, Tables), binaries => Try(fun() -> erlang:memory(binary) end)}
 end.

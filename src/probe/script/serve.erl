@@ -11,6 +11,7 @@ end,
 Handle = fun
     (sample, Suspensions) -> TakeSample(Suspensions);
     ({gauges, Pids, Tables}, _) -> ReadGauges(Pids, Tables);
+    (growing_tables, _) -> GrowingTables();
     ({restarts, Seconds}, _) -> FindRestarts(Seconds);
     ({waits, Pids}, _) -> Follow(Pids ++ FindCallers());
     ({follow, Pids}, _) -> Follow(Pids);

@@ -44,63 +44,103 @@ FindRoots = fun() ->
     lists:sort(Select(AskEach(All, parent), [{{'$1', {'_', '$2'}}, [IsRoot], ['$1']}]))
 end,
 
-% Returns the times of a supervisor's restarts, and {Id, Pid} of the children that it may restart.
-% Only its state tells a restart from a start that somebody has asked for.
-ReadRestarts = fun(Supervisor) ->
-    true = map_get(memory, Ask(Supervisor, [memory])) < 32000000,
-    case sys:get_state(Supervisor, 1000) of
-        #{restarts := Times, children := Children} ->
-            Start = {{'$2', '_', '_'}, '$3', '_', '_', '_'},
-            IsKept = [{'=/=', '$3', temporary}],
-            {Times, Select(maps:to_list(Children), [{{'$1', Child}, IsKept, [{{'$2', '$1'}}]}
-                                                    || Child <- [Start, {restarting, Start}]])};
-        State ->
-            {_, Specs} = element(4, State),
-            IsKept = [{'=/=', {element, 5, '$1'}, temporary},
-                      {'=/=', {element, 2, '$1'}, undefined}],
-            Pair = {{{element, 3, '$1'}, {element, 2, '$1'}}},
-            Children = case element(3, State) of
-                simple_one_for_one -> [{Id, restarting} || Id <- maps:keys(Specs)];
-                _ -> Select(maps:values(Specs), [{'$1', IsKept, [Pair]}])
-            end,
-            {element(8, State), Children}
+% Returns {Id, Pid} of the children that a supervisor with this state may restart.
+RestartedChildren = fun
+    (#{children := Children}) ->
+        Start = {{'$2', '_', '_'}, '$3', '_', '_', '_'},
+        IsKept = [{'=/=', '$3', temporary}],
+        Select(maps:to_list(Children), [{{'$1', Child}, IsKept, [{{'$2', '$1'}}]}
+                                        || Child <- [Start, {restarting, Start}]]);
+    (State) when element(3, State) =:= simple_one_for_one ->
+        [{Id, restarting} || Id <- element(1, element(4, State))];
+    (State) ->
+        IsKept = [{'=/=', {element, 5, '$1'}, temporary}, {'=/=', {element, 2, '$1'}, undefined}],
+        Pair = {{{element, 3, '$1'}, {element, 2, '$1'}}},
+        Select(maps:values(element(2, element(4, State))), [{'$1', IsKept, [Pair]}])
+end,
+% Only its state tells a restart from a start that somebody has asked for. This runs in the
+% supervisor. It returns nil unless there was a restart after Since, and two within a minute.
+ReadRestarts = fun(State, Since) ->
+    Times = case State of #{restarts := List} -> List; _ -> element(8, State) end,
+    Now = erlang:monotonic_time(second),
+    case Times of
+        [Last, Previous | _] when Last >= Since, Previous >= Now - 60 ->
+            Recent = Select(Times, [{'$1', [{'>=', '$1', Now - 60}], ['$1']}]),
+            {length(Recent), Now - lists:min(Recent) + 1, RestartedChildren(State)};
+        _ -> nil
     end
 end,
-% A supervisor may restart the siblings of a child, too. The first one to exit is the cause.
-AwaitExit = fun(Children) ->
-    Monitors = maps:from_list([{monitor(process, Pid), Child}
-                               || {_, Pid} = Child <- Children, is_pid(Pid)]),
-    Timer = erlang:start_timer(if map_size(Monitors) > 0 -> 3000; true -> 0 end, self(), exit),
-    Exited = (fun Await() ->
-        receive
-            {'DOWN', Monitor, _, _, Why} when is_map_key(Monitor, Monitors), Why =/= noproc,
-                                              Why =/= shutdown ->
-                Reason = case erlang:external_size(Why) < 200 of true -> [Why]; false -> [] end,
-                {[map_get(Monitor, Monitors)], Reason};
-            {timeout, Timer, _} -> {Children, []};
-            {'DOWN', _, _, _, _} -> Await()
-        end
-    end)(),
-    [demonitor(Monitor, [flush]) || Monitor <- maps:keys(Monitors)],
-    Exited
+% Asks all supervisors at once, because one in a child's `init` answers only after that. Returns
+% {Pid, Restarts} of those in a crash loop, and those that have not answered within six seconds.
+AskSupervisors = fun(Supervisors, Since) ->
+    Tag = make_ref(),
+    Timer = erlang:start_timer(6000, self(), Tag),
+    Read = fun(State) -> ReadRestarts(State, Since) end,
+    Request = fun(Pid) ->
+        Pid ! StateRequest({Tag, Pid}, Read),
+        {Pid, monitor(process, Pid)}
+    end,
+    (fun
+        Await(Loops, Open) when map_size(Open) =:= 0 -> {Loops, []};
+        Await(Loops, Open) ->
+            Yield(),
+            receive
+                {{Tag, Pid}, Reply} when is_map_key(Pid, Open) ->
+                    demonitor(map_get(Pid, Open), [flush]),
+                    Found = [{Pid, Restarts} || Restarts <- Collect(ReadReply, [Reply])],
+                    Await(Found ++ Loops, maps:remove(Pid, Open));
+                {'DOWN', _, _, Pid, _} -> Await(Loops, maps:remove(Pid, Open));
+                {timeout, Timer, _} ->
+                    lists:foreach(fun erlang:demonitor/1, maps:values(Open)),
+                    {Loops, maps:keys(Open)}
+            end
+    end)([], maps:from_list(Collect(Request, Supervisors)))
 end,
-% Fails unless the supervisor has restarted a child within Seconds, and twice within a minute.
-DescribeCrashLoop = fun(Supervisor, Seconds) ->
-    {Times, Children} = ReadRestarts(Supervisor),
-    Now = erlang:monotonic_time(second),
-    Recent = Select(Times, [{'$1', [{'>=', '$1', Now - 60}], ['$1']}]),
-    true = length(Recent) >= 2 andalso lists:max(Recent) >= Now - Seconds,
+% Returns {Name, Pid} of the children that are not as old as the previous sample.
+NewChildren = fun(Children) ->
     Rows = lists:zipwith(fun ets:lookup/2, lists:duplicate(length(Children), Known),
                          element(2, lists:unzip(Children))),
     New = Select(lists:zip(Children, Rows), [{{'$1', Row}, [], ['$1']}
                                              || Row <- [[], [{'_', '_', '_', new}]]]),
-    Named = [{case Try(fun() -> element(2, process_info(Pid, registered_name)) end) of
-                  nil -> case erlang:external_size(Id) < 200 of true -> [Id]; false -> nil end;
-                  Name -> Name
-              end, Pid} || {Id, Pid} <- lists:sublist(New, 20)],
-    {Exited, Reason} = AwaitExit(Named),
-    #{supervisor => Identify(Supervisor), restarts => length(Recent),
-      seconds => Now - lists:min(Recent) + 1, reason => Reason,
+    [{case Try(fun() -> element(2, process_info(Pid, registered_name)) end) of
+          nil -> case erlang:external_size(Id) < 200 of true -> [Id]; false -> nil end;
+          Name -> Name
+      end, Pid} || {Id, Pid} <- lists:sublist(New, 20)]
+end,
+% A supervisor may restart the siblings of a child, too. The first one to exit is the cause. Returns
+% it and its reason, or `missed` if all have exited too early.
+AwaitExit = fun(Children, Deadline) ->
+    Monitors = maps:from_list([{monitor(process, Pid), Child}
+                               || {_, Pid} = Child <- Children, is_pid(Pid)]),
+    Timer = erlang:start_timer(max(0, Deadline - Millis()), self(), exit),
+    Exited = (fun
+        Await(Open) when map_size(Open) =:= 0 -> missed;
+        Await(Open) ->
+            receive
+                {'DOWN', Monitor, _, _, Why} when is_map_key(Monitor, Open), Why =/= noproc,
+                                                  Why =/= shutdown ->
+                    {[map_get(Monitor, Open)], [Why || erlang:external_size(Why) < 200]};
+                {'DOWN', Monitor, _, _, _} -> Await(maps:remove(Monitor, Open));
+                {timeout, Timer, _} -> {Children, []}
+            end
+    end)(Monitors),
+    [demonitor(Monitor, [flush]) || Monitor <- maps:keys(Monitors)],
+    Exited
+end,
+DescribeCrashLoop = fun({Supervisor, {Count, Seconds, First}}, Since, Deadline) ->
+    {Exited, Reason} = (fun Watch(Children, Tries) ->
+        Named = NewChildren(Children),
+        case AwaitExit(Named, Deadline) of
+            missed ->
+                Again = Tries > 0 andalso Millis() < Deadline,
+                case Again andalso AskSupervisors([Supervisor], Since) of
+                    {[{_, {_, _, Later}}], _} -> Watch(Later, Tries - 1);
+                    _ -> {Named, []}
+                end;
+            Seen -> Seen
+        end
+    end)(First, 3),
+    #{supervisor => Identify(Supervisor), restarts => Count, seconds => Seconds, reason => Reason,
       children => lists:usort([Name || {Name, _} <- Exited])}
 end,
 
@@ -115,11 +155,14 @@ FindSpawner = fun() ->
     true = 2 * length(Select(Parents, [{Middle, [], [true]}])) > length(Parents),
     Identify(Middle)
 end,
-% Examines the supervisors that have worked between the last two samples, for six seconds at most.
+% Examines the supervisors that have worked between the last two samples, which began Seconds ago.
 FindRestarts = fun(Seconds) ->
-    HasWorked = [{is_integer, '$3'}, {'>', {'-', '$2', '$3'}, 50}],
+    HasWorked = [{'orelse', {'=:=', '$3', new}, {'>', {'-', '$2', '$3'}, 50}}],
     Active = ets:select(Known, [{{'$1', '$2', '_', '$3'}, HasWorked, ['$1']}]),
-    Deadline = Millis() + 6000,
-    Examine = fun(Pid) -> true = Millis() < Deadline, DescribeCrashLoop(Pid, Seconds) end,
-    #{spawner => Try(FindSpawner), crash_loops => Collect(Examine, SupervisorsAmong(Active))}
+    Since = erlang:monotonic_time(second) - Seconds,
+    {Loops, Stuck} = AskSupervisors(SupervisorsAmong(Active), Since),
+    Deadline = Millis() + 3000,
+    Describe = fun(Loop) -> DescribeCrashLoop(Loop, Since, Deadline) end,
+    #{spawner => Try(FindSpawner), crash_loops => Collect(Describe, Greatest(5, 2, Loops)),
+      stuck => Collect(DescribeActivity, lists:sublist(Stuck, 5))}
 end.

@@ -9,13 +9,16 @@ WaitKinds = #{
     {proc_lib, sync_start, 2} => start, {proc_lib, sync_start_link, 2} => start
 },
 
-% Returns the 100 callers with the longest mailboxes, because a deadlock always has such a caller.
-% It leaves out those whose server is idle: it has put off its reply, as for ssl:recv/2.
+% Returns 100 callers, one for each server. Long mailboxes come first, because a deadlock always has
+% one, and then calls and starts. It leaves out those whose server is idle: it has put off its
+% reply, as for ssl:recv/2.
 FindCallers = fun() ->
     IsWaiting = {is_map_key, '$2', {const, WaitKinds}},
     IsLocal = {'andalso', {is_pid, '$2'}, {'=:=', {node, '$2'}, {node}}},
     Loops = #{gen_server => 1, gen_statem => 1, gen_event => 1},
     IsIdle = {'orelse', {is_map_key, '$2', {const, Loops}}, {'=:=', '$3', hibernate}},
+    ForServers = maps:filter(fun(_, Kind) -> Kind =:= call orelse Kind =:= start end, WaitKinds),
+    IsForServer = {is_map_key, '$3', {const, ForServers}},
     Add = fun(Part, Found) ->
         Functions = AskEach(Part, current_function),
         Waiting = Select(Functions, [{{'$1', {'_', '$2'}}, [IsWaiting], ['$1']}]),
@@ -25,10 +28,13 @@ FindCallers = fun() ->
         States = Each(fun erlang:process_info/2, Servers, [current_function, message_queue_len]),
         Deferred = Select(lists:zip(Callers, States), [
             {{'$1', [{'_', {'$2', '$3', '_'}}, {'_', 0}]}, [IsIdle], ['$1']}]),
-        Lengths = AskEach(Waiting -- Deferred, message_queue_len),
-        Greatest(100, 2, Select(Lengths, [{{'$1', {'_', '$2'}}, [], [{{'$1', '$2'}}]}]) ++ Found)
+        Infos = AskEach(Waiting -- Deferred, [message_queue_len, current_function, monitors]),
+        Rows = Select(Infos, [{{'$1', [{'_', '$2'}, {'_', '$3'}, {'_', Monitored}]}, [],
+                               [{{'$1', {{'$2', IsForServer}}, Callee}}]}
+                              || {Monitored, Callee} <- [{[{'_', '$4'}], '$4'}, {'_', '$1'}]]),
+        Greatest(100, 2, lists:ukeysort(3, Greatest(2000, 2, Rows ++ Found)))
     end,
-    [Pid || {Pid, _} <- FoldParts(Add, [], lists:delete(self(), processes()))]
+    [Pid || {Pid, _, _} <- FoldParts(Add, [], processes() -- [self(), Guard])]
 end,
 
 % Returns the short values in the stack frames of the call. Only a backtrace has them. It prints
@@ -45,7 +51,7 @@ StackValues = fun(Pid, #{stack_size := Stack, total_heap_size := Words} = Info) 
             Frames = [Frame || Frame <- binary:split(Text, <<"Return addr">>, [global]),
                                binary:match(Frame, <<"\ny(">>) =/= nomatch],
             Options = [global, multiline, {capture, all_but_first, binary}],
-            case re:run(lists:sublist(Frames, Depth), "^y\\(\\d+\\) +(.{1,200})$", Options) of
+            case re:run(lists:sublist(Frames, Depth), "^y\\(\\d+\\) +(.{1,400})$", Options) of
                 {match, Values} -> lists:append(Values);
                 nomatch -> []
             end
@@ -54,6 +60,10 @@ end,
 % Returns the process that such a value names, or fails.
 ResolveValue = fun
     (Node, <<"<", Digit, _/binary>> = Value) when Digit =/= $< -> Resolve(Node, Value);
+    (Node, <<"#{", _/binary>> = Value) ->
+        Pattern = "(?=.*'Elixir.Task').*pid=>(<[0-9.]+>)",
+        {match, [Pid]} = re:run(Value, Pattern, [anchored, {capture, all_but_first, binary}]),
+        Resolve(Node, Pid);
     (Node, Value) ->
         Forms = "^([a-z']|\\{global,|\\{via,'Elixir.Registry',|\\{[^,]+,[^,]+@[^,]+\\}$)",
         {match, _} = re:run(Value, Forms),

@@ -15,6 +15,7 @@
 //! | `Discard()` | empties the mailbox quickly, and returns the number of messages |
 //! | `OnExit(Fun)` | sets what the guard calls at the end, in place of an earlier `Fun` |
 //! | `Owner` | the pid of our side |
+//! | `Guard` | the pid of the guard |
 //! | `Sender(Pid, Atomics)` | returns a function like `Send` for another process |
 //!
 //! `Fun` runs at high priority. It gets a function that lists the processes with the

@@ -5,7 +5,7 @@ mod tests;
 mod text;
 mod view;
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
@@ -26,7 +26,8 @@ use crate::cli::visit::all::ForAll;
 use crate::cli::visit::{Answer, Command, Failure, Target};
 use view::{Opened, Update, View};
 
-/// The least time between two samples for each process of the node. It bounds the share of a scheduler that the probe takes.
+/// The least time between two samples for each process of the node. It bounds the share of a
+/// scheduler that the probe takes.
 const MICROSECONDS_PER_PROCESS: u64 = 100;
 
 pub(super) struct TopNode {
@@ -59,7 +60,11 @@ impl TopNode {
     }
 
     /// Sends the screen the load of a node and the process that is open, again and again.
-    async fn measure(&self, probe: &mut Probe) -> Result<Answer, Failure> {
+    async fn measure(
+        &self,
+        probe: &mut Probe,
+        overdue: &Cell<Option<Instant>>,
+    ) -> Result<Answer, Failure> {
         let mut load = probe.load(SHORTEST_DELAY).await?;
         let terminal = self.terminal();
         let mut opened = terminal.opened.clone();
@@ -70,7 +75,9 @@ impl TopNode {
                 .saturating_mul(MICROSECONDS_PER_PROCESS);
             let delay = self.delay.max(Duration::from_micros(least));
             let (node, next) = (load.node.clone(), Instant::now() + delay);
-            terminal.update(Update::Load(Box::new(load), delay));
+            let latest = next + delay + Duration::from_secs(3);
+            overdue.set(Some(latest));
+            terminal.update(Update::Load(Box::new(load), latest.into_std()));
             opened.mark_changed();
             while let Ok(Ok(())) = tokio::time::timeout_at(next, opened.changed()).await {
                 let wanted = opened.borrow_and_update().clone();
@@ -102,10 +109,15 @@ impl Command for TopNode {
             let load = probe.load(self.delay).await?;
             return Ok(Answer::new(text::report(&load), json!(load)));
         }
+        let overdue = Cell::new(None);
+        let is_overdue = || overdue.get().is_some_and(|latest| latest < Instant::now());
         tokio::select! {
-            failed = self.measure(&mut probe) => failed,
+            failed = self.measure(&mut probe, &overdue) => failed,
             () = self.ended() => match self.closed.borrow().clone().flatten() {
                 Some(message) => Err(Failure::new(Exit::NotStarted, message)),
+                None if self.is_for_all && is_overdue() => {
+                    Err(Failure::new(Exit::Timeout, "timeout: it has stopped answering"))
+                }
                 None => Ok(Answer::printed()),
             },
         }

@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use beamlink::probe::Load;
 use ratatui::Terminal;
@@ -74,7 +74,7 @@ fn a_load_is_summarized() {
 #[test]
 fn keys_choose_the_first_row() {
     let mut view = View::new(false, watch::Sender::new(None));
-    view.take(Update::Load(Box::new(load("a@h")), Duration::ZERO));
+    view.take(Update::Load(Box::new(load("a@h")), Instant::now()));
     for (key, expected) in [
         (KeyCode::Up, "<0.2.0> busy\\u{1b}[2J 300 10 B 0 B 0"),
         (KeyCode::Char('M'), "<0.1.0> App.Large.init/1 0 9 kB 0 B 0"),
@@ -97,7 +97,10 @@ fn enter_opens_the_selected_process_of_its_node() {
     let (open, opened) = watch::channel(None);
     let mut view = View::new(true, open);
     for node in ["a@h", "b@h"] {
-        view.take(Update::Load(Box::new(load(node)), Duration::from_secs(600)));
+        view.take(Update::Load(
+            Box::new(load(node)),
+            Instant::now() + Duration::from_secs(600),
+        ));
     }
     view.take(Update::Failed("c@h".into(), "timeout".into()));
     assert_eq!(

@@ -1,7 +1,7 @@
 //! The screen of `beamlink top NODE`, and what its keys change.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use beamlink::probe::{Load, Process, ProcessInfo};
 use ratatui::Frame;
@@ -53,8 +53,8 @@ pub(super) struct Opened {
 }
 
 pub(super) enum Update {
-    /// The load of a node, and the time until its next one.
-    Load(Box<Load>, Duration),
+    /// The load of a node, and the moment from which the next one is overdue.
+    Load(Box<Load>, Instant),
     /// `None` if the process has exited.
     Process(Opened, Option<Box<ProcessInfo>>),
     /// A node, and why it has no load.
@@ -212,8 +212,7 @@ impl Screen for View {
 
     fn take(&mut self, update: Update) {
         match update {
-            Update::Load(load, delay) => {
-                let overdue = Instant::now() + 2 * delay + Duration::from_secs(3);
+            Update::Load(load, overdue) => {
                 self.nodes.insert(load.node.clone(), Ok((*load, overdue)));
             }
             Update::Failed(node, why) => drop(self.nodes.insert(node, Err(why))),

@@ -43,6 +43,7 @@ begin
     Functions = #{
         'Discard' => fun() -> length(Remove(all, fun erlang:is_atom/1)) end,
         'Dropped' => fun(Count) -> atomics:add(Counters, 2, Count) end,
+        'Guard' => Guard,
         'OnExit' => fun(CleanUp) -> Guard ! {on_exit, CleanUp}, ok end,
         'Owner' => Owner,
         'Receive' => Receive,
