@@ -97,7 +97,7 @@ const INCIDENTS: &[(&str, &str, &[(&str, &str)])] = &[
 ];
 
 #[test]
-#[ignore = "system"]
+#[ignore = "long"]
 fn each_incident_among_innocents_is_the_first_finding() {
     for otp in Otp::each() {
         let ground = otp.and_then(|otp| Target::of(&otp, PEER));
