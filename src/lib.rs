@@ -81,7 +81,7 @@ pub use beamlink_wire::{
 
 /// Compiles the examples of the README and of the pages that have some.
 #[cfg(doctest)]
-#[doc = include_str!("../README.md")]
+#[cfg_attr(feature = "testing", doc = include_str!("../README.md"))]
 #[doc = include_str!("../docs/ELIXIR.md")]
 #[doc = include_str!("../docs/LIBRARY.md")]
 #[cfg_attr(feature = "dns", doc = include_str!("../docs/DISCOVERY.md"))]
