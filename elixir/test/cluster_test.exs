@@ -101,6 +101,11 @@ defmodule Beamlink.ClusterTest do
     call(a, Late, :publish, ["out", 15])
     hears(b, "out", Enum.to_list(11..15))
 
+    # A visible program connects to other nodes only after some seconds.
+    start(a, Visible, hidden: false)
+    call(a, Visible, :publish, ["out", 16])
+    hears(b, "out", Enum.to_list(11..16))
+
     start(a, Alone, follow: false)
     refute on(a, Server, :node, [Alone]) in on(b, Node, :list, [:hidden])
 

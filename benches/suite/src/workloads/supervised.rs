@@ -11,7 +11,7 @@ use super::{Measured, Plan};
 use crate::cores::{FAR, NEAR};
 use crate::failure::Failure;
 use crate::lab::{Beam, COOKIE, HIDDEN, Lab};
-use crate::row::{Cells, OURS, Row};
+use crate::row::{Cells, OURS, Row, Target};
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/workloads/supervised");
 const LIBRARY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../elixir/lib/beamlink");
@@ -49,7 +49,9 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
         }
         for (cells, share) in cells.into_iter().zip(["p50", "p99"]) {
             let workload = format!("{name} from Elixir and back, {share}");
-            rows.push(Row::new("supervised", workload, "µs", cells, Vec::new()));
+            let target = Target::at_most(1.0).of("defrust").times([OURS]);
+            let targets = Vec::from_iter((share == "p50").then_some(target));
+            rows.push(Row::new("supervised", workload, "µs", cells, targets));
         }
     }
     Ok(rows.into())
