@@ -52,8 +52,8 @@ impl Node {
             });
     }
 
-    /// Exports a function that returns a stream. The parent of a [supervised](super::serve) program
-    /// declares it with `defstream`, and consumes it as an `Enumerable`.
+    /// Exports a function that returns a stream. The parent of a [supervised](super::serve())
+    /// program declares it with `defstream`, and consumes it as an `Enumerable`.
     ///
     /// The stream is polled for at most 64 items ahead of the consumer, and must not block. It is
     /// dropped when the consumer halts, exits or times out. An error ends it, and is raised after

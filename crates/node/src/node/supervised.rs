@@ -19,8 +19,8 @@ impl NodeBuilder {
     /// it once, and do not read stdin elsewhere. [`start`](NodeBuilder::start) then connects to the parent.
     ///
     /// The node also connects to all nodes of the parent's cluster, now and as they join. Functions
-    /// that it calls print and log on the parent. [`serve`](super::serve) is a shorter way to write
-    /// the example below.
+    /// that it calls print and log on the parent. [`serve`](super::serve()) is a shorter way to
+    /// write the example below.
     ///
     /// # Errors
     /// If stdin has no valid settings, or if the parent's TLS options cannot be used.
