@@ -101,6 +101,41 @@ defmodule Beamlink.LifecycleTest do
     assert File.read!(context.journal) == "last\ntrapping\nfirst\n"
   end
 
+  test "a program that stops leaves its name to the next one", %{name: name} = context do
+    {:ok, _} = Server.start_link([shutdown: 600_000] ++ context.options)
+    [alive, _] = String.split("#{Server.node(name)}", "@")
+    spawn(fn -> catch_error(call(name, :block, [600_000])) end)
+    await_running(name, 1)
+    kill(Server.os_pid(name), "TERM")
+    names = fn -> elem(:erl_epmd.names(~c"localhost"), 1) end
+    until(fn -> not List.keymember?(names.(), to_charlist(alive), 0) end, 300)
+    kill(Server.os_pid(name), "KILL")
+  end
+
+  test "a call that has timed out in a queue does not start", %{name: name} = context do
+    start_supervised!({Server, context.options})
+    cores = call(name, :cores, [])
+    running = for _ <- 1..cores, do: Task.async(fn -> call(name, :block, [3000]) end)
+    await_running(name, cores)
+    assert_raise Error, fn -> Call.call(name, {Service, :block, [0]}, 10) end
+    Task.await_many(running, 60_000)
+    assert call(name, :block, [0]) == 0
+    assert elem(call(name, :counts, []), 0) == cores + 1
+  end
+
+  test "a call times out although the connection is full", %{name: name} = context do
+    start_supervised!({Server, context.options})
+    kill(Server.os_pid(name), "STOP")
+    {nobody, large} = {{:nobody, Server.node(name)}, :binary.copy(<<0>>, 50_000_000)}
+    sender = spawn(fn -> Enum.each(1..3, fn _ -> send(nobody, large) end) end)
+    until(fn -> Process.info(sender, :status) == {:status, :suspended} end)
+    caller = Task.async(fn -> catch_error(Call.call(name, {Service, :cores, []}, 100)) end)
+    result = Task.yield(caller, 10_000)
+    Process.exit(sender, :kill)
+    kill(Server.os_pid(name), "CONT")
+    assert {:ok, %Error{reason: :timeout}} = result
+  end
+
   test "calls wait until a restarted program is ready", %{name: name} = context do
     start_supervised!({Server, Keyword.put(context.options, :env, [{"SETUP_MS", "1000"}])})
     node = Server.node(name)

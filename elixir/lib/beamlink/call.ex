@@ -40,9 +40,10 @@ defmodule Beamlink.Call do
   end
 
   defp next({tag, pid} = stream, call, timeout) do
-    Process.send(pid, :next, [:noconnect])
+    deadline = deadline(timeout)
+    _ = deliver(pid, fn -> :next end, deadline)
 
-    case await(tag, timeout) do
+    case await(tag, left(deadline)) do
       {:items, _, items} -> {items, stream}
       {:return, _} -> {:halt, stream}
       failure -> fail(call, failure)
@@ -81,15 +82,27 @@ defmodule Beamlink.Call do
 
   defp direct(server, node, {module, function, arguments}, timeout) do
     tag = :erlang.monitor(:process, server, alias: :demonitor)
-    message = {self(), tag, timeout, module, function, arguments}
+    deadline = deadline(timeout)
+    message = fn -> {self(), tag, left(deadline), module, function, arguments} end
 
-    case :erlang.send({:beamlink_calls, node}, message, [:noconnect]) do
-      :ok ->
-        await(tag, timeout)
-
+    case deliver({:beamlink_calls, node}, message, deadline) do
       :noconnect ->
         close(tag)
         {:exit, {:shutdown, :not_started}}
+
+      _ ->
+        await(tag, left(deadline))
+    end
+  end
+
+  # A full connection would suspend the caller beyond its deadline.
+  defp deliver(to, message, :infinity), do: :erlang.send(to, message.(), [:noconnect])
+
+  defp deliver(to, message, deadline) do
+    with :nosuspend <- :erlang.send(to, message.(), [:noconnect, :nosuspend]),
+         true <- left(deadline) > 0 do
+      Process.sleep(1)
+      deliver(to, message, deadline)
     end
   end
 

@@ -96,6 +96,9 @@ defmodule Beamlink.Distribution do
              :gen_tcp.recv(socket, 0, 1000) do
         send(owner, {:registered, name, port})
         :gen_tcp.send(socket, <<118, 0, 3 + :rand.uniform(0xFFFFFF00)::32>>)
+      else
+        # Without an answer, another VM would take this for an EPMD that knows no names.
+        _ -> :gen_tcp.send(socket, <<0::32>>)
       end
 
       :gen_tcp.close(socket)

@@ -39,7 +39,7 @@ impl Node {
     /// # }
     /// ```
     pub async fn stop_within(self, limit: Duration) -> bool {
-        let is_complete = wind_down(self.runtime(), limit).await;
+        let is_complete = wind_down(&self, limit).await;
         let Node {
             epmd,
             _alive: alive,
@@ -60,7 +60,12 @@ impl Node {
 }
 
 /// Carries out the first three steps of [`Node::stop_within`]. Returns false if time ran out.
-pub(super) async fn wind_down(runtime: &Runtime, limit: Duration) -> bool {
+pub(super) async fn wind_down(node: &Node, limit: Duration) -> bool {
+    // After a crash, the parent may be back and start the next program before this one has exited.
+    if node.parent.is_some() {
+        node.epmd.unregister();
+    }
+    let runtime = node.runtime();
     let begin = Instant::now();
     let left = || limit.saturating_sub(begin.elapsed());
     runtime.set_phase(Phase::Stopping);

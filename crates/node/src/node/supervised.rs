@@ -118,7 +118,7 @@ impl Node {
             served,
             Err(ParentError::Lost(_) | ParentError::Crashed { .. })
         ) {
-            wind_down(self.runtime(), self.stop_limit()).await;
+            wind_down(self, self.stop_limit()).await;
         }
         served
     }

@@ -133,6 +133,10 @@ impl Measured {
         // The box keeps the futures of fast calls small.
         Box::pin(async move {
             let permit = self.threads.clone().acquire_owned().await.ok();
+            let deadline = Invocation::current().and_then(|call| call.deadline);
+            if deadline.is_some_and(|end| end.into_std() <= Instant::now()) {
+                return Err(cancelled().into());
+            }
             on_thread(permit, move || self.measure(arguments)).await
         })
         .await

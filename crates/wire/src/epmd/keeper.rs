@@ -271,6 +271,14 @@ impl EpmdKeeper {
         self.state.clone()
     }
 
+    /// Begins to unregister, without waiting.
+    #[doc(hidden)]
+    pub fn unregister(&self) {
+        if let Some(task) = &self.task {
+            task.abort();
+        }
+    }
+
     /// Unregisters. When this returns, the name is given up, and the port if we served.
     pub async fn stop(mut self) {
         if let Some(task) = self.task.take() {
@@ -283,9 +291,7 @@ impl EpmdKeeper {
 
 impl Drop for EpmdKeeper {
     fn drop(&mut self) {
-        if let Some(task) = &self.task {
-            task.abort();
-        }
+        self.unregister();
     }
 }
 

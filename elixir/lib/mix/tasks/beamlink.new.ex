@@ -18,8 +18,8 @@ defmodule Mix.Tasks.Beamlink.New do
                {name, File.read!(path)}
              end)
 
-  # Cargo refuses these names for a binary.
-  @reserved ~w(beamlink build deps examples incremental serde)
+  # Cargo refuses these names for a binary, or an application already has them.
+  @reserved ~w(application beamlink build deps examples incremental serde supervisor)
 
   @impl true
   @spec run([String.t()]) :: :ok
@@ -71,11 +71,18 @@ defmodule Mix.Tasks.Beamlink.New do
 
       {Mix.SCM.Path, _} ->
         crate? = File.exists?(Path.join(checkout, "Cargo.toml"))
-        if crate?, do: "path = #{toml(checkout)}", else: version()
+        if crate?, do: "path = #{toml(from_crate(checkout))}", else: version()
 
       _ ->
         version()
     end
+  end
+
+  # Returns the path from native/NAME, which also works in another checkout of the application.
+  defp from_crate(directory) do
+    {here, there} = {Path.split(File.cwd!()), Path.split(directory)}
+    common = Enum.zip(here, there) |> Enum.take_while(fn {a, b} -> a == b end) |> length()
+    Path.join(List.duplicate("..", length(here) - common + 2) ++ Enum.drop(there, common))
   end
 
   defp version do
