@@ -52,6 +52,10 @@ proptest! {
         let text = term.to_elixir().to_string();
         // Elixir 1.14 counts bytes where 255 characters are allowed.
         prop_assume!(text.split('"').all(|piece| piece.len() <= 255));
+        // It also fails on a combining mark in the quoted name of a function.
+        let names = text.split(".\"").skip(1).filter_map(|rest| rest.split('"').next());
+        let is_mark = |letter: char| !letter.is_ascii() && letter.escape_debug().len() > 1;
+        prop_assume!(!names.flat_map(str::chars).any(is_mark));
         if let Some(read) = tell(&op("elixir_eval", [Term::from(text)])) {
             prop_assert_eq!(read, term);
         }

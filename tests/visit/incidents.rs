@@ -21,8 +21,11 @@ fn inspect(ground: &Target, words: &[&str]) -> (Option<i32>, Vec<Value>) {
     )
 }
 
+/// JSON pointers, and how their values begin.
+type Values = &'static [(&'static str, &'static str)];
+
 /// What is planted on `b`, the kind of its finding, and values in that finding.
-const INCIDENTS: &[(&str, &str, &[(&str, &str)])] = &[
+const INCIDENTS: &[(&str, &str, Values)] = &[
     (
         ":mailbox",
         "mailbox",
