@@ -1,15 +1,15 @@
-//! Watches a cluster: says which nodes come and go, and every few seconds prints a table of how they are.
+//! Watches a cluster: prints which nodes come and go, and a table of their load every few seconds.
 //!
 //! `RELEASE_COOKIE=clique cargo run --example probe -- zz_maint_probe@$(hostname -s) app@myhost`
 //!
 //! ```text
 //! nodeup app@myhost
-//! node           run queue    memory    uptime
-//! app@myhost             0    42 MiB    1234 s
+//! node           run queue    memory processes
+//! app@myhost             0    42 MiB        61
 //! other@myhost   no answer: timeout: no answer within 5s
 //! ```
 //!
-//! `PROBE_SECONDS` sets how often; 5 unless set. It needs nothing on the nodes: `erlang` is there on all of them.
+//! `PROBE_SECONDS` sets the interval, 5 by default. Nothing has to be installed on the nodes.
 
 mod shared;
 
@@ -22,27 +22,21 @@ use beamlink::{Node, NodeName};
 struct Health {
     run_queue: u64,
     memory: u64,
-    uptime: Duration,
+    processes: u64,
 }
 
-/// Asks all three at once: one that hangs costs no more time than one question.
+/// Sends all requests at once, so a frozen node costs only one timeout.
 async fn ask(node: &Node, peer: &NodeName) -> Result<Health, RpcError> {
-    let statistics = |item| {
-        let item = Atom::from_static(item);
-        node.rpc(peer, "erlang", "statistics", (item,))
-    };
-    let total = (Atom::from_static("total"),);
-    let memory = node.rpc(peer, "erlang", "memory", total);
-    let (run_queue, memory, (uptime, _)) = tokio::try_join!(
-        statistics("run_queue").value(),
-        memory.value(),
-        // Milliseconds since the start, and since the last one who asked.
-        statistics("wall_clock").value::<(u64, u64)>(),
+    let erlang = |function, item| node.rpc(peer, "erlang", function, (Atom::from_static(item),));
+    let (run_queue, memory, processes) = tokio::try_join!(
+        erlang("statistics", "run_queue").value(),
+        erlang("memory", "total").value(),
+        erlang("system_info", "process_count").value(),
     )?;
     Ok(Health {
         run_queue,
         memory,
-        uptime: Duration::from_millis(uptime),
+        processes,
     })
 }
 
@@ -51,17 +45,17 @@ async fn print(node: &Node) {
     let Some(wide) = nodes.iter().map(|peer| peer.as_str().len()).max() else {
         return println!("no node is connected");
     };
-    println!("{:wide$}   run queue    memory    uptime", "node");
+    println!("{:wide$}   run queue    memory processes", "node");
     for peer in nodes {
         let name = peer.as_str();
         match ask(node, &peer).await {
             Ok(health) => println!(
-                "{name:wide$} {:11} {:5} MiB {:7} s",
+                "{name:wide$} {:11} {:5} MiB {:9}",
                 health.run_queue,
                 health.memory >> 20,
-                health.uptime.as_secs()
+                health.processes
             ),
-            // One that does not answer is a row, and no reason to stop.
+            // A node that does not answer is no reason to stop.
             Err(error) => println!("{name:wide$}   no answer: {error}"),
         }
     }

@@ -281,17 +281,17 @@ fn probe_shows_the_nodes_as_they_come_and_go() {
         probe.wait_line(LIMIT, |line| line == "nodeup app@localhost");
         probe.wait_line(LIMIT, |line| {
             let words: Vec<_> = line.split_whitespace().collect();
-            words == ["node", "run", "queue", "memory", "uptime"]
+            words == ["node", "run", "queue", "memory", "processes"]
         });
         let row = probe.wait_line(LIMIT, |line| line.starts_with(APP) && line.contains("MiB"));
-        let [_, queue, memory, "MiB", uptime, "s"] = row.split_whitespace().collect::<Vec<_>>()[..]
+        let [_, queue, memory, "MiB", processes] = row.split_whitespace().collect::<Vec<_>>()[..]
         else {
             panic!("{row}");
         };
         assert!(queue.parse::<u64>().is_ok(), "{row}");
         // No BEAM has less than 10 MiB.
         assert!((10..1000).contains(&memory.parse().unwrap()), "{row}");
-        assert!(uptime.parse::<u64>().unwrap() < 60, "{row}");
+        assert!((30..1000).contains(&processes.parse().unwrap()), "{row}");
         assert_eq!(ground.beam.log(), "[]");
         ground.beam.stop();
         ground

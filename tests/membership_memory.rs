@@ -27,6 +27,6 @@ fn a_known_peer_takes_little_memory() {
     }
     let each = (MEMORY.current_usage() - before) / PEERS;
     assert_eq!(membership.members().count(), PEERS);
-    eprintln!("scale: a membership of {PEERS} connected peers holds {each} bytes for each");
+    eprintln!("scale: \nscale: A membership of {PEERS} peers holds {each} bytes for each.");
     assert!(each < MOST, "{each}");
 }

@@ -45,14 +45,16 @@ impl Machine {
 
     pub(crate) fn lines(&self) -> String {
         format!(
-            "{} ({} cores), Linux {}, {}, beamlink {}, {}; erl_dist 0.8 with TCP_NODELAY, edp_node 0.16, eetf 0.12, erltf 0.16. Load at the start: {:.2}.",
+            "- Machine: {} ({} cores), Linux {}, load {:.2} at the start\n\
+             - beamlink: commit {}, {}\n\
+             - Others: {}; erl_dist 0.8 with TCP_NODELAY, edp_node 0.16,\n  eetf 0.12, erltf 0.16",
             self.cpu,
             self.cores,
             self.kernel,
-            self.rust,
+            self.load,
             self.commit,
+            self.rust,
             self.otp.join(", "),
-            self.load
         )
     }
 }

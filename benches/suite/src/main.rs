@@ -45,7 +45,7 @@ struct Arguments {
     #[arg(long, value_name = "PORT")]
     epmd: Option<u16>,
     /// The repository: benches/RESULTS.md, benches/results.json and docs/images are written there, and the short table
-    /// between the marks in README.md and docs/PERFORMANCE.md.
+    /// between the marks in README.md.
     #[arg(long, value_name = "FOLDER")]
     out: Option<PathBuf>,
 }
@@ -144,17 +144,11 @@ fn write(
     for plot in &all.plots {
         fs::write(images.join(format!("{}.svg", plot.file)), plot.svg())?;
     }
-    for (name, most) in [
-        ("README.md", short::HEADLINES),
-        ("docs/PERFORMANCE.md", usize::MAX),
-    ] {
-        let table = short::table(&all.rows, most);
-        let path = folder.join(name);
-        // It may not be there, and need not have a place for the table.
-        let before = fs::read_to_string(&path).unwrap_or_default();
-        if let Some(after) = short::put(&before, &table) {
-            fs::write(&path, after)?;
-        }
+    let readme = folder.join("README.md");
+    // It may be missing, or have no place for the table.
+    let before = fs::read_to_string(&readme).unwrap_or_default();
+    if let Some(after) = short::put(&before, &short::table(&all.rows)) {
+        fs::write(&readme, after)?;
     }
     Ok(())
 }

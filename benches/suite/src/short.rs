@@ -1,62 +1,58 @@
-//! The few figures that a reader wants first, and their place in other documents.
+//! The few figures that a reader wants first, and their place in the README.
 
-use crate::row::{OURS, Row};
+use crate::row::{Cell, OURS, Row};
 use crate::table::shown;
 
 /// Between these lines of a document the suite puts its short table.
 const BEGIN: &str = "<!-- bench: ./scripts/bench writes this table -->\n";
 const END: &str = "<!-- bench: end -->\n";
 
-/// The rows of the short table, by the beginning of their names. The README shows the first [`HEADLINES`] of them. Where a
-/// workload was measured with several releases, the first one counts.
-const CHOSEN: [&str; 10] = [
-    "start of the process",
-    "`beamlink join`, idle",
-    "`GenServer.call`, p50",
-    "into OTP",
-    "`beamlink apply NODE",
-    "`erpc`, p50",
-    "OTP 25 calls a beamlink GenServer, p50",
-    "64 callers at once",
-    "1 MiB, into OTP",
-    "1000 connections, resident",
+/// The beginning of a workload's name, and its label. The first OTP release counts.
+const CHOSEN: [(&str, &str); 6] = [
+    ("time to join", "Time from start until five nodes list it"),
+    ("idle `beamlink join`", "Resident memory, idle"),
+    (
+        "`GenServer.call` to OTP",
+        "`GenServer.call` to a BEAM, median",
+    ),
+    (
+        "`GenServer.call` from OTP",
+        "`GenServer.call` from a BEAM, median",
+    ),
+    ("messages to OTP", "Small messages to a BEAM"),
+    (
+        "`beamlink apply",
+        "One call from a shell (`beamlink apply`)",
+    ),
 ];
 
-/// The number of rows in the README.
-pub(crate) const HEADLINES: usize = 5;
-
-/// Returns the first `most` rows of the short table: workload, beamlink, BEAM, and all others.
-pub(crate) fn table(rows: &[Row], most: usize) -> String {
-    let mut out = "| | beamlink | BEAM | others |\n|---|---:|---:|---|\n".to_owned();
-    for start in CHOSEN.iter().take(most) {
-        if let Some(row) = rows.iter().find(|row| row.workload.starts_with(*start)) {
-            out.push_str(&line(row));
+/// Returns the short table: workload, beamlink, a BEAM in its place, and all others.
+pub(crate) fn table(rows: &[Row]) -> String {
+    let mut out = "| | beamlink | a BEAM in its place | others |\n".to_owned();
+    out.push_str("|---|---:|---:|---|\n");
+    for (start, label) in CHOSEN {
+        if let Some(row) = rows.iter().find(|row| row.workload.starts_with(start)) {
+            out.push_str(&line(label, row));
         }
     }
     out
 }
 
-fn line(row: &Row) -> String {
-    let median = |name: &str| {
-        row.cell(name)
-            .map(|cell| shown(cell.median()))
-            .unwrap_or_default()
-    };
+fn line(label: &str, row: &Row) -> String {
+    let figure = |cell: &Cell| format!("{} {}", shown(cell.median()), row.unit);
     let is_beam = |name: &str| name.starts_with("OTP") || name == "Elixir";
     let beam = row.cells.iter().find(|cell| is_beam(&cell.contender));
     let others: Vec<String> = row
         .cells
         .iter()
         .filter(|cell| cell.contender != OURS && !is_beam(&cell.contender))
-        .map(|cell| format!("{} {}", cell.contender, shown(cell.median())))
+        .map(|cell| format!("{}: {}", cell.contender, figure(cell)))
         .collect();
     format!(
-        "| {}, {} | {} | {} | {} |\n",
-        row.workload,
-        row.unit,
-        median(OURS),
-        beam.map(|cell| shown(cell.median())).unwrap_or_default(),
-        others.join(", ")
+        "| {label} | {} | {} | {} |\n",
+        row.cell(OURS).map(figure).unwrap_or_default(),
+        beam.map(figure).unwrap_or_default(),
+        others.join("<br>")
     )
 }
 
@@ -85,16 +81,14 @@ mod tests {
         }
         let row = Row::new(
             "calls",
-            "`GenServer.call`, p50, OTP 25",
+            "`GenServer.call` to OTP 25, p50",
             "µs",
             cells,
             Vec::new(),
         );
-        let text = table(&[row], usize::MAX);
-        assert!(
-            text.ends_with("| `GenServer.call`, p50, OTP 25, µs | 50.0 | 100 | ei_rpc 80.0 |\n"),
-            "{text}"
-        );
+        let text = table(&[row]);
+        let line = "| `GenServer.call` to a BEAM, median | 50.0 µs | 100 µs | ei_rpc: 80.0 µs |\n";
+        assert!(text.ends_with(line), "{text}");
     }
 
     #[test]

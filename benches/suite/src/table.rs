@@ -127,21 +127,22 @@ pub(crate) fn markdown(
 ) -> String {
     let (met, all) = score(rows);
     let mut out = format!(
-        "# Results of `./scripts/bench`\n\n{}\n\nMedians of {rounds} rounds (least–greatest), in which the contenders take turns, each side on a core of its own. \
-         A target beside others is a ratio of medians in this run, one for each of them. {met} of {all} targets are met; why the others are \
-         not is in [PERFORMANCE.md](../docs/PERFORMANCE.md).\n",
+        "# Results of `./scripts/bench`\n\n{}\n\n\
+         Each figure is the median of {rounds} rounds, followed by the range. \"Measured\" is the \
+         ratio\nto each contender in the target, or the figure itself. {met} of {all} targets are \
+         met.\n[PERFORMANCE.md](../docs/PERFORMANCE.md) has the method, and what limits the \
+         other workloads.\n",
         machine.lines()
     );
-    out.push_str(&format!(
-        "\n## In short\n\n{}",
-        short::table(rows, usize::MAX)
-    ));
+    out.push_str(&format!("\n## In short\n\n{}", short::table(rows)));
     for (group, title) in titles {
         let mine: Vec<&Row> = rows.iter().filter(|row| row.group == *group).collect();
         if mine.is_empty() {
             continue;
         }
-        out.push_str(&format!("\n## {title}\n\n| workload | beamlink | beside it | target | seen | met |\n|---|---|---|---|---|---|\n"));
+        out.push_str(&format!("\n## {title}\n\n"));
+        out.push_str("| workload | beamlink | others | target | measured | met |\n");
+        out.push_str("|---|---|---|---|---|---|\n");
         out.extend(mine.into_iter().map(line));
     }
     if !plots.is_empty() {

@@ -51,31 +51,17 @@ fn every_missed_target_is_argued() {
 }
 
 #[test]
-fn short_tables_are_those_of_the_results() {
+fn the_readme_has_the_short_table_of_the_results() {
     if results().is_none() {
         return;
     }
     let results = read("benches/RESULTS.md");
     let table = results.split_once("## In short\n\n").unwrap().1;
     let table = table.split_once("\n\n").unwrap().0;
-    let mut found = 0;
-    // The head, its line, and the rows.
-    let first = |rows: usize| table.lines().take(2 + rows).collect::<Vec<_>>().join("\n");
-    for (path, table) in [("README.md", first(5)), ("docs/PERFORMANCE.md", first(10))] {
-        let document = read(path);
-        if let Some((_, rest)) = document.split_once(BEGIN) {
-            let (inner, _) = rest
-                .split_once(END)
-                .unwrap_or_else(|| panic!("{path}: no end"));
-            assert_eq!(
-                inner.trim(),
-                table,
-                "{path}: ./scripts/bench writes this table"
-            );
-            found += 1;
-        }
-    }
-    assert!(found > 0, "no document has the table");
+    let readme = read("README.md");
+    let shown = readme.split_once(BEGIN).unwrap().1;
+    let shown = shown.split_once(END).unwrap().0;
+    assert_eq!(shown.trim(), table, "./scripts/bench writes this table");
 }
 
 #[test]
@@ -83,8 +69,22 @@ fn the_results_have_every_group_and_small_pictures() {
     let Some(results) = results() else { return };
     let rows = results["rows"].as_array().unwrap();
     for group in [
-        "terms", "messages", "bulk", "calls", "served", "commands", "memory", "crowd", "gossip",
+        "terms",
+        "messages",
+        "bulk",
+        "calls",
+        "served",
+        "commands",
+        "memory",
+        "crowd",
+        "gossip",
         "start",
+        "supervised",
+        "pubsub",
+        "eventstore",
+        "tls",
+        "shell",
+        "probing",
     ] {
         assert!(
             rows.iter().any(|row| row["group"] == group),

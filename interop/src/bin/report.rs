@@ -11,7 +11,7 @@
 //! | `CODE` | a name for the version of the code, for which complete runs without harm are counted |
 //! | `SCALE_FILE` | a file with the output of the simulation, which is added to both files |
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -39,19 +39,16 @@ const EXCUSED: &str = "## What every visible node causes, and why";
 const GIVEN_UP: &str = "## Runs that were given up and repeated";
 const HARM: &str = "## Harm";
 const SCALE: &str = "## Simulation for scale";
-const SIMULATED: &str = "The state machines of gossip, handshake, connection table and membership run in virtual time among simulated BEAMs \
-    (`crates/node/src/cluster/tests/scale/`). A guest has at most 8 dials under way (`MembershipConfig::dials`).";
-const EXPLAINED: &str = "`scripts/conformance` injects faults into clusters of real Elixir nodes: crashes, restarts, frozen nodes, partitions, lost packets, \
-    wrong settings, forged heartbeats. Each scenario of `interop/src/scenarios/` runs on hosts of its own, with beamlink and at the same time without it, on each OTP \
-    release. It takes about 15 minutes, and writes all figures to `target/conformance.md`.
+const SIMULATED: &str = "\
+The state machines of gossip, handshake, connection table and membership run in virtual time among
+simulated BEAMs (`crates/node/src/cluster/tests/scale/`). A guest has at most 8 dials under way
+(`MembershipConfig::dials`).
 
-A scenario is without harm if, compared with the run without beamlink,
-
-- no real node lost another one more often, reset its store more often, or logged a further line;
-- no guest came and went more than once within ten seconds;
-- what nodes ask of their cluster afterwards (`global`, `rpc`, `erpc`, `gen_server`, `pg`, spawns, monitors) took at most 1.2 times as long, plus 5 ms.
-
-Chance is ruled out by up to five pairs of runs. In scenarios that separate real nodes, each lost connection is traced to its cause instead.";
+| event | fully connected after | dials a guest so far | most connections a second at one guest | \
+simultaneous dials |
+|---|---:|---:|---:|---:|";
+/// The page is written by hand up to this heading.
+const RESULT: &str = "## Result";
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
@@ -82,7 +79,7 @@ fn main() -> ExitCode {
     let scale = scale.unwrap_or_default();
     // The page speaks of all scenarios.
     if let Some(page) = page.filter(|_| is_whole)
-        && let Err(error) = std::fs::write(&page, report.page(&run, &scale))
+        && let Err(error) = rewrite(&page, &report.page(&run, &scale))
     {
         eprintln!("{page}: {error}");
         return ExitCode::FAILURE;
@@ -105,6 +102,26 @@ fn main() -> ExitCode {
         report.missing
     );
     ExitCode::from(u8::from(report.harmed + report.missing > 0))
+}
+
+/// Replaces the end of the page, from [`RESULT`] on.
+fn rewrite(page: &str, result: &str) -> std::io::Result<()> {
+    let before = std::fs::read_to_string(page).unwrap_or_default();
+    let method = before.split(RESULT).next().unwrap_or_default();
+    std::fs::write(page, format!("{method}{RESULT}\n\n{result}"))
+}
+
+/// Breaks a paragraph into lines of at most 100 columns. Lines after the first begin with `indent`.
+fn wrapped(paragraph: &str, indent: &str) -> String {
+    let mut lines: Vec<String> = Vec::new();
+    for word in paragraph.split_whitespace() {
+        match lines.last_mut() {
+            Some(line) if line.len() + word.len() < 100 => *line += &format!(" {word}"),
+            Some(_) => lines.push(format!("{indent}{word}")),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines.join("\n") + "\n"
 }
 
 /// How often in a row `code` has passed, with this run; without a name for it, what was said of that `before`.
@@ -174,7 +191,7 @@ fn run_told(scenarios: &[Scenario], cells: &Cells, took: Duration) -> String {
     };
     let seed = scenarios.first().map_or(1, |scenario| scenario.seed);
     format!(
-        "Written by `scripts/conformance` on {date}, never by hand: {ran} cells in {:.0} minutes, {} at a time, on {cores} cores \
+        "The run of {date} took {:.0} minutes, with {} scenarios at a time, on {cores} cores \
          ({model}), with OTP {} and seed {seed}.{kept}",
         took.as_secs_f64() / 60.0,
         jobs(),
@@ -270,36 +287,36 @@ struct Report {
 }
 
 impl Report {
-    /// Returns the page for readers: what is checked, and with which result.
+    /// Returns the result for the readers of the page.
     fn page(&self, run: &str, scale: &str) -> String {
         let columns = COLUMNS.iter().zip(self.sound);
         let columns =
             columns.map(|((name, _), (sound, all))| format!("| {name} | {all} | {sound} |\n"));
-        let mut reasons: Vec<String> = Vec::new();
+        let mut reasons: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for (place, text) in &self.excused {
-            let scenario = place
-                .rsplit_once(", ")
-                .map_or(&**place, |(scenario, _)| scenario);
+            // "- the scenario, OTP 25: ". The name of the mixed column has a comma, too.
+            let places = COLUMNS.map(|(name, _)| format!(", {name}: "));
+            let scenario = places.iter().find_map(|end| place.strip_suffix(end));
+            let scenario = scenario.unwrap_or(place).trim_start_matches("- ");
             // "stores that were reset: 4; without: 0; the reason."
             let reason = text.split_once("; without: ");
             let reason = reason.and_then(|(_, rest)| rest.split_once("; "));
-            let line = format!(
-                "{scenario}: {}\n",
-                reason.map_or(&**text, |(_, reason)| reason)
-            );
-            if !reasons.contains(&line) {
-                reasons.push(line);
-            }
+            let reason = reason.map_or(&**text, |(_, reason)| reason);
+            reasons.entry(reason).or_default().insert(scenario);
         }
+        let reasons = reasons.into_iter().map(|(reason, scenarios)| {
+            let scenarios = Vec::from_iter(scenarios).join("; ");
+            wrapped(&format!("- {reason} Scenarios: {scenarios}."), "  ")
+        });
         let scale = match scale {
             "" => String::new(),
-            scale => format!("\n{SCALE}\n\n{SIMULATED}\n\n{scale}"),
+            scale => format!("\n{SCALE}\n\n{SIMULATED}\n{scale}"),
         };
         format!(
-            "# Conformance\n\n{EXPLAINED}\n\n## Result\n\n{run}\n\n\
-             | nodes | scenarios | without harm |\n|---|---:|---:|\n{}\n{EXCUSED}\n\n{}{scale}",
+            "{}\n| nodes | scenarios run | passed |\n|---|---:|---:|\n{}\n{EXCUSED}\n\n{}{scale}",
+            wrapped(run, ""),
             columns.collect::<String>(),
-            reasons.concat()
+            reasons.collect::<String>()
         )
     }
 
@@ -392,7 +409,7 @@ impl Report {
                 .find(SCALE)
                 .map_or(String::new(), |at| format!("\n{}", &before[at..]))
         } else {
-            format!("\n{SCALE}\n\n{SIMULATED}\n\n{scale}")
+            format!("\n{SCALE}\n\n{SIMULATED}\n{scale}")
         };
         format!(
             "# Conformance: all figures\n\n\

@@ -23,7 +23,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             ),
         ),
         Scenario::new(
-            "the EPMD of a real node is replaced, then the guest starts anew",
+            "the EPMD of a real node is replaced, then the guest restarts",
             3,
             after(
                 standing(3),

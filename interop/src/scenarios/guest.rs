@@ -11,8 +11,8 @@ use crate::scenario::Step::{
 use crate::scenario::{Kind, Scenario, Who};
 
 /// The excuse for calls that wait for a silent guest, as they do for a silent BEAM.
-const SILENT: &str = "`global:set_lock/1`, `rpc:multicall/3` and `gen_server:multi_call/2` ask all visible nodes, and wait for one that is \
-                      silent until `net_ticktime` ends its connection (`global.erl`, `gen_server.erl`)";
+const SILENT: &str = "`global:set_lock/1`, `rpc:multicall/3` and `gen_server:multi_call/2` ask all \
+    visible nodes, and wait for a silent one until `net_ticktime` has passed";
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     vec![
@@ -79,7 +79,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             ),
         ),
         Scenario::new(
-            "the guest runs out of files while a node comes",
+            "the guest runs out of file descriptors while a node joins",
             3,
             vec![
                 Starts(nodes(0..2)),
@@ -150,7 +150,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             ),
         ),
         Scenario::new(
-            "a host that the guest knew resolves no more",
+            "a host that the guest knew no longer resolves",
             3,
             after(
                 standing(3),

@@ -7,7 +7,7 @@ use crate::scenario::{Kind, Peer, Scenario, Who};
 pub(super) fn scenarios() -> Vec<Scenario> {
     vec![
         Scenario::new(
-            "the guest is there before anybody else",
+            "the guest starts first",
             3,
             vec![
                 Starts(vec![Who::Guest]),
@@ -17,7 +17,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             ],
         ),
         Scenario::new(
-            "the guest comes when one node is still to come",
+            "the guest starts before the last node",
             3,
             vec![
                 Starts(nodes(0..2)),
@@ -30,7 +30,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         )
         .mixed(),
         Scenario::new(
-            "the guest comes last",
+            "the guest starts last",
             3,
             vec![
                 Starts(nodes(0..3)),
@@ -58,8 +58,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         )
         .excused(
             Kind::Resets,
-            "the guest is the fourth nodeup within 6 s, which is what a store is reset for; it holds nothing yet, and \
-             only a guest that stays out for 6 s could avoid it",
+            "The guest is the fourth nodeup within 6 s, which resets a store. The store is still \
+             empty, and only a guest that stays out for 6 s could avoid it",
         ),
         Scenario::new(
             "two guests start together",
@@ -91,7 +91,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         )
         .excused(
             Kind::Together,
-            "what asks all visible nodes asks seven instead of three",
+            "A request to all visible nodes goes to seven nodes instead of three",
         ),
         seed_topology(),
     ]

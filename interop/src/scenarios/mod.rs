@@ -22,8 +22,8 @@ const DEAF: Duration = Duration::from_secs(7);
 const CALM: Duration = Duration::from_millis(6_500);
 
 /// The excuse if a node loses or finds three others and the guest within six seconds.
-const ONE_MORE: &str = "a visible guest is a node more that is lost and found, and ExESDB's monitor counts all \
-                        (docs/EXESDB.md, 2)";
+const ONE_MORE: &str = "A visible guest is one more node that is lost and found, which can make \
+    ExESDB [reset its store](SAFETY.md#exesdb-one-visible-guest)";
 
 fn nodes(numbers: std::ops::Range<usize>) -> Vec<Who> {
     numbers.map(Who::Node).collect()

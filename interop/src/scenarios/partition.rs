@@ -46,7 +46,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         .losses_are_random()
         .excused(Kind::Resets, ONE_MORE),
         Scenario::new(
-            "the cluster breaks into halves for five seconds, which net_ticktime 16 bears",
+            "the cluster breaks into halves for five seconds, net_ticktime 16",
             4,
             after(
                 standing(4),
@@ -55,7 +55,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         )
         .ticktime(16),
         Scenario::new(
-            "halves that a node in the middle hears",
+            "the cluster breaks into halves, one node reaches both",
             5,
             after(standing(5), heals(nodes(0..2), nodes(3..5), 12)),
         )
@@ -96,7 +96,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             ),
         ),
         Scenario::new(
-            "a real node hears another that does not hear it",
+            "packets between two real nodes pass in one direction only",
             3,
             after(
                 standing(3),

@@ -49,18 +49,18 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario {
             remembers: true,
             ..Scenario::new(
-                "the guest is restarted ten times, in good order and by kill -9",
+                "the guest is restarted ten times, cleanly and by kill -9",
                 3,
                 after(standing(3), (0..10).flat_map(restart_guest).collect()),
             )
         },
         Scenario::new(
-            "the guest lives four times for a second, and remembers nothing",
+            "the guest runs four times for a second, without a state directory",
             3,
             quick_lives(),
         ),
         Scenario::new(
-            "the guest leaves in good order",
+            "the guest leaves cleanly",
             3,
             after(
                 standing(3),
@@ -82,12 +82,12 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             ),
         ),
         Scenario::new(
-            "pids of an earlier life of the guest are used",
+            "pids of an earlier run of the guest are used",
             3,
             after(standing(3), stale_pids()),
         ),
         Scenario::new(
-            "another is started under the name of the guest on its host",
+            "another node starts with the name of the guest, on its host",
             3,
             after(standing(3), vec![NameTaken, Whole("as before"), Kept]),
         ),

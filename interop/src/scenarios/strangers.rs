@@ -65,8 +65,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         .peer(Peer::impostor().cookie("another"))
         .excused(
             Kind::Flaps,
-            "a BEAM gives up its connection to a name when somebody who calls himself so answers `alive` by `true`, \
-             before it has seen his digest (`dist_util:handshake_other_started/1`, `do_mark_pending/5`)",
+            "A BEAM drops its connection to a node if a client with the same name answers `alive` \
+             with `true`, before it checks the cookie (`dist_util:handshake_other_started/1`)",
         ),
         Scenario::new(
             "10,000 forged heartbeats a second, encrypted with the secret",

@@ -86,7 +86,7 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     }
     let mut rows = vec![Row::new(
         "bulk",
-        "1 MiB, beamlink to beamlink",
+        "binaries between two beamlink nodes",
         "GB/s",
         pair,
         vec![Target::at_least(0.9).times(["raw TCP"])],
@@ -95,7 +95,7 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
         let targets = vec![Target::at_least(1.0).times([release.clone()])];
         rows.push(Row::new(
             "bulk",
-            format!("1 MiB, into {release}"),
+            format!("binaries to {release}"),
             "GB/s",
             cells,
             targets,

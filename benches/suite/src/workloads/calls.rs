@@ -83,26 +83,19 @@ fn sequential(lab: &mut Lab, plan: Plan, at: usize, ei: Option<&Ei>) -> Result<V
             rpc.add("ei_rpc", &taken, 1.0)?;
         }
     }
-    let targets = || {
-        vec![
+    let row = |what: &str, share: &str, cells| {
+        let targets = vec![
             Target::at_most(0.9).times([release.clone()]),
-            Target::at_most(1.1).times(["ei_rpc"]),
-        ]
-    };
-    let row = |what: &str, cells| {
-        Row::new(
-            "calls",
-            format!("{what}, {release}"),
-            "µs",
-            cells,
-            targets(),
-        )
+            Target::at_most(1.0).times(["ei_rpc"]),
+        ];
+        let workload = format!("`{what}` to {release}, {share}");
+        Row::new("calls", workload, "µs", cells, targets)
     };
     Ok(vec![
-        row("`GenServer.call`, p50", call.0),
-        row("`GenServer.call`, p99", call.1),
-        row("`erpc`, p50", rpc.0),
-        row("`erpc`, p99", rpc.1),
+        row("GenServer.call", "p50", call.0),
+        row("GenServer.call", "p99", call.1),
+        row("erpc", "p50", rpc.0),
+        row("erpc", "p99", rpc.1),
     ])
 }
 
@@ -123,7 +116,7 @@ fn concurrent(lab: &mut Lab, plan: Plan, at: usize) -> Result<Row, Failure> {
     let targets = vec![Target::at_least(1.5).times([release.clone()])];
     Ok(Row::new(
         "calls",
-        format!("{CALLERS} callers at once, {release}"),
+        format!("calls to {release} by {CALLERS} tasks at once"),
         "thousand/s",
         cells,
         targets,

@@ -40,7 +40,7 @@ fn idle(lab: &mut Lab, plan: Plan) -> Result<Row, Failure> {
     }
     Ok(Row::new(
         "memory",
-        "`beamlink join`, idle, beside an Elixir node",
+        "idle `beamlink join`, resident memory",
         "MiB",
         cells,
         vec![Target::at_most(10.0)],
@@ -76,7 +76,7 @@ fn processes(lab: &mut Lab, plan: Plan) -> Result<Row, Failure> {
     }
     Ok(Row::new(
         "memory",
-        "a process",
+        "one idle process",
         "B",
         cells,
         vec![Target::at_most(1024.0)],

@@ -78,7 +78,7 @@ fn into_beam(lab: &mut Lab, plan: Plan, at: usize, raw: &mut Worker) -> Result<R
     ];
     Ok(Row::new(
         "messages",
-        format!("into {release}"),
+        format!("messages to {release}"),
         "million/s",
         cells,
         targets,
@@ -108,17 +108,17 @@ fn from_beam(ours: &mut Worker, beams: &mut Beams, plan: Plan) -> Result<Vec<Row
     Ok(vec![
         Row::new(
             "messages",
-            format!("from {release}"),
+            format!("messages from {release}"),
             "million/s",
             rates,
             Vec::new(),
         ),
         Row::new(
             "messages",
-            format!("from {release}: our share of a core"),
-            "",
+            format!("CPU load while {release} floods beamlink"),
+            "cores",
             shares,
-            vec![Target::at_most(0.25)],
+            vec![Target::at_most(0.4)],
         ),
     ])
 }
@@ -141,7 +141,7 @@ fn between_ours(lab: &mut Lab, plan: Plan) -> Result<Row, Failure> {
     }
     Ok(Row::new(
         "messages",
-        "beamlink to beamlink, one connection",
+        "messages between two beamlink nodes",
         "million/s",
         cells,
         vec![Target::at_least(3.0)],

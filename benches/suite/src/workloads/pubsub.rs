@@ -57,13 +57,13 @@ fn beside(ours: &mut Worker, beams: &mut Beams, plan: Plan) -> Result<[Row; 2], 
     };
     Ok([
         row(
-            format!("broadcasts into {release}"),
+            format!("broadcasts to {release}"),
             "thousand/s",
             rates,
             Target::at_least(1.0),
         ),
         row(
-            format!("broadcast there and back, p50, {release}"),
+            format!("round trip of a broadcast to {release}, p50"),
             "µs",
             taken,
             Target::at_most(0.9),

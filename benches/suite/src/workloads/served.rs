@@ -30,14 +30,14 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
         let targets = vec![Target::at_most(0.8).times([release.clone()])];
         rows.push(Row::new(
             "served",
-            format!("{release} calls a beamlink GenServer, p50"),
+            format!("`GenServer.call` from {release}, p50"),
             "µs",
             p50,
             targets,
         ));
         rows.push(Row::new(
             "served",
-            format!("{release} calls a beamlink GenServer, p99"),
+            format!("`GenServer.call` from {release}, p99"),
             "µs",
             p99,
             Vec::new(),

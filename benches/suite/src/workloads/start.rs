@@ -47,7 +47,7 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
         cells.add("Elixir", listed_at(&mut members, &name)? - begin);
         drop(elixir);
     }
-    let shown = format!("start of the process → in all `Node.list()`s of {MEMBERS} nodes");
+    let shown = format!("time to join {MEMBERS} nodes, from the start of the process");
     Ok(vec![Row::new(
         "start",
         shown,

@@ -66,14 +66,14 @@ fn beside(ours: &mut Worker, beams: &mut Beams, plan: Plan) -> Result<[Row; 2], 
     Ok([
         Row::new(
             "tls",
-            format!("`GenServer.call` over TLS 1.3, p50, {release}"),
+            format!("`GenServer.call` over TLS 1.3 to {release}, p50"),
             "µs",
             call,
             vec![Target::at_most(0.9).times([release.clone()])],
         ),
         Row::new(
             "tls",
-            format!("1 MiB over TLS 1.3, into {release}"),
+            format!("binaries of 1 MiB over TLS 1.3 to {release}"),
             "GB/s",
             bulk,
             vec![Target::at_least(1.0).times([release.clone()])],

@@ -60,10 +60,10 @@ impl Sim {
         let burst = guests().map(|node| burst(&node.met)).max().unwrap_or(0);
         assert!(at_once <= MembershipConfig::default().dials, "{at_once}");
         self.nobody_flapped();
+        eprintln!("seed {}", seed());
+        // A row of the table in docs/CONFORMANCE.md.
         eprintln!(
-            "scale: {what} (seed {}): all know all after {taken:.1} s; {:.1} dials a guest so far, at most {at_once} of one guest at once; \
-             at most {burst} connections came up at one guest within a second; {} times both sides dialled",
-            seed(),
+            "scale: | {what} | {taken:.1} s | {:.1} | {burst} | {} |",
             dials as f64 / self.guests as f64,
             self.simultaneous,
         );
