@@ -117,7 +117,7 @@ fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
             let (status, checks) = ground.checks(&with_seed(&["--expect", "3"]));
             assert_eq!(
                 (status, &*checks[3].1),
-                (1, "ex_esdb1@n1 answers 503: as it is")
+                (1, "ex_esdb1@n1 responded with 503: as it is")
             );
             // The server has other pages, and nobody asked for this one.
             for status in [301, 404] {

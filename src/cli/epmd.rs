@@ -39,7 +39,7 @@ pub(crate) fn run(args: &EpmdArgs) -> Exit {
     runtime.shutdown_background();
     match served {
         Ok(signal) => {
-            tracing::info!("{signal}: leaving");
+            tracing::info!("{signal}: shutting down");
             Exit::Done
         }
         Err(error) => {

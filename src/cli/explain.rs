@@ -81,6 +81,6 @@ fn unknown(name: &str) -> String {
         .max_by(|one, other| one.0.total_cmp(&other.0));
     match near {
         Some((_, code)) => format!("there is no code {name:?}; did you mean {code}?"),
-        None => format!("there is no code {name:?}; beamlink explain lists all"),
+        None => format!("there is no code {name:?}; run `beamlink explain` to list all codes"),
     }
 }

@@ -15,7 +15,8 @@ use super::{console, foreign};
 /// Check the health endpoint of `join --http`; exit with 0 for HTTP 200, else 1
 #[derive(clap::Args)]
 pub(crate) struct HealthArgs {
-    /// Where to ask [default: /health at the address of BEAMLINK_HTTP, else http://127.0.0.1:4000/health]
+    /// URL to check [default: /health at the address of BEAMLINK_HTTP, else
+    /// http://127.0.0.1:4000/health]
     url: Option<String>,
     /// Time limit for the response
     #[arg(long, value_name = "TIME", default_value = "3", value_parser = time)]

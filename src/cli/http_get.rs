@@ -16,14 +16,15 @@ const MAX_ANSWER: usize = 4 * 1024 * 1024;
 pub(crate) enum HttpGetError {
     /// It is no `http://host[:port][/path]`.
     #[error(
-        "{0:?} is not a URL such as http://127.0.0.1:4000/health; neither https nor a password is possible"
+        "{0:?} is not a URL such as http://127.0.0.1:4000/health; https and passwords are not \
+         supported"
     )]
     Url(String),
     /// The host has no address.
-    #[error("{host} is not resolved: {error}")]
+    #[error("cannot resolve {host}: {error}")]
     Unresolved { host: String, error: io::Error },
     /// Nobody takes the connection.
-    #[error("nobody answers at {host}: {error}")]
+    #[error("cannot connect to {host}: {error}")]
     Connect { host: String, error: io::Error },
     /// The connection ended, or nothing came in time.
     #[error("{host} does not answer: {error}")]
@@ -32,7 +33,7 @@ pub(crate) enum HttpGetError {
     #[error("{host} does not speak HTTP")]
     NotHttp { host: String },
     /// It is longer than we read.
-    #[error("{host} answers with more than 4 MiB")]
+    #[error("the response from {host} is larger than 4 MiB")]
     TooLong { host: String },
 }
 

@@ -98,7 +98,7 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
         told = watch.run() => match told {
             Ok(()) => Exit::Done,
             Err(error) => {
-                tracing::warn!("stdout takes no more events ({error}): leaving");
+                tracing::warn!("cannot write events to stdout ({error}): shutting down");
                 if console::is_closed(&error) {
                     Exit::Done
                 } else {
@@ -193,7 +193,9 @@ async fn start(settings: &Settings) -> Result<Node, StartError> {
             started => return started,
         }
     }
-    tracing::info!("no directory records when this node leaves");
+    tracing::info!(
+        "running without a state directory: the time at which this node leaves will not be recorded"
+    );
     builder.start().await
 }
 
@@ -211,7 +213,7 @@ async fn tell_of_silence(node: &Node) {
     if is_silent && !strategies.is_empty() && *observer.count().borrow() == 0 {
         let names: Vec<String> = strategies.into_iter().map(|by| by.name).collect();
         tracing::warn!(
-            "no node was found by {} in {} s: `beamlink doctor` finds out why",
+            "no node was found by {} in {} s: run `beamlink doctor` to find out why",
             names.join(", "),
             SILENCE.as_secs()
         );
@@ -235,12 +237,12 @@ fn not_started(error: &dyn std::error::Error, exit: Exit) -> Exit {
 }
 
 fn left_on(signal: &str) -> Exit {
-    tracing::info!("{signal}: leaving");
+    tracing::info!("{signal}: shutting down");
     Exit::Done
 }
 
 fn timed_out() -> Exit {
-    tracing::error!("--timeout is over: leaving");
+    tracing::error!("--timeout expired: shutting down");
     Exit::Timeout
 }
 
@@ -352,7 +354,8 @@ impl Watch<'_> {
         let is_attack = refusal.detail == HandshakeError::OwnChallenge.to_string();
         let message = match refusal.kind {
             RefusalKind::Cookie if !is_attack => format!(
-                "cookie mismatch: it does not have the cookie of {}; `beamlink doctor {node}` tries others",
+                "cookie mismatch: it does not accept the cookie from {}; `beamlink doctor {node}` \
+                 tries others",
                 self.cookie_origin
             ),
             kind if refusal.detail.is_empty() => kind.to_string(),

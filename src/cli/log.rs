@@ -54,7 +54,9 @@ impl Lines {
             // A closed stderr means that no log is wanted. The command goes on.
             let _ = to.write_all(&lines);
             if lost > 0 {
-                tracing::warn!("{lost} lines of this log are lost: nobody read them in time");
+                tracing::warn!(
+                    "{lost} log lines were dropped, because stderr was not read fast enough"
+                );
             }
         }
     }

@@ -31,7 +31,7 @@ pub(crate) fn run(args: &NamesArgs) -> Exit {
 async fn names(host: &str, settings: &AskEpmd) -> Result<Answer, Failure> {
     let limit = settings.timeout.unwrap_or(epmd::TIME_LIMIT);
     let unresolved =
-        |error: &str| Failure::new(Exit::Unresolved, format!("{host} is not resolved: {error}"));
+        |error: &str| Failure::new(Exit::Unresolved, format!("cannot resolve {host}: {error}"));
     let resolved = tokio::time::timeout(limit, lookup_host(host, settings.port)).await;
     let addresses = resolved
         .map_err(|_| unresolved("the resolver did not answer in time"))?

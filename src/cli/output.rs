@@ -102,7 +102,7 @@ impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Notice::Ready { node, dist_port } => {
-                write!(f, "ready: {node} takes connections on port {dist_port}")
+                write!(f, "ready: {node} is listening on port {dist_port}")
             }
             Notice::Nodeup { node, hidden } => write!(f, "nodeup: {node}{}", hidden_mark(*hidden)),
             Notice::Nodedown {
@@ -119,7 +119,7 @@ impl fmt::Display for Notice {
                 message,
                 count,
             } => {
-                let node = node.as_deref().unwrap_or("a stranger");
+                let node = node.as_deref().unwrap_or("an unknown node");
                 let address = address.as_deref().unwrap_or("an unknown address");
                 write!(
                     f,
@@ -145,7 +145,10 @@ impl fmt::Display for Notice {
             | Notice::ExesdbDefect { message, .. }
             | Notice::Hidden { message, .. }
             | Notice::Visible { message } => f.write_str(message),
-            Notice::Missed { count } => write!(f, "{count} events came too fast to be told"),
+            Notice::Missed { count } => write!(
+                f,
+                "{count} events were dropped, because they arrived too fast"
+            ),
         }
     }
 }

@@ -30,10 +30,10 @@ fn reload_tls(held: Option<&Tls>, read: Option<&Tls>) {
     match (held, read) {
         (Some(held), Some(read)) => {
             held.replace_by(read);
-            tracing::info!("SIGHUP: new connections use the certificates as they are now");
+            tracing::info!("SIGHUP: reloaded the certificates; new connections use them");
         }
         (None, None) => {}
-        _ => tracing::warn!("SIGHUP: whether there is TLS cannot change while the node runs"),
+        _ => tracing::warn!("SIGHUP: TLS cannot be turned on or off while the node is running"),
     }
 }
 
@@ -55,7 +55,7 @@ pub(super) async fn reload(node: &Node, settings: &Settings, flags: &Flags, mut 
         let (read, tls) = match read {
             Ok(read) => read,
             Err(error) => {
-                tracing::error!("SIGHUP: nothing is changed: {error}");
+                tracing::error!("SIGHUP: reload failed, nothing was changed: {error}");
                 continue;
             }
         };
@@ -74,7 +74,7 @@ pub(super) async fn reload(node: &Node, settings: &Settings, flags: &Flags, mut 
             node.set_gossip_secret(read.gossip.clone(), read.old.clone());
         }
         if read == held {
-            tracing::info!("SIGHUP: cookie and secrets are as they were");
+            tracing::info!("SIGHUP: the cookie and the secrets are unchanged");
         }
         reload_tls(settings.tls.as_ref(), tls.as_ref());
         held = read;

@@ -72,7 +72,7 @@ impl Bytes {
         }
         text.retain(|byte| !byte.is_ascii_whitespace() && *byte != b':');
         let bytes = encoding.decode(&text);
-        bytes.map_err(|error| Failure::usage(format!("this is not {name}: {error}")))
+        bytes.map_err(|error| Failure::usage(format!("the input is not valid {name}: {error}")))
     }
 }
 
@@ -80,13 +80,14 @@ impl Bytes {
 fn binary(text: &[u8]) -> Result<Vec<u8>, Failure> {
     let text = std::str::from_utf8(text).map_err(Failure::usage)?;
     if text.trim_end().trim_end_matches('>').ends_with("...") {
-        let message = "the end of the bytes is missing: IEx shows all of them with limit: :infinity, erl with io:format(\"~w\", [Binary])";
+        let message = "the binary is truncated: to print all of it, use limit: :infinity in IEx, \
+                       or io:format(\"~w\", [Binary]) in erl";
         return Err(Failure::usage(message));
     }
     match words::term(text)? {
         Term::Binary(bytes) => Ok(bytes.into()),
         _ => Err(Failure::usage(
-            "this is no binary: its last byte is not whole",
+            "the input is not a binary: its last byte is incomplete",
         )),
     }
 }

@@ -10,7 +10,7 @@ use super::settings;
 /// It is not a time, or longer than a year.
 pub(super) fn time(text: &str) -> Result<Duration, String> {
     let time = settings::time(text).map(Duration::from_secs_f64);
-    time.ok_or_else(|| "not a time such as 3, 3s or 500ms, of a year at most".to_owned())
+    time.ok_or_else(|| "expected a duration such as 3, 3s or 500ms, of at most a year".to_owned())
 }
 
 #[cfg(test)]

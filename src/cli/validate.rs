@@ -211,7 +211,7 @@ impl Health {
                 Ok(answer) => {
                     let line = answer.body.lines().next().unwrap_or_default();
                     let line: String = line.chars().take(60).collect();
-                    faults.push(format!("{node} answers {}: {line}", answer.status));
+                    faults.push(format!("{node} responded with {}: {line}", answer.status));
                 }
                 // The same, or nothing listens there.
                 Err(HttpGetError::NotHttp { .. } | HttpGetError::Connect { .. })

@@ -91,7 +91,7 @@ fn what_never_ends_is_refused() {
         let output = beamlink(&["join", flag, "/dev/zero"], &[("BEAMLINK_TIMEOUT", "1")]);
         let told = stderr(&output);
         assert_eq!(output.status.code(), Some(2), "{told}");
-        assert!(told.contains("holds more than 1 MiB"), "{told}");
+        assert!(told.contains("larger than the limit of 1 MiB"), "{told}");
     }
     let output = Command::new(env!("CARGO_BIN_EXE_beamlink"))
         .args(["term", "encode"])

@@ -145,7 +145,7 @@ fn two_nodes_meet_and_part() {
     let (status, log) = a.end();
     assert_eq!(status.code(), Some(0));
     assert!(
-        log.contains("nodeup: b@127.0.0.1") && log.contains("SIGTERM: leaving"),
+        log.contains("nodeup: b@127.0.0.1") && log.contains("SIGTERM: shutting down"),
         "{log}"
     );
     assert!(

@@ -163,7 +163,7 @@ fn a_node_whose_events_cannot_be_written_ends() {
     let log = text(&lost.stderr);
     assert_eq!(lost.status.code(), Some(19), "{log}");
     assert!(
-        log.contains("stdout takes no more events (No space left on device"),
+        log.contains("cannot write events to stdout (No space left on device"),
         "{log}"
     );
     assert_eq!(run(&join, closed(), Stdio::piped()).status.code(), Some(0));

@@ -71,7 +71,7 @@ fn a_node_of_ours_is_visited() {
         "undef: there is no os.cmd/0",
     );
     for words in [&["rpc", &peer, "1"][..], &["rpc", &peer, "--erlang", "1"]] {
-        expect(&visit(words), 17, "", "evaluates no code");
+        expect(&visit(words), 17, "", "cannot evaluate code");
     }
     join.signal("TERM");
     let (_, log) = join.end();
@@ -104,7 +104,7 @@ fn usage_2() {
     usage(&["rpc", "a@b", ""], "there is no expression");
     usage(&["term", "encode", "{"], "no term");
     usage(&["term", "decode", "83"], "");
-    usage(&["term", "decode", "xx"], "not hexadecimal");
+    usage(&["term", "decode", "xx"], "not valid hexadecimal");
     usage(&["man", "nothing"], "there is no command");
     expect(&beamlink(&["ping", "a@b"], &[]), 2, "", "no cookie");
 }
@@ -149,7 +149,7 @@ fn host_not_resolved_10() {
         "a@no-such-host.invalid: its host name is not resolved",
     );
     let output = beamlink(&["names", "no-such-host.invalid"], &[]);
-    expect(&output, 10, "", "no-such-host.invalid is not resolved");
+    expect(&output, 10, "", "cannot resolve no-such-host.invalid");
 }
 
 #[test]
@@ -243,7 +243,7 @@ fn cookie_mismatch_14() {
         &output,
         14,
         "",
-        "cookie mismatch: it does not have the cookie of env RELEASE_COOKIE",
+        "cookie mismatch: it does not accept the cookie from env RELEASE_COOKIE",
     );
     assert!(!stderr(&output).contains("other_cookie"));
     let output = beamlink(
@@ -344,7 +344,7 @@ fn terms_to_bytes_and_back() {
     }
     let cut = "<<131, 107, 0, 2, ...>>";
     expect(&term(&["decode", cut]), 2, "", "limit: :infinity");
-    expect(&term(&["decode", "<<131, 1::3>>"]), 2, "", "no binary");
+    expect(&term(&["decode", "<<131, 1::3>>"]), 2, "", "not a binary");
     expect(&term(&["encode", "16#FF"]), 0, "8361ff\n", "");
     let raw = term(&["encode", "%{a: 1}", "--to", "raw"]);
     assert_eq!(raw.stdout, [131, 116, 0, 0, 0, 1, 119, 1, 97, 97, 1]);

@@ -121,10 +121,10 @@ fn resolve_names() -> Result<(), Missing> {
         if modules.contains("myhostname") {
             debian.expect("names own", 0, "up and running");
         } else {
-            debian.expect("names own", 10, "own is not resolved");
+            debian.expect("names own", 10, "cannot resolve own");
         }
         debian.expect("names unknown", 10, "Name or service not known");
-        debian.expect("health http://db:9/", 1, "nobody answers at db:9");
+        debian.expect("health http://db:9/", 1, "cannot connect to db:9");
     }
     debian.write("nsswitch.conf", "hosts: files myhostname dns\n");
     debian.expect("ping app@db", 2, "HOME is not set");

@@ -148,12 +148,12 @@ fn a_cut_export_stores_no_gap(ground: &mut OpenStore) {
     let mut redirected = events(ground, "import -");
     for command in [&mut named, redirected.stdin(file.reopen().unwrap())] {
         let said = output(command.spawn().unwrap(), 2);
-        assert!(said.contains("incomplete") && said.contains("nothing is stored"));
+        assert!(said.contains("incomplete") && said.contains("nothing was stored"));
     }
     assert!(ground.run(ground.store.streams()).unwrap().is_empty());
     let mut piped = events(ground, "import -").spawn().unwrap();
     piped.stdin.take().unwrap().write_all(cut).unwrap();
-    assert!(output(piped, 2).contains("the records before that are stored"));
+    assert!(output(piped, 2).contains("the records before that were stored"));
     let partial = length(ground, "long");
     assert!((1..120).contains(&partial), "{partial}");
     let imported = import(ground, &whole).unwrap();

@@ -278,7 +278,7 @@ pub(crate) fn the_page_gets_the_number_of_streams(ground: &mut OpenStore) {
 fn health_names_the_leader(ground: &mut OpenStore) {
     let said = done(ground, "health");
     assert!(
-        said.starts_with("reg_gh takes appends") && said.contains("leader"),
+        said.starts_with("reg_gh accepts appends") && said.contains("leader"),
         "{said}"
     );
 }

@@ -21,7 +21,7 @@ pub(crate) fn odd_terms_are_copied_exactly(ground: &mut OpenStore) {
     assert_eq!(copy(), "2 stored; by-lines is at version 1\n");
     assert_eq!(
         copy(),
-        "0 stored, 2 there already; by-lines is at version 1\n"
+        "0 stored, 2 already present; by-lines is at version 1\n"
     );
     let read = ground.run(ground.store.read("odd").all()).unwrap();
     let read: Vec<NewEvent> = read.into_iter().map(NewEvent::from).collect();
@@ -55,7 +55,7 @@ pub(crate) fn tail_says_that_it_has_not_caught_up(ground: &mut OpenStore) {
     let large = [(); 3].map(|()| NewEvent::new("t", &"x".repeat(100_000)).unwrap());
     ground.run(ground.store.append("wide", Any, large)).unwrap();
     let said = done(ground, "tail wide --from-start --count 1");
-    assert!(said.contains("caught up: 2 of the events"));
+    assert!(said.contains("catching up: 2 of the events"));
     // Nobody reads stdout, so the first event is never printed.
     let mut cut = start(ground, "tail wide --from-start --timeout 1s", "");
     assert_eq!(cut.wait().unwrap().code(), Some(16));

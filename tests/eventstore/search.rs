@@ -28,8 +28,8 @@ pub(crate) fn settings_come_from_files(ground: &mut OpenStore) {
     let said = run([&other, &toml], "append set t --store reg_gh", 0);
     assert_eq!(said, "1 stored; set is at version 0\n");
     let peers = format!("BEAMLINK_PEER=nobody@localhost,{member}");
-    assert!(run([&peers, ""], "health", 0).contains("takes appends"));
-    assert!(run(["", ""], "health", 12).contains("by --node"));
+    assert!(run([&peers, ""], "health", 0).contains("accepts appends"));
+    assert!(run(["", ""], "health", 12).contains("with --node"));
     assert!(run(["BEAMLINK_EVENTS_NODE=a@b=", ""], "health", 2).contains("env-file env:1"));
 }
 

@@ -51,7 +51,7 @@ fn a_node_is_ready_while_its_peers_are_up() {
         drop(beamlink);
         let (status, said) = health(host, &[]);
         assert_eq!(status, Some(1));
-        assert!(said.contains("nobody answers at 127.0.0.1:4000"), "{said}");
+        assert!(said.contains("cannot connect to 127.0.0.1:4000"), "{said}");
     });
 }
 

@@ -181,12 +181,12 @@ fn sighup(otp: &Otp) -> Result<(), Missing> {
     fs::write(&own.certfile, &new[0]).unwrap();
     join.hang_up();
     let told = |text: &str| join.wait_stderr(LIMIT, |line| line.contains(text));
-    let error = told("SIGHUP: nothing is changed");
+    let error = told("SIGHUP: reload failed");
     assert!(error.contains("does not belong to"), "{error}");
     assert!(!is_for(&ground, &name, port));
     fs::write(&own.keyfile, &new[1]).unwrap();
     join.hang_up();
-    told("SIGHUP: new connections use the certificates");
+    told("SIGHUP: reloaded the certificates");
     assert!(is_for(&ground, &name, port));
     Ok(())
 }

@@ -222,7 +222,7 @@ fn call_cast_and_send() {
             .value("pid = spawn(fn -> nil end); Process.sleep(50); pid");
         ground.expect_failure(&["send", PEER, &dead, "1"], 17, &["noproc"]);
         let crashed = ["call", PEER, "crasher", "{:exit, :reason}"];
-        ground.expect_failure(&crashed, 17, &["the server ended", ":reason"]);
+        ground.expect_failure(&crashed, 17, &["the server exited", ":reason"]);
         let slow = ["call", PEER, "slow", "{:sleep, 60000}", "--timeout", "0.3s"];
         ground.expect_failure(&slow, 16, &["timeout"]);
     });
@@ -315,7 +315,7 @@ fn a_node_without_elixir() {
     erl.wait().unwrap();
     assert_eq!(said.0, Some(17), "{said:?}");
     assert!(
-        said.1.contains("plain@localhost has no Elixir") && said.1.contains("--erlang"),
+        said.1.contains("plain@localhost does not have Elixir") && said.1.contains("--erlang"),
         "{said:?}"
     );
     assert_eq!(in_erlang, (Some(0), "2\n".to_owned()));

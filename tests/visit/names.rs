@@ -123,7 +123,7 @@ fn code_without_a_node_is_told() {
     let told = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(2), "{told}");
     assert!(
-        told.contains("\"Node.list()\" is code: name a node first"),
+        told.contains("\"Node.list()\" looks like code: specify the node first"),
         "{told}"
     );
     assert!(begin.elapsed() < Duration::from_secs(20));

@@ -165,7 +165,7 @@ fn publish_reaches_all_nodes_or_one() {
             ground.expect_failure(&[&publish[..], words].concat(), 2, &[part]);
         };
         refused(&["--event", "new", "[1]"], "it is not a map");
-        refused(&["--event", "phx_close"], "belong to Phoenix");
+        refused(&["--event", "phx_close"], "reserved by Phoenix");
         let unknown = ["publish", PEER, "Other", "t", "1"];
         ground.expect_failure(&unknown, 17, &["no PubSub Other: it has MyApp.PubSub"]);
         let event = |event, payload| {
@@ -240,7 +240,11 @@ fn publish_names_a_node_that_stalls() {
             .value("Fixture.PubSub.listen(MyApp.PubSub, \"t\")");
         other.freeze();
         let publish = ["publish", PEER, "MyApp.PubSub", "t", "--event", "new"];
-        ground.expect_failure(&publish, 17, &["not sent to b@localhost", "others have"]);
+        ground.expect_failure(
+            &publish,
+            17,
+            &["not sent to b@localhost", "all other nodes"],
+        );
         ground
             .beam
             .wait_until("length(Fixture.PubSub.heard(\"t\"))", "1", LIMIT);

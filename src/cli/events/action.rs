@@ -61,10 +61,10 @@ async fn only_store(visitor: &Visitor) -> Result<String, Failure> {
     match &Store::names(visitor).await?[..] {
         [name] => Ok(name.clone()),
         [] => Err(Failure::remote(format!(
-            "{peer} knows no store of ExESDB: name a member or a gateway by --node"
+            "{peer} knows of no ExESDB store: specify a member or a gateway with --node"
         ))),
         names => Err(Failure::usage(format!(
-            "{peer} knows the stores {names:?}: choose one by --store"
+            "{peer} knows of several stores, {names:?}: choose one with --store"
         ))),
     }
 }
@@ -74,7 +74,7 @@ impl From<StoreError> for Failure {
         match error {
             StoreError::NotConnected => Failure::new(
                 Exit::Lost,
-                "connection lost: the node has gone; name another member by --node",
+                "connection lost: the node is down; specify another member with --node",
             ),
             StoreError::Timeout(_) => Failure::new(Exit::Timeout, error),
             _ => Failure::remote(error),

@@ -71,7 +71,7 @@ fn expected(text: &str) -> Result<Expected, &'static str> {
         _ => text
             .parse()
             .map(Expected::Version)
-            .map_err(|_| "give a version from 0, or any, none or exists"),
+            .map_err(|_| "expected a version (0 or higher), any, none or exists"),
     }
 }
 
@@ -110,7 +110,7 @@ impl Action for Append {
         let Some(event_type) = &self.event_type else {
             if std::io::stdin().is_terminal() {
                 return Err(Failure::usage(
-                    "give TYPE and DATA, or pipe JSON lines into the command",
+                    "specify TYPE and DATA, or pipe JSON lines into the command",
                 ));
             }
             return if self.merge { Ok(()) } else { check_streams() };
@@ -123,7 +123,7 @@ impl Action for Append {
     }
 
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
-        Err(self.interrupted(&format!("not done within {limit:?}")))
+        Err(self.interrupted(&format!("timed out after {limit:?}")))
     }
 
     async fn run(&self, store: Store, _: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
@@ -269,7 +269,7 @@ impl Append {
     fn done(&self) -> String {
         match (self.stored.get(), self.skipped.get()) {
             (stored, 0) => format!("{stored} stored"),
-            (stored, skipped) => format!("{stored} stored, {skipped} there already"),
+            (stored, skipped) => format!("{stored} stored, {skipped} already present"),
         }
     }
 

@@ -19,7 +19,7 @@ use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
 use crate::cli::visit::{Answer, Failure};
 
-const CONTINUE: &str = "the import is incomplete, and the same command continues it";
+const CONTINUE: &str = "the import is incomplete; run the same command again to continue";
 
 #[derive(clap::Args)]
 pub(super) struct Export {
@@ -34,7 +34,7 @@ impl Action for Export {
     fn check(&mut self) -> Result<(), Failure> {
         if is_dash(&self.file) && io::stdout().is_terminal() {
             return Err(Failure::usage(
-                "an export is binary, and stdout is a terminal: name a file, or redirect stdout",
+                "cannot write a binary export to a terminal: specify a file, or redirect stdout",
             ));
         }
         Ok(())
@@ -51,7 +51,8 @@ impl Action for Export {
             let stdout = duplicate(io::stdout()).map_err(BackupError::Write)?;
             backup.export(stdout).await
         };
-        let counts = until_signal(export, Exit::Unwritten, "the export is not written").await??;
+        let counts =
+            until_signal(export, Exit::Unwritten, "the export was not completed").await??;
         drop(progress);
         let text = format!("exported {} from {}", described(counts), store.name());
         if is_dash(&self.file) {
@@ -75,7 +76,7 @@ impl Action for Import {
         let file = self.open()?;
         if file.is_terminal() {
             return Err(Failure::usage(
-                "an export cannot be read from a terminal: name a file, or redirect stdin",
+                "cannot read an export from a terminal: specify a file, or redirect stdin",
             ));
         }
         self.opened.set(Some(file));
@@ -104,7 +105,7 @@ impl Action for Import {
             _ => format!("{} and {}", of(events, "event"), of(snapshots, "snapshot")),
         };
         let (name, all) = (store.name(), described(imported.counts));
-        let text = format!("stored {stored}; {name} has all of the export: {all}");
+        let text = format!("stored {stored}; {name} now contains the whole export: {all}");
         let mut value = as_json(&store, imported.counts);
         value["stored_events"] = events.into();
         value["stored_snapshots"] = snapshots.into();
@@ -133,9 +134,9 @@ impl Import {
         let stored = match error {
             FormatError::Read(_) => "",
             FormatError::Incomplete { .. } | FormatError::Damaged { .. } if !is_checked_first => {
-                "; the records before that are stored"
+                "; the records before that were stored"
             }
-            _ => "; nothing is stored",
+            _ => "; nothing was stored",
         };
         Failure::usage(format!("{}: {error}{stored}", self.name()))
     }
@@ -147,7 +148,7 @@ impl From<BackupError> for Failure {
             BackupError::Store(error) => error.into(),
             BackupError::Write(_) => Failure::new(Exit::Unwritten, error),
             BackupError::Exists(_) => {
-                Failure::usage(format!("{error}: name another file, or add --force"))
+                Failure::usage(format!("{error}: specify another file, or add --force"))
             }
             _ => Failure::remote(error),
         }

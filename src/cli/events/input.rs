@@ -56,7 +56,7 @@ fn decoded(mut input: impl BufRead, take: &mut dyn FnMut(u64, Line) -> bool) -> 
         .read_to_end(&mut bytes)
         .map_err(unreadable)?;
     if bytes.len() > LONGEST {
-        return Err("stdin is not UTF-8 and has more than 16 MiB: convert it to UTF-8".to_owned());
+        return Err("stdin is not UTF-8 and is larger than 16 MiB: convert it to UTF-8".to_owned());
     }
     lines(&in_utf8(bytes.into())[..], take)
 }
@@ -70,7 +70,7 @@ fn lines(mut input: impl BufRead, take: &mut dyn FnMut(u64, Line) -> bool) -> Re
         match limited.read_until(b'\n', &mut bytes).map_err(unreadable)? {
             0 => break,
             1..=LONGEST => {}
-            _ => return Err(fault("it has more than 16 MiB")),
+            _ => return Err(fault("it is longer than 16 MiB")),
         }
         let text = std::str::from_utf8(&bytes).map_err(|_| fault("it is not UTF-8"))?;
         let text = text.trim_start_matches('\u{feff}').trim();

@@ -144,7 +144,7 @@ pub(super) fn parse(text: &str) -> Result<Line, String> {
         .get("error")
         .and_then(|error| error["message"].as_str())
     {
-        return Err(format!("the command that wrote it has failed: {message}"));
+        return Err(format!("the command that wrote it failed: {message}"));
     }
     let event_type = take_name(&mut line, "type")?.ok_or("it has no \"type\"")?;
     let mut event = NewEvent::from_payload("", take(&mut line, "data")?)

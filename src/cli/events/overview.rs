@@ -48,7 +48,10 @@ impl Action for Health {
             return Err(Failure::remote(format!("{name}: {error}\n{table}")));
         }
         let value = json!({"store": name, "leader": health.leader, "members": health.members});
-        Ok(Answer::new(format!("{name} takes appends\n{table}"), value))
+        Ok(Answer::new(
+            format!("{name} accepts appends\n{table}"),
+            value,
+        ))
     }
 }
 

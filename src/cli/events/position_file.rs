@@ -26,7 +26,7 @@ pub(super) fn load(path: &Path) -> Result<Option<Position>, Failure> {
         Ok(position) => Ok(Some(position)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(Failure::usage(format!(
-            "{} is not a position of `events tail`: {error}; name another file",
+            "{} is not a position file of `events tail`: {error}; specify another file",
             path.display()
         ))),
     }

@@ -38,7 +38,7 @@ pub(super) async fn connect(settings: &Events) -> Result<(Visitor, Visit), Failu
             Err(last) => failure = last,
         }
     }
-    failure.message += "; name a member or a gateway of the store by --node";
+    failure.message += "; specify a member or a gateway of the store with --node";
     Err(failure)
 }
 
@@ -75,8 +75,8 @@ async fn among_others(
         }
     }
     if listening.is_some() {
-        absent.message += "; no heartbeat of the configured cluster arrived either \
-            (`beamlink doctor` says why)";
+        absent.message += "; no heartbeat from the configured cluster arrived either \
+            (run `beamlink doctor` to find out why)";
     }
     Err(failure.unwrap_or(absent))
 }
@@ -86,9 +86,9 @@ async fn with_store(visit: Visit, store: &Option<String>) -> Result<(Visitor, Vi
     let names = Store::names(&visitor).await.unwrap_or_default();
     let peer = visitor.peer();
     match store {
-        _ if names.is_empty() => Err(Failure::remote(format!("{peer} knows no store of ExESDB"))),
+        _ if names.is_empty() => Err(Failure::remote(format!("{peer} knows of no ExESDB store"))),
         Some(store) if !names.contains(store) => Err(Failure::remote(format!(
-            "there is no store {store:?}: {peer} knows {names:?}"
+            "there is no store {store:?}: {peer} knows of {names:?}"
         ))),
         _ => Ok((visitor, visit)),
     }

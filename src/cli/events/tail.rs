@@ -117,7 +117,7 @@ impl Action for Tail {
         };
         let left = self.finish();
         if let (true, Some(left)) = (is_read?, left?) {
-            console::note(format_args!("stopped before it had caught up: {left}"));
+            console::note(format_args!("stopped before catching up: {left}"));
         }
         Ok(Answer::printed())
     }
@@ -226,7 +226,7 @@ impl Tail {
     fn finish(&self) -> Result<Option<String>, Failure> {
         match self.reader.try_lock().ok().and_then(|mut it| it.take()) {
             Some(reader) => self.save(&reader).map(|()| reader.left()),
-            None => Ok(Some("it has read no event".to_owned())),
+            None => Ok(Some("no event was read".to_owned())),
         }
     }
 }

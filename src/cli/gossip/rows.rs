@@ -47,7 +47,7 @@ impl Row<'_> {
             None => Key::Plain,
         };
         match self.heard.key {
-            Key::Plain if ours == Key::Plain => "none, as here".to_owned(),
+            Key::Plain if ours == Key::Plain => "none, like ours".to_owned(),
             Key::Plain => "NONE".to_owned(),
             key if key == ours => "ours".to_owned(),
             key => format!("ANOTHER: {}", self.candidates.label(key)),
@@ -181,14 +181,18 @@ pub(super) fn table<'a>(
     }
     let mut text = aligned(&lines);
     if table.nodes().is_empty() {
-        text.push_str("(nobody is heard)\n");
+        text.push_str("(no heartbeats received)\n");
     }
     for row in table.unreadable() {
         // Writing to a string does not fail.
         let _ = writeln!(text, "{}", unreadable_line(row));
     }
     if table.unlisted() > 0 {
-        let _ = writeln!(text, "and {} datagrams of more sources", table.unlisted());
+        let _ = writeln!(
+            text,
+            "and {} datagrams from other sources",
+            table.unlisted()
+        );
     }
     text
 }

@@ -34,7 +34,8 @@ pub(crate) fn run(args: &SendArgs) -> Exit {
     }
     let node = &args.name;
     console::warning(format_args!(
-        "libcluster nodes that read this dial {node} at once; where it does not run they log that, and keep its name for good"
+        "libcluster nodes that receive this heartbeat will connect to {node} at once; if it is \
+         not running, they log the failure and keep its name permanently"
     ));
     tell(send(node, &settings), settings.json)
 }

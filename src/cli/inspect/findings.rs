@@ -26,7 +26,7 @@ pub(super) fn report(nodes: &[String], findings: &[Finding]) -> Answer {
         values.push(value);
     }
     let (count, status) = match findings.len() {
-        0 => ("No finding".to_owned(), Exit::Done),
+        0 => ("No findings".to_owned(), Exit::Done),
         1 => ("1 finding".to_owned(), Exit::Findings),
         count => (format!("{count} findings"), Exit::Findings),
     };
@@ -80,8 +80,11 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
                 "{count} of {limit} {what} are in use ({percent:.0}%)"
             )];
             seen.push(match seconds_left {
-                Some(left) => format!("at {per_second:.1} more a second, {} are left", time(*left)),
-                None => "the number does not grow".to_owned(),
+                Some(left) => format!(
+                    "growing by {per_second:.1} per second, the limit is reached in {}",
+                    time(*left)
+                ),
+                None => "the number is not growing".to_owned(),
             });
             let spawned = |parent| format!("{} has spawned most of the new ones", shown(parent));
             seen.extend(spawner.as_ref().map(spawned));
@@ -120,7 +123,8 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
             ..
         } => {
             let name = shown(process);
-            let head = format!("{name} has {messages} messages, {per_second:.0} more a second");
+            let head =
+                format!("{name} has {messages} messages, growing by {per_second:.0} per second");
             let mut seen = [vec![head], frames(stack)].concat();
             seen.extend(
                 waits_for
@@ -133,8 +137,8 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
                 ""
             };
             let remedy = format!(
-                "make it faster, or slow its senders down with calls in place of casts. \
-                 `{}{flag}` shows more",
+                "make it faster, or slow its senders down with calls instead of casts. `{}{flag}` \
+                 shows more",
                 inspect(process)
             );
             let title = if *per_second > 0.0 {
@@ -174,7 +178,7 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
         } => {
             let (size, rate) = (amount(*bytes as f64), amount(bytes_per_second.max(0.0)));
             let seen = format!(
-                "{} holds {size} of binaries, {rate} more a second",
+                "{} holds {size} of binaries, growing by {rate} per second",
                 shown(process)
             );
             let remedy = format!(
@@ -198,11 +202,12 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
             );
             let mut seen = vec![
                 format!("the table {name} of {owner} has {objects} objects and {size}"),
-                format!("it grows by {objects_per_second:.0} objects and {rate} a second"),
+                format!("it grows by {objects_per_second:.0} objects and {rate} per second"),
             ];
-            let binaries = |rate| format!("the node's binaries grow by {} a second", amount(rate));
+            let binaries =
+                |rate| format!("the node's binaries grow by {} per second", amount(rate));
             seen.extend(binary_bytes_per_second.map(binaries));
-            let remedy = "delete old objects, unless the table is only being filled".to_owned();
+            let remedy = "delete old objects, unless the table is still being populated".to_owned();
             ("Growing ETS table", seen, remedy)
         }
         other => (
@@ -230,9 +235,9 @@ fn limit(resource: Resource, node: &str) -> (&'static str, String) {
         Resource::Atoms => (
             "atoms",
             format!(
-                "restart the node before it crashes, and find the code that creates atoms: from \
-                 OTP 27, with `beamlink trace {node} erlang:binary_to_atom`, or list_to_atom. \
-                 The flag +t raises the limit"
+                "restart the node before it crashes, and find the code that creates atoms: on OTP \
+                 27 or later, run `beamlink trace {node} erlang:binary_to_atom`, or trace \
+                 list_to_atom. The flag +t raises the limit"
             ),
         ),
     }

@@ -61,7 +61,7 @@ impl Command for RemoteArgs {
             });
         let end = told.await;
         leader.ended().await;
-        end.unwrap_or_else(|_| Err(Failure::remote("the session has ended by itself")))?;
+        end.unwrap_or_else(|_| Err(Failure::remote("the shell session stopped unexpectedly")))?;
         Ok(Answer::done())
     }
 }

@@ -144,7 +144,7 @@ impl Session {
         if self.screen.is_terminal() {
             return Ok(());
         }
-        let message = format!("{signal} has stopped the shell before the end of its input");
+        let message = format!("{signal} stopped the shell before the end of its input");
         Err(Failure::new(Exit::Timeout, message))
     }
 

@@ -147,8 +147,8 @@ impl BeamFlags {
         let protocol = self.named("proto_dist").next()?;
         if let Some(second) = self.named("proto_dist").nth(1) {
             warnings.push(format!(
-                "-proto_dist is given by {} and by {}: a BEAM then takes part in plain \
-                 distribution, and so does beamlink",
+                "-proto_dist is set by both {} and {}: a BEAM then accepts unencrypted \
+                 distribution, so beamlink does not use TLS",
                 protocol.origin, second.origin
             ));
             return None;

@@ -23,7 +23,7 @@ pub(super) fn read(path: &Path) -> Result<Config, SettingsError> {
     let text = str::from_utf8(&bytes).map_err(|error| SettingsError::Toml {
         path: path.into(),
         line: line_of(&bytes, error.valid_up_to()),
-        message: "there is a character that is not UTF-8".to_owned(),
+        message: "invalid UTF-8".to_owned(),
     })?;
     // The text of the error quotes the line, which may contain a secret, so only its message and place are used.
     let root: toml::Table = text

@@ -201,7 +201,8 @@ fn with<S, V>(strategy: S, value: Option<V>, set: impl FnOnce(S, V) -> S) -> S {
 fn mode(text: &str) -> Result<KubernetesMode, Problem> {
     text.parse().map_err(|_| Problem::Text {
         text: format!("mode={text}"),
-        expects: "one of ip, dns, hostname, pods; write a label of that name as mode==VALUE",
+        expects: "one of ip, dns, hostname, pods; \
+                  to select by a label named mode, write mode==VALUE",
     })
 }
 
@@ -246,7 +247,7 @@ impl<'a> Options<'a> {
                 "every" => {
                     let seconds = resolve::seconds(value).ok_or_else(|| Problem::Text {
                         text: word.to_owned(),
-                        expects: "a time above 0 such as every=5s",
+                        expects: "a duration above 0 such as every=5s",
                     })?;
                     options.every = Some(Duration::from_secs_f64(seconds));
                 }

@@ -30,7 +30,7 @@ pub(super) enum Surprise {
 /// Why a line cannot be read. Its text is not repeated: it may hold a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Fault {
-    #[error("does not begin with a variable's name as in NAME=value")]
+    #[error("does not begin with a variable name, as in NAME=value")]
     Name,
     #[error("opens a quote that is never closed")]
     Unclosed,

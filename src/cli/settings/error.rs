@@ -15,7 +15,7 @@ use super::secret_file::SecretFileError;
 pub(crate) enum SettingsError {
     #[error("{origin}: {problem}")]
     Value { origin: Origin, problem: Problem },
-    #[error("{first} and {second} give the same secret: leave one of them out")]
+    #[error("{first} and {second} both set the same secret: remove one of them")]
     Twice { first: Origin, second: Origin },
     #[error("{origin}: {error}")]
     NamedFile {
@@ -37,15 +37,15 @@ pub(crate) enum SettingsError {
         line: usize,
         message: String,
     },
-    #[error("{path:?} has an unknown key {key:?}; the nearest known one is {nearest:?}")]
+    #[error("{path:?} has an unknown key {key:?}; did you mean {nearest:?}?")]
     UnknownKey {
         path: PathBuf,
         key: String,
         nearest: &'static str,
     },
     #[error(
-        "{name} ({name_origin}) is a {} name and {peer} ({peer_origin}) a {} one: a BEAM connects only to names \
-         of its own form",
+        "{name} ({name_origin}) is a {} name, but {peer} ({peer_origin}) is a {} name: a BEAM \
+         cannot connect long and short names",
         form(.name), form(.peer)
     )]
     Forms {
@@ -55,11 +55,13 @@ pub(crate) enum SettingsError {
         peer_origin: Origin,
     },
     #[error(
-        "{origin}: {name} has a short host, which a node with a long name cannot have: give name@host.domain"
+        "{origin}: {name} has a short host name, but long names are in use: specify \
+         name@host.domain"
     )]
     NotLong { origin: Origin, name: NodeName },
     #[error(
-        "a long name is wanted and the domain of this host {0:?} cannot be found: give --name name@host.domain"
+        "a long name is required, but the domain of this host {0:?} cannot be determined: use \
+         --name name@host.domain"
     )]
     NoDomain(String),
     #[cfg(not(feature = "otel"))]
@@ -69,11 +71,13 @@ pub(crate) enum SettingsError {
     )]
     NoOtel { origin: Origin },
     #[error(
-        "{origin}: ReckonDB's nodes are found by a secret that they share: set RECKON_DB_CLUSTER_SECRET"
+        "{origin}: discovering ReckonDB nodes requires their shared secret: set \
+         RECKON_DB_CLUSTER_SECRET"
     )]
     NoReckonSecret { origin: Origin },
     #[error(
-        "{origin}: without EPMD a --dist-port is needed, and the port of each --peer: name@host=port, or --peer-port for all, as --discover needs it"
+        "{origin}: running without EPMD requires --dist-port and the port of each --peer: use \
+         name@host=port, or --peer-port for all peers (required with --discover)"
     )]
     FixedPorts { origin: Origin },
 }
@@ -85,7 +89,7 @@ pub(crate) enum Problem {
     Text { text: String, expects: &'static str },
     #[error(transparent)]
     NodeName(#[from] NodeNameError),
-    #[error("{0:?} is code: name a node first, then the code")]
+    #[error("{0:?} looks like code: specify the node first, then the code")]
     Code(String),
     #[error("is empty")]
     Empty,
@@ -93,22 +97,22 @@ pub(crate) enum Problem {
     NotUtf8,
     #[error(transparent)]
     Line(#[from] Fault),
-    #[error("a secret must be a text in quotes")]
+    #[error("a secret must be a quoted string")]
     Quotes,
     #[error("must be a table: [{0}]")]
     NotTable(&'static str),
-    #[error("{name} is not an option of {kind}: known are {known}")]
+    #[error("{name} is not an option of {kind}; valid options: {known}")]
     Option {
         name: String,
         kind: String,
         known: String,
     },
-    #[error("a {0} cannot stand here")]
+    #[error("a value of type {0} is not allowed here")]
     Shape(&'static str),
     #[cfg(feature = "otel")]
     #[error(transparent)]
     Endpoint(#[from] crate::otel::EndpointError),
-    #[error("a cookie has 1 to 255 characters, all of them of latin-1")]
+    #[error("a cookie must have 1 to 255 characters, all of them Latin-1")]
     Cookie,
 }
 

@@ -22,12 +22,13 @@ const LIMIT: Duration = Duration::from_secs(10);
 pub(crate) enum FileError {
     #[error("cannot read {path:?}: {error}")]
     Refused { path: PathBuf, error: io::Error },
-    #[error("{0:?} is a folder, not a file")]
+    #[error("{0:?} is a directory, not a file")]
     Folder(PathBuf),
-    #[error("{0:?} holds more than 1 MiB, which is the most that is read")]
+    #[error("{0:?} is larger than the limit of 1 MiB")]
     TooLarge(PathBuf),
     #[error(
-        "{path:?} was not read to its end in {} s: is it a pipe that nobody closes, or on a network drive that does not answer?",
+        "reading {path:?} timed out after {} s: is it a pipe that is never closed, or on an \
+         unresponsive network drive?",
         limit.as_secs_f64()
     )]
     Silent { path: PathBuf, limit: Duration },
@@ -136,8 +137,8 @@ mod tests {
 
     #[test]
     fn what_never_ends_and_what_never_begins_is_given_up() {
-        assert!(error(LIMIT, "/dev/zero").contains("more than 1 MiB"));
-        assert!(error(LIMIT, "/").contains("is a folder"));
+        assert!(error(LIMIT, "/dev/zero").contains("larger than the limit of 1 MiB"));
+        assert!(error(LIMIT, "/").contains("is a directory"));
         assert!(error(LIMIT, "/nowhere").contains("cannot read"));
         let folder = tempfile::tempdir().unwrap();
         let pipe = folder.path().join("pipe");
@@ -145,10 +146,7 @@ mod tests {
         assert!(made.unwrap().success());
         let begin = Instant::now();
         let message = error(Duration::from_millis(50), pipe.to_str().unwrap());
-        assert!(
-            message.contains("was not read to its end in 0.05 s"),
-            "{message}"
-        );
+        assert!(message.contains("timed out after 0.05 s"), "{message}");
         assert!(begin.elapsed() < Duration::from_secs(2));
         // A second attempt neither waits nor takes another thread.
         assert!(read(&pipe).is_err());

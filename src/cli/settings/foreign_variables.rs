@@ -44,7 +44,7 @@ pub(super) fn misspelt(sources: &Sources<'_>) -> impl Iterator<Item = String> {
     variables.filter_map(|(name, place)| {
         let nearest = nearest(name)?;
         Some(format!(
-            "{place} {name} is not known: did you mean {nearest}?"
+            "{place} {name} is unknown: did you mean {nearest}?"
         ))
     })
 }

@@ -200,10 +200,12 @@ impl<'a> Resolver<'a> {
                 Ok(value) => {
                     let surprise = found.surprise.map(|surprise| match surprise {
                         Surprise::Dollar => {
-                            "'$' is taken as it stands, docker compose would expand it: write it in single quotes"
+                            "'$' is taken literally, but docker compose would expand it: put the \
+                             value in single quotes"
                         }
                         Surprise::Comment => {
-                            "the value begins with '#', as for docker compose: put the comment on a line of its own"
+                            "the '#' is read as the start of the value, as in docker compose: put \
+                             the comment on a line of its own"
                         }
                     });
                     let warning = surprise.map(|text| format!("{}: {text}", found.origin));

@@ -19,17 +19,18 @@ use crate::encoding::in_utf8;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SecretFileError {
     #[error(
-        "no cookie: neither {0:?} nor {1:?} is there; copy the cluster's .erlang.cookie there (mode 0400), \
-         or give --cookie-file, BEAMLINK_COOKIE or RELEASE_COOKIE"
+        "no cookie: neither {0:?} nor {1:?} exists; copy the cluster's .erlang.cookie there (mode \
+         0400), or use --cookie-file, BEAMLINK_COOKIE or RELEASE_COOKIE"
     )]
     NoCookie(PathBuf, PathBuf),
     #[error(
-        "no cookie: HOME is not set, so there is no ~/.erlang.cookie to look for; \
-         give --cookie-file, BEAMLINK_COOKIE or RELEASE_COOKIE"
+        "no cookie: HOME is not set, so there is no ~/.erlang.cookie to look for; use \
+         --cookie-file, BEAMLINK_COOKIE or RELEASE_COOKIE"
     )]
     NoHome,
     #[error(
-        "cookie file {path:?} must be accessible by owner only, its mode is {mode:04o}: chmod 400 {path:?}"
+        "cookie file {path:?} must be accessible by owner only, but its mode is {mode:04o}: chmod \
+         400 {path:?}"
     )]
     NotOwnerOnly { path: PathBuf, mode: u32 },
     #[error(transparent)]
@@ -42,7 +43,7 @@ pub(crate) enum SecretFileError {
     Character { path: PathBuf, offset: usize },
     #[error("{0:?} is empty")]
     Empty(PathBuf),
-    #[error("{0:?} holds more than the 255 characters that a cookie may have")]
+    #[error("{0:?} is too long: a cookie has at most 255 characters")]
     TooLong(PathBuf),
 }
 
@@ -333,6 +334,6 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         std::fs::create_dir(home.path().join(".erlang.cookie")).unwrap();
         let error = default_cookie(Some(home.path()), None).unwrap_err();
-        assert!(error.to_string().contains("is a folder"), "{error}");
+        assert!(error.to_string().contains("is a directory"), "{error}");
     }
 }

@@ -162,12 +162,12 @@ impl Resolver<'_> {
         })?;
         if open {
             self.warnings.push(format!(
-                "{path:?} can be opened by others than its owner: chmod 400 {path:?}"
+                "{path:?} is accessible by other users: chmod 400 {path:?}"
             ));
         }
         let oddity = match secret.bytes() {
-            bytes if bytes.contains(&b'\n') => Some("holds several lines: the line end"),
-            [.., b' '] => Some("ends with a blank, which"),
+            bytes if bytes.contains(&b'\n') => Some("contains several lines: each line break"),
+            [.., b' '] => Some("ends with a space, which"),
             _ => None,
         };
         if let Some(oddity) = oddity {
@@ -212,10 +212,12 @@ enum Given {
 fn slip(cookie: &[u8]) -> Option<&'static str> {
     match cookie {
         [b'"', .., b'"'] | [b'\'', .., b'\''] => Some(
-            "the quotes count as part of the cookie: `docker run --env-file` keeps them, so leave them out there",
+            "the quotes count as part of the cookie: `docker run --env-file` keeps them, so \
+             remove them from that file",
         ),
         [.., b'\r'] => Some(
-            "the carriage return at the end counts as part of the cookie: save the file that sets it with line ends of Unix",
+            "the carriage return at the end counts as part of the cookie: save the file that sets \
+             it with Unix line endings",
         ),
         _ => None,
     }

@@ -208,7 +208,7 @@ impl<'a> Sources<'a> {
             let faults = entries.faults.iter();
             faults.map(move |(line, fault)| {
                 format!(
-                    "env-file {}:{line} {fault}: the line is left out",
+                    "env-file {}:{line} {fault}: the line is ignored",
                     path.display()
                 )
             })

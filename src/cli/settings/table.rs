@@ -65,7 +65,7 @@ pub(super) const TLS_OPTFILE: Setting = Setting {
     shape: Shape::Value("PATH"),
     env: &["BEAMLINK_TLS_OPTFILE"],
     default: None,
-    expects: "an option file of OTP",
+    expects: "an OTP option file",
     heading: TLS,
     help: "Connect over TLS with this -ssl_dist_optfile [default: that of the BEAM on this host, \
            from ERL_FLAGS or vm.args]",
@@ -485,7 +485,7 @@ pub(super) const EXIT_WHEN: Setting = Setting {
     shape: Shape::Value("N"),
     env: &["BEAMLINK_EXIT_WHEN"],
     default: None,
-    expects: "a number from 1 on",
+    expects: "a number of at least 1",
     heading: RUN,
     help: "Exit with status 0 once N peers are connected",
 };
@@ -496,7 +496,7 @@ pub(super) const TIMEOUT: Setting = Setting {
     shape: Shape::Value("TIME"),
     env: &["BEAMLINK_TIMEOUT"],
     default: None,
-    expects: "a time above 0 such as 5, 5s or 500ms",
+    expects: "a duration above 0 such as 5, 5s or 500ms",
     heading: RUN,
     help: "Exit with status 16 after this time, such as 5s or 500ms",
 };

@@ -176,7 +176,7 @@ fn every_variable_of_a_row_is_read_and_the_rows_are_consistent() {
         (_, "one of auto, external, embedded, none") => "embedded",
         (_, "one of text, json") => "json",
         (_, "a path") => "file",
-        (_, "an option file of OTP") => "optfile",
+        (_, "an OTP option file") => "optfile",
         (_, "a PEM file") => "pem",
         (_, "one of full, chain, none") => "none",
         (_, "an address") => "http://127.0.0.1:4318",
@@ -283,9 +283,7 @@ fn unknown_keys_name_the_nearest_one() {
     ] {
         let message = error(with_cookie().file("toml", text).join("--config {toml}"));
         assert!(
-            message.contains(&format!(
-                "unknown key {key:?}; the nearest known one is {nearest:?}"
-            )),
+            message.contains(&format!("unknown key {key:?}; did you mean {nearest:?}?")),
             "{message}"
         );
     }
@@ -383,7 +381,7 @@ fn a_name_gets_the_host_in_the_form_of_the_peers() {
     no_domain.surroundings.hostname = "node7".into();
     assert!(
         error(no_domain.join("--long"))
-            .contains("the domain of this host \"node7\" cannot be found")
+            .contains("the domain of this host \"node7\" cannot be determined")
     );
     assert!(
         error(with_cookie().join("--long --name a@b"))
@@ -391,7 +389,7 @@ fn a_name_gets_the_host_in_the_form_of_the_peers() {
     );
     let mixed = error(with_cookie().join("--name a@b --peer c@d,e@f.g"));
     assert!(
-        mixed.contains("a@b (flag --name) is a short name and e@f.g (flag --peer) a long one"),
+        mixed.contains("a@b (flag --name) is a short name, but e@f.g (flag --peer) is a long name"),
         "{mixed}"
     );
 }

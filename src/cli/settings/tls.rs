@@ -247,7 +247,7 @@ impl Resolver<'_> {
         })?;
         if is_open {
             self.warnings.push(format!(
-                "{path:?} can be opened by others than its owner: chmod 400 {path:?}"
+                "{path:?} is accessible by other users: chmod 400 {path:?}"
             ));
         }
         match str::from_utf8(password.expose()) {

@@ -159,7 +159,9 @@ fn text(frame: &mut Frame<'_>, title: &str, lines: Vec<Line<'_>>, first: usize, 
 fn help(frame: &mut Frame<'_>, area: Rect) {
     let sorts = Sort::ALL.map(Sort::name).join(", ");
     let text = format!(
-        "F1 h ?    this help\nF3 f      all findings, in full\nF4 \\      show only nodes whose names contain a text\nF5 t      connections in place of nodes, missing ones first\n\
+        "F1 h ?    this help\nF3 f      all findings, in full\n\
+         F4 \\      show only nodes whose names contain a string\n\
+         F5 t      connections instead of nodes, missing ones first\n\
          F6 > <    sort by another column: {sorts}\nF7 e      what happened in the last hour\nI         reverse the order\n↑ ↓ PgUp PgDn Home End    move\nEsc       back to the nodes\nF10 q     quit"
     );
     let block = Block::new().title_top(Line::styled("HELP", HEAD));
@@ -184,7 +186,7 @@ fn findings_of(frame: &mut Frame<'_>, top: &Top, area: Rect) {
     let mut lines: Vec<Line<'_>> = lines.collect();
     match findings.len() - shown {
         0 if findings.is_empty() => lines.push(Line::styled(
-            "Nothing is wrong, as far as this node sees.",
+            "Nothing is wrong, as far as this node can see.",
             Style::new().fg(Color::Green),
         )),
         0 => {}

@@ -91,12 +91,14 @@ fn ask(url: &str) -> Answer {
     if answer.status != 200 {
         let line = answer.body.lines().next().unwrap_or_default();
         return Err(format!(
-            "{url} answers with status {}: {line}",
+            "{url} responded with status {}: {line}",
             answer.status
         ));
     }
     let view = serde_json::from_str(&answer.body);
-    view.map_err(|error| format!("{url} is not a beamlink node, or has another version: {error}"))
+    view.map_err(|error| {
+        format!("{url} is not a beamlink node, or runs a different version: {error}")
+    })
 }
 
 /// Asks again and again, in a thread that ends with the process.

@@ -41,7 +41,7 @@ pub(super) fn show<S: Screen>(
         // The terminal is gone.
         Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => Ok(()),
         Err(error) => {
-            let message = format!("no terminal to draw on: {error}");
+            let message = format!("cannot use the terminal: {error}");
             Err(Failure::new(Exit::NotStarted, message))
         }
     }

@@ -141,7 +141,7 @@ async fn visit(command: &impl ForAll, settings: &Visit, visitor: Option<Visitor>
     let given_up = async {
         command.ended().await;
         tokio::time::sleep(GRACE).await;
-        Failure::new(Exit::Timeout, "timeout: it has not answered")
+        Failure::new(Exit::Timeout, "timeout: the node did not answer")
     };
     let arrived = tokio::select! {
         arrived = within(settings, arriving) => arrived.map_err(Failure::timeout).flatten(),

@@ -57,7 +57,7 @@ pub(crate) async fn structs(visitor: &Visitor, terms: &[Term]) -> Result<StructT
     texts.map_err(|error| {
         let Failure { exit, message, .. } = error.into();
         let message = format!(
-            "the node has answered, but could not inspect the structs in the answer: {message}; \
+            "the node answered, but could not inspect the structs in the answer: {message}; \
              --json shows raw terms"
         );
         Failure::new(exit, message)

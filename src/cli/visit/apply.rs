@@ -72,7 +72,7 @@ impl Command for ApplyArgs {
                 function: words::atom(function)?,
                 arguments: words::arguments(words::term(&self.arguments)?)?,
             },
-            _ => return Err(Failure::usage("give a module and a function")),
+            _ => return Err(Failure::usage("specify a module and a function")),
         };
         self.called = Some(called);
         Ok(())
@@ -80,7 +80,7 @@ impl Command for ApplyArgs {
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let Some(called) = self.called.clone() else {
-            return Err(Failure::usage("give a module and a function"));
+            return Err(Failure::usage("specify a module and a function"));
         };
         let rpc = visitor.rpc(&called.module, &called.function, called.arguments);
         let printed = self.printed.of(settings);

@@ -48,7 +48,8 @@ impl Failure {
 
     /// The node went away before it answered, for example because of `System.halt()`.
     fn lost(node: impl std::fmt::Display) -> Failure {
-        let message = format!("connection lost before the answer: {node} has gone, or cut us off");
+        let message =
+            format!("connection lost before the answer: {node} went down or closed the connection");
         Failure::new(Exit::Lost, message)
     }
 
@@ -60,7 +61,8 @@ impl Failure {
         };
         let message = match failure.error {
             HandshakeError::CookieDiffers | HandshakeError::CookieRefused => format!(
-                "{} at {}: cookie mismatch: it does not have the cookie of {origin}; `beamlink doctor` tries others",
+                "{} at {}: cookie mismatch: it does not accept the cookie from {origin}; \
+                 `beamlink doctor` tries others",
                 settings.peer.node, failure.address
             ),
             _ => return error.into(),
@@ -70,7 +72,8 @@ impl Failure {
 
     /// `--timeout` has passed.
     pub(crate) fn timeout(limit: Duration) -> Failure {
-        let message = format!("timeout: not done within {limit:?} (give it longer by --timeout)");
+        let message =
+            format!("timeout: not done within {limit:?} (use --timeout to allow more time)");
         Failure::new(Exit::Timeout, message)
     }
 }
@@ -126,7 +129,7 @@ impl From<ProbeError> for Failure {
     fn from(error: ProbeError) -> Failure {
         match error {
             ProbeError::Rpc(RpcError::Undefined { .. } | RpcError::RunsNoCode(_)) => {
-                Failure::remote("the node evaluates no code, because it is not a BEAM")
+                Failure::remote("the node cannot evaluate code, because it is not a BEAM")
             }
             ProbeError::Rpc(error) => error.into(),
             ProbeError::Silent(_) => Failure::new(Exit::Timeout, error),

@@ -42,7 +42,7 @@ impl Command for GroupsArgs {
             .timeout(settings.timeout.unwrap_or(AT_ONCE));
         let found = job.run(visitor.runtime(), visitor.peer()).await?;
         let [scopes, groups] = found.as_tuple().unwrap_or_default() else {
-            return Err(Failure::remote("the node's answer is not understood"));
+            return Err(Failure::remote("unexpected answer from the node"));
         };
         let structs = if settings.json {
             StructTexts::default()

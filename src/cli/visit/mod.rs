@@ -164,8 +164,8 @@ pub(crate) fn with_cause(failure: Failure, visitor: &Visitor) -> Failure {
     let (peer, terms) = (visitor.peer(), limits::text());
     let bytes = limits::exceeded(limits::message());
     let message = format!(
-        "a message of {peer} was refused; the code there may have finished. It has more than \
-         {terms} terms, or {bytes}"
+        "a message from {peer} was refused; the remote code may have finished. The message has \
+         more than {terms} terms, or {bytes}"
     );
     Failure::new(Exit::Lost, message)
 }

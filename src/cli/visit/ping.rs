@@ -71,7 +71,8 @@ async fn ping(visitor: &Visitor, limit: Duration) -> Result<Duration, Failure> {
     let answer = match gen_server::call(visitor.runtime(), server, &question, limit).await {
         Err(CallError::Timeout(_)) if !super::is_beam(visitor.runtime()) => {
             let message = format!(
-                "timeout: {peer} took our connection, but its net_kernel does not answer: it is not a BEAM"
+                "timeout: {peer} accepted the connection, but its net_kernel does not answer: it \
+                 is not a BEAM"
             );
             return Err(Failure::new(Exit::Timeout, message));
         }

@@ -50,8 +50,10 @@ impl Printed {
                     return kept.push_str(text);
                 }
                 let more = limits::exceeded(limits::message());
-                let message =
-                    format!("the code was stopped: for --json or --all, it has printed {more}");
+                let message = format!(
+                    "the code was stopped: --json and --all buffer its output, and it printed \
+                     {more}"
+                );
                 return printed.fail(Failure::new(Exit::Unwritten, message));
             }
             printed.out.store(true, Ordering::Relaxed);

@@ -66,7 +66,7 @@ impl Command for RpcArgs {
             self.is_piped = true;
         }
         match self.expression.as_deref().map(str::trim) {
-            None | Some("") => Err(Failure::usage("there is no expression")),
+            None | Some("") => Err(Failure::usage("there is no expression to evaluate")),
             Some(_) => Ok(()),
         }
     }
@@ -107,7 +107,8 @@ impl Command for RpcArgs {
                 if module.as_str() == "Elixir.Code" =>
             {
                 let peer = visitor.peer();
-                let message = format!("{peer} has no Elixir: give code of Erlang, with --erlang");
+                let message =
+                    format!("{peer} does not have Elixir: pass Erlang code with --erlang");
                 Err(Failure::remote(message))
             }
             Err(EvalError::Rpc(RpcError::Undefined { module, .. }))
@@ -115,7 +116,8 @@ impl Command for RpcArgs {
             {
                 let peer = visitor.peer();
                 let message = format!(
-                    "{peer} evaluates no code, as it is no BEAM: beamlink apply calls what it exports"
+                    "{peer} cannot evaluate code, because it is not a BEAM: use `beamlink apply` \
+                     to call the functions that it exports"
                 );
                 Err(Failure::remote(message))
             }
@@ -151,7 +153,9 @@ pub(super) async fn explained(visitor: &Visitor, error: RpcError) -> Failure {
     match words.value::<String>().await {
         Ok(words) if matches!(error, RpcError::Signal(_)) => {
             let words = words.trim_start_matches("** (exit) ");
-            Failure::remote(format!("the process that ran it was ended: {words}"))
+            Failure::remote(format!(
+                "the process that ran the code was killed by an exit signal: {words}"
+            ))
         }
         Ok(words) => failed(visitor, &words),
         Err(RpcError::Undefined { .. }) => failed(visitor, &error),
@@ -168,7 +172,7 @@ pub(super) fn opaque(term: &Term) -> String {
 pub(super) fn failed(visitor: &Visitor, words: &impl ToString) -> Failure {
     let words = words.to_string();
     Failure::remote(format!(
-        "it failed on {}:\n{}",
+        "failed on {}:\n{}",
         visitor.peer(),
         words.trim_end()
     ))

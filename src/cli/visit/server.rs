@@ -62,7 +62,7 @@ impl Message {
     async fn on(&self, visitor: &Visitor, limit: Duration) -> Result<(Item, Term), Failure> {
         match &self.parsed {
             Some((process, term)) => Ok((process.on(visitor, limit).await?, term.clone())),
-            None => Err(Failure::usage("give a process and a term")),
+            None => Err(Failure::usage("specify a process and a term")),
         }
     }
 }
@@ -129,9 +129,9 @@ async fn exited(visitor: &Visitor, reason: Term) -> Failure {
     );
     let words = visitor.rpc(&module, &function, vec![reason.clone()]);
     match words.value::<String>().await {
-        Ok(words) => failed(visitor, &format!("the server ended: {words}")),
+        Ok(words) => failed(visitor, &format!("the server exited: {words}")),
         Err(RpcError::Undefined { .. } | RpcError::RunsNoCode(_)) => CallError::Exit(reason).into(),
-        Err(_) => failed(visitor, &format!("the server ended: {}", opaque(&reason))),
+        Err(_) => failed(visitor, &format!("the server exited: {}", opaque(&reason))),
     }
 }
 

@@ -15,7 +15,7 @@ pub(crate) fn term(text: &str) -> Result<Term, Failure> {
         if is_within_quotes(text, elixir.offset) {
             return Err(no_term(text, &elixir, ""));
         }
-        let erlang = |_| no_term(text, &elixir, " (nor is it a term of Erlang)");
+        let erlang = |_| no_term(text, &elixir, " (nor is it an Erlang term)");
         Term::parse_erlang(text).map_err(erlang)
     })
 }
@@ -68,7 +68,7 @@ pub(crate) fn arguments(term: Term) -> Result<Vec<Term>, Failure> {
         Term::List(list) => Ok(list.into_vec()),
         // A charlist may be written for a list of numbers, a tuple not.
         other => Err(Failure::usage(format!(
-            "the arguments must be a list, as in [1, 2], and not {}",
+            "the arguments must be a list such as [1, 2], not {}",
             excerpt(&other.to_elixir().to_string(), 0)
         ))),
     }
@@ -97,7 +97,7 @@ pub(crate) fn atom(text: &str) -> Result<Atom, Failure> {
 
 fn new_atom(text: &str) -> Result<Atom, Failure> {
     match text {
-        "" => Err(Failure::usage("a name is empty")),
+        "" => Err(Failure::usage("a name cannot be empty")),
         text => Atom::new(text)
             .map_err(|error| Failure::usage(format!("{}: {error}", excerpt(text, 0)))),
     }
@@ -133,7 +133,9 @@ impl Process {
                     _ => {
                         let (module, name) = (module.as_str(), name.to_elixir());
                         let module = module.strip_prefix("Elixir.").unwrap_or(module);
-                        let message = format!("noproc: {module} on {peer} knows no process {name}");
+                        let message = format!(
+                            "noproc: no process is registered as {name} with {module} on {peer}"
+                        );
                         return Err(Failure::remote(message));
                     }
                 }
@@ -167,7 +169,7 @@ pub(crate) fn process(text: &str) -> Result<Process, Failure> {
     }
     match term(text)? {
         Term::Pid(pid) => Ok(Process::Pid(pid)),
-        _ => Err(Failure::usage(format!("{} is no pid", excerpt(text, 0)))),
+        _ => Err(Failure::usage(format!("{} is not a pid", excerpt(text, 0)))),
     }
 }
 
@@ -182,7 +184,8 @@ fn registered(term: &Term) -> Result<Process, Failure> {
         }
         _ => {
             return Err(Failure::usage(format!(
-                "{} is no process: give a name, a pid, {{:global, name}} or {{:via, module, name}}",
+                "{} is not a process: specify a name, a pid, {{:global, name}} or {{:via, module, \
+                 name}}",
                 term.to_elixir()
             )));
         }

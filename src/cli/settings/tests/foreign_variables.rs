@@ -85,11 +85,11 @@ fn a_misspelt_variable_is_told_with_the_nearest_name() {
     let settings = machine.join("--env-file {env}").unwrap();
     let told = warnings(&settings);
     assert!(
-        told.contains("env BEAMLINK_GOSIP_PORT is not known: did you mean BEAMLINK_GOSSIP_PORT?"),
+        told.contains("env BEAMLINK_GOSIP_PORT is unknown: did you mean BEAMLINK_GOSSIP_PORT?"),
         "{told}"
     );
     assert!(
-        told.contains("env:2 BEAMLINK_COOKEI is not known: did you mean"),
+        told.contains("env:2 BEAMLINK_COOKEI is unknown: did you mean"),
         "{told}"
     );
 }
@@ -104,7 +104,7 @@ fn a_line_that_nobody_needs_never_stops_a_start() {
     assert_eq!(settings.gossip.as_ref().unwrap().port, 45900);
     let told = warnings(&settings);
     assert!(
-        told.contains("env:2 does not begin with a variable's name"),
+        told.contains("env:2 does not begin with a variable name"),
         "{told}"
     );
     assert!(told.contains("env:3 does not begin"), "{told}");

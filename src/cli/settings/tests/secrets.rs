@@ -14,7 +14,7 @@ fn a_secret_and_its_file_compete_by_rank() {
     let both = machine().join("--cookie a --cookie-file {cookie}");
     assert_eq!(
         error(both),
-        "flag --cookie and flag --cookie-file give the same secret: leave one of them out"
+        "flag --cookie and flag --cookie-file both set the same secret: remove one of them"
     );
 
     let settings = machine()
@@ -28,7 +28,7 @@ fn a_secret_and_its_file_compete_by_rank() {
         "{origin}"
     );
     assert!(
-        settings.warnings[0].contains("can be opened by others"),
+        settings.warnings[0].contains("is accessible by other users"),
         "{:?}",
         settings.warnings
     );
@@ -57,11 +57,11 @@ fn what_looks_like_a_slip_in_a_secret_file_is_noted() {
     for (content, note) in [
         (
             "s \n",
-            "ends with a blank, which counts as part of the secret",
+            "ends with a space, which counts as part of the secret",
         ),
         (
             "s\n# old: t\n",
-            "holds several lines: the line end counts as part",
+            "contains several lines: each line break counts as part",
         ),
     ] {
         let machine = with_cookie().file("secret", content);
@@ -103,7 +103,7 @@ fn a_cookie_is_latin1_and_not_trimmed() {
     assert_eq!(cookie(" caf\u{e9} ").unwrap(), Cookie::new(*b" caf\xe9 "));
     let refused = cookie("snow\u{2603}").map(|_| ()).unwrap_err().to_string();
     assert!(
-        refused.starts_with("env RELEASE_COOKIE: a cookie has"),
+        refused.starts_with("env RELEASE_COOKIE: a cookie must have"),
         "{refused}"
     );
     assert!(cookie(&"x".repeat(256)).is_err());

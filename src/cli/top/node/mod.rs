@@ -116,7 +116,7 @@ impl Command for TopNode {
             () = self.ended() => match self.closed.borrow().clone().flatten() {
                 Some(message) => Err(Failure::new(Exit::NotStarted, message)),
                 None if self.is_for_all && is_overdue() => {
-                    Err(Failure::new(Exit::Timeout, "timeout: it has stopped answering"))
+                    Err(Failure::new(Exit::Timeout, "timeout: the node stopped responding"))
                 }
                 None => Ok(Answer::printed()),
             },

@@ -65,8 +65,8 @@ impl<'a> Printer<'a> {
             console::try_print_bytes(text.as_bytes())?;
             if missed > 0 {
                 let warning = format!(
-                    "{missed} messages were missed, because they came faster than they could be \
-                     printed, or were too large"
+                    "{missed} messages were dropped, because they arrived faster than they could \
+                     be printed, or were too large"
                 );
                 console::warning(foreign::labelled(label.as_ref(), &warning));
             }

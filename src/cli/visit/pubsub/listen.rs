@@ -52,7 +52,7 @@ impl Command for PubsubArgs {
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let Some(name) = &self.name else {
-            return Err(Failure::usage("give a PubSub and a topic"));
+            return Err(Failure::usage("specify a PubSub and a topic"));
         };
         check_name(visitor, name, settings.timeout.unwrap_or(AT_ONCE)).await?;
         let job = Job::builder(include_str!("subscribe.erl"))

@@ -64,7 +64,8 @@ impl Message {
             return match module.strip_prefix("Elixir.Phoenix.Socket.") {
                 None => Ok(Message::Plain(term)),
                 Some(name) => Err(Failure::usage(format!(
-                    "%Phoenix.Socket.{name}{{}} was not sent, because channels could end; use %Phoenix.Socket.Broadcast{{}} or --event"
+                    "%Phoenix.Socket.{name}{{}} was not sent, because it could terminate \
+                     channels; use %Phoenix.Socket.Broadcast{{}} or --event"
                 ))),
             };
         }
@@ -72,7 +73,7 @@ impl Message {
             .get_atom("topic")
             .is_some_and(|own| *own != Term::from(topic))
         {
-            let message = "the topic in %Phoenix.Socket.Broadcast{} is not TOPIC: leave it out";
+            let message = "the topic in %Phoenix.Socket.Broadcast{} differs from TOPIC: omit it";
             return Err(Failure::usage(message));
         }
         let event = match map.get_atom("event") {
@@ -80,7 +81,7 @@ impl Message {
             _ => None,
         };
         let no_event =
-            || Failure::usage("%Phoenix.Socket.Broadcast{} needs an event that is a text");
+            || Failure::usage("the event in %Phoenix.Socket.Broadcast{} must be a string");
         let payload = map.get_atom("payload").cloned();
         Message::event(
             topic,
@@ -92,7 +93,8 @@ impl Message {
     fn event(topic: &str, event: &str, payload: &Term) -> Result<Message, Failure> {
         if event.starts_with("phx_") {
             return Err(Failure::usage(format!(
-                "the event {event:?} was not sent, because events that begin with phx_ belong to Phoenix, and can close channels for good"
+                "the event {event:?} was not sent, because events that begin with phx_ are \
+                 reserved by Phoenix, and can close channels permanently"
             )));
         }
         let payload = checked_payload(payload).map_err(|error| {
@@ -156,7 +158,7 @@ impl Command for PublishArgs {
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let Some((name, message)) = &self.parsed else {
-            return Err(Failure::usage("give a PubSub, a topic and a term"));
+            return Err(Failure::usage("specify a PubSub, a topic and a term"));
         };
         let limit = settings.timeout.unwrap_or(AT_ONCE);
         check_name(visitor, name, limit).await?;
@@ -178,9 +180,7 @@ impl Command for PublishArgs {
                 let refused = |why| Ok(Some(format!("{}, because {why}", node.to_erlang())));
                 // A guess would crash its worker or hide the event from its channels.
                 let Some(has_phoenix) = has_phoenix else {
-                    return refused(
-                        "it did not say in time whether it has Phoenix (see --timeout)",
-                    );
+                    return refused("checking it for Phoenix timed out (see --timeout)");
                 };
                 let to = Term::tuple([Term::Atom(worker.clone()), node.clone()]);
                 let forward = message.forward(&self.topic, has_phoenix);
@@ -191,7 +191,7 @@ impl Command for PublishArgs {
                     .await?
                     .as_atom()
                 {
-                    Some("nosuspend") => refused("the connection to it is full"),
+                    Some("nosuspend") => refused("the send buffer of its connection is full"),
                     Some("noconnect") => refused("it is no longer connected"),
                     _ => Ok::<_, Failure>(None),
                 }
@@ -201,7 +201,7 @@ impl Command for PublishArgs {
             return Ok(Answer::done());
         }
         Err(Failure::remote(format!(
-            "not sent to {}; the others have the message",
+            "not sent to {}; the message was sent to all other nodes",
             refused.join("; nor to ")
         )))
     }
@@ -216,7 +216,8 @@ async fn check_adapter(visitor: &Visitor, name: &Atom, limit: Duration) -> Resul
         && adapter.as_atom() != Some("Elixir.Phoenix.PubSub.PG2")
     {
         return Err(Failure::remote(format!(
-            "not sent, because this PubSub has the adapter {}: call Phoenix.PubSub.broadcast/3 with `beamlink rpc`",
+            "not sent, because this PubSub uses the adapter {}: call Phoenix.PubSub.broadcast/3 \
+             with `beamlink rpc`",
             adapter.to_elixir()
         )));
     }
@@ -299,16 +300,16 @@ mod tests {
         for (text, part) in [
             (
                 "%Phoenix.Socket.Message{event: \"a\"}",
-                "channels could end",
+                "could terminate channels",
             ),
-            ("%Phoenix.Socket.Broadcast{event: :new}", "needs an event"),
+            ("%Phoenix.Socket.Broadcast{event: :new}", "must be a string"),
             (
                 "%Phoenix.Socket.Broadcast{event: \"phx_close\"}",
-                "belong to Phoenix",
+                "reserved by Phoenix",
             ),
             (
                 "%Phoenix.Socket.Broadcast{event: \"a\", topic: \"u\"}",
-                "is not TOPIC",
+                "differs from TOPIC",
             ),
             (
                 "%Phoenix.Socket.Broadcast{event: \"a\", payload: %{a: {1}}}",
