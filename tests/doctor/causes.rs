@@ -199,7 +199,7 @@ fn the_cookie_that_fits_is_named() {
             assert!(!told.contains("everybody_knows") && !told.contains(COOKIE));
             let refused = beamlink(&hosts[DOCTOR], &[], &["ping", &name]);
             let said = String::from_utf8_lossy(&refused.stderr);
-            assert!(said.contains("the cookie of env RELEASE_COOKIE"), "{said}");
+            assert!(said.contains("cookie from env RELEASE_COOKIE"), "{said}");
         }
     });
 }
