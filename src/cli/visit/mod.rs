@@ -186,7 +186,8 @@ pub(crate) async fn within<T>(
     work: impl Future<Output = T>,
 ) -> Result<T, Duration> {
     let limit = settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES);
-    tokio::time::timeout(limit, work).await.map_err(|_| limit)
+    let left = limit.saturating_sub(settings.started.elapsed());
+    tokio::time::timeout(left, work).await.map_err(|_| limit)
 }
 
 /// Connects to the node of `settings`, and tells the user if it has another name.
