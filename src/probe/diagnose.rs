@@ -59,7 +59,7 @@ fn diagnose(node: &str, seen: &Observation) -> Vec<Finding> {
     let leaks = all.grows() && all.per_second() >= 1e6 && all.values.last() >= Some(&50_000_000);
     let unexplained =
         (leaks && mailboxes.is_empty() && holders.is_empty()).then(|| all.per_second());
-    let kinds: [Vec<Problem>; 7] = [
+    let kinds: [Vec<Problem>; 8] = [
         waits::deadlocks(&seen.looks),
         waits::chains(&seen.looks)
             .into_iter()
@@ -74,6 +74,7 @@ fn diagnose(node: &str, seen: &Observation) -> Vec<Finding> {
             .iter()
             .filter_map(|it| table(seen, it, unexplained))
             .collect(),
+        seen.restarts.unreadable.iter().map(unreadable).collect(),
     ];
     let finding = |problem| {
         let node = match &problem {
@@ -162,6 +163,11 @@ fn crash_loop(seen: &CrashLoop) -> Problem {
         seconds: seen.seconds,
         reason: seen.reason.first().map(opaque),
     }
+}
+
+fn unreadable(supervisor: &Identity) -> Problem {
+    let supervisor = supervisor.to_ref();
+    Problem::Unreadable { supervisor }
 }
 
 /// Returns the series of the messages and of the binaries of a process.

@@ -17,6 +17,9 @@ pub enum ProbeError {
     /// The process runs on another node, which did not answer within a second.
     #[error("the process runs on a node that does not answer {0}")]
     Silent(NodeName),
+    /// The process runs on this other node, and only a probe on that node can answer.
+    #[error("the process runs on {}: inspect that node instead", .0.as_str())]
+    Elsewhere(Atom),
     /// The process or the value has this many bytes, which is too many to copy.
     #[error("{0} bytes are too many to copy: the limit is 8 MB for a process, 1 MB for a value")]
     TooLarge(u64),
@@ -49,6 +52,7 @@ pub enum ProbeError {
 enum Reason {
     NoProcess,
     Silent,
+    Elsewhere(Atom),
     TooLarge(u64),
     Busy,
     OldRelease(String),
@@ -69,6 +73,7 @@ impl ProbeError {
         Err(match read(&value)? {
             Reason::NoProcess => ProbeError::NoProcess(node),
             Reason::Silent => ProbeError::Silent(node),
+            Reason::Elsewhere(other) => ProbeError::Elsewhere(other),
             Reason::TooLarge(bytes) => ProbeError::TooLarge(bytes),
             Reason::Busy => ProbeError::Busy,
             Reason::OldRelease(release) => ProbeError::NoTraceSessions(node, release),

@@ -113,6 +113,12 @@ pub enum Problem {
         /// The growth of the node's binaries, if no process explains it.
         binary_bytes_per_second: Option<f64>,
     },
+    /// The state of an active supervisor has an unknown layout, so a crash loop would go unnoticed.
+    #[non_exhaustive]
+    Unreadable {
+        /// The supervisor.
+        supervisor: ProcessRef,
+    },
 }
 
 /// What a node has a limit for.
@@ -154,6 +160,7 @@ fn gravity(problem: &Problem) -> (u8, Reverse<u64>) {
         Problem::Binaries { bytes, .. } => (5, *bytes),
         Problem::Table { table, .. } => (6, table.memory),
         Problem::Limit { usage, .. } => (7, (usage.share() * 1e6) as u64),
+        Problem::Unreadable { .. } => (8, 0),
     };
     (kind, Reverse(size))
 }

@@ -47,6 +47,8 @@ pub(super) struct Restarts {
     /// The parent of most new processes.
     pub(super) spawner: Option<Identity>,
     pub(super) crash_loops: Vec<CrashLoop>,
+    /// Supervisors whose state has an unknown layout.
+    pub(super) unreadable: Vec<Identity>,
     /// Supervisors that have not answered.
     pub(super) stuck: Vec<Activity>,
 }

@@ -93,3 +93,31 @@ fn each_result_is_labelled_and_a_frozen_node_delays_no_other() {
         },
     );
 }
+
+#[test]
+fn one_timeout_covers_listing_and_running() {
+    with_each("one_timeout_covers_listing_and_running", |ground| {
+        ground.beam.freeze();
+        let code = "Process.sleep(3900)";
+        let mut child = ground.start(&["rpc", PEER, "--all", "--timeout", "4s", code]);
+        std::thread::sleep(std::time::Duration::from_secs(3));
+        ground.beam.thaw();
+        assert_eq!(child.wait().unwrap().code(), Some(16));
+    });
+}
+
+#[test]
+fn a_process_of_another_node_is_not_reported_as_missing() {
+    with_each(
+        "a_process_of_another_node_is_not_reported_as_missing",
+        |ground| {
+            let mut others = ground.with_two_more();
+            others[0].value(":global.register_name(:far, Process.whereis(:rex))");
+            for flag in ["--state", "--tree"] {
+                let said = ground.command(&["inspect", PEER, "{:global, :far}", flag], "");
+                assert_eq!(said.status, Some(17), "{said:?}");
+                assert!(said.stderr.contains("runs on b@localhost"), "{said:?}");
+            }
+        },
+    );
+}

@@ -195,3 +195,20 @@ fn calls_are_followed_to_other_nodes_and_to_a_frozen_one() {
         },
     );
 }
+
+#[test]
+fn a_supervisor_that_cannot_be_examined_is_a_finding() {
+    with_each(
+        "a_supervisor_that_cannot_be_examined_is_a_finding",
+        |ground| {
+            ground.beam.value("Fixture.Incident.plant(:odd_supervisor)");
+            let (status, findings) = inspect(ground, &[PEER]);
+            assert_eq!((status, findings.len()), (Some(1), 1), "{findings:?}");
+            assert_eq!(findings[0]["kind"], "unreadable");
+            assert_eq!(findings[0]["supervisor"]["name"], "boss");
+            let words = command_in(&findings[0]).into_iter();
+            let tree: Vec<_> = words.flat_map(|word| word.split("' ")).collect();
+            assert!(ground.command(&tree, "").stdout.contains("boss"));
+        },
+    );
+}

@@ -210,6 +210,14 @@ fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
             let remedy = "delete old objects, unless the table is still being populated".to_owned();
             ("Growing ETS table", seen, remedy)
         }
+        Problem::Unreadable { supervisor, .. } => {
+            let seen = format!("{} has a state with an unknown layout", shown(supervisor));
+            let remedy = format!(
+                "check for restarts yourself: `{} --tree`",
+                inspect(supervisor)
+            );
+            ("Supervisor not examined", vec![seen], remedy)
+        }
         other => (
             "Problem",
             vec![format!("{other:?}")],

@@ -42,8 +42,9 @@ IsInLoop = fun(Pid) ->
         _ -> false
     end
 end,
+RefuseRemote = fun(Pid) -> node(Pid) =:= node() orelse throw({elsewhere, node(Pid)}) end,
 CopyState = fun(Pid) ->
-    node(Pid) =:= node() orelse throw(no_process),
+    RefuseRemote(Pid),
     RefuseLarge(Pid),
     IsIdle = fun(_) -> IsInLoop(Pid) orelse begin timer:sleep(20), false end end,
     lists:any(IsIdle, lists:seq(1, 50)) orelse throw(busy),

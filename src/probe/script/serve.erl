@@ -20,7 +20,7 @@ Handle = fun
     ({messages, Name}, _) -> WithProcess(Name, CopyMessages);
     ({tree, Name}, _) ->
         WithProcess(Name, fun(Pid) ->
-            node(Pid) =:= node() orelse throw(no_process),
+            RefuseRemote(Pid),
             DescribeTree(Pid, 0)
         end);
     (trees, _) -> lists:append(Collect(fun(Pid) -> DescribeTree(Pid, 0) end, FindRoots()))

@@ -67,11 +67,12 @@ ReadRestarts = fun(State, Since) ->
         [Last, Previous | _] when Last >= Since, Previous >= Now - 60 ->
             Recent = Select(Times, [{'$1', [{'>=', '$1', Now - 60}], ['$1']}]),
             {length(Recent), Now - lists:min(Recent) + 1, RestartedChildren(State)};
-        _ -> nil
+        _ when is_list(Times) -> nil
     end
 end,
 % Asks all supervisors at once, because one in a child's `init` answers only after that. Returns
-% {Pid, Restarts} of those in a crash loop, and those that have not answered within six seconds.
+% {Pid, Restarts} of those in a crash loop, {Pid, unreadable} of those with an unknown kind of
+% state, and those that have not answered within six seconds.
 AskSupervisors = fun(Supervisors, Since) ->
     Tag = make_ref(),
     Timer = erlang:start_timer(6000, self(), Tag),
@@ -87,7 +88,8 @@ AskSupervisors = fun(Supervisors, Since) ->
             receive
                 {{Tag, Pid}, Reply} when is_map_key(Pid, Open) ->
                     demonitor(map_get(Pid, Open), [flush]),
-                    Found = [{Pid, Restarts} || Restarts <- Collect(ReadReply, [Reply])],
+                    Restarts = try ReadReply(Reply) catch error:_ -> unreadable end,
+                    Found = [{Pid, Restarts} || Restarts =/= nil],
                     Await(Found ++ Loops, maps:remove(Pid, Open));
                 {'DOWN', _, _, Pid, _} -> Await(Loops, maps:remove(Pid, Open));
                 {timeout, Timer, _} ->
@@ -160,9 +162,11 @@ FindRestarts = fun(Seconds) ->
     HasWorked = [{'orelse', {'=:=', '$3', new}, {'>', {'-', '$2', '$3'}, 50}}],
     Active = ets:select(Known, [{{'$1', '$2', '_', '$3'}, HasWorked, ['$1']}]),
     Since = erlang:monotonic_time(second) - Seconds,
-    {Loops, Stuck} = AskSupervisors(SupervisorsAmong(Active), Since),
+    {Answers, Stuck} = AskSupervisors(SupervisorsAmong(Active), Since),
+    {Unreadable, Loops} = lists:partition(fun({_, Answer}) -> Answer =:= unreadable end, Answers),
     Deadline = Millis() + 3000,
     Describe = fun(Loop) -> DescribeCrashLoop(Loop, Since, Deadline) end,
     #{spawner => Try(FindSpawner), crash_loops => Collect(Describe, Greatest(5, 2, Loops)),
+      unreadable => [Identify(Pid) || {Pid, _} <- lists:sublist(Unreadable, 5)],
       stuck => Collect(DescribeActivity, lists:sublist(Stuck, 5))}
 end.
