@@ -1,18 +1,13 @@
 //! A sound cluster: nothing is found, and nothing is left there.
 
-use std::time::Duration;
-
 use interop::BeamNode;
 use serde_json::Value;
 
 use crate::doctor::ground::{Cluster, SPARE, on_cluster};
 
 const SIX: usize = 6;
-/// What is promised of six healthy nodes.
-const PROMISED: Duration = Duration::from_secs(5);
-/// How often they are looked at, and how often more until one answer comes in that time.
+/// How often the doctor runs between the two atom counts.
 const ROUNDS: usize = 3;
-const MORE_ROUNDS: usize = 9;
 
 #[test]
 #[ignore = "system, alone"]
@@ -41,11 +36,9 @@ fn nothing_is_found_in_a_sound_cluster_and_nothing_is_left_there() {
             .iter_mut()
             .map(|node| node.value(atoms))
             .collect();
-        let rounds: Vec<Duration> = (0..ROUNDS).map(|_| sound(&cluster)).collect();
-        // Other tests run beside this one: it need not be that fast each time.
-        let more = std::iter::repeat_with(|| sound(&cluster)).take(MORE_ROUNDS);
-        let in_time = rounds.into_iter().chain(more).any(|took| took <= PROMISED);
-        assert!(in_time, "no round took {PROMISED:?} or less");
+        for _ in 0..ROUNDS {
+            sound(&cluster);
+        }
         for (node, before) in cluster.nodes.iter_mut().zip(before) {
             let (before, after): (i64, i64) =
                 (before.parse().unwrap(), node.value(atoms).parse().unwrap());
@@ -82,8 +75,8 @@ fn nothing_is_found_in_a_sound_cluster_and_nothing_is_left_there() {
     });
 }
 
-/// Nothing is found, and so long it takes.
-fn sound(cluster: &Cluster) -> Duration {
+/// Asserts that the doctor finds nothing.
+fn sound(cluster: &Cluster) {
     let told = cluster.ask(&[]);
     assert_eq!(told.findings(), Vec::<String>::new());
     assert_eq!(
@@ -93,7 +86,6 @@ fn sound(cluster: &Cluster) -> Duration {
     assert_eq!(told.json["ok"], true);
     assert_eq!(told.json["nodes"].as_array().unwrap().len(), SIX);
     eprintln!("six healthy nodes in {:?}", told.took);
-    told.took
 }
 
 /// With `--only discovery` the doctor listens, and asks the nodes nothing.

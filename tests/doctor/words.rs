@@ -29,7 +29,7 @@ fn who_finds_nobody_says_so() {
     let output = beamlink(&["doctor", "--only", "nodes", "--epmd-port", &port]);
     assert_eq!(output.status.code(), Some(2));
     assert!(
-        said(&output).starts_with("could not look: no node was named"),
+        said(&output).starts_with("could not check: no node was given"),
         "{output:?}"
     );
     let named = [
@@ -54,7 +54,7 @@ fn who_finds_nobody_says_so() {
     let output = beamlink(&stores);
     assert_eq!(output.status.code(), Some(2));
     let told =
-        "could not look: a@localhost did not answer; beamlink doctor --only nodes says why\n";
+        "could not check: a@localhost did not answer; beamlink doctor --only nodes shows why\n";
     assert_eq!(self::said(&output), told);
 }
 

@@ -115,7 +115,7 @@ codes! {
             and `RELEASE_COOKIE` hide the problem until somebody opens a remote shell.",
     }
     NameForm = "name-form", Nodes, Fault {
-        title: "A long name among short ones",
+        title: "Long and short names are mixed",
         means: "nodes with short names (no dot in the host) and long names never connect",
         remedy: "start it like the others: --sname or RELEASE_DISTRIBUTION=sname for short names, \
             --name or =name for long ones",
@@ -156,7 +156,7 @@ codes! {
             seconds.",
     }
     EpmdSilent = "epmd-silent", Nodes, Fault {
-        title: "EPMD's port is dropped",
+        title: "A firewall blocks EPMD's port",
         means: "a firewall drops TCP 4369, or EPMD hangs",
         remedy: "allow TCP 4369 between the nodes, or expose it from the container",
         more: "The distribution ports must be open, too. `inet_dist_listen_min` and `_max` limit \
@@ -173,7 +173,7 @@ codes! {
     StalePort = "epmd-stale-port", Nodes, Fault {
         title: "EPMD returns a wrong port",
         means: "the registration is older than the node, or the port is unreachable from here",
-        remedy: "see where the node listens (ss -ltnp). If only on 127.0.0.1, change \
+        remedy: "check where the node listens (ss -ltnp). If only on 127.0.0.1, change \
             inet_dist_use_interface; if a firewall refuses the port, open it; if the port is \
             outdated, restart the node",
         more: "A forked child, a proxy or a forwarded container port can keep a dead node's \
@@ -196,9 +196,9 @@ codes! {
     PlainOnly = "plain-only", Nodes, Fault {
         title: "A node does not use TLS",
         means: "nodes with `-proto_dist inet_tls` cannot connect to it",
-        remedy: "start it with the -proto_dist and -ssl_dist_optfile of the others",
+        remedy: "start it with the other nodes' -proto_dist and -ssl_dist_optfile",
         more: "The others see a timeout. Check `vm.args`, `ERL_FLAGS` and `ERL_AFLAGS`. The \
-            doctor sends such a node no proof of the cookie.",
+            doctor never sends it proof of the cookie.",
     }
     CertificateTooNew = "certificate-not-yet-valid", Nodes, Fault {
         title: "A certificate is not valid yet",
@@ -267,7 +267,7 @@ codes! {
     TlsCiphers = "no-common-cipher", Nodes, Fault {
         title: "Nodes share no cipher",
         means: "the TLS handshake fails, because of the ciphers or for a reason that only the \
-            node's log names",
+            node's log shows",
         remedy: "read the node's log, then compare `ciphers` on both nodes",
         more: "OTP also answers `handshake_failure` to some certificates. beamlink has only \
             AES-GCM and ChaCha20.",
@@ -287,10 +287,10 @@ codes! {
         more: "A node bound to 127.0.0.1 still registers with EPMD.",
     }
     CookieMismatch = "cookie-mismatch", Nodes, Fault {
-        title: "A node has another cookie",
-        means: "it cannot connect to any node that has ours",
-        remedy: "give it the cookie of the others: RELEASE_COOKIE, --cookie, or ~/.erlang.cookie; \
-            mind a newline at the end of a file",
+        title: "A node's cookie differs",
+        means: "it cannot connect to nodes with our cookie",
+        remedy: "give it the other nodes' cookie: RELEASE_COOKIE, --cookie, or ~/.erlang.cookie; \
+            check files for a trailing newline",
         more: "Only the accepting node logs it: \"Invalid challenge reply\". If most nodes refuse \
             us, our own cookie is wrong.",
     }
@@ -327,13 +327,13 @@ codes! {
     DnsUnanswered = "dns-unanswered", Discovery, Fault {
         title: "The name servers do not answer",
         means: "nodes that poll DNS find no new nodes",
-        remedy: "check the name servers in /etc/resolv.conf, and that UDP and TCP 53 pass",
+        remedy: "check the name servers in /etc/resolv.conf, and allow UDP and TCP 53",
         more: "dns_cluster and libcluster treat an error as an empty answer; libcluster's DNSPoll \
             and Kubernetes.DNS then disconnect their nodes.",
     }
     DnsEmpty = "dns-no-address", Discovery, Fault {
         title: "The DNS name has no address",
-        means: "nodes that poll this name find nobody",
+        means: "nodes polling this name find no peers",
         remedy: "correct the name (DNS_CLUSTER_QUERY). On Kubernetes, use a headless service \
             (clusterIP: None) whose selector matches the pods",
         more: "A name with fewer dots than `ndots` is first tried with the search list. A \
@@ -345,7 +345,7 @@ codes! {
         means: "the record is outdated, the node has not started, or its EPMD is unreachable. The \
             others dial it every 5 s",
         remedy: "check that the node runs there, is distributed (RELEASE_DISTRIBUTION=name), has \
-            -proto_dist inet6_tcp if the address is IPv6, and that its ports pass",
+            -proto_dist inet6_tcp if the address is IPv6, and has open ports",
         more: "Remote shells and guests do not count.",
     }
     DnsBasename = "dns-basename-differs", Discovery, Fault {
@@ -363,8 +363,8 @@ codes! {
         means: "nodes that poll DNS dial name@address, and give up if the node has another name",
         remedy: "start it as NAME@ADDRESS, in rel/env.sh.eex: export RELEASE_DISTRIBUTION=name \
             RELEASE_NODE=NAME@ADDRESS",
-        more: "`app@10.0.0.7` and `app@web-1` are different nodes. SRV records and the mode \
-            `:hostname` find nodes with host names.",
+        more: "`app@10.0.0.7` and `app@web-1` are different nodes. SRV records and `:hostname` \
+            mode find nodes with host names.",
     }
     DnsFamilies = "dns-ipv4-and-ipv6", Discovery, Fault {
         title: "Nodes in DNS mix IPv4 and IPv6",
@@ -378,18 +378,18 @@ codes! {
         means: "every node dials this address every 5 s, and libcluster logs \"unable to \
             connect\"",
         remedy: "give the guest labels that the service's selector does not match",
-        more: "Nothing breaks, but the logs fill.",
+        more: "Nothing breaks, but logs fill up.",
     }
     MulticastJoin = "multicast-join", Host, Fault {
         title: "The multicast group cannot be joined",
-        means: "this host cannot hear the group",
+        means: "this host receives nothing from it",
         remedy: "add a route (ip route add 224.0.0.0/4 dev IF), or use broadcast",
         more: "Joining needs no CAP_NET_ADMIN. Linux lets a socket join on 20 interfaces \
             (net.ipv4.igmp_max_memberships). Only the interface that heartbeats use is reported.",
     }
     NoBroadcast = "no-broadcast", Whole, Fault {
         title: "An interface cannot broadcast",
-        means: "gossip uses broadcast, so no other node hears this one",
+        means: "gossip uses broadcast, so this node's heartbeats reach nobody",
         remedy: "use multicast or another interface, or give the interface a broadcast address \
             (ip addr add ... brd +)",
         more: "Tunnels (WireGuard, tun) and loopback cannot broadcast; `ip link` shows BROADCAST \
@@ -397,14 +397,14 @@ codes! {
     }
     GossipPortTaken = "gossip-port-taken", Host, Fault {
         title: "Another program holds the gossip port",
-        means: "no node on this host can hear heartbeats, and one that tries does not start",
+        means: "nodes on this host cannot receive heartbeats, and fail to start if they try",
         remedy: "stop that program, or use another gossip port on all nodes",
         more: "Programs can share the port if all set SO_REUSEADDR, as libcluster does.",
     }
     GossipNoRoute = "gossip-no-route", Host, Fault {
         title: "No route to the gossip address",
         means: "the kernel refuses each heartbeat, and libcluster does not report it",
-        remedy: "add a route (ip route add 224.0.0.0/4 dev IF, or a default route), or name the \
+        remedy: "add a route (ip route add 224.0.0.0/4 dev IF, or a default route), or select the \
             interface (if_addr for broadcast, multicast_if for a group)",
         more: "A container on an internal network has no default route.",
     }
@@ -424,16 +424,16 @@ codes! {
         more: "A recreated container gets another address.",
     }
     DeafIfAddr = "deaf-if-addr", Host, Fault {
-        title: "if_addr keeps libcluster from hearing",
+        title: "if_addr blocks incoming heartbeats",
         means: "on Linux, a socket bound to one address receives neither multicast nor broadcast: \
-            others hear this node, but it hears nobody",
-        remedy: "set if_addr (EX_ESDB_CLUSTER_INTERFACE) to 0.0.0.0, and name the interface by \
-            multicast_if",
+            this node sends heartbeats, but receives none",
+        remedy: "set if_addr (EX_ESDB_CLUSTER_INTERFACE) to 0.0.0.0, and select the interface \
+            with multicast_if",
         more: "beamlink uses a second socket, and is not affected.",
     }
     GroupNotJoined = "group-not-joined", Host, Fault {
         title: "broadcast_only with a multicast group",
-        means: "the node does not join the group, so it does not hear other hosts",
+        means: "the node does not join the group, so it misses other hosts' heartbeats",
         remedy: "set broadcast_only to false, or the address to a broadcast address",
         more: "A broadcast address works with or without broadcast_only.",
     }
@@ -445,22 +445,22 @@ codes! {
         more: "172.20.255.255 is the broadcast address of 172.20.0.0/16.",
     }
     OwnNameElsewhere = "own-name-elsewhere", Host, Fault {
-        title: "This node's name leads to another host",
-        means: "the host in the configured name has no address here, or that of another machine",
+        title: "This node's name resolves to another host",
+        means: "the host in the configured name does not resolve, or resolves to another machine",
         remedy: "correct /etc/hosts, DNS, or the name (RELEASE_NODE, BEAMLINK_NAME)",
         more: "Nodes on the same host dial that name, too.",
     }
     EpmdAlien = "epmd-alien", Host, Fault {
         title: "Another program uses EPMD's port",
-        means: "nodes on this host cannot register, so nobody finds them",
+        means: "nodes on this host cannot register, so peers cannot find them",
         remedy: "stop that program, or set ERL_EPMD_PORT on all hosts",
         more: "It may be a proxy or a published container port.",
     }
     CrashingHeartbeats = "crashing-heartbeats", Discovery, Fault {
         title: "Heartbeats that crash libcluster",
-        means: "datagrams begin like heartbeats but hold no Erlang term. Each crashes the Gossip \
-            strategy of every node that reads it, and the fourth crash within 5 s stops its \
-            supervisor",
+        means: "datagrams begin like heartbeats but contain no Erlang term. Each crashes the \
+            Gossip strategy of every node that reads it, and the fourth crash within 5 s stops \
+            its supervisor",
         remedy: "stop the sender; it is not a libcluster node",
         more: "libcluster calls `binary_to_term/1` on the bytes after `heartbeat::`, which fails \
             on JSON or a truncated term. Encrypted ones affect the nodes with that secret. The \
@@ -468,15 +468,15 @@ codes! {
     }
     KubernetesForbidden = "kubernetes-forbidden", Discovery, Fault {
         title: "The service account lacks a permission",
-        means: "nodes that ask the Kubernetes API find nobody",
-        remedy: "save the role and the binding below in a file each, and apply both: kubectl \
-            apply -f FILE",
+        means: "nodes querying the Kubernetes API find no peers",
+        remedy: "save the role and the binding below as files, and apply each: kubectl apply -f \
+            FILE",
         more: "libcluster needs `list` for `endpoints`, beamlink for these or `endpointslices`, \
             and both for `pods` in that mode. After a 403, libcluster disconnects its nodes.",
     }
     KubernetesUnanswered = "kubernetes-unanswered", Discovery, Fault {
         title: "The Kubernetes API does not answer",
-        means: "nodes that ask it do not notice new nodes",
+        means: "nodes that query it do not notice new nodes",
         remedy: "check the pod's service account and network policies. Outside a pod, use --peer",
         more: "The server is at KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT. Token and \
             certificate are in `/var/run/secrets/kubernetes.io/serviceaccount`, unless \
@@ -484,11 +484,11 @@ codes! {
     }
     KubernetesNoMatch = "kubernetes-no-match", Discovery, Fault {
         title: "The selector matches nothing",
-        means: "nodes that use this selector find nobody",
+        means: "nodes using this selector find no peers",
         remedy: "label the nodes' service (kubectl label service NAME KEY=VALUE), or correct the \
             selector or namespace",
-        more: "The selector matches the labels of services. Those of pods count only in the mode \
-            `pods` (libcluster's `kubernetes_ip_lookup_mode: :pods`).",
+        more: "The selector matches service labels. Pod labels count only in `pods` mode \
+            (libcluster's `kubernetes_ip_lookup_mode: :pods`).",
     }
     KubernetesNotReady = "kubernetes-not-ready", Discovery, Fault {
         title: "Pods are not ready",
@@ -515,29 +515,29 @@ codes! {
     PlainHeartbeats = "plain-heartbeats", Discovery, Fault {
         title: "A node gossips without a secret",
         means: "it and the others, which have a secret, silently ignore each other's heartbeats",
-        remedy: "give it the secret of the others (EX_ESDB_CLUSTER_SECRET, `secret:` in its \
+        remedy: "give it the other nodes' secret (EX_ESDB_CLUSTER_SECRET, `secret:` in its \
             topology), and restart it",
         more: "Usually the variable is empty or missing in one service of a compose file.",
     }
     SecretDiffers = "secret-differs", Discovery, Fault {
-        title: "A node gossips with another secret",
+        title: "A node's gossip secret differs",
         means: "it and the others silently ignore each other's heartbeats",
-        remedy: "give it the secret of the others (EX_ESDB_CLUSTER_SECRET, `secret:` in its \
+        remedy: "give it the other nodes' secret (EX_ESDB_CLUSTER_SECRET, `secret:` in its \
             topology), and restart it",
         more: "The doctor compares fingerprints (four bytes of the SHA-256), never secrets.",
     }
     AddressDiffers = "gossip-address-differs", Discovery, Fault {
-        title: "A node gossips at another address",
+        title: "A node's gossip address differs",
         means: "the others do not listen there",
-        remedy: "give it the multicast_addr (EX_ESDB_GOSSIP_MULTICAST_ADDR) and broadcast_only of \
-            the others, and restart it",
+        remedy: "give it the other nodes' multicast_addr (EX_ESDB_GOSSIP_MULTICAST_ADDR) and \
+            broadcast_only, and restart it",
         more: "The defaults differ: 233.252.1.32 since libcluster 3.3, 230.1.1.251 before, \
             239.255.0.1 in ExESDB.",
     }
     PortDiffers = "gossip-port-differs", Discovery, Fault {
-        title: "A node gossips at another port",
+        title: "A node's gossip port differs",
         means: "the others do not listen there",
-        remedy: "give it the port of the others (EX_ESDB_CLUSTER_PORT, GOSSIP_PORT; 45892 by \
+        remedy: "give it the other nodes' port (EX_ESDB_CLUSTER_PORT, GOSSIP_PORT; 45892 by \
             default), and restart it",
         more: "libcluster sends to the port on which it listens.",
     }
@@ -550,7 +550,7 @@ codes! {
         more: "Up to 5.0, the gossip contains the secret itself instead of a signature.",
     }
     ReckonSecretDiffers = "reckon-secret-differs", Discovery, Fault {
-        title: "A ReckonDB node has another secret",
+        title: "A ReckonDB node's secret differs",
         means: "nodes with different secrets silently ignore each other",
         remedy: "unless it belongs to another cluster, give all nodes and this host the same \
             RECKON_DB_CLUSTER_SECRET, and restart those that changed",
@@ -558,7 +558,7 @@ codes! {
             disabled\".",
     }
     ReckonClockDiffers = "reckon-clock-differs", Discovery, Fault {
-        title: "The clocks of ReckonDB nodes differ",
+        title: "ReckonDB nodes' clocks differ",
         means: "a node silently ignores gossip whose time is more than 60 s from its own",
         remedy: "correct that host's clock, or enable NTP (timedatectl)",
         more: "This prevents replays. Existing connections are not affected.",
@@ -577,32 +577,32 @@ codes! {
         title: "A node does not gossip",
         means: "unlike the others it does not run libcluster's Gossip, so it neither finds nodes \
             nor reconnects",
-        remedy: "start libcluster on it with the topology of the others, or see in its log why \
+        remedy: "start libcluster on it with the other nodes' topology, or check its log for why \
             the strategy stopped",
-        more: "If it gossips and is not heard, that is `gossip-blocked`. A connected node without \
-            a store, such as a shell, is not reported.",
+        more: "If its heartbeats are lost, that is `gossip-blocked`. A connected node without a \
+            store, such as a shell, is not reported.",
     }
     TicktimeDiffers = "net-ticktime-differs", Whole, Fault {
         title: "net_ticktime differs",
         means: "the node with the smaller value drops healthy peers",
-        remedy: "give it the net_ticktime of the others (-kernel net_ticktime N), and restart it",
+        remedy: "give it the other nodes' net_ticktime (-kernel net_ticktime N), and restart it",
         more: "The default is 60 s.",
     }
     Partitioned = "partitioned", Whole, Fault {
         title: "The cluster is partitioned",
         means: "each part believes that it is the whole cluster",
-        remedy: "follow the findings before this one. If there are none, connect one node of each \
-            part (Node.connect/1)",
-        more: "A part that does not answer counts if no answering node is connected to it. Nodes \
-            of each part resolve the others and try their ports and TLS, without connecting. What \
-            the partition explains is listed as evidence.",
+        remedy: "fix the findings above. If there are none, connect one node of each part \
+            (Node.connect/1)",
+        more: "An unresponsive part counts if no responding node is connected to it. Nodes of \
+            each part resolve the others and try their ports and TLS, without connecting. The \
+            partition's consequences are listed as evidence.",
     }
     OverlappingPartition = "overlapping-partition", Whole, Fault {
         title: "An overlapping partition",
         means: "some nodes see only some of the others. With prevent_overlapping_partitions (the \
             default), `global` disconnects nodes until the parts are separate",
-        remedy: "follow the findings before this one. If there are none, let all nodes dial each \
-            other (connect_all)",
+        remedy: "fix the findings above. If there are none, let all nodes dial each other \
+            (connect_all)",
         more: "Two nodes cannot reach each other, while a third reaches both. `global` logs a \
             warning on each node.",
     }
@@ -628,8 +628,8 @@ codes! {
     MnesiaStopped = "mnesia-stopped", Whole, Fault {
         title: "Mnesia is stopped on a member",
         means: "that member misses changes, and its queues or sessions are unreachable",
-        remedy: "start it (RabbitMQ: `rabbitmqctl start_app`), or remove a member that is gone \
-            for good (`rabbitmqctl forget_cluster_node`, `ejabberdctl leave_cluster`)",
+        remedy: "start it (RabbitMQ: `rabbitmqctl start_app`), or remove a member that is \
+            permanently gone (`rabbitmqctl forget_cluster_node`, `ejabberdctl leave_cluster`)",
         more: "The members are `mnesia:system_info(db_nodes)`.",
     }
     SplitBrain = "split-brain", ExEsdb, Fault {
@@ -638,16 +638,16 @@ codes! {
         remedy: "export each side (`beamlink events export FILE --node NODE`), and repair the \
             network. Stop all nodes of the smaller side, 6 s apart. Start one, wait until \
             `beamlink validate NODE --replicas N --wait 120` succeeds for the N nodes that run, \
-            and go on with the next. Then import the export of the smaller side",
+            and continue with the next. Then import the smaller side's export",
         more: "Nodes that name the same leader are one side. A restarted node joins the store of \
             any node that it sees. The import reports streams that differ between the sides.",
     }
     NoQuorum = "no-quorum", ExEsdb, Fault {
         title: "A store has lost its majority",
         means: "appends wait until more than half of the members run the store",
-        remedy: "start the members that are named here, 3 s apart, and stop no other node: it \
-            would delete its replica. Then wait until `beamlink validate NODE --replicas N --wait \
-            120` succeeds, where N is the number of members",
+        remedy: "start the listed members, 3 s apart, and stop no other node: it would delete its \
+            replica. Then wait until `beamlink validate NODE --replicas N --wait 120` succeeds, \
+            where N is the number of members",
         more: "An append that timed out may be stored once the majority is back. Do not pause \
             longer between the starts: see docs/EXESDB.md, section 6.",
     }
@@ -655,8 +655,8 @@ codes! {
         title: "A store member is down",
         means: "the store still works, but can lose fewer members before writes stop",
         remedy: "start the node again, and stop no other one until `beamlink validate NODE \
-            --replicas N --wait 120` succeeds. If it is gone for good, remove it: `beamlink rpc \
-            NODE ':ra.remove_member({:STORE, node()}, {:STORE, :\"GONE\"})'`",
+            --replicas N --wait 120` succeeds. If it is permanently gone, remove it: `beamlink \
+            rpc NODE ':ra.remove_member({:STORE, node()}, {:STORE, :\"GONE\"})'`",
         more: "A node counts as a member until it is removed, and may still be named as the \
             leader.",
     }
@@ -691,7 +691,7 @@ codes! {
         means: "Swarm's trackers wait for each other. ExESDB has no gateway workers, so nobody \
             can read or write",
         remedy: "restart one of them, and run the doctor again half a minute later. The others \
-            may go on by themselves",
+            may recover by themselves",
         more: "This happens when ExESDB nodes start together, so start them one by one. \
             `sys:get_state('Elixir.Swarm.Tracker')` begins with `syncing` or `awaiting_sync_ack`, \
             and `sync_node` is the awaited node. Only restarting a node in the cycle helps. \
@@ -711,13 +711,13 @@ codes! {
         remedy: "add `config :phoenix_pubsub, name: :ex_esdb_system` to the configuration of each \
             node. On a running node: `beamlink rpc NODE 'Application.put_env(:phoenix_pubsub, \
             :name, :ex_esdb_system)'`",
-        more: "The command lasts until the node restarts. See docs/SAFETY.md.",
+        more: "The command's effect lasts until the node restarts. See docs/SAFETY.md.",
     }
     CertificateUnverifiable = "certificate-unverifiable", Nodes, Hint {
         title: "beamlink cannot verify a certificate",
         means: "the doctor could not examine the node, although other nodes may accept the \
             certificate",
-        remedy: "compare the fingerprint, and repeat the command with the --tls-pin that is shown",
+        remedy: "compare the fingerprint, and repeat the command with the --tls-pin shown",
         more: "See docs/TLS.md.",
     }
     CertificateExpires = "certificate-expires-soon", Nodes, Hint {
@@ -754,7 +754,7 @@ codes! {
             VM stops",
         remedy: "find out what creates them; raise the limit with +t, +P or +Q",
         more: "Atoms are never freed, and each random node name leaves one on every node that \
-            hears of it.",
+            sees it.",
     }
     SortsFirst = "guest-sorts-first", Whole, Fault {
         title: "A guest's name sorts first",
@@ -765,15 +765,15 @@ codes! {
     GuestCounted = "guest-counted", Whole, Fault {
         title: "A library gives work to a guest",
         means: "the guest does not run the application, so that work is lost",
-        remedy: "join as a hidden node (--hidden), or with a name that the library leaves out \
+        remedy: "join as a hidden node (--hidden), or with a name that the library ignores \
             (--name)",
         more: "Horde, Quantum, libring, Cachex and Swarm are recognized by their registered \
             names. See docs/SAFETY.md.",
     }
     HiddenMember = "hidden-member", Whole, Hint {
         title: "A hidden node works as a member",
-        means: "it is not in Node.list/0, so `global`, `pg`, Phoenix.PubSub, Horde and the like \
-            leave it out",
+        means: "it is not in Node.list/0, so `global`, `pg`, Phoenix.PubSub, Horde and similar \
+            libraries ignore it",
         remedy: "start it without -hidden, unless it is only meant to be called",
         more: "A hidden node is not connected to further nodes automatically. Remote shells, \
             commands and hidden beamlink nodes are not reported.",
@@ -789,8 +789,8 @@ codes! {
     OtherCluster = "other-cluster", Discovery, Hint {
         title: "Another cluster is on this network",
         means: "these nodes have neither this cluster's secret nor its cookie",
-        remedy: "nothing, unless they belong to this cluster: then beamlink doctor NODE says what \
-            each lacks",
+        remedy: "nothing, unless they belong to this cluster: then `beamlink doctor NODE` reports \
+            what each lacks",
         more: "If only one of the two differs, that is a fault. Different gossip ports (`port:`, \
             EX_ESDB_CLUSTER_PORT) keep clusters apart.",
     }
@@ -802,13 +802,13 @@ codes! {
     }
     EarClosed = "cannot-listen", Discovery, Hint {
         title: "The doctor cannot listen on an address",
-        means: "heartbeats to it are missing from the report",
+        means: "heartbeats sent there are missing from the report",
         remedy: "find the program that holds the port: ss -lunp",
         more: "The doctor can share the port with libcluster nodes.",
     }
     ClockWrong = "clock-wrong", Host, Hint {
         title: "This host's clock is wrong",
-        means: "times in logs and events mislead, and certificates are not valid",
+        means: "timestamps in logs and events are wrong, and certificates appear invalid",
         remedy: "set it, or enable NTP (timedatectl)",
         more: "Distribution itself uses monotonic time.",
     }
@@ -820,15 +820,14 @@ codes! {
     }
     WeakSecret = "weak-secret", Host, Hint {
         title: "The gossip secret is weak",
-        means: "somebody who guesses it can make nodes dial any address, and fill their atom \
-            tables",
+        means: "anyone who guesses it can make nodes dial any address, and fill their atom tables",
         remedy: "use 32 random characters: openssl rand -base64 24",
         more: "Anybody who receives a heartbeat can try secrets offline.",
     }
     WeakCookie = "weak-cookie", Host, Hint {
         title: "The cookie is weak",
-        means: "somebody who guesses it can run any code on all nodes",
-        remedy: "use a long random cookie, as `mix release` generates it",
+        means: "anyone who guesses it can run any code on all nodes",
+        remedy: "use a long random cookie, as `mix release` generates",
         more: "Anybody who records a handshake (MD5) can try cookies offline.",
     }
     SecretFileMode = "secret-file-mode", Host, Hint {
@@ -928,7 +927,47 @@ pub fn troubleshooting() -> String {
             code.explanation()
         );
     }
-    text
+    text.lines().map(|line| wrapped(line) + "\n").collect()
+}
+
+/// The width of the page, in characters.
+const WIDTH: usize = 100;
+
+/// Wraps a paragraph or a list item at `WIDTH`. The page has no code blocks or tables, and its
+/// headings are short.
+fn wrapped(paragraph: &str) -> String {
+    // A line may break only between these pieces: not in a code span, and not before a marker.
+    let mut pieces: Vec<String> = Vec::new();
+    for word in paragraph.split(' ') {
+        match pieces.last_mut() {
+            Some(last) if last.matches('`').count() % 2 == 1 || is_marker(word) => {
+                last.push(' ');
+                last.push_str(word);
+            }
+            _ => pieces.push(word.to_owned()),
+        }
+    }
+    let is_item = paragraph.starts_with("- ");
+    let indent = if is_item { "  " } else { "" };
+    let mut lines: Vec<String> = Vec::new();
+    for piece in pieces {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + piece.chars().count() < WIDTH => {
+                line.push(' ');
+                line.push_str(&piece);
+            }
+            Some(_) => lines.push(format!("{indent}{piece}")),
+            None => lines.push(piece),
+        }
+    }
+    lines.join("\n")
+}
+
+/// Returns whether Markdown might read `word` as the start of a block, such as a list item.
+fn is_marker(word: &str) -> bool {
+    let after_number = word.trim_start_matches(|c: char| c.is_ascii_digit());
+    word.starts_with(['-', '+', '*', '#', '>', '<', '=', '|', '~'])
+        || matches!(after_number, "." | ")")
 }
 
 #[cfg(test)]
@@ -951,13 +990,27 @@ mod tests {
     }
 
     #[test]
+    fn lines_break_outside_code_spans_and_not_before_markers() {
+        let long = "x".repeat(WIDTH - 2);
+        assert_eq!(wrapped(&format!("{long} a b")), format!("{long} a\nb"));
+        assert_eq!(wrapped(&format!("- {long} a")), format!("- {long}\n  a"));
+        for rest in ["` a `", "a - b", "a 6. b"] {
+            let text = format!("{long} {rest}");
+            assert_eq!(wrapped(&text), format!("{long}\n{rest}"));
+        }
+        for line in troubleshooting().lines() {
+            assert!(line.chars().count() <= WIDTH, "{line}");
+        }
+    }
+
+    #[test]
     fn the_document_is_what_the_table_says() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/TROUBLESHOOTING.md");
         let written = std::fs::read_to_string(path).unwrap_or_default();
         assert_eq!(
             written,
             troubleshooting(),
-            "write it again: cargo run -- explain --all > docs/TROUBLESHOOTING.md"
+            "regenerate it: cargo run -- explain --all > docs/TROUBLESHOOTING.md"
         );
     }
 }

@@ -91,7 +91,7 @@ pub fn members_check(nodes: &[Examined], named: &[NodeName], expected: usize) ->
     for node in nodes.iter().filter(|node| missing || belongs(&node.node)) {
         if let Some((stage, _)) = node.stopped() {
             faults.push(format!(
-                "{} is not reached: {} fails",
+                "{} is unreachable: {} failed",
                 node.node,
                 stage.name()
             ));
@@ -145,7 +145,7 @@ pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
         match gossip {
             None => Some(format!("{node} does not gossip")),
             Some(gossip) if gossip.socket.is_none() => Some(format!(
-                "{node} is to gossip, and has no socket open for it"
+                "{node} is configured to gossip, but has no gossip socket open"
             )),
             Some(gossip) if gossip.port != port => {
                 Some(format!("{node} has port {} open, not {port}", gossip.port))
@@ -232,7 +232,7 @@ pub fn replicas_check(members: &[&Examined], expected: usize) -> Check {
             if !known.iter().eq(views.keys().copied()) {
                 let known: Vec<&str> = known.iter().map(NodeName::as_str).collect();
                 faults.push(format!(
-                    "{store}: {node} knows the members [{}]",
+                    "{store}: {node} reports the members [{}]",
                     known.join(" ")
                 ));
             }
@@ -276,7 +276,7 @@ pub fn mnesia_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>)
         .flat_map(|mnesia| &mnesia.members)
         .collect();
     if members.is_empty() {
-        return Check::absent("mnesia", "no nodes share a Mnesia");
+        return Check::absent("mnesia", "no nodes share a Mnesia database");
     }
     let faults: Vec<String> = of_mnesia(nodes, services).iter().map(shown).collect();
     let count = members.len();
@@ -344,7 +344,7 @@ mod tests {
         assert_eq!(check(&all, 3).seen, "3 expected, 2 found: a@h b@h");
         all[1].reach.stopped = Some((Stage::Tcp, Obstacle::Tcp(None)));
         all[1].facts = None;
-        let found = "b@h is not reached: TCP fails";
+        let found = "b@h is unreachable: TCP failed";
         assert_eq!(
             check(&all, 2).seen,
             format!("2 expected, 1 found: a@h; {found}")
@@ -364,7 +364,7 @@ mod tests {
         other.facts = None;
         let all = [node("a", "b"), node("b", "a"), other];
         assert_eq!(members_check(&all, &[], 2).outcome, Outcome::Passed);
-        let found = "x@h is not reached: handshake fails";
+        let found = "x@h is unreachable: handshake failed";
         assert_eq!(members_check(&all, &[name("x")], 2).seen, found);
         let short = format!("3 expected, 2 found: a@h b@h; {found}");
         assert_eq!(members_check(&all, &[], 3).seen, short);
@@ -394,7 +394,8 @@ mod tests {
             socket: None,
         });
         let seen = gossip_check(&[&one, &other], None).seen;
-        let expected = "a@h is to gossip, and has no socket open for it; b@h does not gossip";
+        let expected =
+            "a@h is configured to gossip, but has no gossip socket open; b@h does not gossip";
         assert_eq!(seen, expected);
         one.facts.as_mut().unwrap().gossip.as_mut().unwrap().socket = Some(Port {
             node: one.node.atom().clone(),
@@ -421,14 +422,14 @@ mod tests {
         let booting = [with("a", "a b"), node("b", "")];
         assert_eq!(seen(&booting), "reg_gh runs on 1 nodes, not on 2");
         let joining = [with("a", "a b"), with("b", "b")];
-        assert_eq!(seen(&joining), "reg_gh: b@h knows the members [b@h]");
+        assert_eq!(seen(&joining), "reg_gh: b@h reports the members [b@h]");
         let mut crashed = [with("a", "a b"), with("b", "a b")];
         let facts = crashed[1].facts.as_mut().unwrap();
         facts.applications = vec!["ex_esdb".to_owned(), "ex_esdb_gater".to_owned()];
         facts.uptime = Some(std::time::Duration::from_secs(8));
         assert_eq!(seen(&crashed), "b@h started less than 30 s ago");
         let one_down = [with("a", "a b c"), with("b", "a b c")];
-        assert!(seen(&one_down).starts_with("reg_gh: a@h knows the members [a@h b@h c@h]"));
+        assert!(seen(&one_down).starts_with("reg_gh: a@h reports the members [a@h b@h c@h]"));
     }
 
     #[test]
@@ -451,7 +452,7 @@ mod tests {
         let differ = check(&members);
         assert_eq!(differ.outcome, Outcome::Failed);
         assert!(
-            differ.seen.starts_with("c@h: its list of the members"),
+            differ.seen.starts_with("c@h: its member list"),
             "{}",
             differ.seen
         );

@@ -19,7 +19,7 @@ const ALARMS: [&str; 5] = [
     "MISSING",
     "SILENT",
     "NONE",
-    "DOES NOT HEAR ITSELF",
+    "DOES NOT RECEIVE ITS OWN DATAGRAMS",
 ];
 
 /// Returns the report in the form for `terminal`, or as plain text if there is none.
@@ -103,12 +103,12 @@ fn host(report: &Report, cookie: &Cookie) -> String {
     }
     if let Some(gossip) = &host.gossip {
         let route = match &gossip.route {
-            Ok(from) => format!("leaves from {from}"),
+            Ok(from) => format!("sent from {from}"),
             Err(error) => error.clone(),
         };
         let echo = match gossip.echo {
-            Some(true) => ", hears itself",
-            Some(false) => ", DOES NOT HEAR ITSELF",
+            Some(true) => ", receives its own datagrams",
+            Some(false) => ", DOES NOT RECEIVE ITS OWN DATAGRAMS",
             None => "",
         };
         lines.push(row(&["GOSSIP", &(route + echo)]));
@@ -124,10 +124,10 @@ fn host(report: &Report, cookie: &Cookie) -> String {
     }
     let epmd = match &host.epmd {
         Epmd::None => "none here".to_owned(),
-        Epmd::Running { nodes, .. } if nodes.is_empty() => "knows no node".to_owned(),
+        Epmd::Running { nodes, .. } if nodes.is_empty() => "lists no nodes".to_owned(),
         Epmd::Running { nodes, .. } => {
             let names: Vec<&str> = nodes.iter().map(|(name, _)| name.as_str()).collect();
-            format!("knows {}", names.join(", "))
+            format!("lists {}", names.join(", "))
         }
         Epmd::Other { error, .. } => error.clone(),
     };
@@ -304,7 +304,7 @@ fn verdict(report: &Report, verdict: Verdict) -> String {
     let reached = report.answered();
     let seconds = report.took.as_secs_f64();
     let looked = match (report.nodes.len(), report.heard.nodes().len()) {
-        (0, heard) if heard > 0 => format!("{heard} nodes heard, none asked, {seconds:.1} s"),
+        (0, heard) if heard > 0 => format!("{heard} nodes heard, none contacted, {seconds:.1} s"),
         (nodes, _) => format!("{reached} of {nodes} nodes answered, {seconds:.1} s"),
     };
     let count = |severity| {
@@ -324,11 +324,11 @@ fn verdict(report: &Report, verdict: Verdict) -> String {
             let first = first.map_or("", |finding| finding.code.name());
             let (faults, begin) = match faults {
                 1 => ("1 fault".to_owned(), ""),
-                many => (format!("{many} faults"), "begin with the first, and "),
+                many => (format!("{many} faults"), "start with the first, and "),
             };
             format!("{faults}{hints}: {looked}; {begin}see beamlink explain {first}\n")
         }
-        Verdict::CouldNotLook => format!("could not look: {}\n", nobody(report)),
+        Verdict::CouldNotLook => format!("could not check: {}\n", nobody(report)),
     }
 }
 
@@ -337,10 +337,12 @@ pub(super) fn nobody(report: &Report) -> String {
     let mut found = report.findings.iter().map(|finding| finding.code);
     let why = match found.find(|code| code.section() == Section::Nodes) {
         Some(code) => format!("see beamlink explain {code}"),
-        None => "beamlink doctor --only nodes says why".to_owned(),
+        None => "beamlink doctor --only nodes shows why".to_owned(),
     };
     match report.nodes.as_slice() {
-        [] => "no node was named, none was heard, and none is known to the EPMD of this host; name one".to_owned(),
+        [] => "no node was given, no heartbeat arrived, and this host's EPMD lists no nodes; \
+            specify a node"
+            .to_owned(),
         [one] => format!("{} did not answer; {why}", one.node),
         many => format!("none of {} nodes answered; {why}", many.len()),
     }

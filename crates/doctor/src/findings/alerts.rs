@@ -61,7 +61,7 @@ fn of_server(
             // An address counts as `DNS:` or as `IP:`, depending on the release.
             match names.iter_mut().find(|name| **name == wanted) {
                 Some(_) if !has_extension => return CertificateFault::NoHost { wanted },
-                Some(name) => name.push_str(" in a form that this release of OTP ignores"),
+                Some(name) => name.push_str(" in a form that this OTP release ignores"),
                 None => {}
             }
             CertificateFault::OtherHost { wanted, names }

@@ -151,8 +151,8 @@ fn with_remedy(finding: Finding, error: &TlsError, release: Option<u32>) -> Find
         CertificateFault::NoHost { wanted } => (wanted, &[][..]),
         CertificateFault::SelfSigned => {
             return finding.remedy(
-                "create an authority, let it sign the certificate of each node, and name it as \
-                 cacertfile on all nodes",
+                "create a certificate authority, sign each node's certificate with it, and set it \
+                 as cacertfile on all nodes",
             );
         }
         _ => return finding,
@@ -170,14 +170,14 @@ fn with_remedy(finding: Finding, error: &TlsError, release: Option<u32>) -> Find
         .map(|(_, domain)| format!("*.{domain}"));
     if wildcard.is_some_and(|wildcard| names.contains(&wildcard)) {
         remedy.push_str(
-            " or let OTP accept wildcards, by this client option of all nodes: \
+            " or make OTP accept wildcards with this client option on all nodes: \
              {customize_hostname_check, [{match_fun, \
              public_key:pkix_verify_hostname_match_fun(https)}]}",
         );
     } else if release.is_some_and(|release| release >= 26) {
         remedy.push_str(
-            " or accept any host of the authority, by this client option of all nodes: \
-             {server_name_indication, disable}",
+            " or accept any host that the authority has signed, with this client option on all \
+             nodes: {server_name_indication, disable}",
         );
     }
     finding.remedy(remedy)
@@ -215,7 +215,7 @@ fn without_alternative_names(
     let file = own.server.certfile.as_deref().unwrap_or("its certificate");
     let seen = format!("{file} names no host in subjectAltName");
     let finding = Finding::new(code_of(&error)?, Subject::Node(owner.clone()), seen).means(
-        "OTP 25 and 27 accept its common name instead, and OTP 29 does not: the node cannot be \
+        "OTP 25 and 27 accept its common name instead, but OTP 29 does not: the node cannot be \
          dialled after an upgrade",
     );
     Some(with_remedy(finding, &error, None).hint())
@@ -233,8 +233,8 @@ fn wrong_clock(node: &NodeName, tls: &TlsUse) -> Option<Finding> {
     let seen = format!("its clock is {} s {word} ours", apart.as_secs());
     let code = code_of(&TlsError::Certificate(CertificateFault::NotYetValid(None)))?;
     let finding = Finding::new(code, Subject::Node(node.clone()), seen)
-        .means("it checks certificates at a wrong time, unless our clock is the wrong one")
-        .remedy("set the clocks, or let NTP set them (timedatectl)");
+        .means("it checks certificates against the wrong time, unless this host's clock is wrong")
+        .remedy("set the clocks, or enable NTP (timedatectl)");
     Some(finding.hint())
 }
 
@@ -318,7 +318,7 @@ fn only_here(finding: Finding, error: &TlsError) -> Finding {
         return finding;
     }
     let remedy = format!(
-        "give this command the options of the nodes, or {}",
+        "give this command the same TLS options as the nodes, or {}",
         finding.remedy
     );
     let means = "other nodes accept it, so only this command could not examine the node";

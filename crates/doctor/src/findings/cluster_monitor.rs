@@ -33,8 +33,8 @@ pub(super) fn finding(
     let guests = Vec::from_iter(guests);
     let mut seen = "ExESDB's ClusterMonitor crashes at each nodeup and nodedown".to_owned();
     let mut remedy = format!(
-        "add `{FIX}` to the configuration of each of these nodes. To fix a running node until \
-         its next start, run `{command}`, and the same for the others"
+        "add `{FIX}` to the configuration of each of these nodes. To fix a running node until its \
+         next start, run `{command}`, and do the same for the others"
     );
     if guests.len() > 1 {
         seen = format!(

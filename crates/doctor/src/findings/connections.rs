@@ -14,9 +14,9 @@ use crate::finding::{Finding, Subject};
 use crate::survey::{Examined, Facts, Matrix, Obstacle, ProbeOutcome, Stage, Survey};
 
 /// The remedy if nodes that are not connected reach each other.
-const REACHABLE: &str = "the nodes resolve each other and reach each other's ports. Follow the \
-    findings before this one. If there are none, nothing tells them to connect: call \
-    Node.connect/1 on one of them, and check how they discover each other";
+const REACHABLE: &str = "the nodes resolve each other and reach each other's ports. Fix the \
+    findings above. If there are none, nothing tells them to connect: call Node.connect/1 on one \
+    of them, and check how they discover each other";
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let matrix = Matrix::of_those(&survey.nodes, Facts::is_beam);
@@ -62,15 +62,18 @@ fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
         return None;
     }
     let seen = match answered.nodes.as_slice() {
-        [one] => format!("nothing comes back from them, and {one} is not connected to them"),
+        [one] => format!("they do not respond, and {one} is not connected to them"),
         many => format!(
-            "nothing comes back from them, and none of the {} nodes that answer is connected to them",
+            "they do not respond, and none of the {} nodes that answer is connected to them",
             many.len()
         ),
     };
     let finding = Finding::new(Code::Partitioned, Subject::Nodes(part), seen)
-        .means("the network separates them from the nodes that answer, or their hosts are off")
-        .remedy("see whether their hosts run. If they do, look for a firewall or a broken link between them and the others");
+        .means("the network separates them from the nodes that answer, or their hosts are down")
+        .remedy(
+            "check that their hosts are up. If they are, look for a firewall or a broken link \
+             between them and the others",
+        );
     Some(finding)
 }
 
@@ -110,7 +113,7 @@ fn of_matrix(matrix: &Matrix) -> Vec<Finding> {
 
 fn partitioned(part: &[NodeName], largest: &[NodeName]) -> Finding {
     let names: Vec<&str> = largest.iter().map(NodeName::as_str).collect();
-    let seen = format!("no connection leads to {}", names.join(", "));
+    let seen = format!("not connected to {}", names.join(", "));
     Finding::new(Code::Partitioned, subject(part.to_vec()), seen)
 }
 
@@ -135,7 +138,9 @@ fn overlapping_partition(matrix: &Matrix, missing: &[(&NodeName, &NodeName)]) ->
     let between: Vec<&str> = between.map(NodeName::as_str).collect();
     let count = missing.len();
     let seen = match between.as_slice() {
-        [] => format!("{count} pairs are not connected, and all hang together"),
+        [] => {
+            format!("{count} pairs are not connected, although all nodes are linked through others")
+        }
         [one] => format!("{count} pairs are not connected, and {one} is connected to all of them"),
         many => format!(
             "{count} pairs are not connected, and {} are connected to all of them",

@@ -33,10 +33,10 @@ pub(super) fn blame_own(found: Vec<Finding>) -> Vec<Finding> {
     let nodes: Vec<String> = refusals.iter().map(|one| one.subject.to_string()).collect();
     let here = Subject::Host("here".to_owned());
     let finding = Finding::new(Code::CookieMismatch, here, seen)
-        .means("it is the cookie here that differs from theirs, or each of them has another")
+        .means("this command has the wrong cookie, or each node has a different one")
         .remedy(
-            "give this command their cookie (--cookie-file, RELEASE_COOKIE). A release without RELEASE_COOKIE has the one in \
-             its releases/COOKIE",
+            "give this command their cookie (--cookie-file, RELEASE_COOKIE). A release without \
+             RELEASE_COOKIE uses the one in its releases/COOKIE",
         );
     found.push(finding.evidence("nodes", nodes.join(" ")));
     found
@@ -59,18 +59,20 @@ fn between_nodes(all: &[Examined]) -> Vec<Finding> {
             if theirs != ours {
                 let nodes = vec![one.node.clone(), other.node.clone()];
                 let seen = format!(
-                    "{} has the cookie {theirs} for {}, which has {ours} for it",
+                    "{} uses the cookie {theirs} for {}, which uses {ours} for it",
                     one.node, other.node
                 );
                 let finding = Finding::new(Code::CookieMismatch, Subject::Nodes(nodes), seen)
-                    .remedy("see what calls Node.set_cookie/2 on them");
+                    .remedy("check what calls Node.set_cookie/2 on them");
                 found.push(if one.lists(&other.node) {
                     finding
-                        .means("these two are connected, but cannot connect again")
+                        .means("these two are connected, but could not reconnect")
                         .hint()
                 } else {
-                    finding
-                        .means("these two cannot connect to each other, though others can to both")
+                    finding.means(
+                        "these two cannot connect to each other, although other nodes can connect \
+                         to both",
+                    )
                 });
             }
         }

@@ -31,7 +31,7 @@ fn not_heartbeats(row: &Unreadable) -> Option<Finding> {
     let seen = match row.length {
         0 => format!("{count} datagrams: {}", row.reason),
         length => format!(
-            "{count} datagrams, the last of {length} bytes: {}",
+            "{count} datagrams, the last one {length} bytes long: {}",
             row.reason
         ),
     };

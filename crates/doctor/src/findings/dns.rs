@@ -40,13 +40,13 @@ fn of_host(host: &DnsHost, expected: Option<&str>, answers: &DnsAnswers) -> Opti
         let seen = format!("its node is called {}, not {expected}", members.join(", "));
         (Code::DnsBasename, seen)
     } else if !host.names.is_empty() {
-        let seen = format!("there is only {}", host.names.join(", "));
+        let seen = format!("it runs only {}", host.names.join(", "));
         (Code::DnsGuest, seen)
     } else if host.is_here {
-        let seen = "it is this host, and there is no node".to_owned();
+        let seen = "it is this host, which runs no node".to_owned();
         (Code::DnsGuest, seen)
     } else {
-        let unknown = || "its EPMD knows no node".to_owned();
+        let unknown = || "its EPMD lists no nodes".to_owned();
         (
             Code::DnsNoNode,
             host.problem.clone().unwrap_or_else(unknown),
@@ -59,7 +59,11 @@ fn no_address(answers: &DnsAnswers) -> Finding {
     let subject = Subject::Host(answers.query.clone());
     let finding = match &answers.problem {
         Some(problem) => Finding::new(Code::DnsUnanswered, subject, problem),
-        None => Finding::new(Code::DnsEmpty, subject, "the name servers know no address"),
+        None => Finding::new(
+            Code::DnsEmpty,
+            subject,
+            "the name servers returned no address",
+        ),
     };
     let with_name = |finding: Finding, name| finding.evidence("asked for", name);
     answers.tried.iter().fold(finding, with_name)
@@ -140,7 +144,7 @@ fn families(answers: &DnsAnswers) -> Option<Finding> {
     };
     let [kind, other] = kinds;
     let seen = format!(
-        "{kind} in the name, and {other} in those of {} others",
+        "the name has an {kind} address, but {other} is used by {} other nodes",
         many.len()
     );
     let nodes = few.into_iter().map(|(_, name)| name).collect();
@@ -209,7 +213,7 @@ mod tests {
         let mut none = answers(&[], None);
         assert_eq!(
             shown(&none),
-            ["dns-no-address host app: the name servers know no address"]
+            ["dns-no-address host app: the name servers returned no address"]
         );
         let asked = findings(&none)[0].evidence.clone();
         let asked: Vec<&str> = asked.iter().map(|(_, name)| name.as_str()).collect();
@@ -226,7 +230,7 @@ mod tests {
         hosts.push(host("10.0.0.10", &[], ""));
         hosts.push(host("10.0.0.11", &["shop"], "shop@10.0.0.11"));
         let expected = [
-            "dns-no-node host 10.0.0.10: its EPMD knows no node",
+            "dns-no-node host 10.0.0.10: its EPMD lists no nodes",
             "dns-basename-differs host 10.0.0.11: its node is called shop, not app",
         ];
         assert_eq!(shown(&answers(&hosts, None)), expected);
@@ -236,12 +240,12 @@ mod tests {
         hosts[3].is_here = true;
         hosts[4].names = vec!["zz_maint_beamlink".to_owned()];
         let expected = [
-            "guest-behind-dns-name host 10.0.0.10: it is this host, and there is no node",
-            "guest-behind-dns-name host 10.0.0.11: there is only zz_maint_beamlink",
+            "guest-behind-dns-name host 10.0.0.10: it is this host, which runs no node",
+            "guest-behind-dns-name host 10.0.0.11: it runs only zz_maint_beamlink",
         ];
         assert_eq!(shown(&answers(&hosts, None)), expected);
-        let lines = "app: 4 addresses at app\n  10.0.0.7: app\n  10.0.0.8: app, other\n  10.0.0.9: app\n  \
-            10.0.0.10: its EPMD knows no node (this host)";
+        let lines = "app: 4 addresses at app\n  10.0.0.7: app\n  10.0.0.8: app, other\n  \
+            10.0.0.9: app\n  10.0.0.10: its EPMD lists no nodes (this host)";
         assert_eq!(answers(&hosts[..4], None).to_string(), lines);
     }
 
@@ -258,8 +262,8 @@ mod tests {
     fn ipv6_among_ipv4() {
         let mut hosts = healthy();
         hosts.push(host("fd00::7", &["app"], "app@fd00::7"));
-        let expected =
-            "dns-ipv4-and-ipv6 app@fd00::7: IPv6 in the name, and IPv4 in those of 2 others";
+        let expected = "dns-ipv4-and-ipv6 app@fd00::7: the name has an IPv6 address, but IPv4 is \
+            used by 2 other nodes";
         assert_eq!(shown(&answers(&hosts, None)), [expected]);
         assert_eq!(shown(&answers(&hosts[3..], None)), [""; 0]);
     }

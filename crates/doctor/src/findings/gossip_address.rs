@@ -21,7 +21,9 @@ pub(crate) fn findings(gossip: &Gossip, addresses: &[Ifv4Addr], host: &Subject) 
         ),
         Destination::Unicast => add(
             Code::AddressIsUnicast,
-            format!("no interface of this host broadcasts to {to}, and it is no multicast group"),
+            format!(
+                "no interface of this host broadcasts to {to}, and it is not a multicast group"
+            ),
         ),
         _ => {}
     }
@@ -42,7 +44,7 @@ pub(crate) fn findings(gossip: &Gossip, addresses: &[Ifv4Addr], host: &Subject) 
         } else if setting == "if_addr" {
             add(
                 Code::DeafIfAddr,
-                format!("if_addr is {address}, one address of this host"),
+                format!("if_addr is {address}, a single address of this host"),
             );
         }
     }
@@ -73,7 +75,9 @@ pub(super) fn no_broadcast(node: &Examined) -> Option<Finding> {
     {
         return None;
     }
-    let seen = format!("its gossip goes to {to}, which none of its interfaces can broadcast to");
+    let seen = format!(
+        "it sends heartbeats to {to}, but none of its interfaces can broadcast to that address"
+    );
     let mut finding = Finding::new(Code::NoBroadcast, Subject::Node(node.node.clone()), seen)
         .remedy(remedy(&facts.interfaces, to));
     for interface in &facts.interfaces {
@@ -107,7 +111,8 @@ fn remedy(interfaces: &[Interface], to: Ipv4Addr) -> String {
             interface.name, interface.name
         ),
         (_, false) => format!(
-            "send to the broadcast address of its network, {}, if the other nodes are there, too. {to} belongs to another one",
+            "send to the broadcast address of its network, {}, if the other nodes are on that \
+             network too. {to} belongs to a different network",
             networks.join(" or ")
         ),
     }

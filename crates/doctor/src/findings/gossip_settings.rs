@@ -26,7 +26,7 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
             continue;
         }
         let seen = format!(
-            "{} heartbeats from {} of {} bytes: {}",
+            "{} heartbeats from {} ({} bytes): {}",
             row.times.count, row.source, row.length, row.reason
         );
         let mut silent = survey.nodes.iter().filter(|node| node.facts.is_none());
@@ -38,14 +38,15 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
         found.push(if row.reason == Reason::NoSecret {
             finding
                 .means(
-                    "this command has no secret, so that it cannot tell whose heartbeats these are",
+                    "this command has no secret, so it cannot identify the sender of these \
+                     heartbeats",
                 )
                 .remedy("give it the secret of the cluster (--secret-file, EX_ESDB_CLUSTER_SECRET)")
         } else if survey.is_from_inside && survey.has_peer() {
             finding
                 .hint()
-                .means("a node there has another gossip secret, or belongs to another cluster")
-                .remedy("ask `beamlink doctor` which it is")
+                .means("a node there has a different gossip secret, or belongs to another cluster")
+                .remedy("run `beamlink doctor` to find out which")
         } else {
             finding
         });
@@ -56,7 +57,7 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
 /// Finds plain heartbeats where we have a secret, or where most heartbeats are encrypted.
 fn plain(survey: &Survey) -> Vec<Finding> {
     let (plain, seen) = if survey.is_from_inside {
-        let seen = "its heartbeats are plain, and this node has a gossip secret";
+        let seen = "its heartbeats are not encrypted, but this node has a gossip secret";
         (plain_senders(&survey.heartbeats), seen)
     } else {
         let rows = survey.heartbeats.nodes().iter();
@@ -65,7 +66,7 @@ fn plain(survey: &Survey) -> Vec<Finding> {
             return Vec::new();
         };
         let plain = odd.into_iter().filter(|(_, key)| *key == Key::Plain);
-        let seen = "its heartbeats are not encrypted, those of most others are";
+        let seen = "its heartbeats are not encrypted, but those of most other nodes are";
         (plain.map(|(node, _)| node).collect(), seen)
     };
     let is_explained = |node: &NodeName| explained(survey).any(|known| known.node == *node);
@@ -178,13 +179,14 @@ fn not_gossiping(all: &[Examined]) -> Vec<Finding> {
         }
         let seen = match &facts.gossip {
             Some(gossip) => format!(
-                "it has settings for libcluster's Gossip (in {}) and no process that gossips; {count} have one",
+                "it has settings for libcluster's Gossip (in {}), but no Gossip process; the \
+                 strategy runs on {count}",
                 gossip.origin
             ),
             None if facts.runs_a_store()
                 || !facts.nodes.iter().any(|node| others.contains(&node)) =>
             {
-                format!("no process of it gossips; on {count} one does")
+                format!("it has no Gossip process; the strategy runs on {count}")
             }
             None => return None,
         };
@@ -252,7 +254,7 @@ mod tests {
         };
         for (candidates, remedy) in [
             (vec![], "give it the secret of the cluster"),
-            (vec![own], "give it the secret of the others"),
+            (vec![own], "give it the other nodes' secret"),
         ] {
             let mut survey = Survey::default();
             let to = ([239, 255, 0, 1].into(), 45_892);

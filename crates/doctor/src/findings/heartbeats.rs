@@ -20,13 +20,14 @@ impl NodeTraffic {
         let others = self.others_arrived;
         match (self.is_lost(), self.receives_no_others()) {
             (false, false) => None,
-            (true, false) => Some(format!("it sent {sent} heartbeats, and none arrived here")),
+            (true, false) => Some(format!("it sent {sent} heartbeats, but none arrived here")),
             (false, true) => Some(format!(
-                "it received {received} datagrams while it sent {sent} itself, and heartbeats of {others} others arrived here"
+                "it received only {received} datagrams and sent {sent} itself, although \
+                 heartbeats from {others} other nodes arrived here"
             )),
             (true, true) => Some(format!(
-                "it sent {sent} heartbeats, of which none arrived here; and it received {received} datagrams, while \
-                 heartbeats of {others} others arrived here"
+                "it sent {sent} heartbeats, but none arrived here; it received only {received} \
+                 datagrams, although heartbeats from {others} other nodes arrived here"
             )),
         }
     }
@@ -37,8 +38,7 @@ pub(super) fn findings(nodes: &[NodeTraffic], here: &str) -> Vec<Finding> {
     let elsewhere: Vec<&NodeTraffic> = nodes.iter().filter(|node| !node.is_here).collect();
     let lost = elsewhere.iter().filter(|node| node.is_lost()).count();
     if lost > 1 && elsewhere.iter().all(|node| !node.arrived) {
-        let seen =
-            format!("{lost} nodes of other hosts send heartbeats, and none of them arrives here");
+        let seen = format!("{lost} nodes on other hosts send heartbeats, but none arrive here");
         let here = Subject::Host(here.to_owned());
         return vec![Finding::new(Code::GossipBlocked, here, seen)];
     }
@@ -51,9 +51,13 @@ fn of_node(node: &NodeTraffic) -> Option<Finding> {
     let finding = match node.bound {
         Some(ip) if node.receives_no_others() && !node.is_lost() => finding
             .means(format!(
-                "its gossip socket is bound to {ip} (if_addr): on Linux such a socket gets neither multicast nor broadcast"
+                "its gossip socket is bound to {ip} (if_addr): on Linux such a socket receives \
+                 neither multicast nor broadcast"
             ))
-            .remedy("set if_addr (EX_ESDB_CLUSTER_INTERFACE) to 0.0.0.0, and name the interface by multicast_if"),
+            .remedy(
+                "set if_addr (EX_ESDB_CLUSTER_INTERFACE) to 0.0.0.0, and select the interface \
+                 with multicast_if",
+            ),
         _ => finding,
     };
     Some(

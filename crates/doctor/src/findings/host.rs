@@ -30,7 +30,7 @@ pub(crate) fn findings(facts: &Facts, question: &Question<'_>) -> Vec<Finding> {
         found.push(finding.evidence("held by", holders.join(", ")));
     }
     if facts.clock < YEAR_2025 {
-        let seen = format!("its clock says {} seconds since 1970", facts.clock);
+        let seen = format!("its clock shows {} seconds since 1970", facts.clock);
         found.push(Finding::new(Code::ClockWrong, host, seen));
     }
     found
@@ -56,7 +56,7 @@ fn of_gossip(gossip: &Gossip, facts: &GossipFacts, host: &Subject) -> Vec<Findin
         found.push(finding.evidence("interface", interface));
     }
     if facts.echo == Some(false) && facts.not_joined.is_empty() {
-        let seen = format!("what it sends to {to} does not come back to itself");
+        let seen = format!("it does not receive the datagrams that it sends to {to}");
         found.push(Finding::new(Code::OwnEchoLost, host.clone(), seen));
     }
     found

@@ -38,7 +38,7 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
                 .map(ToString::to_string)
                 .collect();
             let seen = format!(
-                "on its host {host} is {there}; {} has {}",
+                "on its host, {host} resolves to {there}, but {} is at {}",
                 other.node,
                 shown.join(", ")
             );
@@ -67,14 +67,14 @@ pub(super) fn unresolved_by(from: &NodeName, to: &NodeName, has_other_family: bo
             .remedy("start all nodes with the same -proto_dist: inet6_tcp or inet6_tls for IPv6");
     }
     finding.remedy(format!(
-        "add {host} to the DNS, or to /etc/hosts on the host of {from}. If it is there, correct \
-         the file that ERL_INETRC names for {from}"
+        "add {host} to DNS, or to /etc/hosts on the host of {from}. If it is already there, \
+         correct the file that ERL_INETRC names for {from}"
     ))
 }
 
 /// Only this host cannot resolve the host of a node.
 pub(super) fn resolved_by_peers(node: &NodeName) -> Finding {
-    let seen = format!("the host of {node} is not resolved here");
+    let seen = format!("the host of {node} does not resolve here");
     let means = "the doctor has examined it at the address that its peers use. A node on this \
                  host could not dial it";
     unresolved(node, seen)
@@ -98,13 +98,14 @@ pub(super) fn misleads(finding: &Finding, probe: &Probe) -> bool {
 pub(super) fn number_for_host(node: &NodeName) -> Option<Finding> {
     node.host().parse::<u32>().ok()?;
     let (name, host) = (node.name(), node.host());
-    let seen = format!("the host in the name of {node} is a number, which no resolver can find");
+    let seen =
+        format!("the host in the name of {node} is a number, which is not a usable host name");
     let finding = unresolved(node, seen).means(format!(
         "{host} is most likely the beginning of an IP address: a short name ends at the first dot of its host"
     ));
     Some(finding.remedy(format!(
-        "start it with a long name that has the whole address: --name {name}@ADDRESS (RELEASE_DISTRIBUTION=name, \
-         RELEASE_NODE={name}@ADDRESS)"
+        "start it with a long name that contains the whole address: --name {name}@ADDRESS \
+         (RELEASE_DISTRIBUTION=name, RELEASE_NODE={name}@ADDRESS)"
     )))
 }
 
@@ -117,7 +118,7 @@ pub(super) fn resolves_elsewhere(
 ) -> Option<Finding> {
     let here = node.reach.address?;
     let host = node.node.host();
-    let seen = |there: &str| format!("on this host {host} is {here}; {there}");
+    let seen = |there: &str| format!("on this host, {host} resolves to {here}; {there}");
     let subject = Subject::Host(host.to_owned());
     let known = node.addresses_by_peers(all);
     // On its own host, a node may have another address than for the others: 127.0.1.1, or the address inside a container. It
@@ -160,7 +161,7 @@ pub(super) fn of_own_name(facts: &host::Facts, name: &NodeName) -> Option<Findin
     let seen = match found.as_slice() {
         [] => format!("{} has no address on this host", name.host()),
         [first, ..] => format!(
-            "{} leads to {first}, which is no address of this host",
+            "{} resolves to {first}, which is not an address of this host",
             name.host()
         ),
     };
@@ -178,7 +179,7 @@ pub(crate) fn on_loopback(name: &NodeName, gossips: bool) -> Option<Finding> {
     if !gossips || !loopback.contains(&name.host()) {
         return None;
     }
-    let seen = "the host in its name is that of each host itself";
+    let seen = "the host in its name resolves to loopback on every machine";
     let subject = Subject::Node(name.clone());
     Some(Finding::new(Code::LoopbackName, subject, seen))
 }

@@ -24,7 +24,8 @@ pub(super) fn finding(survey: &Survey) -> Option<Finding> {
     }
     let (reasons, remedies) = first.reasons_and_remedies();
     let seen = format!(
-        "`beamlink join` with these settings would hear none of the {} members that are heard here: {}",
+        "`beamlink join` with these settings would miss all {} members whose heartbeats arrive \
+         here: {}",
         missing.len(),
         reasons.join(", and ")
     );
@@ -74,7 +75,7 @@ impl Missing {
         });
         let secret = self.secret.as_ref().map(|secret| match secret {
             Secret::None => (
-                "they have no gossip secret, and it has one".to_owned(),
+                "they have no gossip secret, but it has one".to_owned(),
                 "no secret (EX_ESDB_CLUSTER_SECRET unset)".to_owned(),
             ),
             Secret::Other(theirs) => (

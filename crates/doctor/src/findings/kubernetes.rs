@@ -21,8 +21,8 @@ pub(crate) fn findings(answers: &KubernetesAnswers) -> Vec<Finding> {
         return vec![no_match(answers)];
     }
     let for_libcluster = |error| {
-        let means = "beamlink lists endpointslices instead. libcluster does not, and finds no node \
-                     under this service account";
+        let means = "beamlink lists endpointslices instead. libcluster does not, and finds no \
+            nodes with this service account";
         unanswered(answers, error).means(means)
     };
     let mut found = Vec::from_iter(answers.refusal_of_endpoints.as_ref().map(for_libcluster));
@@ -110,7 +110,7 @@ fn no_match(answers: &KubernetesAnswers) -> Finding {
     let mut finding = Finding::new(Code::KubernetesNoMatch, server, seen);
     if answers.hosts.mode == KubernetesMode::Pods {
         finding = finding.remedy(
-            "correct the selector or the namespace: it is compared with the labels of pods",
+            "correct the selector or the namespace: in this mode, the selector matches pod labels",
         );
     }
     let shown = labels.into_iter().take(SHOWN);
@@ -118,7 +118,7 @@ fn no_match(answers: &KubernetesAnswers) -> Finding {
 }
 
 fn no_pods(service: &str) -> Finding {
-    let seen = "no pod is behind the service that the selector matches";
+    let seen = "the service that the selector matches has no pods";
     Finding::new(Code::KubernetesNoMatch, Subject::Host(service.to_owned()), seen)
         .remedy("start the application, or correct the selector in the service: it must match the labels of the pods")
 }
@@ -183,14 +183,15 @@ fn other_name(
     let Some(host) = answers.hosts.host(endpoint) else {
         let seen =
             "the pod has no host name within the service, so its node has no name in this mode";
-        let remedy = "run the nodes as a StatefulSet whose serviceName is that of the headless service, or use the mode ip or dns";
+        let remedy = "run the nodes as a StatefulSet whose serviceName is the headless service, \
+            or use the ip or dns mode";
         return Some(finding(seen.to_owned()).remedy(remedy));
     };
     let names = match names {
         Ok(names) => names,
         Err(error) => {
-            let remedy = "look at the log of the pod, and let that port pass between the pods \
-                          (network policies)";
+            let remedy =
+                "check the pod's log, and allow that port between the pods (network policies)";
             return Some(finding(error.clone()).remedy(remedy));
         }
     };
@@ -208,7 +209,7 @@ fn other_name(
             "only a guest runs there ({}), and the service lists its pod",
             names.join(", ")
         );
-        let remedy = "remove the label from the guest's pod by which the service selects its pods";
+        let remedy = "remove the label that the service selects from the guest's pod";
         return Some(finding(seen).remedy(remedy));
     }
     let expected = match &answers.basename {
@@ -217,8 +218,8 @@ fn other_name(
     };
     let known = members.join(", ");
     Some(match known.as_str() {
-        "" => finding(format!("{expected}: EPMD knows no names")),
-        known => finding(format!("{expected}: EPMD knows {known}")),
+        "" => finding(format!("{expected}: EPMD lists no nodes")),
+        known => finding(format!("{expected}: EPMD lists {known}")),
     })
 }
 
@@ -363,7 +364,7 @@ mod tests {
             ..healthy()
         };
         let expected =
-            "kubernetes-no-match host app: no pod is behind the service that the selector matches";
+            "kubernetes-no-match host app: the service that the selector matches has no pods";
         assert_eq!(shown(&answers), [expected]);
     }
 
@@ -391,13 +392,15 @@ mod tests {
         assert_eq!(
             shown(&with(&["shop", "remsh0"])),
             [
-                "kubernetes-other-name host 10.0.0.8: no node app@10.0.0.8 runs there: EPMD knows shop"
+                "kubernetes-other-name host 10.0.0.8: no node app@10.0.0.8 runs there: EPMD lists \
+                 shop"
             ]
         );
         assert_eq!(
             shown(&with(&[])),
             [
-                "kubernetes-other-name host 10.0.0.8: no node app@10.0.0.8 runs there: EPMD knows no names"
+                "kubernetes-other-name host 10.0.0.8: no node app@10.0.0.8 runs there: EPMD lists \
+                 no nodes"
             ]
         );
         let guest = shown(&with(&["zz_maint_beamlink"]));

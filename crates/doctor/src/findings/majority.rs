@@ -81,7 +81,7 @@ pub(super) fn differing<T: Ord + Clone>(
         Some(Split::Odd(common, odd)) => {
             let finding = |(node, value): (NodeName, T)| {
                 let (own, common) = (show(&value), show(&common));
-                let seen = format!("its {what} is {own}, that of most others {common}");
+                let seen = format!("its {what} is {own}, but most other nodes have {common}");
                 evidence(Finding::new(code(&value), Subject::Node(node), seen))
             };
             odd.into_iter().map(finding).collect()
@@ -92,7 +92,7 @@ pub(super) fn differing<T: Ord + Clone>(
             different.sort();
             different.dedup();
             let seen = format!(
-                "{} nodes have {} different values of {what}, none of them that of most",
+                "{} nodes have {} different values for the {what}, and none is the most common",
                 values.len(),
                 different.len()
             );

@@ -62,7 +62,7 @@ fn split(parts: &[Vec<NodeName>]) -> Option<Finding> {
         names.join(", ")
     };
     let seen = format!(
-        "{} parts run without each other: {}",
+        "{} parts run independently: {}",
         parts.len(),
         parts.iter().map(shown).collect::<Vec<_>>().join("; ")
     );
@@ -90,8 +90,8 @@ fn stopped(views: &Views<'_>, nodes: &[Examined]) -> Vec<Finding> {
             shared().filter(|(other, mnesia)| **other != node && mnesia.members.contains(node));
         let knowing: Vec<&str> = knowing.map(|(other, _)| other.as_str()).collect();
         let seen = match (examined, knowing.as_slice()) {
-            (Some(_), _) => "the node answers, and Mnesia does not run on it".to_owned(),
-            (None, others) => format!("no member of its Mnesia reaches it: {}", others.join(", ")),
+            (Some(_), _) => "the node answers, but Mnesia is not running on it".to_owned(),
+            (None, others) => format!("no other Mnesia member reaches it: {}", others.join(", ")),
         };
         let finding = Finding::new(Code::MnesiaStopped, Subject::Node(node.clone()), seen);
         Some(finding.evidence("member according to", knowing.join(" ")))

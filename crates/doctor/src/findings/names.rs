@@ -55,18 +55,19 @@ fn is_long_without_dot(node: &Examined) -> bool {
 /// a long name with a dot.
 fn long_without_dot(node: &NodeName, has_long: bool) -> Finding {
     let (name, host) = (node.name(), node.host());
-    let seen = format!("it was started with a long name, and its host {host} has no dot");
+    let seen = format!("it was started with a long name, but its host {host} has no dot");
     let long = format!("--name {name}@{host}.DOMAIN or {name}@ADDRESS");
     let remedy = if has_long {
-        format!("give it a host with a dot, as others have: {long}")
+        format!("give it a host name with a dot, like the other nodes: {long}")
     } else {
         format!(
-            "start it with a short name: --sname {name} (RELEASE_DISTRIBUTION=sname). Or give all nodes hosts with a dot: {long}"
+            "start it with a short name: --sname {name} (RELEASE_DISTRIBUTION=sname). Or give all \
+             nodes host names with a dot: {long}"
         )
     };
     other_form(node, seen)
         .means(
-            "it cannot connect to any node, because OTP demands a dot in the host of a long name",
+            "it cannot connect to any node, because OTP requires a dot in the host of a long name",
         )
         .remedy(remedy)
 }
@@ -85,7 +86,7 @@ fn mixed_forms(all: Vec<&Examined>) -> Vec<Finding> {
     };
     let finding = |node: &Examined| {
         let seen = format!(
-            "{} is a {form} name, and {} others such as {} are not",
+            "{} is a {form} name, but {} others such as {} are not",
             node.node,
             many.len(),
             many[0].node
@@ -103,7 +104,8 @@ pub(crate) fn differs_from_releases(name: &NodeName, long_names: Option<bool>) -
         _ => return None,
     };
     let seen = format!(
-        "RELEASE_DISTRIBUTION is {distribution}: releases have {theirs} names, and this is a {own} one"
+        "RELEASE_DISTRIBUTION is {distribution}: releases have {theirs} names, but this is a \
+         {own} one"
     );
     Some(other_form(name, seen))
 }
@@ -118,7 +120,8 @@ fn names_twice(all: &[Examined], home: &[IpAddr]) -> Vec<Finding> {
             continue;
         };
         let seen = format!(
-            "peers are connected to a node of this name at {address}, which is no address of the one at {}",
+            "peers are connected to a node of this name at {address}, which is not an address of \
+             the node at {}",
             node.reach
                 .address
                 .map_or_else(|| "its host".to_owned(), |ip| ip.to_string())
@@ -145,7 +148,7 @@ fn names_twice_in_heartbeats(heartbeats: &Table, all: &[Examined]) -> Vec<Findin
         if is_one || found.iter().any(|finding| finding.subject == subject) {
             continue;
         }
-        let seen = format!("heartbeats of this name come from {one} and from {other}");
+        let seen = format!("heartbeats with this name come from {one} and from {other}");
         let finding = Finding::new(Code::SameNameTwice, subject, seen);
         found.push(finding.evidence("address", one).evidence("address", other));
     }
@@ -186,7 +189,7 @@ mod tests {
         let found = blamed(&[&one, &two, &silent, &right]);
         assert_eq!([&*found[0].0, &*found[1].0], ["a@h1", "a@h2"], "{found:?}");
         assert_eq!(found.len(), 2);
-        assert!(found[0].1.starts_with("give it a host with a dot"));
+        assert!(found[0].1.starts_with("give it a host name with a dot"));
         let found = blamed(&[&one, &two, &silent]);
         assert_eq!(found.len(), 2);
         assert!(found[0].1.contains("--sname a "), "{found:?}");

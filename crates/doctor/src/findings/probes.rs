@@ -35,15 +35,15 @@ fn of_probe(probe: &Probe) -> Option<Finding> {
             host_names::unresolved_by(from, to, *has_other_family)
         }
         ProbeOutcome::Epmd(address, reason) => {
-            let seen = format!("{from} does not reach the EPMD of {to} at {address}: {reason}");
+            let seen = format!("{from} cannot reach the EPMD of {to} at {address}: {reason}");
             reach::from_other_node(subject, seen, address.port(), reach::Port::Epmd, reason)
         }
         ProbeOutcome::Port(address, reason) => {
-            let seen = format!("{from} does not reach the port of {to} at {address}: {reason}");
+            let seen = format!("{from} cannot reach the port of {to} at {address}: {reason}");
             reach::from_other_node(subject, seen, address.port(), reach::Port::Node, reason)
         }
         ProbeOutcome::Unregistered(epmd) => {
-            let seen = format!("{from} asks the EPMD at {epmd}, which does not know {to}");
+            let seen = format!("{from} queried the EPMD at {epmd}, which does not list {to}");
             reach::unregistered(subject, seen)
         }
     })
@@ -68,7 +68,7 @@ fn merged(all: &[(&Probe, Finding)]) -> Option<Finding> {
     }
     if probe.is_connected {
         let means =
-            "the two are connected, but this node cannot restore the connection after a loss";
+            "the two are connected, but this node could not reconnect if the connection were lost";
         return Some(finding.means(means).hint());
     }
     Some(finding)

@@ -106,7 +106,7 @@ fn no_quorum(store: &str, count: usize, absent: &[(&NodeName, State)]) -> Findin
     let running = count - absent.len();
     let needed = count / 2 + 1;
     let seen =
-        format!("the store {store} runs on {running} of its {count} members, and needs {needed}");
+        format!("the store {store} runs on {running} of its {count} members, but needs {needed}");
     let nodes = absent.iter().map(|(member, _)| (*member).clone());
     let finding = Finding::new(Code::NoQuorum, subject(nodes.collect()), seen);
     absent.iter().fold(finding, |finding, (member, state)| {
@@ -136,7 +136,7 @@ fn absence(member: &NodeName, state: State, stores: &[&str]) -> Option<Finding> 
         State::Stopped => (
             Code::StoreStopped,
             format!(
-                "it is a member of {stores}. It answers, and does not run {}",
+                "it is a member of {stores}. It answers, but does not run {}",
                 if count == 1 { "it" } else { "them" }
             ),
         ),
@@ -201,7 +201,7 @@ mod tests {
         let without_two = [one("a", "b"), one("b", "a")];
         assert_eq!(found(&without_two), ["no-quorum c@h, d@h"]);
         let seen = &super::super::stores::findings(&without_two)[0].seen;
-        assert_eq!(seen, "the store s runs on 2 of its 4 members, and needs 3");
+        assert_eq!(seen, "the store s runs on 2 of its 4 members, but needs 3");
     }
 
     #[test]

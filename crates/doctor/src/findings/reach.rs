@@ -43,13 +43,13 @@ fn of_visit(node: &Examined, all: &[Examined], home: &[IpAddr]) -> Option<Findin
     let finding = match obstacle {
         Obstacle::Handshake(error) if tls::is_found_elsewhere(error) => return None,
         Obstacle::Unresolved(error) => {
-            let seen = format!("the host of {name} is not resolved here: {error}");
+            let seen = format!("the host of {name} does not resolve here: {error}");
             host_names::unresolved(name, seen)
         }
         Obstacle::Epmd(error) => of_lookup(name, error, home),
         Obstacle::Tcp(_) if stage == Stage::Epmd => epmd_on_loopback(name, &at),
         Obstacle::Tcp(None) => {
-            let seen = format!("nothing came back from {at} when we connected");
+            let seen = format!("the connection attempt to {at} got no response");
             Finding::new(Code::PortFiltered, subject, seen)
         }
         Obstacle::Tcp(Some(kind)) => {
@@ -63,7 +63,9 @@ fn of_visit(node: &Examined, all: &[Examined], home: &[IpAddr]) -> Option<Findin
         {
             let seen = format!("the node at {at} is called {got}");
             Finding::new(Code::NodeUnknown, subject, seen)
-                .means("a node answers only to its own name, with the host written as it is there")
+                .means(
+                    "a node answers only to its own name, with the host spelled exactly the same",
+                )
                 .remedy(format!("use the name {got}, or start that node as {name}"))
         }
         Obstacle::Handshake(error) => match of_handshake(error) {
@@ -74,7 +76,7 @@ fn of_visit(node: &Examined, all: &[Examined], home: &[IpAddr]) -> Option<Findin
             None => cookies::refused(name, format!("it refuses our cookie at {at}")),
         },
         Obstacle::Silent => {
-            let seen = format!("connected at {at}, and no answer to a {}", stage.name());
+            let seen = format!("connected at {at}, but the {} got no answer", stage.name());
             Finding::new(Code::RpcFailed, subject, seen)
         }
     };
@@ -106,7 +108,7 @@ pub(super) fn from_other_node(
         Port::Epmd => format!("TCP {port} and the ports of the nodes"),
         Port::Node => format!("TCP {port}"),
     };
-    let mut remedy = format!("look for a firewall between the two hosts, and let {ports} pass");
+    let mut remedy = format!("look for a firewall between the two hosts, and allow {ports}");
     match code {
         Code::EpmdDown => {
             remedy = format!(
@@ -116,7 +118,7 @@ pub(super) fn from_other_node(
         }
         Code::PortClosed => {
             remedy = format!(
-                "give all nodes the same -proto_dist and -erl_epmd_port, and let them listen on \
+                "give all nodes the same -proto_dist and -erl_epmd_port, and make them listen on \
                  all interfaces (inet_dist_use_interface). Otherwise {remedy}"
             )
         }
@@ -146,7 +148,7 @@ fn needs_no_epmd(name: &NodeName, port: u16) -> Finding {
         .means(format!(
             "that is fine: all nodes of this cluster listen on port {port}, and need no EPMD. But {name} was not examined"
         ))
-        .remedy(format!("name it with its port: {name}={port}"))
+        .remedy(format!("specify its port: {name}={port}"))
         .hint()
 }
 
@@ -156,7 +158,7 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr]) -> Finding {
     let error = match error {
         LookupError::Ask(error) => error,
         LookupError::UnknownName { epmd, .. } => {
-            let seen = format!("the EPMD at {epmd} knows no node {:?}", name.name());
+            let seen = format!("the EPMD at {epmd} lists no node {:?}", name.name());
             return Finding::new(Code::NodeUnknown, Subject::Node(name.clone()), seen);
         }
         error => {
@@ -176,8 +178,8 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr]) -> Finding {
             }
             finding
                 .means(
-                    "no EPMD runs on that host, or it listens on loopback only. Other hosts cannot look up the ports of its \
-                     nodes, so no new connection is made",
+                    "no EPMD runs on that host, or it listens on loopback only. Other hosts \
+                     cannot look up the ports of its nodes, so new connections fail",
                 )
                 .remedy(format!(
                     "{start}. If it runs (`ss -ltn` there shows 127.0.0.1:{}), {LISTEN_EVERYWHERE}. {without_epmd}",
@@ -201,8 +203,8 @@ fn epmd_on_loopback(name: &NodeName, address: &str) -> Finding {
     let seen = format!("its EPMD runs and listens on loopback only, not at {address}");
     Finding::new(Code::EpmdDown, Subject::Host(name.host().to_owned()), seen)
         .means(
-            "ERL_EPMD_ADDRESS or systemd's epmd.socket keeps EPMD on loopback: nodes of other hosts cannot look up those of \
-             this host",
+            "ERL_EPMD_ADDRESS or systemd's epmd.socket keeps EPMD on loopback: nodes on other \
+             hosts cannot look up the nodes on this host",
         )
         .remedy(LISTEN_EVERYWHERE)
 }
@@ -303,14 +305,14 @@ fn of_refusal(refused: &Refused) -> Option<Finding> {
     };
     let finding = Finding::new(code, Subject::Node(node.clone()), seen);
     let causes = match code {
-        Code::EpmdDown => Some("its host is off or away, or no EPMD answers there"),
-        Code::PortFiltered => Some("it hangs, or a firewall drops what is sent to its port"),
-        Code::NotErlang => Some("another node or program has its port, or it wants TLS"),
+        Code::EpmdDown => Some("its host is down or unreachable, or no EPMD answers there"),
+        Code::PortFiltered => Some("it hangs, or a firewall drops the packets to its port"),
+        Code::NotErlang => Some("another node or program uses its port, or it requires TLS"),
         _ => None,
     };
     let finding = match causes {
         Some(causes) => {
-            let remedy = format!("ask `beamlink doctor {node}` which it is");
+            let remedy = format!("run `beamlink doctor {node}` to find out which");
             finding.means(causes).remedy(remedy)
         }
         None => finding,
@@ -434,7 +436,10 @@ mod tests {
         survey.refused = vec![refused("a", RefusalKind::EpmdUnreachable)];
         let finding = &findings(&survey)[0];
         assert_eq!(finding.code, Code::EpmdDown);
-        assert_eq!(finding.remedy, "ask `beamlink doctor a@h` which it is");
+        assert_eq!(
+            finding.remedy,
+            "run `beamlink doctor a@h` to find out which"
+        );
         assert_eq!(
             finding.evidence,
             [("seconds ago".to_owned(), "3".to_owned())]

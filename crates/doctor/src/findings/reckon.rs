@@ -24,7 +24,7 @@ fn in_clear(node: &ReckonNode) -> Option<Finding> {
         return None;
     };
     let seen = if is_ours {
-        "it sends the secret that this host uses, too, in clear text"
+        "it sends the secret in clear text, and this host uses the same secret"
     } else {
         "it sends its cluster secret in clear text"
     };
@@ -43,11 +43,12 @@ fn other_secret(nodes: &[ReckonNode]) -> Option<Finding> {
     if others.is_empty() {
         return None;
     }
-    let seen = "the gossip is signed with another secret than that of this host";
+    let seen = "the gossip is not signed with this host's secret";
     let finding = Finding::new(Code::ReckonSecretDiffers, subject(others), seen);
     let finding = match with(true).count() {
         0 => finding.remedy(
-            "no node has the secret of this host: if this is your cluster, set RECKON_DB_CLUSTER_SECRET here to that of the nodes",
+            "no node has this host's secret: if this is your cluster, set \
+             RECKON_DB_CLUSTER_SECRET here to the nodes' secret",
         ),
         same => finding.evidence("nodes with our secret", same),
     };
@@ -85,7 +86,7 @@ fn clocks(nodes: &[ReckonNode], here: &str) -> Vec<Finding> {
         let subject = host.map_or_else(|| Subject::Host(here.to_owned()), Subject::address);
         let direction = if *ahead > right { "ahead of" } else { "behind" };
         let others = match clocks.len() {
-            2 => "that of this host",
+            2 => "this host's clock",
             _ => "most others",
         };
         let seen = format!("its clock is {} s {direction} {others}", error / 1000);
@@ -149,7 +150,7 @@ mod tests {
     #[test]
     fn the_host_whose_clock_is_wrong_is_named() {
         let one =
-            "reckon-clock-differs: host 10.0.0.2: its clock is 75 s ahead of that of this host";
+            "reckon-clock-differs: host 10.0.0.2: its clock is 75 s ahead of this host's clock";
         assert_eq!(found(&[(SECRET, 75)]), [one]);
         let behind = "reckon-clock-differs: host 10.0.0.3: its clock is 75 s behind most others";
         assert_eq!(found(&[(SECRET, 0), (SECRET, -75), (SECRET, 1)]), [behind]);
@@ -165,7 +166,8 @@ mod tests {
 
     #[test]
     fn nodes_with_another_secret_are_one_finding() {
-        let others = "reckon-secret-differs: a@h3, a@h4: the gossip is signed with another secret than that of this host";
+        let others =
+            "reckon-secret-differs: a@h3, a@h4: the gossip is not signed with this host's secret";
         assert_eq!(found(&[(SECRET, 0), ("x", 0), ("x", 0)]), [others]);
     }
 
@@ -176,7 +178,7 @@ mod tests {
         for (secret, seen) in [
             (
                 Some(SECRET),
-                "it sends the secret that this host uses, too, in clear text",
+                "it sends the secret in clear text, and this host uses the same secret",
             ),
             (None, "it sends its cluster secret in clear text"),
         ] {

@@ -36,9 +36,9 @@ pub(crate) fn weak_secrets(
 ) -> Vec<Finding> {
     let weak = |code, what: &str, bytes: &[u8], shown: String| {
         let seen = match (PUBLISHED.contains(&bytes), bytes.len()) {
-            (true, _) => format!("the {what} is one that stands in published code or in a guide"),
+            (true, _) => format!("the {what} appears in published code or in a guide"),
             (false, length) if length < SHORTEST => {
-                format!("the {what} has {length} characters")
+                format!("the {what} has only {length} characters")
             }
             _ => return None,
         };

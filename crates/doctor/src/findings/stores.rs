@@ -120,7 +120,7 @@ fn of_store(store: &str, views: &[View<'_>]) -> Vec<Finding> {
     }
     let all: Vec<NodeName> = views.iter().map(|(node, _)| (*node).clone()).collect();
     if sides.is_empty() {
-        let seen = format!("no node knows a leader of the store {store}");
+        let seen = format!("no node reports a leader for the store {store}");
         return vec![Finding::new(Code::NoLeader, Subject::Nodes(all), seen)];
     }
     let of_leader = views.iter().find(|(node, _)| sides.contains_key(node));
@@ -134,10 +134,13 @@ fn of_store(store: &str, views: &[View<'_>]) -> Vec<Finding> {
     found.extend(outside.iter().map(|(node, _)| removed(store, node)));
     let leaderless = inside.iter().filter(|(_, view)| view.leader.is_none());
     found.extend(leaderless.map(|(node, _)| {
-        let seen = format!("it knows no leader of the store {store}, and others do");
+        let seen = format!("it reports no leader for the store {store}, but other nodes do");
         Finding::new(Code::NoLeader, Subject::Node((*node).clone()), seen)
-            .means("it stands outside the store, or lost its leader: what goes through it is not written")
-            .remedy("see that it is connected to the leader; then restart it")
+            .means(
+                "it is outside the store, or has lost its leader: writes through this node are \
+                 not stored",
+            )
+            .remedy("check that it is connected to the leader; then restart it")
     }));
     found
 }
@@ -145,10 +148,12 @@ fn of_store(store: &str, views: &[View<'_>]) -> Vec<Finding> {
 /// A node that was removed from its store, and then started with the data that it had before.
 fn removed(store: &str, node: &NodeName) -> Finding {
     let seen = format!(
-        "it is no member of the store {store} for the leader, and has the data of a member"
+        "the leader does not list it as a member of the store {store}, but it still has a \
+         member's data"
     );
     Finding::new(Code::MembersDiffer, Subject::Node(node.clone()), seen)
-        .means("it was removed from the store: it waits for a leader, and what goes through it is not written. A restart does not help")
+        .means("it was removed from the store: it waits for a leader, and writes through this \
+            node are not stored. A restart does not help")
         .remedy("stop it, move its data directory away, and start it again: it joins the store and gets a copy of its data")
 }
 
@@ -197,7 +202,7 @@ fn members_differ(store: &str, views: &[View<'_>]) -> Vec<Finding> {
     differing(
         known,
         |_| Code::MembersDiffer,
-        &format!("list of the members of the store {store}"),
+        &format!("member list of the store {store}"),
         |members| {
             let names: Vec<&str> = members.iter().map(NodeName::as_str).collect();
             names.join(" ")

@@ -61,10 +61,13 @@ fn lacks_worker(node: &Examined, swarm: &Swarm) -> bool {
 }
 
 fn no_worker(node: &NodeName) -> Finding {
-    let seen = "it runs a store, and Swarm has no gateway worker on it";
+    let seen = "it runs a store, but Swarm has no gateway worker on it";
     Finding::new(Code::SwarmStuck, Subject::Node(node.clone()), seen)
-        .means("clients do not reach the store through this node, and the others have more to do")
-        .remedy("read its log for the reason why ExESDB.GatewayWorker was not registered, then restart the node")
+        .means("clients cannot reach the store through this node, so the other nodes get more load")
+        .remedy(
+            "read its log to find out why ExESDB.GatewayWorker was not registered, then restart \
+             the node",
+        )
 }
 
 fn stuck(waiting: &[Waiting<'_>], others_work: bool) -> Option<Finding> {
@@ -77,16 +80,17 @@ fn stuck(waiting: &[Waiting<'_>], others_work: bool) -> Option<Finding> {
     let mut finding = Finding::new(Code::SwarmStuck, subject(nodes), seen);
     if others_work {
         finding = finding.means(
-            "no gateway worker is registered there, so clients do not reach the store through it",
+            "no gateway worker is registered there, so clients cannot reach the store through it",
         );
     }
     let first = to_restart(waiting);
     if waiting.len() == 1 {
-        finding = finding.remedy("restart the node: it waits for an answer that does not come");
+        finding = finding.remedy("restart the node: it waits for an answer that will never arrive");
     } else if first.len() < waiting.len() {
         let names: Vec<&str> = first.iter().map(|node| node.as_str()).collect();
         finding = finding.remedy(format!(
-            "restart only {}: the others wait for it. Run the doctor again half a minute later, because one of them may wait on",
+            "restart only {}: the others wait for it. Run the doctor again half a minute later, \
+             because one of them may still be waiting",
             names.join(" and then ")
         ));
     }
@@ -175,7 +179,7 @@ mod tests {
     fn each_store_needs_a_gateway_worker() {
         let healthy = ("a", "tracking", 1);
         assert_eq!(found(&[healthy, ("b", "", 0)], STARTED), [""; 0]);
-        let expected = "b@h: it runs a store, and Swarm has no gateway worker on it";
+        let expected = "b@h: it runs a store, but Swarm has no gateway worker on it";
         assert_eq!(found(&[healthy, ("b", "tracking", 0)], STARTED), [expected]);
     }
 

@@ -134,7 +134,7 @@ pub(super) fn mixed(all: &[Examined]) -> Vec<Finding> {
     };
     let like_us = names(all, is_like_us);
     let of_node = |kind: Kind, node: &NodeName| {
-        let seen = format!("it speaks {}, and others do not", kind.seen());
+        let seen = format!("it speaks {}, unlike other nodes", kind.seen());
         Finding::new(kind.code(), Subject::Node(node.clone()), seen)
     };
     if !like_us.is_empty() && differing.len() <= like_us.len() {
@@ -153,11 +153,14 @@ pub(super) fn mixed(all: &[Examined]) -> Vec<Finding> {
             "give this command the options of the cluster: --tls-optfile with the file that -ssl_dist_optfile names, or \
              --tls-cert, --tls-key and --tls-ca"
         }
-        Kind::Plain => "run this command without the options for TLS",
+        Kind::Plain => "run this command without the TLS options",
     };
     let nodes: Vec<&str> = differing.iter().map(|node| node.as_str()).collect();
     let finding = Finding::new(kind.code(), Subject::Host("here".to_owned()), seen)
-        .means("this command has other settings and could not look at them: that is no fault of theirs")
+        .means(
+            "this command has different TLS settings and could not examine them: this is not a \
+             problem with the nodes",
+        )
         .remedy(remedy)
         .evidence("nodes", nodes.join(" "));
     found.push(finding.hint());

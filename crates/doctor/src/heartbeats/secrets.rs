@@ -40,10 +40,10 @@ pub enum Reason {
     #[error("encrypted with another secret")]
     OtherSecret,
     /// It looks encrypted, and there is no candidate.
-    #[error("encrypted, and no secret was given to read it with")]
+    #[error("encrypted, and no secret was given to decrypt it")]
     NoSecret,
     /// It begins as a heartbeat of that key does, and then ends too soon.
-    #[error("cut off: it begins as a heartbeat does, and ends too soon")]
+    #[error("truncated: it starts like a heartbeat, but is too short")]
     Truncated(Key),
     /// It is not a heartbeat, or not one that libcluster accepts.
     #[error("{0}")]

@@ -63,7 +63,8 @@ impl fmt::Display for LeftOut {
         let groups = groups.collect::<Vec<_>>().join(", ");
         write!(
             f,
-            "not listened to, because the nodes of this host would then dial nodes of other clusters: {groups}"
+            "not listening to these groups, because nodes on this host would then dial other \
+             clusters: {groups}"
         )
     }
 }

@@ -85,11 +85,13 @@ fn mistakes(own: &[u8]) -> Vec<(Cookie, Cause)> {
 impl Guess {
     /// Says which cookie `node` has, compared with ours, which comes from `place`.
     pub(super) fn means(&self, node: &NodeName, place: &str) -> String {
-        let ours = format!("{node} has the cookie of {place}");
+        let ours = format!("{node} has the cookie from {place}");
         match &self.cause {
-            Cause::Place(other) => format!("{node} has the cookie of {other}, not that of {place}"),
+            Cause::Place(other) => {
+                format!("{node} has the cookie from {other}, not the one from {place}")
+            }
             Cause::CutAtHash => {
-                format!("{ours} up to the first '#', with which a comment begins in vm.args")
+                format!("{ours} up to the first '#', which starts a comment in vm.args")
             }
             Cause::TheirQuotes => {
                 format!("{ours} in quotes: `docker run --env-file` leaves quotes in the value")
@@ -100,13 +102,16 @@ impl Guess {
                 )
             }
             Cause::TheirReturn => format!(
-                "{ours} and a carriage return: its variable comes from a file with line ends of Windows"
+                "{ours} followed by a carriage return: its variable comes from a file with \
+                 Windows line endings"
             ),
             Cause::OurReturn => format!(
-                "{ours} without the carriage return at its end: ours comes from a file with line ends of Windows"
+                "{ours} without the carriage return at the end: ours comes from a file with \
+                 Windows line endings"
             ),
             Cause::Encoding => format!(
-                "{ours} in another encoding: a BEAM reads characters beyond ASCII as its locale says"
+                "{ours} in another encoding: a BEAM decodes non-ASCII characters according to its \
+                 locale"
             ),
         }
     }
@@ -117,19 +122,22 @@ impl Guess {
             Cause::Place(place) if is_ours && place.starts_with('/') => {
                 format!("give this command that cookie: --cookie-file {place}")
             }
-            Cause::Place(place) if is_ours => format!("give this command the cookie of {place}"),
+            Cause::Place(place) if is_ours => format!("give this command the cookie from {place}"),
             Cause::Place(place) if place.ends_with(RELEASE_COOKIE) => {
-                "start that release with the RELEASE_COOKIE of the others: without it, each has the cookie that `mix \
-                 release` made"
+                "start that release with the RELEASE_COOKIE of the others: without it, each \
+                 release uses the cookie that `mix release` generated"
                     .to_owned()
             }
-            Cause::Place(_) => "give it the cookie of the others, and restart it".to_owned(),
-            Cause::CutAtHash => "put the cookie in quotes in vm.args, and restart the node".to_owned(),
+            Cause::Place(_) => "give it the other nodes' cookie, and restart it".to_owned(),
+            Cause::CutAtHash => {
+                "put the cookie in quotes in vm.args, and restart the node".to_owned()
+            }
             Cause::TheirQuotes | Cause::OurQuotes => {
                 "remove the quotes in that file, and start the container again".to_owned()
             }
             Cause::TheirReturn | Cause::OurReturn => {
-                "save that file with line ends of Unix, and start again what reads it".to_owned()
+                "save that file with Unix line endings, and restart the programs that read it"
+                    .to_owned()
             }
             Cause::Encoding => "use a cookie of ASCII letters and digits on all nodes".to_owned(),
         }
@@ -141,18 +149,19 @@ impl Guess {
 pub(super) fn unknown_means(place: &str, is_ours: bool) -> String {
     if is_ours {
         format!(
-            "this command uses the cookie of {place}; the nodes have another one, or each its own"
+            "this command uses the cookie from {place}; the nodes have a different one, or each \
+             has its own"
         )
     } else {
-        format!("it does not have the cookie of {place}, which other nodes accept")
+        format!("it does not have the cookie from {place}, which other nodes accept")
     }
 }
 
 /// Says what becomes of our cookie if it begins with a dash: `erl -setcookie -abc` reads `~/.erlang.cookie`.
 pub(super) fn dash(own: &Cookie) -> &'static str {
     if own.expose().starts_with(b"-") {
-        ". Ours begins with '-', which erl takes for a flag: a node that gets it by RELEASE_COOKIE or -setcookie has the one \
-         in its ~/.erlang.cookie instead"
+        ". Ours begins with '-', which erl treats as a flag: a node that gets it from \
+         RELEASE_COOKIE or -setcookie uses the one in its ~/.erlang.cookie instead"
     } else {
         ""
     }
@@ -197,8 +206,8 @@ mod tests {
             ("ab#cd", "ab", "'#'", "vm.args"),
             ("ab", "\"ab\"", "in quotes", "remove the quotes"),
             ("'ab'", "ab", "without its quotes", "remove the quotes"),
-            ("ab", "ab\r", "a carriage return", "line ends"),
-            ("ab\r", "ab", "without the carriage return", "line ends"),
+            ("ab", "ab\r", "a carriage return", "line endings"),
+            ("ab\r", "ab", "without the carriage return", "line endings"),
             ("\u{e9}", "\u{c3}\u{a9}", "encoding", "ASCII"),
         ] {
             let [ours, theirs] = [ours, theirs].map(|text| {

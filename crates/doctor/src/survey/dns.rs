@@ -138,7 +138,7 @@ impl fmt::Display for DnsAnswers {
             write!(f, "\n  {}: ", host.address)?;
             match (&host.problem, host.names.as_slice()) {
                 (Some(problem), _) => write!(f, "{problem}")?,
-                (None, []) => write!(f, "its EPMD knows no node")?,
+                (None, []) => write!(f, "its EPMD lists no nodes")?,
                 (None, names) => write!(f, "{}", names.join(", "))?,
             }
             if host.is_here {

@@ -30,8 +30,8 @@ pub enum Origin {
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Origin::Process => "the process that gossips",
-            Origin::Application => "the environment of the application libcluster",
+            Origin::Process => "the Gossip process",
+            Origin::Application => "libcluster's application environment",
             Origin::Environment => "its environment variables",
         })
     }

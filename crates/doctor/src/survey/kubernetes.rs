@@ -83,7 +83,7 @@ impl fmt::Display for KubernetesAnswers {
             write!(f, "\n  {}: ", endpoint.address)?;
             match names {
                 Err(error) => write!(f, "{error}")?,
-                Ok(names) if names.is_empty() => write!(f, "its EPMD knows no node")?,
+                Ok(names) if names.is_empty() => write!(f, "its EPMD lists no nodes")?,
                 Ok(names) => write!(f, "{}", names.join(", "))?,
             }
             if let Some(pod) = &endpoint.pod {
