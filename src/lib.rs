@@ -1,8 +1,15 @@
 //! **beamlink** is an Erlang distribution node: a program with this library joins a cluster of Elixir and Erlang nodes, calls them,
 //! and is called by them.
 //!
-//! Add it with `cargo add beamlink --no-default-features`; the default features are for the command. This example calls a node
-//! that was started by `iex --sname app@localhost --cookie clique`:
+//! No release is published yet, so depend on a checkout of the repository. The default features are
+//! for the command:
+//!
+//! ```toml
+//! [dependencies]
+//! beamlink = { path = "../beamlink", default-features = false }
+//! ```
+//!
+//! This example calls a node that was started by `iex --sname app@localhost --cookie clique`:
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), beamlink::Error> {
