@@ -8,7 +8,7 @@ defmodule Beamlink.MixProject do
       app: :beamlink,
       version: "0.1.0",
       elixir: "~> 1.14",
-      description: "Runs Rust programs as nodes under an Elixir supervisor, and the command beamlink from mix",
+      description: "Runs Rust programs as nodes under an Elixir supervisor, and the beamlink command from mix",
       package: [licenses: ["MIT", "Apache-2.0"], links: %{}, files: @files],
       deps: []
     ] ++ xref()

@@ -11,7 +11,7 @@ mod allocator {
     pub(super) fn release_in_background() {
         // Without the thread, unused memory is given back only while other memory is allocated.
         if let Err(error) = background_thread::write(true) {
-            tracing::debug!(%error, "unused memory is given back late");
+            tracing::debug!(%error, "unused memory will be released late");
         }
     }
 }

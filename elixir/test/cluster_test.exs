@@ -115,7 +115,7 @@ defmodule Beamlink.ClusterTest do
     publish = fn -> on(a, :rpc, :call, [program, Service, :publish, ["other", 0]]) end
     failure = until(fn -> Process.sleep(200) && publish.() end)
     assert {:badrpc, {:EXIT, {{:rust_error, text}, _}}} = failure
-    assert text =~ "reached all nodes but #{node_b}"
+    assert text =~ "reached all nodes except #{node_b}"
   end
 
   test "the connection survives servers that block all threads" do

@@ -45,7 +45,7 @@ defmodule Beamlink.LifecycleTest do
         assert_receive {:EXIT, ^server, {:exit_status, 1}}
       end)
 
-    assert log =~ ~r/\[warning\] #{inspect(name)}: WARN .*a child ended/
+    assert log =~ ~r/\[warning\] #{inspect(name)}: WARN .*a child exited/
     assert log =~ ~r/its process tree crashed: .*reached_max_restart_intensity/
   end
 
@@ -96,7 +96,7 @@ defmodule Beamlink.LifecycleTest do
     {:ok, server} = Server.start_link(context.options)
     caller = Task.async(fn -> assert_raise(Error, fn -> call(name, :block, [600_000]) end) end)
     await_running(name, 1)
-    assert capture_log(fn -> GenServer.stop(server) end) =~ "the stop has cut off 1 running calls"
+    assert capture_log(fn -> GenServer.stop(server) end) =~ "stopping the node interrupted 1 running calls"
     assert Task.await(caller, 60_000).reason == :exited
     assert File.read!(context.journal) == "last\ntrapping\nfirst\n"
   end

@@ -57,7 +57,7 @@ defmodule Beamlink.ServerTest do
     assert sum(name, 5) == 5
     os_pid = Server.os_pid(name)
     log = capture_log(fn -> kill(os_pid, "KILL") && restarted(name, server) end)
-    assert log =~ "[error] #{inspect(name)}: the program ended with status 137 (signal 9)"
+    assert log =~ "[error] #{inspect(name)}: the program exited with status 137 (signal 9)"
     refute log =~ cookie()
     assert sum(name, 1) == 1
     assert_gone(os_pid)
@@ -114,7 +114,7 @@ defmodule Beamlink.ServerTest do
     assert capture_log(fn ->
              Port.close(port)
              assert_receive {:EXIT, ^server, {:port_closed, :normal}}
-           end) =~ "the stdin of the program was closed"
+           end) =~ "the program's stdin was closed"
 
     assert_gone(os_pid)
   end

@@ -46,7 +46,7 @@ impl Health {
             reasons.push("no ticks are sent".to_owned());
         }
         if !missing.is_empty() {
-            reasons.push(format!("services do not run: {}", missing.join(", ")));
+            reasons.push(format!("services are not running: {}", missing.join(", ")));
         }
         if let EpmdState::Lost(error) = registration {
             reasons.push(format!("the name is not registered: {error}"));

@@ -34,7 +34,7 @@ pub(crate) fn read(view: &View, overview: Option<&Overview>) -> Exposition {
     let own = observer.name().as_str();
     let version = [("node", own), ("version", env!("CARGO_PKG_VERSION"))];
     let (counter, gauge) = (Kind::Counter, Kind::Gauge);
-    let help = "1, with the node's name and the version of beamlink.";
+    let help = "Always 1. The labels give the node's name and the version of beamlink.";
     page.single("beamlink_info", gauge, help, &version, 1u64);
     health(&mut page, &Health::of(view));
     distribution(&mut page, own, &runtime.peer_usage());
@@ -43,30 +43,29 @@ pub(crate) fn read(view: &View, overview: Option<&Overview>) -> Exposition {
     let help = "Quarters of net_ticktime that passed without a frame from a connected peer.";
     let misses = counters.tick_misses();
     page.single("dist_tick_misses_total", counter, help, &[], misses);
-    let help =
-        "Longest time between two rounds of the loop that ticks, which should be 0.25 or less.";
+    let help = "Longest time between two rounds of the tick loop, which should be 0.25 s or less.";
     let gap = counters.longest_tick_gap().as_secs_f64();
     page.single("dist_tick_gap_max_seconds", gauge, help, &[], gap);
     gossip(&mut page, observer, overview);
     mailboxes(&mut page, runtime.mailboxes());
-    let made = "Functions of peers that this node called, and how long they took.";
+    let made = "Duration of the calls from this node to functions on peers.";
     calls(
         &mut page,
         "rpc_client_duration_seconds",
         made,
         &counters.made,
     );
-    let help = "Those that brought no value: raised, timed out, or lost with the connection.";
+    let help = "Calls to peers that raised, timed out, or lost their connection.";
     let failed = counters.made.failed();
     page.single("rpc_client_failures_total", counter, help, &[], failed);
-    let served = "Functions of this node that peers called, and how long they took.";
+    let served = "Duration of the calls from peers to functions on this node.";
     calls(
         &mut page,
         "rpc_server_duration_seconds",
         served,
         &counters.served,
     );
-    let help = "Those that brought no value: undefined, not exported, or raised.";
+    let help = "Calls from peers whose function was undefined, was not exported, or raised.";
     let failed = counters.served.failed();
     page.single("rpc_server_failures_total", counter, help, &[], failed);
     process(&mut page, observer);
@@ -74,7 +73,8 @@ pub(crate) fn read(view: &View, overview: Option<&Overview>) -> Exposition {
 }
 
 fn health(page: &mut Exposition, health: &Health) {
-    let help = "Whether the node is ready: registered, and the wanted number of peers is up.";
+    let help =
+        "Whether the node is ready: it is registered, and the required number of peers is up.";
     page.single("beamlink_ready", Kind::Gauge, help, &[], health.ready);
     let help = "Visible nodes that are connected.";
     page.single("beamlink_peers", Kind::Gauge, help, &[], health.peers);
@@ -141,7 +141,7 @@ fn distribution(page: &mut Exposition, own: &str, peers: &[PeerUsage]) {
     page.metric(
         name,
         Kind::Gauge,
-        "Time since the last frame from the peer was complete.",
+        "Time since the last complete frame from the peer.",
     );
     for peer in peers {
         let labels = [("node", own), ("peer", peer.info.name.as_str())];
@@ -154,7 +154,7 @@ fn handshakes(page: &mut Exposition, observer: &Observer) {
     page.metric(
         name,
         Kind::Counter,
-        "Connections that were not made, whoever dialled, by reason.",
+        "Failed connection attempts in either direction, by reason.",
     );
     for kind in RefusalKind::all() {
         page.sample(&[("reason", kind.as_str())], observer.refused(kind));
@@ -163,8 +163,7 @@ fn handshakes(page: &mut Exposition, observer: &Observer) {
 
 fn gossip(page: &mut Exposition, observer: &Observer, overview: Option<&Overview>) {
     let name = "gossip_heartbeats_total";
-    let help =
-        "Datagrams that came to the gossip port, by what they were and where they came from.";
+    let help = "Datagrams received on the gossip port, by kind and origin.";
     page.metric(name, Kind::Counter, help);
     let totals = observer.datagrams();
     let mut sources: Vec<&SourceView> = overview.iter().flat_map(|all| &all.sources).collect();
@@ -193,7 +192,7 @@ fn gossip(page: &mut Exposition, observer: &Observer, overview: Option<&Overview
         page.sample(&[("result", kind.as_str()), ("source", OTHERS)], others);
     }
     let name = "gossip_heartbeats_sent_total";
-    page.metric(name, Kind::Counter, "Heartbeats of this node.");
+    page.metric(name, Kind::Counter, "Heartbeats sent by this node.");
     for (result, count) in ["sent", "failed"].into_iter().zip(observer.heartbeats()) {
         page.sample(&[("result", result)], count);
     }
@@ -201,15 +200,16 @@ fn gossip(page: &mut Exposition, observer: &Observer, overview: Option<&Overview
 
 fn mailboxes(page: &mut Exposition, all: Mailboxes) {
     let (counter, gauge) = (Kind::Counter, Kind::Gauge);
-    let help = "Processes of this node.";
+    let help = "Processes on this node.";
     page.single("beamlink_processes", gauge, help, &[], all.processes);
-    let help = "Messages that wait in the mailboxes of this node's processes.";
+    let help = "Messages waiting in the mailboxes of this node's processes.";
     page.single("beamlink_mailbox_messages", gauge, help, &[], all.messages);
-    let help = "Bytes that wait in the mailboxes of this node's processes.";
+    let help = "Bytes waiting in the mailboxes of this node's processes.";
     page.single("beamlink_mailbox_bytes", gauge, help, &[], all.bytes);
     let help = "Bytes in the fullest mailbox.";
     page.single("beamlink_mailbox_max_bytes", gauge, help, &[], all.fullest);
-    let help = "Messages that processes which live have lost, as they asked to when their mailboxes are full.";
+    let help = "Messages dropped by live processes that are set to drop messages when their \
+         mailbox is full.";
     page.single(
         "beamlink_mailbox_dropped_total",
         counter,

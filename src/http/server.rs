@@ -56,7 +56,7 @@ impl HttpServer {
             runtime.block_on(async {
                 tokio::select! {
                     error = accept_all(listener, view, limits) => {
-                        tracing::error!("the HTTP server has ended: {error}");
+                        tracing::error!("the HTTP server has stopped: {error}");
                     }
                     _ = end => {}
                 }
@@ -125,7 +125,7 @@ async fn accept_all(listener: StdListener, view: View, limits: Limits) -> io::Er
             }),
             Err(error) => {
                 if let Some(withheld) = warnings.pass() {
-                    tracing::warn!(%error, withheld, "no HTTP connection can be taken now");
+                    tracing::warn!(%error, withheld, "cannot accept an HTTP connection");
                 }
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
@@ -152,7 +152,7 @@ async fn serve(stream: TcpStream, site: Site, slot: Slot, limits: Limits) {
         .max_buf_size(limits.head)
         .serve_connection(TokioIo::new(stream), service);
     if let Err(error) = connection.await {
-        tracing::debug!(%error, "an HTTP connection ended");
+        tracing::debug!(%error, "an HTTP connection closed");
     }
 }
 

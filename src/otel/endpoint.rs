@@ -20,14 +20,16 @@ pub(crate) enum EndpointError {
     #[error("is not the address of a collector, such as http://127.0.0.1:4318")]
     NoAddress,
     #[error(
-        "https cannot be spoken: give the http:// address of a collector on this host or in this network, which sends it on"
+        "https is not supported: give the http:// address of a collector on this host or network \
+         that forwards the data"
     )]
     Https,
     #[error(
-        "holds a user or password, which every log would show: put it into OTEL_EXPORTER_OTLP_HEADERS"
+        "contains a user or password, which every log would show: put it in \
+         OTEL_EXPORTER_OTLP_HEADERS"
     )]
     Password,
-    #[error("holds a query, which is not sent: put a key into OTEL_EXPORTER_OTLP_HEADERS")]
+    #[error("contains a query, which is not sent: put a key in OTEL_EXPORTER_OTLP_HEADERS")]
     Query,
 }
 

@@ -129,7 +129,7 @@ impl Drop for Export {
     /// The last words, which take [`LAST_WORDS`] twice and no longer.
     fn drop(&mut self) {
         if let Err(error) = self.tracers.shutdown_with_timeout(LAST_WORDS) {
-            tracing::debug!(%error, "the last spans are not exported");
+            tracing::debug!(%error, "the last spans were not exported");
         }
         self.metrics.take();
         if let (Some(ended), Some(told)) = (self.ended.take(), self.told.take()) {

@@ -28,9 +28,9 @@ pub(super) struct Sender {
 pub(super) enum SendError {
     #[error("cannot be reached: {0}")]
     Connect(#[from] ConnectError),
-    #[error("does not speak HTTP as it should: {0}")]
+    #[error("sent an invalid HTTP response: {0}")]
     Http(#[from] hyper::Error),
-    #[error("answers {0}")]
+    #[error("returned {0}")]
     Refused(StatusCode),
     #[error("did not answer within {0:?}")]
     Timeout(Duration),
@@ -56,10 +56,11 @@ impl Sender {
             let endpoint = &self.endpoint;
             match &result {
                 Err(error) => tracing::warn!(
-                    "OpenTelemetry: the collector at {endpoint} {error}; this is said once until it takes something"
+                    "OpenTelemetry: the collector at {endpoint} {error}; further errors are not \
+                     logged until an export succeeds"
                 ),
                 Ok(()) => {
-                    tracing::info!("OpenTelemetry: the collector at {endpoint} takes all again")
+                    tracing::info!("OpenTelemetry: the collector at {endpoint} accepts data again")
                 }
             }
         }

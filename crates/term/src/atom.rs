@@ -15,10 +15,10 @@ pub(crate) const MAX_ATOM_CHARS: usize = 255;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AtomError {
     /// The text has more than 255 code points, which every BEAM refuses.
-    #[error("an atom has at most {MAX_ATOM_CHARS} characters, this text has {0}")]
+    #[error("an atom can have at most {MAX_ATOM_CHARS} characters, but this string has {0}")]
     TooLong(usize),
     /// The bytes are not UTF-8.
-    #[error("an atom must be UTF-8, and byte {0} is not")]
+    #[error("an atom must be valid UTF-8, but byte {0} is invalid")]
     NotUtf8(usize),
 }
 

@@ -23,11 +23,11 @@ pub enum EetfError {
     #[error("the term is nested more than {DEEPEST} levels deep")]
     Depth,
     /// `eetf` has no records of OTP 29.
-    #[error("eetf has no records")]
+    #[error("eetf does not support records")]
     Record,
     /// Two keys of a map are one on the other side: `0.0` and `-0.0` in `eetf`; here an integer that `eetf` has as a
     /// small and as a large one.
-    #[error("two keys of a map are one on the other side")]
+    #[error("two keys of a map become equal in the conversion")]
     Keys,
     /// A text is too long for an atom.
     #[error(transparent)]
@@ -42,7 +42,7 @@ pub enum EetfError {
     #[error("the last byte of a bitstring has one to eight bits, not {0}")]
     Bits(u8),
     /// A fun of a release before OTP 23, which no node takes any more, or one that is malformed.
-    #[error("a fun is of a form that is not accepted any more, or malformed")]
+    #[error("a fun is malformed or has an obsolete format")]
     Fun,
     /// Something is longer than the format can count.
     #[error(transparent)]

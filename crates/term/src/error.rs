@@ -19,13 +19,13 @@ pub struct DecodeError {
 #[non_exhaustive]
 pub enum Fault {
     /// The input ends inside a term.
-    #[error("the term is cut off")]
+    #[error("the term is truncated")]
     Truncated,
     /// There are bytes behind the term.
-    #[error("there are bytes behind the term")]
+    #[error("there are bytes after the term")]
     Trailing,
     /// The version byte is not 131.
-    #[error("a term begins with 131")]
+    #[error("a term must begin with 131")]
     Version,
     /// No term begins with this tag, or none that may come from outside.
     #[error("tag {0} is unknown")]
@@ -40,10 +40,10 @@ pub enum Fault {
     #[error("an atom is not UTF-8, or has more than 255 characters")]
     Atom,
     /// Where an atom must stand, there is something else.
-    #[error("an atom is wanted")]
+    #[error("expected an atom")]
     NoAtom,
     /// A map has a key twice.
-    #[error("a map has a key twice")]
+    #[error("a map has a duplicate key")]
     DuplicateKey,
     /// A reference has no words, or more than five.
     #[error("a reference has one to five words, not {0}")]
@@ -58,13 +58,13 @@ pub enum Fault {
     #[error("compressed data is damaged")]
     Compressed,
     /// A compressed term expands to more bytes than the decoder allows.
-    #[error("a compressed term expands to {0} bytes, which is more than is allowed here")]
+    #[error("a compressed term expands to {0} bytes, which exceeds the limit")]
     Inflated(u64),
 }
 
 /// A term that cannot be expressed: the format counts bytes and elements in 32 bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("{what} of {length} is more than the External Term Format can count")]
+#[error("{what} of length {length} is too long for the External Term Format")]
 pub struct EncodeError {
     /// What is too long.
     pub what: &'static str,
@@ -77,14 +77,14 @@ pub struct EncodeError {
 #[non_exhaustive]
 pub enum SerializeError {
     /// A float is infinite, or no number: no BEAM has such. Send an `Option`, or an atom.
-    #[error("a float is not finite, and no BEAM has such")]
+    #[error("a float is not finite, which the BEAM does not support")]
     Float,
     /// The name of a field, variant or struct, or a text that should be an atom, is too long for one.
     #[error(transparent)]
     Atom(#[from] AtomError),
     /// A map has a key twice (as when what is flattened into a struct has a key that the struct has as a field), which
     /// a BEAM does not accept: it would close the connection.
-    #[error("a map has a key twice")]
+    #[error("a map has a duplicate key")]
     DuplicateKey,
     /// Something is longer than the format can count.
     #[error(transparent)]
@@ -98,11 +98,15 @@ pub enum SerializeError {
         written: usize,
     },
     /// A helper was put on a field whose type it does not fit.
-    #[error("{0} is wanted by the helper on a field")]
+    #[error("the helper on a field expects {0}")]
     Helper(&'static str),
     /// There is a record of OTP 29 in it, and this peer is of an earlier release: it would end the connection. Send a tuple
     /// or a map.
-    #[error("a record of OTP 29 was not sent to {}, which knows none and would end the connection; send a tuple or a map", .0.as_str())]
+    #[error(
+        "an OTP 29 record was not sent to {}, which does not support records and would close the \
+         connection; send a tuple or a map",
+        .0.as_str()
+    )]
     Record(Atom),
     /// What a `Serialize` said itself.
     #[error("{0}")]

@@ -36,7 +36,7 @@ pub enum TestError {
         output: String,
     },
     /// A node exited before its application ran.
-    #[error("{node} exited before its application ran:\n{output}")]
+    #[error("{node} exited before its application started:\n{output}")]
     Start {
         /// The node.
         node: NodeName,

@@ -17,11 +17,12 @@ pub enum NodeNameError {
     #[error("node name {0:?} needs a name before and a host after the '@'")]
     Empty(String),
     /// Longer than an atom may be.
-    #[error("node name of {0} characters: at most 255 are possible")]
+    #[error("node name of {0} characters: at most 255 are allowed")]
     TooLong(usize),
     /// It has a character that no BEAM accepts there.
     #[error(
-        "node name {0:?}: only 0-9, A-Z, a-z, '_' and '-' can stand before the '@', and no spaces behind it"
+        "node name {0:?}: only 0-9, A-Z, a-z, '_' and '-' are allowed before the '@', and no \
+         spaces after it"
     )]
     Character(String),
 }

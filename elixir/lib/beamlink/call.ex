@@ -34,7 +34,7 @@ defmodule Beamlink.Call do
   defp open(server, call, timeout) do
     case request(server, call, deadline(timeout)) do
       {:items, stream, []} -> stream
-      {:return, _} -> fail(call, :undefined, "it returns no stream: declare it with defrust")
+      {:return, _} -> fail(call, :undefined, "it does not return a stream: declare it with defrust")
       failure -> fail(call, failure)
     end
   end
@@ -149,7 +149,7 @@ defmodule Beamlink.Call do
     :exit, {_, reason} -> {:exit, reason}
   end
 
-  defp timed_out, do: {:failed, :timeout, "no answer in time: raise its option :timeout"}
+  defp timed_out, do: {:failed, :timeout, "no answer in time: increase its :timeout option"}
 
   defp deadline(:infinity), do: :infinity
   defp deadline(timeout), do: System.monotonic_time(:millisecond) + timeout

@@ -32,7 +32,7 @@ defmodule Beamlink.Command do
     path = Path.join([cache, name, checksum, "beamlink"])
 
     if not File.exists?(path) do
-      from = config[:from] || Mix.raise("config :beamlink needs :from, the URL or folder that has #{name}.tar.gz")
+      from = config[:from] || Mix.raise("config :beamlink needs :from, the URL or directory that has #{name}.tar.gz")
       Enum.each([:crypto, :asn1, :public_key, :ssl, :inets], &start!/1)
       archive = read!("#{String.trim_trailing(from, "/")}/#{name}.tar.gz")
       found = Base.encode16(:crypto.hash(:sha256, archive), case: :lower)
@@ -59,7 +59,7 @@ defmodule Beamlink.Command do
     if function_exported?(Mix, :ensure_application!, 1), do: apply(Mix, :ensure_application!, [app])
 
     with {:error, reason} <- Application.ensure_all_started(app),
-         do: Mix.raise("fetching beamlink needs OTP's application #{app}: #{inspect(reason)}")
+         do: Mix.raise("fetching beamlink needs the OTP application #{app}: #{inspect(reason)}")
   end
 
   defp read!(place) do

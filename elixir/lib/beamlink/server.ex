@@ -183,7 +183,7 @@ defmodule Beamlink.Server do
 
     case state.ended || (outcome == :ended && finished.ended) || {:nodedown, state.node} do
       {:exit_status, 0} ->
-        Log.write(state.log, :info, "the program ended with status 0")
+        Log.write(state.log, :info, "the program exited with status 0")
         {:stop, :normal, finished}
 
       reason ->
@@ -206,7 +206,7 @@ defmodule Beamlink.Server do
     state = %{state | log: Log.flush(state.log)}
 
     if outcome == :killed,
-      do: Log.write(state.log, :warning, "killed the program: it did not end within #{program.shutdown} ms")
+      do: Log.write(state.log, :warning, "killed the program: it did not exit within #{program.shutdown} ms")
 
     # Callers give up when this process exits. The last answers must have arrived by then.
     await_free_name(state.node, System.monotonic_time(:millisecond) + 1000)
@@ -234,9 +234,9 @@ defmodule Beamlink.Server do
   defp explain({:no_distribution, why}), do: "cannot become a node (#{inspect(why)}): use --sname"
   defp explain({:not_executable, path}), do: "#{path} is missing or not executable: check :program and :otp_app"
   defp explain({:not_ready, ms}), do: "the program was not ready within #{ms} ms: it must connect and call serve_parent"
-  defp explain({:exit_status, 0}), do: "the program ended before it was ready: it must connect and call serve_parent"
-  defp explain({:exit_status, n}) when n in 129..192, do: "the program ended with status #{n} (signal #{n - 128})"
-  defp explain({:exit_status, n}), do: "the program ended with status #{n}"
+  defp explain({:exit_status, 0}), do: "the program exited before it was ready: it must connect and call serve_parent"
+  defp explain({:exit_status, n}) when n in 129..192, do: "the program exited with status #{n} (signal #{n - 128})"
+  defp explain({:exit_status, n}), do: "the program exited with status #{n}"
   defp explain({:nodedown, node}), do: "lost the connection to #{node}"
-  defp explain({:port_closed, reason}), do: "the stdin of the program was closed (#{inspect(reason)})"
+  defp explain({:port_closed, reason}), do: "the program's stdin was closed (#{inspect(reason)})"
 end

@@ -29,8 +29,8 @@ const amount = n => {
 const states = {up: "connected", silent: "not answering",
   connecting: "connecting", down: "not connected", told_of: "only listed"};
 const isConnected = node => node.state === "up" || node.state === "silent";
-const words = {heartbeat: "heartbeats of peers", own_echo: "our own, echoed", undecryptable: "under another secret",
-  encrypted_but_no_secret: "encrypted, we have no secret", plain_but_secret: "plain, we have a secret", malformed: "no heartbeat at all"};
+const words = {heartbeat: "heartbeats from peers", own_echo: "our own, echoed", undecryptable: "encrypted with a different secret",
+  encrypted_but_no_secret: "encrypted, we have no secret", plain_but_secret: "plain, we have a secret", malformed: "not a heartbeat"};
 const kept = new Map(); // The elements of the page by kind and key. They are changed in place, so that focus stays where it is.
 let chosen = null, before = null, latest = null, whole = null;
 
@@ -132,7 +132,7 @@ function findings(all) {
   const key = JSON.stringify(all.map(finding => [finding.code, finding.subject, finding.seen]));
   if (box.key === key) return;
   box.key = key;
-  if (!all.length) return box.replaceChildren(make("p", "✓ Nothing is wrong, as far as this node sees.", "fine"));
+  if (!all.length) return box.replaceChildren(make("p", "✓ This node sees no problems.", "fine"));
   box.replaceChildren(...all.map(finding => {
     const item = make("article", undefined, "finding" + (finding.severity === "hint" ? " hint" : ""));
     const subject = Object.values(finding.subject)[0];
@@ -245,7 +245,7 @@ const connect = () => {
     live("live", "good");
     show(JSON.parse(event.data));
   });
-  source.onerror = () => live("lost, trying again", "bad");
+  source.onerror = () => live("disconnected, retrying", "bad");
 };
 $("dismissed").lastChild.addEventListener("click", () => dismiss([]));
 $("back").addEventListener("click", () => openGroup(null));
@@ -253,6 +253,6 @@ connect();
 // An event comes every two seconds. A machine that is off says nothing, and after an error page a browser does not try again.
 setInterval(() => {
   if (Date.now() - heard < 8000) return;
-  live("lost, trying again", "bad");
+  live("disconnected, retrying", "bad");
   connect();
 }, 1000);

@@ -71,7 +71,7 @@ function dot(item) {
   const kinds = isGroup ? ["group"] : [node.state, node.own && "own", isMember && "member"];
   const words = isGroup ? [key, plural(nodes.length, "node"), apart.length && apart.length + " with missing connections"]
     : [key, node.own ? "this node" : states[node.state], node.otp && "OTP " + node.otp, leader && "leader", isMember && "store member",
-      apart.length && "not connected with " + lost.get(key).join(", ")];
+      apart.length && "not connected to " + lost.get(key).join(", ")];
   const group = draw("g", {class: ["dot", ...kinds].filter(Boolean).join(" "), transform: `translate(${x} ${y})`, tabindex: 0,
     role: isGroup ? "button" : "img", "data-key": key, "aria-label": words.filter(Boolean).join(", ")});
   group.append(draw("circle", {class: "focus", r: r + 6}), draw("circle", {class: "ring", r: layout.isFew ? r + 4 : r + 2.5}));

@@ -115,7 +115,7 @@ impl Demand {
         };
         let connected = connected?;
         connected.map_err(|error| {
-            log_throttled!(warn, "not connected on demand: {error}");
+            log_throttled!(warn, "could not connect on demand: {error}");
             if Refusal::from(&error).kind.wants_quiet() {
                 QUIET_PAUSE
             } else {

@@ -401,7 +401,7 @@ impl Driver {
                 self.entering.entrance().lose_door();
                 log!(
                     warn,
-                    "our name is not registered any more: {error}; trying again"
+                    "our name is no longer registered: {error}; trying again"
                 );
                 if matches!(error, EpmdError::Register(RegisterError::NameTaken { .. })) {
                     self.displaced = true;

@@ -128,22 +128,23 @@ impl fmt::Display for Event {
             Event::Refused { node, refusal } => write!(f, "no connection to {node}: {refusal}"),
             Event::SortsBefore { node } => write!(
                 f,
-                "our name sorts before that of {node}: where the lowest name becomes coordinator, as in ExESDB, that would be us; choose a name that sorts last"
+                "our name sorts before that of {node}: this node would become coordinator where \
+                 the lowest name wins, as in ExESDB; choose a name that sorts last"
             ),
             Event::CountsGuests { node, library } => libraries::warn(f, *library, node),
             Event::ExEsdbDefect { node } => write!(
                 f,
-                "ExESDB on {node} deletes its replica if four nodes come or go within 6 s, because \
-                 its ClusterMonitor crashes each time; add `{}` to its configuration, and until \
-                 it restarts apply that, with the same cookie or --env-file, by: {}",
+                "ExESDB on {node} deletes its replica if four nodes join or leave within 6 s, \
+                 because its ClusterMonitor crashes each time; add `{}` to its configuration. To \
+                 apply the fix without a restart, run this with the same cookie or --env-file: {}",
                 exesdb::FIX,
                 exesdb::fix_command(node)
             ),
             Event::Hidden { guest } => {
                 f.write_str("joining as a hidden node: ")?;
                 match guest {
-                    Some(guest) => write!(f, "{guest} is visible already")?,
-                    None => f.write_str("this node got no turn to become visible")?,
+                    Some(guest) => write!(f, "{guest} is already visible")?,
+                    None => f.write_str("this node did not get its turn to become visible")?,
                 }
                 write!(
                     f,
@@ -152,14 +153,16 @@ impl fmt::Display for Event {
                     exesdb::FIX
                 )
             }
-            Event::Visible => f.write_str("there is room now: connecting again as a visible node"),
+            Event::Visible => {
+                f.write_str("a visible guest is allowed now: connecting again as a visible node")
+            }
             Event::Stranger {
                 address,
                 kind,
                 detail,
                 count,
             } => {
-                f.write_str("a stranger was refused: ")?;
+                f.write_str("refused an unidentified peer: ")?;
                 write_counted(f, *address, detail.as_deref(), &kind, *count)
             }
             Event::HeartbeatRejected {
@@ -168,7 +171,7 @@ impl fmt::Display for Event {
                 detail,
                 count,
             } => {
-                f.write_str("no heartbeat for us: ")?;
+                f.write_str("ignored a gossip datagram: ")?;
                 write_counted(f, *address, detail.as_deref(), &kind.as_str(), *count)
             }
             Event::Missed { count } => {
@@ -356,7 +359,7 @@ impl fmt::Display for RefusalKind {
         f.write_str(match self {
             RefusalKind::Unresolvable => "host name not resolved",
             RefusalKind::EpmdUnreachable => "no EPMD on the host",
-            RefusalKind::NameUnknown => "EPMD knows no such name",
+            RefusalKind::NameUnknown => "name not registered with EPMD",
             RefusalKind::PortClosed => "port closed",
             RefusalKind::Silent => "no answer",
             RefusalKind::Closed => "closed during the handshake",

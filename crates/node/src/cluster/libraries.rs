@@ -237,7 +237,7 @@ async fn list(
     let answer = erpc::call(runtime, Request::new(peer, &module, &function, Vec::new())).await;
     let list = answer.as_ref().ok().and_then(Term::as_list);
     if list.is_none() {
-        log!(debug, %peer, ?answer, "the peer does not say what it runs");
+        log!(debug, %peer, ?answer, "the peer did not report what it runs");
     }
     list.map(<[Term]>::to_vec)
 }

@@ -21,7 +21,7 @@ pub(super) async fn nodes_of(runtime: &Runtime, peer: &NodeName) -> Vec<NodeName
     match erpc::call(runtime, request).await {
         Ok(nodes) => NodeName::all_in(&nodes),
         Err(error) => {
-            log!(debug, %peer, %error, "the peer does not say whom it is connected to");
+            log!(debug, %peer, %error, "the peer did not report its connections");
             Vec::new()
         }
     }

@@ -23,13 +23,13 @@ impl fmt::Display for Outage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the connection was lost ({})", self.reason)?;
         match &self.refusal {
-            Some(refusal) => write!(f, " and could not be made again: {refusal}"),
-            None if self.is_guarded => {
-                f.write_str(", and a quick return would harm a node that runs ExESDB or Swarm")
-            }
+            Some(refusal) => write!(f, " and reconnecting failed: {refusal}"),
+            None if self.is_guarded => f.write_str(
+                ", and reconnecting quickly would harm a node that runs ExESDB or Swarm",
+            ),
             None => Ok(()),
         }?;
         let seconds = self.wait.as_secs_f64().ceil();
-        write!(f, "; the next dial comes in {seconds} s at the earliest")
+        write!(f, "; the next attempt is in {seconds} s at the earliest")
     }
 }

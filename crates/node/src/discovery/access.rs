@@ -69,7 +69,7 @@ impl Access {
                 Err(error) => _ = failure.get_or_insert(error.to_string()),
             }
         }
-        Err(failure.unwrap_or_else(|| format!("the host {host} is not resolved")))
+        Err(failure.unwrap_or_else(|| format!("cannot resolve the host {host}")))
     }
 }
 

@@ -27,8 +27,7 @@ const AT_ONCE: usize = 64;
 pub(super) const REST: Duration = Duration::from_millis(100);
 
 /// What is wrong if another host gossips under our name.
-pub(super) const OUR_NAME: &str =
-    "another node gossips under our name; give one of the two another";
+pub(super) const OUR_NAME: &str = "another node gossips under our name; rename one of the two";
 
 /// What the user of a node sees and changes of its heartbeats while they run.
 #[derive(Debug)]
@@ -202,7 +201,7 @@ impl Exchange {
     async fn datagram(&mut self, received: io::Result<Received>) {
         let Received { from, verdict } = match received {
             Ok(received) => received,
-            Err(error) => return log!(debug, %error, "the gossip socket has an error to tell"),
+            Err(error) => return log!(debug, %error, "the gossip socket reported an error"),
         };
         let now = Instant::now().into_std();
         let heard = self.traffic.heard.lock();

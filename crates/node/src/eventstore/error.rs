@@ -53,7 +53,7 @@ pub enum StoreError {
         reason: String,
     },
     /// A name is empty, or so long that it would crash the gateway worker. Nothing was sent.
-    #[error("the name has {length} characters: this store takes 1 to {most}")]
+    #[error("the name has {length} characters: this store allows 1 to {most}")]
     Name {
         /// Its length in characters.
         length: usize,
@@ -78,8 +78,8 @@ fn loss(length: u64, position: u64) -> String {
     match position.checked_sub(1).filter(|last| *last < length) {
         None => format!("has {length} events, but the position is {position}: {CAUSES}"),
         Some(last) => format!(
-            "has another event at version {last} than the position remembers: \
-             a writer has overwritten it, {CAUSES}"
+            "has a different event at version {last} than the position recorded: a writer has \
+             overwritten it, {CAUSES}"
         ),
     }
 }

@@ -185,7 +185,7 @@ impl<'de> Deserialize<'de> for Position {
                 position.next.insert(stream.to_owned(), number);
             } else if key.starts_with(RESERVED) {
                 return Err(D::Error::custom(format_args!(
-                    "the position has the unknown key {key:?}: a newer beamlink has saved it"
+                    "the position has the unknown key {key:?}: it was saved by a newer beamlink"
                 )));
             } else {
                 position.next.insert(key, number);

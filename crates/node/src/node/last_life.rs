@@ -29,7 +29,7 @@ impl LastLife {
         let found = fs::symlink_metadata(folder)?;
         let own = rustix::process::geteuid().as_raw();
         if !found.is_dir() || found.uid() != own {
-            let message = "it is no folder of this user";
+            let message = "it is not a directory owned by this user";
             return Err(io::Error::new(ErrorKind::PermissionDenied, message));
         }
         Ok(LastLife(folder.join(file_name(name))))
@@ -51,7 +51,7 @@ impl LastLife {
     /// We are in the cluster now.
     pub(super) fn renew(&self) {
         if let Err(error) = File::create(&self.0) {
-            log!(debug, path = %self.0.display(), %error, "a quick restart will not be known as one");
+            log!(debug, path = %self.0.display(), %error, "a quick restart will not be detected");
         }
     }
 }

@@ -107,7 +107,7 @@ impl Parent {
         let info = node.rpc(&self.node, "erlang", "process_info", arguments);
         match info.value::<(Atom, Pid)>().await {
             Ok((_, leader)) => node.runtime.set_default_leader(leader),
-            Err(error) => log!(debug, %error, "the group leader of the parent is not known"),
+            Err(error) => log!(debug, %error, "the parent's group leader is unknown"),
         }
     }
 

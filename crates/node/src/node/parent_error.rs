@@ -24,7 +24,7 @@ pub enum ParentError {
     #[error("the settings on stdin are not valid ({0}): check the options of Beamlink.Server")]
     Invalid(String),
     /// The parent uses TLS, and this program was built without it.
-    #[error("the parent node uses TLS: build this program with the feature `tls` of beamlink")]
+    #[error("the parent node uses TLS: build this program with beamlink's `tls` feature")]
     NoTls,
     /// The TLS options of the parent, or their files, cannot be used.
     #[cfg(feature = "tls")]
@@ -37,7 +37,7 @@ pub enum ParentError {
     #[error("cannot connect to the parent node: {0}")]
     Dial(Box<DialError>),
     /// Stdin ended before the node was connected.
-    #[error("stdin ended before {0} was connected: the parent must keep it open")]
+    #[error("stdin was closed before {0} was connected: the parent must keep it open")]
     Abandoned(NodeName),
     /// The connection to the parent ended. The program should end, so that its supervisor can start it again.
     #[error("lost the connection to the parent node {0}")]
@@ -52,6 +52,6 @@ pub enum ParentError {
         reason: Term,
     },
     /// The node was not described by [`NodeBuilder::from_stdin`](super::NodeBuilder::from_stdin).
-    #[error("this node has no parent: describe it by NodeBuilder::from_stdin")]
+    #[error("this node has no parent: build it with NodeBuilder::from_stdin")]
     NotSupervised,
 }

@@ -16,9 +16,7 @@ pub enum StartError {
     #[error(transparent)]
     Name(#[from] NodeNameError),
     /// No cookie was given.
-    #[error(
-        "no cookie was given: peers compare it, so it must be the one of the cluster (RELEASE_COOKIE)"
-    )]
+    #[error("no cookie was given: use the cluster's cookie (RELEASE_COOKIE)")]
     NoCookie,
     /// The port for connections from peers cannot be had.
     #[error("cannot listen for peers on {address}: {error}; choose another --dist-port")]

@@ -73,7 +73,10 @@ pub(super) async fn wind_down(node: &Node, limit: Duration) -> bool {
     let mut is_complete = poll(limit / 4 * 3, || runtime.running_calls() == 0).await;
     for (pid, name) in runtime.roots().into_iter().rev() {
         if timeout(left(), terminate(runtime, pid)).await.is_err() {
-            log!(warn, "{name} did not exit within {limit:?} of the stop");
+            log!(
+                warn,
+                "{name} did not exit within {limit:?} after the node began to stop"
+            );
             return false;
         }
     }
@@ -81,7 +84,7 @@ pub(super) async fn wind_down(node: &Node, limit: Duration) -> bool {
         let calls = runtime.running_calls();
         is_complete = calls == 0;
         if !is_complete {
-            log!(warn, "the stop has cut off {calls} running calls");
+            log!(warn, "stopping the node interrupted {calls} running calls");
         }
     }
     if has_work {

@@ -49,7 +49,7 @@ pub enum EvalError {
 }
 
 /// Code that is evaluated once it is [run](Eval::run).
-#[must_use = "it is evaluated once it is run"]
+#[must_use = "nothing is evaluated until it is run"]
 pub struct Eval<'a> {
     code: Code<'a>,
     streams: Streams,

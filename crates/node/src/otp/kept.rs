@@ -57,7 +57,7 @@ async fn keep<F>(
     F: Future<Output = ()> + Send + 'static,
 {
     while ended.await.is_err() && !runtime.is_stopped() {
-        log_throttled!(warn, process = ?name, "a process was ended, and is started again");
+        log_throttled!(warn, process = ?name, "a process exited; restarting it");
         tokio::time::sleep(PAUSE).await;
         let process;
         (process, ended) = spawn(&runtime, overflow, &*body);
@@ -122,7 +122,7 @@ pub(super) fn answer_system(process: &Process, call: Call, request: Body) {
     match request.as_atom() {
         Some("get_state") => tell_state(process, call, undefined),
         Some("get_status") => {
-            let mut system = System::new("a process of beamlink", None);
+            let mut system = System::new("a beamlink process", None);
             let (status, _) = system.answer(process, &request, &undefined);
             call.answer(process, &status);
         }

@@ -101,11 +101,7 @@ impl Service {
             if runtime.is_stopped() {
                 return;
             }
-            log_throttled!(
-                warn,
-                service = self.name,
-                "a service was ended, and is started again"
-            );
+            log_throttled!(warn, service = self.name, "a service exited; restarting it");
             restarts.push_back(Instant::now());
             while restarts.front().is_some_and(|at| at.elapsed() > PERIOD) {
                 restarts.pop_front();

@@ -326,7 +326,7 @@ async fn ask(request: &Term, open: &mut Open) -> Result<(Input, Wanted), Term> {
         return Err(error("enotsup"));
     }
     let Some((prompt, wanted)) = Wanted::of(request, open.binary) else {
-        log!(debug, request = %request.to_erlang(), "an unknown request for input");
+        log!(debug, request = %request.to_erlang(), "unknown input request");
         return Err(error("request"));
     };
     if !prompt.is_empty() && !open.print(prompt).await {

@@ -5,7 +5,8 @@ use chrono::{Datelike as _, NaiveDate, NaiveTime, TimeDelta, Timelike as _, Utc}
 use super::native::as_elixir;
 use super::{Date, DateTime, NaiveDateTime, Time, ValueError};
 
-const OUT_OF_RANGE: ValueError = ValueError("the date does not exist, or chrono cannot hold it");
+const OUT_OF_RANGE: ValueError =
+    ValueError("the date does not exist, or chrono cannot represent it");
 
 as_elixir! {
     NaiveDate => Date,

@@ -110,6 +110,7 @@ impl TryFrom<DateTime> for SystemTime {
 
     fn try_from(time: DateTime) -> Result<SystemTime, ValueError> {
         let instant = Timestamp::try_from(time)?;
-        SystemTime::try_from(instant).map_err(|_| ValueError("SystemTime cannot hold the time"))
+        SystemTime::try_from(instant)
+            .map_err(|_| ValueError("SystemTime cannot represent the time"))
     }
 }

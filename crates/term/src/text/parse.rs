@@ -13,7 +13,7 @@ use crate::{Atom, Bits, Map, Term};
 
 /// Text that is not a term.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("no term at character {offset}: {expected}")]
+#[error("invalid term at character {offset}: expected {expected}")]
 pub struct ParseError {
     /// Where, in bytes from the begin of the text.
     pub offset: usize,
@@ -38,7 +38,7 @@ pub(super) fn parse(text: &str, syntax: Syntax) -> Result<Term, ParseError> {
     if parser.rest().is_empty() {
         Ok(term)
     } else {
-        Err(parser.expected("the end of the text"))
+        Err(parser.expected("the end of the input"))
     }
 }
 
@@ -205,7 +205,7 @@ impl<'a> Parser<'a> {
                 return Ok(elements);
             }
             if !self.eat(",") {
-                return Err(self.expected("a comma, or the end of what was opened"));
+                return Err(self.expected("a comma or a closing bracket"));
             }
             if self.ends_behind_a_comma(close) {
                 return Ok(elements);
@@ -261,7 +261,7 @@ impl<'a> Parser<'a> {
         let map: Map = pairs.into_iter().collect();
         if map.len() != count {
             let offset = start;
-            let expected = "a map without a key that stands in it twice";
+            let expected = "a map without duplicate keys";
             return Err(ParseError { offset, expected });
         }
         Ok(Term::Map(map))
@@ -290,8 +290,8 @@ impl<'a> Parser<'a> {
             self.at = start;
             return Ok(None);
         }
-        let text =
-            String::from_utf8(text).map_err(|_| self.expected("a key in UTF-8 before this"))?;
+        let text = String::from_utf8(text)
+            .map_err(|_| self.expected("a UTF-8 key before this position"))?;
         self.at += 1;
         self.atom(&text).map(Some)
     }
@@ -350,11 +350,11 @@ impl<'a> Parser<'a> {
                 self.module(word).map(Term::Atom)
             }
             (Syntax::Elixir, word) if word.starts_with(char::is_uppercase) => {
-                Err(self.expected("a term, and this is a call"))
+                Err(self.expected("a term, not a call"))
             }
             _ => {
                 self.at = start;
-                Err(self.expected("a term; variables and calls are none"))
+                Err(self.expected("a term, not a variable or a call"))
             }
         }
     }
@@ -442,7 +442,7 @@ impl<'a> Parser<'a> {
         let mut odd_bits = None;
         self.until(">>", |parser| {
             if odd_bits.is_some() {
-                return Err(parser.expected("an odd number of bits only at the end"));
+                return Err(parser.expected("a partial byte only at the end"));
             }
             parser.blank();
             if parser.rest().starts_with('"') {
@@ -485,7 +485,9 @@ impl<'a> Parser<'a> {
     fn latin1(&self, text: &[u8], bytes: &mut Vec<u8>) -> Result<(), ParseError> {
         for letter in String::from_utf8_lossy(text).chars() {
             let byte = u8::try_from(u32::from(letter));
-            bytes.push(byte.map_err(|_| self.expected("/utf8 behind a text beyond latin-1"))?);
+            bytes.push(byte.map_err(|_| {
+                self.expected("/utf8 after a string with characters outside latin-1")
+            })?);
         }
         Ok(())
     }

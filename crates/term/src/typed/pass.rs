@@ -51,7 +51,7 @@ fn decoded<E: de::Error>(bytes: &[u8]) -> Result<Term, E> {
     let mut decoder = Decoder::new(share(bytes));
     match decoder.term() {
         Ok(term) if decoder.remaining().is_empty() => Ok(term),
-        Ok(_) => Err(E::custom("there are bytes behind the term")),
+        Ok(_) => Err(E::custom("there are bytes after the term")),
         Err(error) => Err(E::custom(format_args!("{error} of the term"))),
     }
 }
@@ -90,7 +90,7 @@ impl<'de> Visitor<'de> for KeptVisitor {
     type Value = Term;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a term that can be told apart from others here, no list or tuple")
+        f.write_str("a term that is unambiguous here, not a list or tuple")
     }
 
     fn visit_bool<E>(self, value: bool) -> Result<Term, E> {
@@ -151,7 +151,7 @@ impl<'de> Visitor<'de> for KeptVisitor {
         if map.len() == count {
             Ok(Term::Map(map))
         } else {
-            Err(de::Error::custom("a map has a key twice"))
+            Err(de::Error::custom("a map has a duplicate key"))
         }
     }
 }

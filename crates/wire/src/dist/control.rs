@@ -20,13 +20,13 @@ pub use spawn_request::Spawn;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ControlError {
     /// It is not a tuple that begins with a small integer.
-    #[error("a control message is a tuple that begins with its operation")]
+    #[error("a control message must be a tuple that begins with its operation")]
     Shape,
     /// No release knows this operation, or none sends it any more (5).
     #[error("operation {0} is unknown")]
     Operation(i64),
     /// The operation is known, but its elements are not those that it takes.
-    #[error("operation {0} has arguments that it does not take")]
+    #[error("operation {0} has invalid arguments")]
     Arguments(i64),
 }
 

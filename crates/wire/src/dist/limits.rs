@@ -31,7 +31,7 @@ impl Default for FrameLimits {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// Longer than we take.
-    #[error("a frame of {0} bytes is longer than we take")]
+    #[error("a frame of {0} bytes exceeds the size limit")]
     TooLong(usize),
     /// Not the form that was negotiated.
     #[error("a frame begins with {0:02x?}, which is not the form that was negotiated")]
@@ -43,10 +43,10 @@ pub enum FrameError {
     #[error(transparent)]
     Control(#[from] ControlError),
     /// The control message must be followed by a term, or must not.
-    #[error("a control message has a payload where there must be none, or lacks it")]
+    #[error("a control message has an unexpected payload, or lacks a required one")]
     Payload,
     /// A fragment that does not continue what came before.
-    #[error("fragment {fragment} of sequence {sequence} is out of order, unknown or there twice")]
+    #[error("fragment {fragment} of sequence {sequence} is out of order, unknown or duplicated")]
     Fragment {
         /// The signal that it belongs to.
         sequence: u64,
@@ -54,6 +54,6 @@ pub enum FrameError {
         fragment: u64,
     },
     /// More unfinished signals than we hold.
-    #[error("fragments of too many or too large unfinished signals")]
+    #[error("too many or too large fragmented signals are incomplete")]
     TooMuch,
 }

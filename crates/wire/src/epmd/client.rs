@@ -77,7 +77,7 @@ pub enum LookupError {
         epmd: SocketAddr,
     },
     /// No node can have this name; EPMD was not asked.
-    #[error("no node can have the name {name:?}: {error}")]
+    #[error("invalid node name {name:?}: {error}")]
     BadName {
         /// The name asked for.
         name: String,
@@ -104,7 +104,7 @@ pub enum RegisterError {
     Ask(#[from] AskError),
     /// A live node on this host has the name.
     #[error(
-        "EPMD at {epmd} has another node with the name {name:?}: stop it, or take another name"
+        "EPMD at {epmd} has another node with the name {name:?}: stop it, or choose another name"
     )]
     NameTaken {
         /// The name that is taken.
@@ -113,7 +113,7 @@ pub enum RegisterError {
         epmd: SocketAddr,
     },
     /// No EPMD accepts such an entry, so it was not asked.
-    #[error("no EPMD registers the node {name:?}: {error}")]
+    #[error("cannot register the node {name:?} with EPMD: {error}")]
     BadEntry {
         /// The name of the entry.
         name: String,

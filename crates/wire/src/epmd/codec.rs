@@ -44,13 +44,13 @@ pub enum CodecFault {
     #[error("no EPMD message begins with the byte {0:#04x}")]
     Tag(u8),
     /// A message of this length is not possible.
-    #[error("a message of {0} bytes is not possible")]
+    #[error("invalid message length of {0} bytes")]
     Length(usize),
     /// A name must have at least one character.
     #[error("the name is empty")]
     NameEmpty,
     /// A name has at most [`MAX_NAME`] code points.
-    #[error("the name has {0} characters, at most {MAX_NAME} are possible")]
+    #[error("the name has {0} characters, but at most {MAX_NAME} are allowed")]
     NameLength(usize),
     /// A name is UTF-8.
     #[error("the name is not UTF-8")]
@@ -59,7 +59,7 @@ pub enum CodecFault {
     #[error("the name has a control character")]
     NameCharacter,
     /// `extra` has at most [`MAX_EXTRA`] bytes.
-    #[error("extra has {0} bytes, at most {MAX_EXTRA} are possible")]
+    #[error("the extra field has {0} bytes, but at most {MAX_EXTRA} are allowed")]
     ExtraLength(usize),
     /// A line of a NAMES reply is not `name NAME at port PORT`.
     #[error("a line is not of the form 'name NAME at port PORT'")]

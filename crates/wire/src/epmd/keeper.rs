@@ -69,7 +69,7 @@ impl fmt::Display for EpmdMode {
 
 /// The text names no [`EpmdMode`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is none of the EPMD modes auto, external, embedded, none")]
+#[error("unknown EPMD mode {0:?}: expected auto, external, embedded or none")]
 pub struct UnknownMode(pub String);
 
 impl FromStr for EpmdMode {

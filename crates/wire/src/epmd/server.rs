@@ -149,7 +149,7 @@ impl EpmdServer {
                     let kind = error.kind();
                     return Err(ServeError::Listen { address, kind });
                 }
-                Err(error) => log!(debug, %address, %error, "EPMD does not listen there"),
+                Err(error) => log!(debug, %address, %error, "EPMD cannot listen on this address"),
             }
         }
         let files = most_open_files();
@@ -220,12 +220,13 @@ impl EpmdServer {
             Room::Free => {}
             Room::Made => self.shared.complain(
                 peer,
-                format_args!("closed the oldest idle connection {whose} for one more"),
+                format_args!("closed the oldest idle connection {whose} to accept a new one"),
             ),
             Room::None => {
-                return self
-                    .shared
-                    .complain(peer, format_args!("closed one connection too many"));
+                return self.shared.complain(
+                    peer,
+                    format_args!("closed a new connection: too many are open"),
+                );
             }
         }
         let connection = self.shared.connections.fetch_add(1, Ordering::Relaxed);
@@ -303,7 +304,7 @@ async fn serve(
                 let name = &held.name;
                 shared.complain(
                     peer,
-                    format_args!("unregistered the node {name:?}, which sent more"),
+                    format_args!("unregistered the node {name:?}, which sent unexpected data"),
                 );
             }
         }

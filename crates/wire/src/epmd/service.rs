@@ -44,10 +44,10 @@ pub enum Refusal {
     #[error("sent something other than an EPMD request: {0}")]
     Malformed(#[from] CodecError),
     /// It is reserved to this host.
-    #[error("asked for {0} from another host, which only this host may")]
+    #[error("requested {0} from another host, but only this host may do that")]
     OffHost(&'static str),
     /// STOP is for an epmd that was started with `-relaxed_command_check`; we have no such mode.
-    #[error("asked to stop the node {0:?}, which this EPMD does for nobody")]
+    #[error("asked to stop the node {0:?}, which this EPMD does not support")]
     Stop(String),
 }
 

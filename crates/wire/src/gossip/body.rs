@@ -27,13 +27,13 @@ const NOT_ALIVE: &[u8] = b"nonode@nohost";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     /// Longer than any heartbeat. More than `length` bytes may have been sent.
-    #[error("{length} bytes or more: no heartbeat is that long")]
+    #[error("{length} bytes or more: too long for a heartbeat")]
     TooLong {
         /// Bytes received.
         length: usize,
     },
     /// It neither begins with `heartbeat::` nor has the length of an encrypted heartbeat.
-    #[error("{length} bytes that are not libcluster's: something else sends to this port")]
+    #[error("{length} bytes that are not from libcluster: something else sends to this port")]
     NotGossip {
         /// Bytes received.
         length: usize,
@@ -44,7 +44,7 @@ pub enum Malformed {
     )]
     Json,
     /// The body is not an external term: it does not begin with the version byte 131.
-    #[error("the body begins with byte {first}, an Erlang term with 131")]
+    #[error("the body begins with byte {first}, but an Erlang term begins with 131")]
     NotATerm {
         /// The byte in the place of the version.
         first: u8,
@@ -53,19 +53,19 @@ pub enum Malformed {
     #[error("the term is compressed, which libcluster never does")]
     Compressed,
     /// The term is not a map.
-    #[error("the term has tag {tag}, a map has 116")]
+    #[error("the term has tag {tag}, but a map has tag 116")]
     NotAMap {
         /// The tag in the place of the map's.
         tag: u8,
     },
     /// The datagram ends inside the term.
-    #[error("the term is cut off at byte {offset}")]
+    #[error("the term is truncated at byte {offset}")]
     Truncated {
         /// Where bytes were missing.
         offset: usize,
     },
     /// A tag that is unknown or has no place in a heartbeat.
-    #[error("tag {tag} at byte {offset} has no place in a heartbeat")]
+    #[error("tag {tag} at byte {offset} is not allowed in a heartbeat")]
     Tag {
         /// The tag.
         tag: u8,

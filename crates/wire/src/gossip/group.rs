@@ -145,7 +145,9 @@ impl GroupSocket {
         if joining == Joining::Harmful {
             log!(
                 info,
-                "the gossip group {} is not joined, because the BEAMs of this host would hear its nodes too: if your cluster is there, name it in the settings",
+                "not joining the gossip group {}, because the BEAMs on this host would then \
+                 receive its heartbeats too: if your cluster uses this group, name it in the \
+                 settings",
                 self.to
             );
         }

@@ -30,11 +30,11 @@ pub enum GossipError {
 pub enum SendError {
     /// The network is down, or no route leads there.
     #[error(
-        "no network leads to {0} now: if_addr (for a group also multicast_if) can name the interface to use"
+        "no route to {0}: if_addr (for a group, also multicast_if) can select the interface to use"
     )]
     NoRoute(SocketAddrV4),
     /// The system forbids it.
-    #[error("the system forbids sending to {0}: look at its firewall")]
+    #[error("the system forbids sending to {0}: check its firewall")]
     Refused(SocketAddrV4),
     /// Any other answer of the system.
     #[error("sending to {to} failed: {}", io::Error::from_raw_os_error(*code))]
@@ -77,7 +77,7 @@ pub enum Notice {
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Notice::Joined(interface) => write!(f, "listens to the gossip group on {interface}"),
+            Notice::Joined(interface) => write!(f, "joined the gossip group on {interface}"),
             Notice::Left(interface) => write!(f, "the interface {interface} is gone"),
             Notice::JoinFailed { interface, code } => {
                 let error = io::Error::from_raw_os_error(*code);
@@ -95,15 +95,18 @@ impl fmt::Display for Notice {
             ),
             Notice::GroupNotJoined(to) => write!(
                 f,
-                "{to} is a multicast group, but broadcast_only keeps us from joining it: other hosts are not heard"
+                "{to} is a multicast group, but broadcast_only prevents joining it: heartbeats \
+                 from other hosts are not received"
             ),
             Notice::UnicastAddress(to) => write!(
                 f,
-                "{to} is neither a multicast group nor a broadcast address of this host: one host at most hears us"
+                "{to} is neither a multicast group nor a broadcast address of this host: at most \
+                 one host receives our heartbeats"
             ),
             Notice::BoundToOneAddress(address) => write!(
                 f,
-                "if_addr is {address}: we hear broadcast and multicast all the same, libcluster nodes with such an if_addr do not"
+                "if_addr is {address}: this node still receives broadcast and multicast, but \
+                 libcluster nodes with such an if_addr do not"
             ),
         }
     }

@@ -108,7 +108,7 @@ impl fmt::Display for Verdict {
             Verdict::Heartbeat(node) => write!(f, "heartbeat of {node}"),
             Verdict::OwnEcho => f.write_str("our own heartbeat"),
             Verdict::Undecryptable { length } => {
-                write!(f, "{length} bytes encrypted with another secret than ours")
+                write!(f, "{length} bytes encrypted with a different secret")
             }
             Verdict::EncryptedButNoSecret { length } => {
                 write!(
@@ -118,9 +118,9 @@ impl fmt::Display for Verdict {
             }
             Verdict::PlainButSecret(node) => write!(
                 f,
-                "plain heartbeat of {node}: it has no gossip secret, we have one"
+                "plain heartbeat of {node}: it has no gossip secret, but this node has one"
             ),
-            Verdict::Malformed(fault) => write!(f, "no heartbeat: {fault}"),
+            Verdict::Malformed(fault) => write!(f, "not a heartbeat: {fault}"),
         }
     }
 }

@@ -28,10 +28,10 @@ pub struct Schedule {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Turn {
     /// Heartbeats do not go out any more, or for another reason than before.
-    #[error("heartbeats do not go out: {0}")]
+    #[error("cannot send heartbeats: {0}")]
     Failing(SendError),
     /// Heartbeats go out again.
-    #[error("heartbeats go out again")]
+    #[error("sending heartbeats works again")]
     Recovered,
 }
 

@@ -97,23 +97,24 @@ const NOT_FOLLOWED: &[(&[&str], &str)] = &[
     ),
     (
         &["customize_hostname_check"],
-        "in a certificate, *.domain stands for each host of that domain",
+        "in a certificate, *.domain matches every host in that domain",
     ),
     (
         &["crl_check", "crl_cache", "stapling"],
-        "beamlink does not ask whether a certificate was revoked",
+        "beamlink does not check whether a certificate was revoked",
     ),
     (
         &["depth"],
-        "up to six certificates may stand between that of a node and its authority",
+        "up to six intermediate certificates are allowed between a node's certificate and its \
+         authority",
     ),
     (
         &["partial_chain"],
-        "each certificate in cacertfile counts as an authority, and no other",
+        "beamlink treats only the certificates in cacertfile as authorities",
     ),
     (
         &["cert_policy_opts", "allow_any_ca_purpose"],
-        "beamlink does not look at the policies of certificates",
+        "beamlink does not check certificate policies",
     ),
     (
         &["cert", "key", "cacerts"],
@@ -126,7 +127,7 @@ const NOT_FOLLOWED: &[(&[&str], &str)] = &[
             "eccs",
             "supported_groups",
         ],
-        "beamlink has the algorithms of rustls, which leave out weak ones",
+        "beamlink uses the algorithms of rustls, which exclude weak ones",
     ),
     (
         &["psk_identity", "srp_identity", "user_lookup_fun"],
@@ -134,7 +135,7 @@ const NOT_FOLLOWED: &[(&[&str], &str)] = &[
     ),
     (
         &["sni_hosts", "sni_fun"],
-        "beamlink has one certificate for all names",
+        "beamlink uses one certificate for all names",
     ),
 ];
 
@@ -359,7 +360,7 @@ impl Reader {
             "keyfile" => options.keyfile = Some(path()?),
             "cacertfile" => options.cacertfile = Some(path()?),
             "password" => {
-                let password = value.text().ok_or("a text in quotes")?;
+                let password = value.text().ok_or("a string in quotes")?;
                 options.password = Some(password);
             }
             "certs_keys" => {
@@ -403,13 +404,17 @@ impl Reader {
                 options.versions = names.iter().filter_map(version).collect();
                 if options.versions.is_empty() {
                     return Err(
-                        "a list with 'tlsv1.3' or 'tlsv1.2': beamlink has no older version",
+                        "a list with 'tlsv1.3' or 'tlsv1.2': beamlink supports no older version",
                     );
                 }
             }
             "ciphers" => match value.ciphers() {
                 Some(ciphers) => options.ciphers = ciphers,
-                None => warning = Some("it is computed, and beamlink offers all that it has"),
+                None => {
+                    warning = Some(
+                        "its value is computed, so beamlink offers all ciphers that it supports",
+                    )
+                }
             },
             "server_name_indication" => {
                 options.server_name = match (value.text(), value.atom().as_deref()) {
@@ -430,11 +435,12 @@ impl Reader {
                 let row = NOT_FOLLOWED
                     .iter()
                     .find(|(names, _)| names.contains(&option));
-                warning = Some(row.map_or("beamlink does not know it", |(_, instead)| instead));
+                warning =
+                    Some(row.map_or("beamlink does not know this option", |(_, instead)| instead));
             }
         }
         if let Some(warning) = warning {
-            let warning = format!("{place}: {option} is not followed: {warning}");
+            let warning = format!("{place}: {option} is ignored: {warning}");
             if !self.warnings.contains(&warning) {
                 self.warnings.push(warning);
             }
@@ -457,7 +463,7 @@ impl Reader {
             None if client.seen.iter().any(|option| option == "cacertfile") => Verify::Full,
             None => {
                 self.warnings.push(
-                    "the options for TLS name no CA file (cacertfile), so certificates are not verified"
+                    "the TLS options name no CA file (cacertfile), so certificates are not verified"
                         .to_owned(),
                 );
                 Verify::None

@@ -7,15 +7,13 @@ use std::time::{Duration, SystemTime};
 #[non_exhaustive]
 pub enum TlsError {
     /// It answered with something other than TLS.
-    #[error("it does not speak TLS: it takes part in plain distribution, or is no Erlang node")]
+    #[error("it does not speak TLS: it uses plain distribution, or is not an Erlang node")]
     Plain,
     /// It did not answer our first message. A node with plain distribution waits for more bytes then.
-    #[error(
-        "it said nothing within {0:?} after we began with TLS: does it take part in plain distribution?"
-    )]
+    #[error("it did not answer the TLS handshake within {0:?}: does it use plain distribution?")]
     Silent(Duration),
     /// It closed the connection before TLS was agreed upon, without a reason.
-    #[error("it closed the connection before TLS was agreed upon")]
+    #[error("it closed the connection during the TLS handshake")]
     Closed,
     /// We refuse its certificate.
     #[error("we refuse its certificate: {0}")]
@@ -25,18 +23,20 @@ pub enum TlsError {
     Refused(CertificateFault),
     /// It requires a certificate, and we have none.
     #[error(
-        "it requires a certificate of those who connect: give --tls-cert and --tls-key, or --tls-optfile"
+        "it requires a certificate from its clients: give --tls-cert and --tls-key, or \
+         --tls-optfile"
     )]
     NeedsCertificate,
     /// We require a certificate, and it gave none.
     #[error("it has no certificate for connecting to others (its `client` options lack certfile)")]
     NoCertificate,
     /// Both sides allow different versions of TLS.
-    #[error("no common version of TLS: see `versions` in the options of both nodes")]
+    #[error("no common TLS version: see `versions` in the options of both nodes")]
     Version,
     /// Both sides allow different ciphers, or it found another fault that it does not name.
     #[error(
-        "no common cipher, or a fault that only its log names: see `ciphers` in the options of both nodes"
+        "no common cipher, or an error that only its log shows: see `ciphers` in the options of \
+         both nodes"
     )]
     Cipher,
     /// Another fault.
@@ -52,7 +52,7 @@ pub enum CertificateFault {
     #[error("it {}", if .0.is_some() { day("expired on ", .0) } else { "has expired".to_owned() })]
     Expired(Option<SystemTime>),
     /// Its time has not begun, or a clock is wrong. It begins at this moment if that is known.
-    #[error("it is not valid yet{}; is the clock of this machine right?", day(", but from ", .0))]
+    #[error("it is not valid yet{}; is the clock of this machine right?", day(", only from ", .0))]
     NotYetValid(Option<SystemTime>),
     /// No authority that is trusted has signed it.
     #[error("its authority is not trusted; do both nodes have the same CA file?")]
@@ -75,12 +75,12 @@ pub enum CertificateFault {
     #[error("its extendedKeyUsage lacks {0}")]
     Usage(&'static str),
     /// It is self-signed, which OTP refuses even if it is in `cacertfile`.
-    #[error("it is self-signed, and OTP trusts such a certificate only by a verify_fun")]
+    #[error("it is self-signed, and OTP trusts such a certificate only with a verify_fun")]
     SelfSigned,
     /// Its chain cannot be verified, and it is neither in our own files nor pinned.
     #[error(
         "it cannot be verified, because {reason}. If `openssl x509 -noout -fingerprint -sha256 \
-         -in CERTFILE` on that node prints the same digits, trust it by --tls-pin {fingerprint}"
+         -in CERTFILE` on that node prints the same digits, trust it with --tls-pin {fingerprint}"
     )]
     Unverifiable {
         /// What is unusual about it.
@@ -151,9 +151,9 @@ mod from_rustls {
             | AlertDescription::CertificateRevoked
             | AlertDescription::CertificateUnknown
             | AlertDescription::AccessDenied => {
-                CertificateFault::Other(format!("{alert:?}; its log says more"))
+                CertificateFault::Other(format!("{alert:?}; see its log for details"))
             }
-            alert => return TlsError::Other(format!("it ended TLS: {alert:?}")),
+            alert => return TlsError::Other(format!("it closed the TLS connection: {alert:?}")),
         };
         TlsError::Refused(fault)
     }
@@ -200,7 +200,7 @@ mod from_rustls {
     }
 
     /// A usage that rustls does not name.
-    const USAGE: &str = "the use that is made of it";
+    const USAGE: &str = "the required usage";
 
     fn system_time(time: UnixTime) -> Option<SystemTime> {
         SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(time.as_secs()))

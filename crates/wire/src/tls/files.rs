@@ -54,12 +54,14 @@ pub enum TlsFileError {
     },
     /// Certificates are to be checked, but no authority is trusted.
     #[error(
-        "no CA file: give the one of the cluster (--tls-ca), or check no certificates (--tls-verify none)"
+        "no CA file: give the cluster's CA file (--tls-ca), or turn verification off \
+         (--tls-verify none)"
     )]
     NoAuthority,
     /// None of the ciphers can be used.
     #[error(
-        "none of the ciphers {} can be used: with TLS 1.2 beamlink has AES-GCM and ChaCha20-Poly1305, with keys agreed by ECDHE",
+        "none of the ciphers {} can be used: with TLS 1.2, beamlink supports AES-GCM and \
+         ChaCha20-Poly1305 with ECDHE key exchange",
         .0.join(", ")
     )]
     NoCipher(Vec<String>),

@@ -31,29 +31,32 @@ pub enum PemFault {
         found: Vec<String>,
     },
     /// A part of it is damaged.
-    #[error("the {0} in it is damaged or cut off")]
+    #[error("the {0} in it is damaged or truncated")]
     Damaged(String),
     /// It is in the format PKCS #12 (`.p12`, `.pfx`).
     #[error(
-        "it is in the format PKCS #12, which OTP does not read either: `openssl pkcs12 -in FILE -nodes -out NEW.pem` converts it"
+        "it is in PKCS #12 format, which OTP does not read either: `openssl pkcs12 -in FILE \
+         -nodes -out NEW.pem` converts it"
     )]
     Pkcs12,
     /// The key is encrypted, and there is no password.
     #[error(
-        "its key is encrypted: give the password by BEAMLINK_TLS_PASSWORD, --tls-password-file, or `password` in the options"
+        "its key is encrypted: give the password with BEAMLINK_TLS_PASSWORD, --tls-password-file, \
+         or `password` in the options"
     )]
     NeedsPassword,
     /// The key is encrypted with another password.
-    #[error("its key is encrypted with another password")]
+    #[error("its key is encrypted with a different password")]
     WrongPassword,
     /// The key is encrypted in a way that is not supported.
     #[error(
-        "its key is encrypted in an old way: `openssl pkcs8 -topk8 -in FILE -out NEW.pem` encrypts it anew"
+        "its key uses an obsolete encryption scheme: `openssl pkcs8 -topk8 -in FILE -out NEW.pem` \
+         re-encrypts it"
     )]
     OldEncryption,
     /// The key is of a type that is not supported.
     #[error(
-        "its key is of another type than RSA of 2048 to 4096 bits, ECDSA on P-256, P-384 or \
+        "its key type is not supported: use RSA of 2048 to 4096 bits, ECDSA on P-256, P-384 or \
          P-521, or Ed25519"
     )]
     KeyType,

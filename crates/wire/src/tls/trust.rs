@@ -210,15 +210,15 @@ fn unverifiable(error: &Error, leaf: &Outline<'_>) -> Option<String> {
         {
             "it is self-signed"
         }
-        Error::UnsupportedCertVersion if leaf.version < 3 => "it is of X.509 version 1",
-        Error::UnsupportedCertVersion => "its issuer is of X.509 version 1",
-        Error::CaUsedAsEndEntity => "it is that of an authority (CA:TRUE)",
+        Error::UnsupportedCertVersion if leaf.version < 3 => "it is an X.509 version 1 certificate",
+        Error::UnsupportedCertVersion => "its issuer has an X.509 version 1 certificate",
+        Error::CaUsedAsEndEntity => "it is a CA certificate (CA:TRUE)",
         Error::UnsupportedSignatureAlgorithmContext(_)
         | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
-            "it is signed with an algorithm that beamlink does not have, such as SHA-1"
+            "it is signed with an algorithm that beamlink does not support, such as SHA-1"
         }
         // It is refused as expired.
-        Error::InvalidCertValidity => "it ends before it begins",
+        Error::InvalidCertValidity => "it expires before it becomes valid",
         Error::BadDer
         | Error::TrailingData(_)
         | Error::MalformedExtensions

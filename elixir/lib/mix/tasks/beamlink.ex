@@ -1,5 +1,5 @@
 defmodule Mix.Tasks.Beamlink do
-  @shortdoc "Runs the command beamlink"
+  @shortdoc "Runs the beamlink command"
   @moduledoc """
   Runs the command `beamlink` with the given arguments, and exits with its status.
 

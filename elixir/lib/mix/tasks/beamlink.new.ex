@@ -27,7 +27,7 @@ defmodule Mix.Tasks.Beamlink.New do
     app = Mix.Project.config()[:app] || Mix.raise("run this in an application, not in an umbrella")
 
     if not (name =~ ~r/\A[a-z][a-z0-9_]*\z/) or name in @reserved do
-      Mix.raise("#{inspect(name)} cannot name a program: use a name such as pricing or image_tools")
+      Mix.raise("#{inspect(name)} is not a valid program name: use one such as pricing or image_tools")
     end
 
     module = "#{Macro.camelize("#{app}")}.#{Macro.camelize(name)}"

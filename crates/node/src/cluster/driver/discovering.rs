@@ -106,7 +106,8 @@ impl Discovering {
             let (name, left_out) = (&known.name, change.left_out);
             log!(
                 warn,
-                "{name} lists {count} nodes: {left_out} of them are left out, because 1,024 are the most"
+                "{name} lists {count} nodes: ignoring {left_out} of them, because the limit is \
+                 1,024"
             );
         }
         known.is_cut = is_cut;

@@ -112,7 +112,10 @@ impl Driver {
             Step::Scouted(_) => {}
             Step::Moved => self.follow_entrance(),
             Step::Overdue => {
-                log!(debug, "nobody could be asked whether we may be visible");
+                log!(
+                    debug,
+                    "no peer was available to check whether this node may become visible"
+                );
                 self.entering.visited.clear();
                 self.entering.entrance.show();
             }

@@ -396,10 +396,10 @@ impl Entrance {
                 Ok(Admission::ExEsdb(Verdict::Wait)) => self.tell_wait(),
                 Err(error @ RpcError::NoConnection(_)) => return Err(error),
                 Err(error @ RpcError::Timeout(_)) => {
-                    log!(debug, %peer, %error, "asking again whether we may be visible");
+                    log!(debug, %peer, %error, "repeating the visibility check");
                 }
                 Err(error) => {
-                    log!(debug, %peer, %error, "the peer refuses the question");
+                    log!(debug, %peer, %error, "the peer refused the visibility check");
                     if self.exesdb.is_empty() {
                         self.moves(Standing::Waits);
                         drop(turn);
@@ -449,7 +449,7 @@ impl Entrance {
         if !self.is_reported.swap(true, Ordering::Relaxed) {
             log!(
                 info,
-                "waiting, so that ExESDB stays within its restart limit: a node came or went in \
+                "waiting, so that ExESDB stays within its restart limit: a node joined or left in \
                  the last 10 s, or does not answer"
             );
         }

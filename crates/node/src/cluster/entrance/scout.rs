@@ -102,7 +102,7 @@ impl Scout {
                 true
             }
             Err(error) => {
-                log!(debug, %error, "BEAMs cannot dial the scout any more");
+                log!(debug, %error, "BEAMs can no longer dial the hidden scout node");
                 false
             }
         }
@@ -141,7 +141,7 @@ async fn open(door: ScoutAddress) -> Option<(u32, Listener, Registration)> {
             Ok(registration) => return Some((number, listener, registration)),
             Err(RegisterError::NameTaken { .. }) => {}
             Err(error) => {
-                log!(debug, %error, "BEAMs cannot dial the scout");
+                log!(debug, %error, "BEAMs cannot dial the hidden scout node");
                 return None;
             }
         }

@@ -33,7 +33,7 @@ pub(super) enum FileError {
 pub(super) enum LineError {
     #[error(transparent)]
     Term(#[from] ParseError),
-    #[error("{0:?} is not a host: write an atom in quotes and a full stop, as in 'build1'.")]
+    #[error("{0:?} is not a host: write a quoted atom followed by a period, as in 'build1'.")]
     Host(Term),
 }
 
@@ -135,7 +135,7 @@ mod tests {
         assert!(matches!(error, LineError::Term(_)), "{error}");
         let (line, error) = parse("{host, 1}.").unwrap_err();
         let said =
-            "{host,1} is not a host: write an atom in quotes and a full stop, as in 'build1'.";
+            "{host,1} is not a host: write a quoted atom followed by a period, as in 'build1'.";
         assert_eq!((line, error.to_string().as_str()), (1, said));
     }
 

@@ -61,11 +61,11 @@ pub enum ApiError {
     Silent { server: String },
     #[error("no TLS connection with the API server at {server}: {error}")]
     Tls { server: String, error: String },
-    #[error("the API server at {server} does not speak HTTP as it should: {error}")]
+    #[error("the API server at {server} sent an invalid HTTP response: {error}")]
     Http { server: String, error: String },
     #[error(
-        "{} may not list {}{} in the namespace {namespace}: `beamlink doctor` prints a role \
-         with this right",
+        "{} may not list {}{} in the namespace {namespace}: `beamlink doctor` prints a role with \
+         this permission",
         user.as_deref().unwrap_or("the service account"), resource.name(), of_group(*resource)
     )]
     Forbidden {
@@ -76,11 +76,11 @@ pub enum ApiError {
     },
     #[error("the API server has no {}", .0.name())]
     Unknown(Resource),
-    #[error("the API server answers {status}: {message}")]
+    #[error("the API server returned {status}: {message}")]
     Refused { status: StatusCode, message: String },
     #[error("the answer of the API server is not a list of {}: {error}", resource.name())]
     Malformed { resource: Resource, error: String },
-    #[error("the selector matches too many objects: make it narrower")]
+    #[error("the selector matches too many objects: use a narrower one")]
     TooMany,
 }
 
@@ -159,7 +159,7 @@ impl Api {
         let bearer = HeaderValue::from_bytes(&[b"Bearer ", token.trim_ascii()].concat());
         let mut bearer = bearer.map_err(|_| ApiError::Account {
             file: self.account.join("token"),
-            error: "no token in it".to_owned(),
+            error: "the file contains no valid token".to_owned(),
         })?;
         bearer.set_sensitive(true);
         let request = Request::get(path)
@@ -182,7 +182,7 @@ impl Api {
         if added == 0 {
             return Err(ApiError::Account {
                 file: self.account.join("ca.crt"),
-                error: "no certificate in it".to_owned(),
+                error: "the file contains no certificate".to_owned(),
             });
         }
         let config = ClientConfig::builder_with_provider(provider())
@@ -349,7 +349,7 @@ mod tests {
         assert_eq!(
             refused(StatusCode::FORBIDDEN, body),
             "system:serviceaccount:shop:beamlink may not list endpointslices of discovery.k8s.io in the namespace shop: \
-             `beamlink doctor` prints a role with this right"
+             `beamlink doctor` prints a role with this permission"
         );
         let html = refused(StatusCode::FORBIDDEN, b"<html>");
         assert!(
@@ -359,7 +359,7 @@ mod tests {
         let broken = br#"{"message": "etcdserver:\u001b[0m request timed out"}"#;
         assert_eq!(
             refused(StatusCode::INTERNAL_SERVER_ERROR, broken),
-            "the API server answers 500 Internal Server Error: etcdserver:[0m request timed out"
+            "the API server returned 500 Internal Server Error: etcdserver:[0m request timed out"
         );
     }
 }

@@ -46,7 +46,7 @@ impl fmt::Display for KubernetesMode {
 
 /// The text names no [`KubernetesMode`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is none of the modes ip, dns, hostname, pods")]
+#[error("unknown mode {0:?}: expected ip, dns, hostname or pods")]
 pub struct UnknownKubernetesMode(pub String);
 
 impl FromStr for KubernetesMode {

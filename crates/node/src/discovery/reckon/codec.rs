@@ -65,20 +65,21 @@ impl fmt::Display for ReckonVerdict {
             ReckonVerdict::Announced(node) => write!(f, "{node} announces itself"),
             ReckonVerdict::OwnEcho => f.write_str("our own datagram"),
             ReckonVerdict::OtherSecret(node) => {
-                write!(f, "{node} has another ReckonDB secret than we")
+                write!(f, "{node} uses a different ReckonDB secret")
             }
             ReckonVerdict::Late { node, by } => write!(
                 f,
-                "a datagram of {node} is {} s old: its clock or ours is wrong, or somebody sends old datagrams again",
+                "a datagram from {node} is {} s old: its clock or ours is wrong, or somebody is \
+                 replaying old datagrams",
                 by.as_secs()
             ),
             ReckonVerdict::Early { node, by } => write!(
                 f,
-                "a datagram of {node} is {} s ahead of our clock: its clock or ours is wrong",
+                "a datagram from {node} is {} s ahead of our clock: its clock or ours is wrong",
                 by.as_secs()
             ),
             ReckonVerdict::Replayed(node) => {
-                write!(f, "the same datagram of {node} came several times")
+                write!(f, "the same datagram from {node} arrived several times")
             }
             ReckonVerdict::SecretInClear { node, is_ours } => {
                 let whose = if *is_ours { "our" } else { "its" };
@@ -90,7 +91,7 @@ impl fmt::Display for ReckonVerdict {
             ReckonVerdict::NotAlive => f.write_str(
                 "the sender was started without a node name (nonode@nohost): give it --name or --sname",
             ),
-            ReckonVerdict::NotReckonDb => f.write_str("not a datagram of ReckonDB"),
+            ReckonVerdict::NotReckonDb => f.write_str("not a ReckonDB datagram"),
         }
     }
 }

@@ -170,7 +170,7 @@ impl Refused {
             Refused::Clock => "too old, or from the future",
             Refused::Replayed => "repeated",
             Refused::SecretInClear => "with the secret in clear text",
-            Refused::NotAlive => "of a node without a name",
+            Refused::NotAlive => "from a node without a name",
             Refused::OurName => "under our name",
         }
     }
@@ -194,7 +194,7 @@ impl Listener {
                 received = self.socket.receive(&mut buffer) => match received {
                     Ok((length, from)) => self.received(&buffer[..length], from).await,
                     Err(error) => {
-                        log!(debug, %error, "the socket of ReckonDB's gossip has an error to tell");
+                        log!(debug, %error, "the ReckonDB gossip socket reported an error");
                         sleep(REST).await;
                     }
                 },

@@ -20,12 +20,12 @@ pub enum BackupError {
     #[error("cannot write the export: {0}")]
     Write(#[source] io::Error),
     /// The target of an export exists.
-    #[error("{} exists already", .0.display())]
+    #[error("{} already exists", .0.display())]
     Exists(PathBuf),
     /// A record that the store had is gone or has changed. The string names it.
     #[error(
-        "{0} is missing from the store or has changed, probably because the store was reset \
-         meanwhile; run `beamlink doctor`, then try again"
+        "{0} is missing from the store or has changed, probably because the store was reset in \
+         the meantime; run `beamlink doctor`, then try again"
     )]
     Reset(String),
     /// The store has other records in the places of exported ones. The import has left these

@@ -48,8 +48,8 @@ pub enum FormatError {
     NotAnExport,
     /// The line ends or the encoding of an export were changed.
     #[error(
-        "the export is binary, but it was converted as text (line ends or encoding); \
-         export and copy it without `docker -t`, `ssh -t` or PowerShell's `>`"
+        "the export is binary, but it was converted as text (line endings or encoding); export \
+         and copy it without `docker -t`, `ssh -t` or PowerShell's `>`"
     )]
     Converted,
     /// The export has a version that this release does not know.
@@ -70,7 +70,7 @@ pub enum FormatError {
         reason: &'static str,
     },
     /// An event or a snapshot is too large for the format. The string names it.
-    #[error("{0} has more than 256 MiB, which an export cannot hold")]
+    #[error("{0} is larger than 256 MiB, which an export cannot hold")]
     TooLarge(String),
 }
 
@@ -246,7 +246,7 @@ impl<R: Read> Reader<R> {
         let damaged = |reason| FormatError::Damaged { offset, reason };
         let size = self.number()?;
         if size > LARGEST {
-            return Err(damaged("the record has more than 256 MiB"));
+            return Err(damaged("the record is larger than 256 MiB"));
         }
         let body = self.up_to(size)?;
         self.crc.update(&body);

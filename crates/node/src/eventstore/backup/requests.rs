@@ -145,7 +145,7 @@ async fn run<T>(
         let variables = variable.iter().cloned().collect();
         let answer = leader.evaluate(script, variables).await?;
         read(&answer).ok_or_else(|| {
-            let reason = "it does not keep its data as ExESDB 0.11 does";
+            let reason = "it does not store its data in the format of ExESDB 0.11";
             StoreError::failed(&leader.node, reason)
         })
     });

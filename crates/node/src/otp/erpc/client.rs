@@ -21,7 +21,7 @@ use crate::runtime::{Caller, Runtime, SendError};
 use crate::term::{Atom, SerializeError, Term, from_term};
 
 /// A call that is made once it is awaited.
-#[must_use = "it is made once it is awaited"]
+#[must_use = "the call does nothing unless it is awaited"]
 pub struct Rpc<'a> {
     runtime: &'a Runtime,
     request: Result<Request, SerializeError>,

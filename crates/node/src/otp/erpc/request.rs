@@ -35,13 +35,13 @@ pub enum RpcError {
         arity: usize,
     },
     /// The process that ran it was ended from outside, for this reason.
-    #[error("the process that ran it was ended: {}", ExitReason(.0))]
+    #[error("the process that ran the function was killed: {}", ExitReason(.0))]
     Signal(Term),
     /// The peer did not start it: `notsup`, `system_limit`, ….
-    #[error("the peer did not start it: {}{}", .0.as_str(), advice(.0))]
+    #[error("the peer did not start the function: {}{}", .0.as_str(), advice(.0))]
     NotStarted(Atom),
     /// The peer is not a BEAM, and has no `rex` that would run functions.
-    #[error("{0} runs no code: it is not a BEAM, and its rex does not answer")]
+    #[error("{0} cannot run code: it is not a BEAM, and its rex does not answer")]
     RunsNoCode(NodeName),
     /// It did not end in time. It may go on at the peer.
     #[error("timeout: no answer within {0:?}")]
@@ -50,16 +50,16 @@ pub enum RpcError {
     #[error("noconnection: {0} is not connected")]
     NoConnection(NodeName),
     /// The arguments cannot be expressed.
-    #[error("it was not called: {0}")]
+    #[error("the function was not called: {0}")]
     Arguments(SerializeError),
     /// The answer cannot be decoded, or has another type than the wanted one.
-    #[error("the answer is not understood: {0}")]
+    #[error("cannot decode the answer: {0}")]
     Answer(DeserializeError),
 }
 
 fn advice(reason: &Atom) -> &'static str {
     match reason.as_str() {
-        "system_limit" => " (its process table is full, or nearly)",
+        "system_limit" => " (its process table is full or nearly full)",
         _ => "",
     }
 }

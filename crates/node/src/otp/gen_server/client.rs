@@ -16,7 +16,7 @@ use crate::term::{
 #[non_exhaustive]
 pub enum CallError {
     /// `noproc`: nobody is registered under this name there, or the process has ended.
-    #[error("noproc: nobody answers to {} on {}", item_name(.0), .0.node().as_str())]
+    #[error("noproc: no process {} on {}", item_name(.0), .0.node().as_str())]
     NoProcess(Item),
     /// `{nodedown, Node}`: the node is not connected, or the connection ended while we waited.
     /// [`Node::outage`](crate::Node::outage) says why, and when it is dialled again.
@@ -26,13 +26,13 @@ pub enum CallError {
     #[error("timeout: no answer within {0:?}")]
     Timeout(Duration),
     /// The server ended before it answered, for this reason.
-    #[error("the server ended: {}", ExitReason(.0))]
+    #[error("the server exited: {}", ExitReason(.0))]
     Exit(Term),
     /// The request cannot be expressed.
     #[error("the request was not sent: {0}")]
     Request(SerializeError),
     /// The answer cannot be decoded, or has another type than the wanted one.
-    #[error("the answer is not understood: {0}")]
+    #[error("cannot decode the answer: {0}")]
     Answer(DeserializeError),
 }
 

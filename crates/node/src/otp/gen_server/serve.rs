@@ -216,7 +216,7 @@ impl<S: GenServer> Serving<S> {
 
     /// The caller asks for what we do not know: it hears of that, and we go on.
     async fn refuse(&mut self, call: Call, error: &DeserializeError) {
-        log_throttled!(warn, from = ?call.from(), %error, server = type_name::<S>(), "a request is not understood");
+        log_throttled!(warn, from = ?call.from(), %error, server = type_name::<S>(), "cannot decode a request");
         let reply = refusal("bad_request", error);
         let (runtime, pid) = (self.process.runtime(), self.process.pid());
         sent(call.reply(runtime, pid, &reply).await);
@@ -255,7 +255,7 @@ fn understood<T: DeserializeOwned>(what: &str, body: Body) -> Option<T> {
     match body.typed() {
         Ok(value) => Some(value),
         Err(error) => {
-            log_throttled!(warn, %error, "{what} is not understood, and dropped");
+            log_throttled!(warn, %error, "dropped {what} that cannot be decoded");
             None
         }
     }

@@ -170,7 +170,7 @@ impl<R: Serialize + Sync> ReplyTo<R> {
         let send = async |reply| self.call.reply(&self.runtime, &self.server, reply).await;
         let result = match send(&Typed(reply)).await {
             Err(SendError::Encode(error)) => {
-                log_throttled!(error, to = ?self.call.from(), %error, "a reply cannot be expressed");
+                log_throttled!(error, to = ?self.call.from(), %error, "cannot encode a reply");
                 send(&refusal("bad_reply", &error)).await
             }
             result => result,
@@ -318,9 +318,9 @@ pub struct ServerOptions {
 #[non_exhaustive]
 pub enum StartError {
     /// `already_started`: the name is taken.
-    #[error("the name {} is registered already", .0.as_str())]
+    #[error("the name {} is already registered", .0.as_str())]
     NameTaken(Atom),
     /// `init` refused, panicked, or the parent has ended.
-    #[error("init ended: {}", ExitReason(.0))]
+    #[error("init failed: {}", ExitReason(.0))]
     Init(Term),
 }

@@ -41,7 +41,7 @@ pub(crate) async fn next_sized(process: &mut Process) -> (Asked, usize) {
                 match request.as_atom() {
                     Some("get_state") => tell_state(process, call, undefined),
                     Some("get_status") => {
-                        let system = System::new("a service of beamlink", None);
+                        let system = System::new("a beamlink service", None);
                         call.answer(process, &system.status(process, &undefined));
                     }
                     _ => call.answer(process, &unknown(&request)),

@@ -52,13 +52,13 @@ pub use watch::{GroupEvent, GroupEvents};
 #[non_exhaustive]
 pub enum JoinError {
     /// The process lives on another node. Only that node can let it join.
-    #[error("the process lives on {}, and only that node can let it join", .0.as_str())]
+    #[error("the process runs on {}, and only that node can add it to a group", .0.as_str())]
     NotLocal(Atom),
     /// The name of the group has a function, a record of OTP 29, or -0.0 in it. Releases differ in whether two of them are
     /// equal, and a scope of OTP 25 or 27 ends when it disagrees with us about that.
     #[error(
-        "the name of a group must not have a function, a record or -0.0 in it, because releases of OTP differ in how they \
-         compare these; use an atom, a text or a tuple of them"
+        "a group name must not contain a function, a record or -0.0, because OTP releases compare \
+         these differently; use an atom, a string or a tuple of them"
     )]
     Name,
     /// This node did not answer [`Groups::ready`] in time.

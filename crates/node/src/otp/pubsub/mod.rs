@@ -86,7 +86,8 @@ pub enum PubSubError {
     /// The message is a struct of `Phoenix.Socket`. Channels without `handle_out/3` would end. Use
     /// [`endpoint_broadcast`](PubSub::endpoint_broadcast).
     #[error(
-        "a struct of Phoenix.Socket was not broadcast, because channels could end; use endpoint_broadcast"
+        "a Phoenix.Socket struct was not broadcast, because it could crash channels; use \
+         endpoint_broadcast"
     )]
     SocketMessage,
     /// The event begins with `phx_`. Such events belong to Phoenix, and `phx_close` closes the channel in the browser for good.
@@ -101,8 +102,8 @@ pub enum PubSubError {
     /// This node of the parent's cluster has not been reachable for 15 s. All other nodes got the
     /// broadcast.
     #[error(
-        "the broadcast reached all nodes but {}: the parent is connected to it, and this program \
-         cannot connect; the log says why",
+        "the broadcast reached all nodes except {}: the parent is connected to it, but this \
+         program cannot connect; see the log for the reason",
         .0.as_str()
     )]
     Unreachable(Atom),

@@ -29,16 +29,19 @@ pub enum PayloadFault {
     #[error("is a tuple; use a Vec or a struct")]
     Tuple,
     /// A pid, port, reference, function, record, bitstring or improper list.
-    #[error("has no counterpart in JSON")]
+    #[error("has no JSON equivalent")]
     Other,
     /// A binary that is not UTF-8.
     #[error("is a binary that is not UTF-8; use base64")]
     NotUtf8,
     /// A struct of Elixir. Whether the other nodes can encode it is not known here. Use a map or a text.
-    #[error("is the struct {}, which other nodes may not be able to encode; use a map or a text", .0.as_str())]
+    #[error(
+        "is the struct {}, which other nodes may not be able to encode; use a map or a string",
+        .0.as_str()
+    )]
     Struct(Atom),
     /// A key that is neither an atom, a text nor an integer.
-    #[error("has a key that is neither an atom, a text nor an integer")]
+    #[error("has a key that is not an atom, a string or an integer")]
     Key,
     /// An atom and a text, or an integer and a text, that are the same key in JSON.
     #[error("has the key {0:?} twice")]
@@ -179,7 +182,7 @@ mod tests {
             ),
             (
                 "%{at: %{__struct__: Date}}",
-                "at is the struct Elixir.Date, which other nodes may not be able to encode; use a map or a text",
+                "at is the struct Elixir.Date, which other nodes may not be able to encode; use a map or a string",
             ),
             (
                 "%{a: <<255>>}",
@@ -188,9 +191,9 @@ mod tests {
             ("%{:a => 1, \"a\" => 2}", "it has the key \"a\" twice"),
             (
                 "%{[1] => 2}",
-                "it has a key that is neither an atom, a text nor an integer",
+                "it has a key that is not an atom, a string or an integer",
             ),
-            ("%{a: [1 | 2]}", "a has no counterpart in JSON"),
+            ("%{a: [1 | 2]}", "a has no JSON equivalent"),
         ] {
             let payload = Term::parse_elixir(text).unwrap();
             let error = checked(&payload, Keys::Texts).unwrap_err();

@@ -22,10 +22,10 @@ use crate::term::DeserializeError;
 pub enum SubscriptionError {
     /// Messages were dropped, because they came faster than they were received. This is their number. If the whole node was too
     /// slow, messages on other topics count, too.
-    #[error("{0} messages were missed, because they came faster than they were received")]
+    #[error("{0} messages were missed, because they arrived faster than they were read")]
     Missed(u64),
     /// A message has another type.
-    #[error("a message on this topic has another type: {0}")]
+    #[error("a message on this topic has an unexpected type: {0}")]
     Type(DeserializeError),
 }
 

@@ -37,10 +37,10 @@ const LIMIT: Duration = Duration::from_secs(10);
 #[non_exhaustive]
 pub enum RegistryError {
     /// `noproc`: nobody is registered under this name.
-    #[error("noproc: nobody is registered as {}", .0.to_elixir())]
+    #[error("noproc: no process is registered as {}", .0.to_elixir())]
     NotRegistered(Term),
     /// Another process has this name.
-    #[error("{} is registered already", .0.to_elixir())]
+    #[error("{} is already registered", .0.to_elixir())]
     Taken(Term),
     /// `global` refused the process, although the name is free. A process can have only one global name.
     #[error("{} was not registered: its process may have another global name, and can have only one", .0.to_elixir())]

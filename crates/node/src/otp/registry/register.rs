@@ -148,7 +148,7 @@ impl Registry<'_> {
                 let name = self.whole(name.clone());
                 log!(
                     warn, %member, name = %name.to_elixir(),
-                    "the node refuses this global name, which one of our processes has"
+                    "the node refuses this global name, which one of our processes holds"
                 );
                 Known::Settled
             }

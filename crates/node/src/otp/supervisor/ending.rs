@@ -36,7 +36,7 @@ async fn end_within(supervisor: &Process, pids: Vec<Pid>, time: Duration) {
         if timeout(time, &mut ended).await.is_ok() {
             return;
         }
-        log_throttled!(warn, "a child did not end within {time:?}, and is killed");
+        log_throttled!(warn, "a child did not exit within {time:?}; killing it");
     }
     exit("kill");
     let _ = timeout(KILLED, ended).await;

@@ -17,27 +17,28 @@ pub struct ChildError {
 #[non_exhaustive]
 pub enum SupervisorError {
     /// The supervisor has ended.
-    #[error("noproc: the supervisor has ended")]
+    #[error("noproc: the supervisor has exited")]
     NoProcess,
     /// A child with this id runs.
     #[error("already_started: a child with this id runs as {}", Term::Pid(.0.clone()).to_elixir())]
     AlreadyStarted(Pid),
     /// There is a child with this id that does not run. Restart or delete it.
-    #[error("already_present: a child with this id has ended; restart or delete it")]
+    #[error("already_present: a child with this id has exited; restart or delete it")]
     AlreadyPresent,
     /// There is no such child.
     #[error("not_found: there is no such child")]
     NotFound,
     /// The child runs. Terminate it first.
-    #[error("running: the child runs; terminate it first")]
+    #[error("running: the child is running; terminate it first")]
     Running,
     /// The child is about to be started again. Terminate it first.
-    #[error("restarting: the child is about to be started again; terminate it first")]
+    #[error("restarting: the child is about to be restarted; terminate it first")]
     Restarting,
     /// With [`Strategy::SimpleOneForOne`](super::Strategy::SimpleOneForOne), children are found by their pids, and forgotten when
     /// they end.
     #[error(
-        "simple_one_for_one: children of this supervisor have no ids, and are forgotten when they end"
+        "simple_one_for_one: children of this supervisor have no ids, and are forgotten when they \
+         exit"
     )]
     SimpleOneForOne,
     /// A significant child must not be permanent, and needs a supervisor with an [`AutoShutdown`](super::AutoShutdown).

@@ -158,11 +158,11 @@ impl Running {
     async fn exited(&mut self, pid: &Pid, reason: &Term) {
         let Some(spec) = self.children.child(pid) else {
             // The supervisor has ended this child itself, or the process never was one.
-            return log!(debug, ?pid, "the exit of a process that is no child");
+            return log!(debug, ?pid, "a process that is not a child exited");
         };
         let child = spec.id.clone();
         if !is_orderly(reason) {
-            log_throttled!(warn, child = child.as_str(), reason = %reason.to_elixir(), "a child ended");
+            log_throttled!(warn, child = child.as_str(), reason = %reason.to_elixir(), "a child exited");
         }
         let verdict = self.children.exited(self.begin.elapsed(), pid, reason);
         self.follow(child, verdict).await;
@@ -191,7 +191,7 @@ impl Running {
         };
         if let Some(spec) = self.children.spec(key) {
             let child = spec.id.as_str();
-            log_throttled!(warn, child, reason = %reason.to_elixir(), "a child did not start again");
+            log_throttled!(warn, child, reason = %reason.to_elixir(), "a child failed to restart");
         }
         self.children.not_started(key);
         // The messages that wait come first: one of them may end this child, or the supervisor.

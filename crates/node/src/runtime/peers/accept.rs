@@ -106,7 +106,7 @@ async fn accept_all(socket: TcpListener, runtime: Runtime) {
                 under_way.push_back((Instant::now(), task.abort_handle()));
             }
             Err(error) => {
-                log_throttled!(warn, %error, "no connection can be taken now");
+                log_throttled!(warn, %error, "cannot accept a connection");
                 tokio::time::sleep(PAUSE).await;
             }
         }

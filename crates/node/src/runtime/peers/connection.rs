@@ -50,19 +50,22 @@ pub enum DownReason {
     #[error("net_tick_timeout: the peer was silent for longer than net_ticktime allows")]
     NetTickTimeout,
     /// This node ended it.
-    #[error("disconnect: we left")]
+    #[error("disconnect: this node closed the connection")]
     Disconnected,
     /// TLS 1.2 has no new keys for a long connection. Its end comes before that of the keys, and in a quiet moment.
-    #[error("keys_used_up: TLS 1.2 must begin anew after so many messages; TLS 1.3 need not")]
+    #[error(
+        "keys_used_up: TLS 1.2 must reconnect after a certain number of messages; TLS 1.3 has no \
+         such limit"
+    )]
     KeysUsedUp,
     /// The peer had lost its end, and has connected again.
-    #[error("wait_pending: the peer connected anew")]
+    #[error("wait_pending: the peer reconnected")]
     Replaced,
     /// The peer violated the protocol.
     #[error("protocol error: {0}")]
     Protocol(String),
     /// The peer does not read: more than 64 MiB waited for it.
-    #[error("outbox overflow: the peer does not read what it asks for")]
+    #[error("outbox overflow: the peer is not reading the data that it requested")]
     OutboxOverflow,
     /// The peer sent a message that the memory limit of the command does not allow.
     #[error("the peer sent a message that is too large")]

@@ -45,13 +45,13 @@ pub enum DialError {
         own: NodeName,
     },
     /// There is no EPMD, and no port was given.
-    #[error("{peer}: its port is not known; without EPMD give it as name@host=port")]
+    #[error("{peer}: its port is unknown; without EPMD, give it as name@host=port")]
     NoPort {
         /// The node that was dialled.
         peer: NodeName,
     },
     /// The host name was not resolved.
-    #[error("{peer}: its host name is not resolved: {error}")]
+    #[error("{peer}: cannot resolve its host name: {error}")]
     Unresolvable {
         /// The node that was dialled.
         peer: NodeName,
@@ -84,7 +84,7 @@ pub enum DialError {
     #[error(transparent)]
     Handshake(#[from] HandshakeFailure),
     /// The node is connected, or another attempt is running.
-    #[error("{peer}: connected, or being connected, already")]
+    #[error("{peer}: already connected or connecting")]
     AlreadyConnected {
         /// The node that was dialled.
         peer: NodeName,
@@ -399,7 +399,7 @@ pub(super) async fn connect(
                 let silent = error.kind() == io::ErrorKind::TimedOut;
                 (error.to_string(), silent)
             }
-            Err(_) => (format!("nobody answered within {limit:?}"), true),
+            Err(_) => (format!("no answer within {limit:?}"), true),
         };
         failure.get_or_insert(DialError::Connect {
             peer: peer.clone(),

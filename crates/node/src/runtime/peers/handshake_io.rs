@@ -19,7 +19,7 @@ const LONGEST_MESSAGE: usize = 2048;
 
 /// Why a handshake failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{} at {address}: {error}", peer.as_ref().map_or("a stranger", NodeName::as_str))]
+#[error("{} at {address}: {error}", peer.as_ref().map_or("an unidentified peer", NodeName::as_str))]
 pub struct HandshakeFailure {
     /// The address of the other side.
     pub address: SocketAddr,

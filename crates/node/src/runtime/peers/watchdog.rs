@@ -31,7 +31,10 @@ impl Runtime {
         let runtime = self.downgrade();
         let thread = thread::Builder::new().name("beamlink-ticks".to_owned());
         if let Err(error) = thread.spawn(move || watch(&runtime, &tokio)) {
-            log!(warn, %error, "no thread for ticks: blocking code can close connections");
+            log!(
+                warn, %error,
+                "cannot start the tick thread: blocking code can cause connections to close"
+            );
         }
     }
 }
@@ -56,8 +59,8 @@ fn watch(runtime: &WeakRuntime, tokio: &Handle) {
         if checks == WARNED_AFTER {
             log_throttled!(
                 warn,
-                "a function or server blocks the threads of tokio, so all calls wait: \
-                 use export_blocking or spawn_blocking"
+                "a function or server is blocking tokio's threads, so all calls wait: use \
+                 export_blocking or spawn_blocking"
             );
         }
     }

@@ -195,7 +195,10 @@ impl Entry {
                 Some(message)
             }
             Put::Overflowed => {
-                log_throttled!(warn, pid = ?self.pid, "mailbox_overflow: a process does not receive as fast as it is sent to");
+                log_throttled!(
+                    warn, pid = ?self.pid,
+                    "mailbox_overflow: messages arrive faster than a process receives them"
+                );
                 self.must_end(Term::atom("mailbox_overflow"));
                 None
             }

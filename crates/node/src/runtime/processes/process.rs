@@ -484,6 +484,6 @@ fn panic_reason(panic: &(dyn std::any::Any + Send)) -> Term {
         .downcast_ref::<&str>()
         .map(|text| (*text).to_owned())
         .or_else(|| panic.downcast_ref::<String>().cloned())
-        .unwrap_or_else(|| "a value that is not text".to_owned());
+        .unwrap_or_else(|| "a value that is not a string".to_owned());
     Term::tuple([Term::atom("panic"), Term::from(text)])
 }

@@ -37,14 +37,14 @@ pub struct SpawnedProcess {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SpawnError {
     /// The peer refused, for this reason: `notsup`, `system_limit`, ….
-    #[error("the peer did not start it: {}", .0.as_str())]
+    #[error("the peer did not start the process: {}", .0.as_str())]
     NotStarted(Atom),
     /// The peer is not connected, or the connection ended before the answer arrived. In the second case, the process may have been
     /// spawned. If it is linked, it has ended, too.
     #[error("noconnection: {0} is not connected")]
     NoConnection(NodeName),
     /// The arguments cannot be encoded.
-    #[error("it was not spawned: {0}")]
+    #[error("the process was not spawned: {0}")]
     Arguments(SerializeError),
 }
 

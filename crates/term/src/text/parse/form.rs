@@ -19,9 +19,7 @@ impl Parser<'_> {
         };
         term.ok_or_else(|| {
             self.at = close.unwrap_or(start).min(start);
-            self.expected(
-                "a pid, port, reference, fun or record in the form in which we write them",
-            )
+            self.expected("a pid, port, reference, fun or record in the form that beamlink prints")
         })
     }
 

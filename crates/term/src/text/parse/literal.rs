@@ -31,7 +31,7 @@ impl Parser<'_> {
         }
         if self.syntax == Syntax::Elixir && self.rest().starts_with('#') {
             // Elixir reads 16#FF as 16 and a comment. Somebody who types that means Erlang's 255.
-            return Err(self.expected("a blank before a comment (0xFF is Elixir, 16#FF is Erlang)"));
+            return Err(self.expected("a space before a comment (0xFF is Elixir, 16#FF is Erlang)"));
         }
         let value = integer(&digits, 10).ok_or_else(|| self.expected("a number"))?;
         Ok(Term::integer(if negative { -value } else { value }))
@@ -76,7 +76,7 @@ impl Parser<'_> {
             .unwrap_or_default()
             .replace('_', "");
         let value = text.parse().ok().and_then(Term::float);
-        value.ok_or_else(|| self.expected("a float that is finite"))
+        value.ok_or_else(|| self.expected("a finite float"))
     }
 
     /// The text of an atom, a key or a charlist.
@@ -84,7 +84,7 @@ impl Parser<'_> {
         let text = String::from_utf8(self.quoted_bytes(quote)?);
         text.map_err(|_| ParseError {
             offset: self.at - quote.len_utf8(),
-            expected: "a text in UTF-8 before this",
+            expected: "a UTF-8 string before this position",
         })
     }
 
@@ -186,7 +186,7 @@ impl Parser<'_> {
         let letter = u32::from_str_radix(digits, 16)
             .ok()
             .and_then(char::from_u32);
-        letter.ok_or_else(|| self.expected("the number of a character"))
+        letter.ok_or_else(|| self.expected("a character code"))
     }
 }
 

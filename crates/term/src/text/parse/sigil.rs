@@ -17,7 +17,7 @@ impl Parser<'_> {
             Some('{') => '}',
             Some('<') => '>',
             Some(quote @ ('/' | '|' | '"' | '\'')) => quote,
-            _ => return Err(self.expected("what a sigil stands in, as [ and ]")),
+            _ => return Err(self.expected("a sigil delimiter, such as [ and ]")),
         };
         self.at += 1;
         let text = if name.starts_with(|first: char| first.is_ascii_uppercase()) {
@@ -36,7 +36,7 @@ impl Parser<'_> {
         };
         term.ok_or(ParseError {
             offset: start,
-            expected: "one of the sigils ~c, ~s and ~w, or ~D, ~T, ~N and ~U with a date or time that there is",
+            expected: "one of the sigils ~c, ~s and ~w, or ~D, ~T, ~N and ~U with a valid date or time",
         })
     }
 

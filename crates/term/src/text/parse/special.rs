@@ -80,7 +80,7 @@ impl Parser<'_> {
         };
         self.want(")")?;
         let Term::List(members) = members else {
-            return Err(self.expected("a list of members before this"));
+            return Err(self.expected("a list of members before this position"));
         };
         let members = members.into_vec().into_iter();
         let members: Map = members.map(|member| (member, Term::nil())).collect();

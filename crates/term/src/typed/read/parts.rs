@@ -196,7 +196,7 @@ impl<'a, 'de> Pairs<'a, 'de> {
         match self.elixir {
             None => Ok(()),
             Some(name) => {
-                let message = format_args!("a map without __struct__, {name} expected");
+                let message = format_args!("a map without __struct__, expected {name}");
                 Err(Failed::custom(message).at(start))
             }
         }
@@ -379,7 +379,7 @@ impl<'de> de::VariantAccess<'de> for Variant<'_, 'de> {
     fn unit_variant(self) -> Result<()> {
         if self.tagged {
             Err(Failed::custom(
-                "invalid type: a tuple, expected an atom alone",
+                "invalid type: a tuple, expected a bare atom",
             ))
         } else {
             Ok(())

@@ -23,8 +23,8 @@ pub(in crate::typed) struct ScalarWriter<'a, 'b>(pub(super) &'a mut Writer<'b>, 
 impl ScalarWriter<'_, '_> {
     fn wanted(&self) -> &'static str {
         match self.1 {
-            Scalar::Atom => "a text (as_atom, atom_keys, keyword)",
-            Scalar::Charlist => "a text (charlist)",
+            Scalar::Atom => "a string (as_atom, atom_keys, keyword)",
+            Scalar::Charlist => "a string (charlist)",
             Scalar::Term => "a term",
         }
     }

@@ -42,19 +42,21 @@ impl fmt::Display for Stage {
 #[non_exhaustive]
 pub enum HandshakeError {
     /// We noticed that the cookies differ.
-    #[error("cookie mismatch: its digest is not that of our cookie")]
+    #[error("cookie mismatch: its digest does not match our cookie")]
     CookieDiffers,
     /// It closed the connection over our digest, as a BEAM does when the cookies differ.
     #[error("cookie mismatch: it refused our digest")]
     CookieRefused,
     /// It gave us a challenge that is ours: we would prove to ourselves that it knows the cookie.
-    #[error("it gave us back a challenge of our own: somebody tries to get in without the cookie")]
+    #[error(
+        "it sent back one of our own challenges: somebody is trying to connect without the cookie"
+    )]
     OwnChallenge,
     /// It cannot do what we need.
     #[error("flags rejected: it lacks {0}; OTP 25 or later is needed")]
     FlagsMissing(Flags),
     /// It connects to us itself, and its attempt goes before ours.
-    #[error("nok: it is connecting to us itself")]
+    #[error("nok: it is already connecting to us")]
     Nok,
     /// It has a list of allowed nodes, or requires a flag that we do not offer.
     #[error(
@@ -63,11 +65,11 @@ pub enum HandshakeError {
     NotAllowed,
     /// It has a connection to a node of our name, which is not ours, or which we know to be sound.
     #[error(
-        "alive: it is connected to a node of our name already; is another node running under it?"
+        "alive: it is already connected to a node with our name; is another node using that name?"
     )]
     Alive,
     /// It has our own name.
-    #[error("name taken: it calls itself by our own name")]
+    #[error("name taken: it has the same name as this node")]
     OwnName,
     /// Another node answered than the one that was dialled.
     #[error("{}", wrong_name(.wanted, .got))]
@@ -81,10 +83,10 @@ pub enum HandshakeError {
     #[error("unknown status {0:?}")]
     UnknownStatus(String),
     /// It asked for a name, and the [`Acceptor`](super::Acceptor) has none. A node always has one.
-    #[error("it has no name (NAME_ME), and we give none")]
+    #[error("it requested a name (NAME_ME), but this node does not assign names")]
     Nameless,
     /// We asked it for a name, and it gave none.
-    #[error("it gives no names to nodes without one (NAME_ME): it said {0:?}")]
+    #[error("it does not assign names to nodes without one (NAME_ME): it replied {0:?}")]
     NotNamed(String),
     /// A message is not what the protocol asks for.
     #[error("malformed at byte {offset} of {stage}")]
@@ -96,7 +98,8 @@ pub enum HandshakeError {
     },
     /// The other node takes part in distribution over TLS only, and this node has no certificates.
     #[error(
-        "it speaks TLS: give the options of its cluster, by --tls-optfile, or by --tls-cert, --tls-key and --tls-ca"
+        "it speaks TLS: give its cluster's TLS options with --tls-optfile, or with --tls-cert, \
+         --tls-key and --tls-ca"
     )]
     Tls,
     /// This node uses TLS, and could not agree on it with the other one.
@@ -110,7 +113,8 @@ pub enum HandshakeError {
     Closed(Stage),
     /// It said nothing in time.
     #[error(
-        "silent for {limit:?} while we waited for {stage}: the node hangs, or something else has its port"
+        "silent for {limit:?} while we waited for {stage}: the node hangs, or another program is \
+         using its port"
     )]
     Silent {
         /// What was waited for.
@@ -126,7 +130,8 @@ fn wrong_name(wanted: &NodeName, got: &str) -> String {
             format!("wrong name: that node is called {got}, not {wanted}")
         }
         _ => format!(
-            "wrong node: {got} answered for {wanted}; its EPMD has a stale port, or its host name a wrong address"
+            "wrong node: {got} answered for {wanted}; its EPMD has a stale port, or its host name \
+             resolves to the wrong address"
         ),
     }
 }

@@ -66,11 +66,11 @@ fn the_file_of_a_node_is_understood() {
     assert_eq!(client.ciphers, ciphers);
     let warnings = options.warnings().join("\n");
     assert!(
-        warnings.starts_with("ssl.conf: verify_fun is not followed: "),
+        warnings.starts_with("ssl.conf: verify_fun is ignored: "),
         "{warnings}"
     );
     assert!(
-        warnings.contains("ssl.conf: partial_chain is not followed: "),
+        warnings.contains("ssl.conf: partial_chain is ignored: "),
         "{warnings}"
     );
     assert_eq!(options.warnings().len(), 2, "{warnings}");
@@ -87,7 +87,7 @@ fn arguments_come_before_the_file() {
     assert_eq!(options.client.verify, Verify::None);
     assert_eq!(options.client.versions, [TlsVersion::Tls12]);
     assert_eq!(options.server.ciphers, ["A", "B"]);
-    assert!(options.warnings()[0].starts_with("-ssl_dist_opt: depth is not followed"));
+    assert!(options.warnings()[0].starts_with("-ssl_dist_opt: depth is ignored"));
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn faults_name_the_option_and_not_its_value() {
         ),
         (
             "[{client, [{password, secret}]}].",
-            "password (client) must be a text in quotes",
+            "password (client) must be a string in quotes",
         ),
         (
             "[{client, [{verify, true}]}].",
@@ -136,7 +136,7 @@ fn faults_name_the_option_and_not_its_value() {
         ),
         (
             "[{client, [{versions, ['tlsv1.1']}]}].",
-            "versions (client) must be a list with 'tlsv1.3' or 'tlsv1.2': beamlink has no older version",
+            "versions (client) must be a list with 'tlsv1.3' or 'tlsv1.2': beamlink supports no older version",
         ),
     ] {
         let arguments = if file.is_empty() {
