@@ -169,7 +169,7 @@ fn a_name_that_is_taken() {
             Some(13)
         );
         beamlink.wait_stderr(LIMIT, |line| {
-            line.contains("127.0.0.1:4369") && line.contains("take another name")
+            line.contains("127.0.0.1:4369") && line.contains("choose another name")
         });
         assert_eq!(node.value("1 + 1"), "2");
     });

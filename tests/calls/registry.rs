@@ -40,7 +40,10 @@ fn servers_are_found_by_global_and_by_via() {
                 .await
                 .unwrap_err();
             let text = nobody.to_string();
-            assert_eq!(text, "noproc: nobody is registered as {:global, :nobody}");
+            assert_eq!(
+                text,
+                "noproc: no process is registered as {:global, :nobody}"
+            );
             assert_eq!(global.whereis("nobody").await, Ok(None));
         });
         ground.expect(

@@ -70,7 +70,7 @@ fn a_call_to_a_lost_peer_says_why_and_how_long_it_is_not_dialled() {
         );
         let said = outage.to_string();
         assert!(
-            said.contains("ExESDB") && said.contains("the next dial comes in"),
+            said.contains("ExESDB") && said.contains("the next attempt is in"),
             "{said}"
         );
     });

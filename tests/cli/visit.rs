@@ -98,11 +98,11 @@ fn usage_2() {
     usage(&["apply", "a@b", "lists"], "FUNCTION");
     usage(
         &["apply", "a@b", "lists", "sum", "[1"],
-        "no term at character 2",
+        "invalid term at character 2",
     );
     usage(&["call", "a@b", "#Ref<1>", "1"], "#Ref<1>");
     usage(&["rpc", "a@b", ""], "there is no expression");
-    usage(&["term", "encode", "{"], "no term");
+    usage(&["term", "encode", "{"], "invalid term");
     usage(&["term", "decode", "83"], "");
     usage(&["term", "decode", "xx"], "not valid hexadecimal");
     usage(&["man", "nothing"], "there is no command");
@@ -146,7 +146,7 @@ fn host_not_resolved_10() {
         &output,
         10,
         "",
-        "a@no-such-host.invalid: its host name is not resolved",
+        "a@no-such-host.invalid: cannot resolve its host name",
     );
     let output = beamlink(&["names", "no-such-host.invalid"], &[]);
     expect(&output, 10, "", "cannot resolve no-such-host.invalid");
@@ -338,7 +338,7 @@ fn terms_to_bytes_and_back() {
         "[1,\"B\"]\n",
         "",
     );
-    expect(&term(&["decode", "8361"]), 2, "", "cut off, at byte 2");
+    expect(&term(&["decode", "8361"]), 2, "", "truncated, at byte 2");
     for shown in ["<<131, 107, 0, 2, 50, 53>>", "<<131,107,0,2,\"25\">>\n"] {
         expect(&term(&["decode", shown]), 0, "~c\"25\"\n", "");
     }

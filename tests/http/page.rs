@@ -91,7 +91,7 @@ fn an_edge_is_cut_and_the_page_shows_it() {
             label
                 .as_str()
                 .unwrap()
-                .contains("not connected with ex_esdb@node3"),
+                .contains("not connected to ex_esdb@node3"),
             "{label}"
         );
         browser.wait("document.querySelector('.mark.finding title').textContent.startsWith('missing-edge: ')");

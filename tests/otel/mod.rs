@@ -236,9 +236,9 @@ fn a_collector_that_comes_back_is_used_again() {
         let collector = Collector::start(host, Behaviour::Refuses);
         let options = quick(ground.beamlink(0));
         let beamlink = ready(options.args(&["--no-gossip", "--otlp", &collector.url()]));
-        beamlink.wait_stderr(LIMIT, |line| line.contains("answers 503"));
+        beamlink.wait_stderr(LIMIT, |line| line.contains("returned 503"));
         collector.behave(Behaviour::Answers);
-        beamlink.wait_stderr(LIMIT, |line| line.contains("takes all again"));
+        beamlink.wait_stderr(LIMIT, |line| line.contains("accepts data again"));
         let metrics = collector.wait_metrics(LIMIT, |_| true);
         assert_eq!(
             metrics.resource("service.name").as_deref(),
@@ -250,7 +250,7 @@ fn a_collector_that_comes_back_is_used_again() {
 #[test]
 fn an_address_that_cannot_be_used_is_refused_without_its_password() {
     for (address, says) in [
-        ("https://127.0.0.1:4318", "https cannot be spoken"),
+        ("https://127.0.0.1:4318", "https is not supported"),
         (
             "http://me:hunter2@127.0.0.1:4318",
             "OTEL_EXPORTER_OTLP_HEADERS",

@@ -150,7 +150,7 @@ fn a_struct_named_as_an_elixir_module_is_an_elixir_struct() {
     );
     refuses::<User>(
         "#{name => <<\"A\">>}",
-        "a map without __struct__, Elixir.MyApp.User expected, at byte 0",
+        "a map without __struct__, expected Elixir.MyApp.User, at byte 0",
     );
     let created = Event::Created { id: 1 };
     is(created, "#{'__struct__' => 'Elixir.MyApp.Created',id => 1}");
@@ -183,7 +183,7 @@ fn enums_are_atoms_and_tagged_tuples() {
     for (text, message) in [
         (
             "{ping,1}",
-            "invalid type: a tuple, expected an atom alone, at byte 0",
+            "invalid type: a tuple, expected a bare atom, at byte 0",
         ),
         (
             "get",
@@ -466,7 +466,7 @@ fn what_is_flattened() {
         flat("more"),
     );
     let error = to_term(&flat("x")).unwrap_err().to_string();
-    assert_eq!(error, "a map has a key twice");
+    assert_eq!(error, "a map has a duplicate key");
     #[derive(Debug, PartialEq, Deserialize)]
     struct ByTerm {
         id: i32,

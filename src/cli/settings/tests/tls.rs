@@ -49,7 +49,7 @@ fn tls_is_used_as_the_beam_of_this_host_uses_it() {
         let settings = machine.join("").unwrap();
         assert!(settings.tls.unwrap().can_serve(), "{name}");
         let warnings = settings.warnings.join("\n");
-        assert!(warnings.contains("depth is not followed"), "{warnings}");
+        assert!(warnings.contains("depth is ignored"), "{warnings}");
         let settings = machine.join("").unwrap();
         let shown = row(&settings, "tls.optfile");
         assert!(
