@@ -8,6 +8,7 @@ mod challenges;
 mod connection;
 mod cores;
 mod dial;
+mod flood;
 mod handshake_io;
 mod leftovers;
 mod lifetime;

@@ -13,6 +13,7 @@ use tokio::io::AsyncReadExt;
 
 use super::connection::{Connection, DownReason};
 use super::cores;
+use super::flood::{self, Flood};
 use super::outbox::others_first;
 use super::stream::ReadHalf;
 use crate::dist::{Frame, FrameDecoder, FrameLimits};
@@ -52,6 +53,7 @@ pub(super) async fn read_all(
         size: READ_SIZE,
         turn: 0,
         last_write: LastWrite::default(),
+        flood: Flood::default(),
     };
     loop {
         let signals = match reader.dispatch().await {
@@ -85,6 +87,7 @@ struct Reader<'a> {
     /// How many bytes were read since the other tasks of this thread ran.
     turn: usize,
     last_write: LastWrite,
+    flood: Flood,
 }
 
 impl Reader<'_> {
@@ -145,8 +148,11 @@ impl Reader<'_> {
             body.reserve(missing.min(GREATER_READ_SIZE));
             return self.stream.read_buf(&mut body.limit(missing)).await;
         }
-        if awake && let Some(read) = self.busy_wait().await {
-            return read;
+        if awake {
+            if let Some(read) = self.busy_wait().await {
+                return read;
+            }
+            self.pause_in_flood();
         }
         let size = if self.decoder.expects_fragments() {
             HEAD_READ_SIZE
@@ -163,6 +169,7 @@ impl Reader<'_> {
             arrived.map_err(|error| error.to_string())?;
         }
         self.connection.note_received(length);
+        self.flood.note_read(length, Instant::now());
         self.turn += length;
         self.size = if length < self.size {
             READ_SIZE
@@ -177,6 +184,13 @@ impl Reader<'_> {
     ///
     /// Only one reader of a runtime does so at a time, and all other tasks of its thread run before it looks again.
     async fn busy_wait(&mut self) -> Option<io::Result<usize>> {
+        if self.last_write.is_recent(self.connection) {
+            let flag = &self.runtime.0.has_written;
+            // A store for each call would move the flag between the caches of all cores.
+            if !flag.load(Ordering::Relaxed) {
+                flag.store(true, Ordering::Relaxed);
+            }
+        }
         let _only = OnlyOne::of(&self.runtime.0.busy)?;
         // After `yield_now`, no other thread could take the tasks that wait in this one, and one of them may compute for long.
         others_first().await;
@@ -191,6 +205,24 @@ impl Reader<'_> {
             }
         }
         None
+    }
+
+    /// Pauses during a [flood](Flood), unless calls are under way on any connection.
+    ///
+    /// It blocks the thread, because a timer of tokio takes a millisecond, and each write of the
+    /// peer would still wake the thread.
+    fn pause_in_flood(&mut self) {
+        // Another reader polls for an answer, or this is a visit.
+        if !self.flood.is_on() || self.runtime.0.busy.load(Ordering::Relaxed) {
+            return;
+        }
+        if self.runtime.0.has_written.swap(false, Ordering::Relaxed) {
+            self.flood = Flood::default();
+            return;
+        }
+        let begin = Instant::now();
+        std::thread::sleep(flood::PAUSE);
+        self.flood.note_pause(begin.elapsed());
     }
 }
 
