@@ -1,9 +1,10 @@
 //! I/O: finds the BEAMs that run on this host.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-/// Returns the command lines of all processes that have the network of this one, as their words. `proc` is `/proc`. Containers on
-/// this host are other hosts to a node.
+/// Returns the command lines, as their words, of all processes that may be BEAMs and have the
+/// network of this one. `proc` is `/proc`. Containers on this host are other hosts to a node.
 pub(super) fn command_lines(proc: &Path) -> Vec<(u32, Vec<String>)> {
     let processes = std::fs::read_dir(proc).into_iter().flatten().flatten();
     let network = |process: &Path| std::fs::read_link(process.join("ns/net"));
@@ -16,6 +17,12 @@ pub(super) fn command_lines(proc: &Path) -> Vec<(u32, Vec<String>)> {
     let words = |process: std::fs::DirEntry| {
         let number = process.file_name().to_str()?.parse().ok()?;
         let process = process.path();
+        // Each command scans all processes, and one `stat` rules out most: a BEAM has several
+        // threads, and this directory has two links more than the process has threads.
+        let threads = process.join("task").metadata();
+        if threads.is_ok_and(|threads| threads.nlink() == 3) {
+            return None;
+        }
         let command = std::fs::read(process.join("cmdline")).ok()?;
         let words = command.split(|byte| *byte == 0);
         let words = words.map(|word| String::from_utf8_lossy(word).into_owned());
