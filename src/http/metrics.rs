@@ -163,7 +163,7 @@ fn handshakes(page: &mut Exposition, observer: &Observer) {
 
 fn gossip(page: &mut Exposition, observer: &Observer, overview: Option<&Overview>) {
     let name = "gossip_heartbeats_total";
-    let help = "Datagrams received on the gossip port, by kind and origin.";
+    let help = "Datagrams received on the gossip port, by result and source address.";
     page.metric(name, Kind::Counter, help);
     let totals = observer.datagrams();
     let mut sources: Vec<&SourceView> = overview.iter().flat_map(|all| &all.sources).collect();

@@ -172,7 +172,10 @@ fn no_node_hears_strangers_because_somebody_listens() {
             let mut command = ground.exesdb_command(0, words);
             let output = command.env("RELEASE_COOKIE", COOKIE).output().unwrap();
             let said = [text(&output.stdout), text(&output.stderr)].concat();
-            assert!(said.contains("not listening to these groups, because "), "{said}");
+            assert!(
+                said.contains("not listening to these groups, because "),
+                "{said}"
+            );
             assert_eq!(nodes[0].value("Node.list(:connected)"), "[]", "{words:?}");
         }
 

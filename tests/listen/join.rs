@@ -129,7 +129,10 @@ fn the_test_datagram_of_the_doctor_is_not_reported() {
         beamlink.wait_event(LIMIT, |event| event["event"] == "ready");
         let mut doctor = ground.exesdb_command(0, &["doctor", "--only", "host"]);
         let report = doctor.env(broadcast.0, broadcast.1).output().unwrap();
-        assert!(text(&report.stdout).contains("receives its own"), "{report:?}");
+        assert!(
+            text(&report.stdout).contains("receives its own"),
+            "{report:?}"
+        );
         // Only the first datagram of a kind is reported at once, so that must be this one.
         let send = || UdpSocket::bind("0.0.0.0:0")?.send_to(b"hello", (ground.address(1), 45_892));
         ground.hosts[0].inside(send).unwrap().unwrap();

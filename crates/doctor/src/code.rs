@@ -156,7 +156,7 @@ codes! {
             seconds.",
     }
     EpmdSilent = "epmd-silent", Nodes, Fault {
-        title: "A firewall blocks EPMD's port",
+        title: "EPMD's port does not answer",
         means: "a firewall drops TCP 4369, or EPMD hangs",
         remedy: "allow TCP 4369 between the nodes, or expose it from the container",
         more: "The distribution ports must be open, too. `inet_dist_listen_min` and `_max` limit \

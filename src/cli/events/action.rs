@@ -1,7 +1,7 @@
 //! Opens the store for a command.
 
 use std::pin::pin;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use beamlink::eventstore::{Store, StoreError};
 use beamlink::node::Visitor;
@@ -36,8 +36,13 @@ pub(super) fn run(mut action: impl Action, settings: &Events) -> Exit {
     if let Err(failure) = action.check() {
         return visit::tell(Err(failure), as_json);
     }
+    // The check may read all of stdin, which does not count towards `--timeout`.
+    let timed = Visit {
+        started: Instant::now(),
+        ..settings.visit.clone()
+    };
     let answer = async {
-        let answer = visit::within(&settings.visit, on_store(&action, settings)).await;
+        let answer = visit::within(&timed, on_store(&action, settings)).await;
         answer.unwrap_or_else(|limit| action.timed_out(limit))
     };
     visit::in_tokio(as_json, pin!(answer))
@@ -61,7 +66,7 @@ async fn only_store(visitor: &Visitor) -> Result<String, Failure> {
     match &Store::names(visitor).await?[..] {
         [name] => Ok(name.clone()),
         [] => Err(Failure::remote(format!(
-            "{peer} knows of no ExESDB store: specify a member or a gateway with --node"
+            "found no ExESDB store through {peer}: specify a member or a gateway with --node"
         ))),
         names => Err(Failure::usage(format!(
             "{peer} knows of several stores, {names:?}: choose one with --store"

@@ -86,7 +86,9 @@ async fn with_store(visit: Visit, store: &Option<String>) -> Result<(Visitor, Vi
     let names = Store::names(&visitor).await.unwrap_or_default();
     let peer = visitor.peer();
     match store {
-        _ if names.is_empty() => Err(Failure::remote(format!("{peer} knows of no ExESDB store"))),
+        _ if names.is_empty() => Err(Failure::remote(format!(
+            "found no ExESDB store through {peer}"
+        ))),
         Some(store) if !names.contains(store) => Err(Failure::remote(format!(
             "there is no store {store:?}: {peer} knows of {names:?}"
         ))),

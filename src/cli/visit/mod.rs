@@ -18,7 +18,7 @@ pub(crate) mod words;
 
 use std::future::Future;
 use std::pin::{Pin, pin};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use beamlink::dist::Flags;
 use beamlink::node::Visitor;
@@ -124,7 +124,11 @@ fn prepare(command: &mut impl Command) -> Result<Visit, Exit> {
     let settings = settings.map_err(|error| refused(error, flags))?;
     begin(&settings);
     match command.check() {
-        Ok(()) => Ok(settings),
+        // The check may wait for stdin, which does not count towards `--timeout`.
+        Ok(()) => Ok(Visit {
+            started: Instant::now(),
+            ..settings
+        }),
         Err(failure) => Err(tell(Err(failure), settings.json)),
     }
 }

@@ -60,7 +60,9 @@ RestartedChildren = fun
 end,
 % Only its state tells a restart from a start that somebody has asked for. This runs in the
 % supervisor. It returns nil unless there was a restart after Since, and two within a minute.
-ReadRestarts = fun(State, Since) ->
+ReadRestarts = fun(Whole, Since) ->
+    % A ConsumerSupervisor is a GenStage.
+    State = case Whole of #{'__struct__' := 'Elixir.GenStage', state := Own} -> Own; _ -> Whole end,
     Times = case State of #{restarts := List} -> List; _ -> element(8, State) end,
     Now = erlang:monotonic_time(second),
     case Times of

@@ -53,7 +53,7 @@ const TEXTS: &[(&str, Code)] = &[
     ("does not speak TLS", Code::PlainOnly),
     ("requires a certificate", Code::CertificateMissing),
     ("has no certificate", Code::CertificateMissing),
-    ("common version", Code::TlsVersions),
+    ("common TLS version", Code::TlsVersions),
     ("common cipher", Code::TlsCiphers),
     ("expired", Code::CertificateExpired),
     ("not valid yet", Code::CertificateTooNew),
