@@ -89,7 +89,7 @@ fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
             health   -   no node has an endpoint at port 4000\n\
             leader   -   no node runs a store\n\
             swarm    -   no node runs Swarm\n\
-            mnesia   -   no nodes share a Mnesia\n\
+            mnesia   -   no nodes share a Mnesia database\n\
             valid\n";
             assert_eq!((output.status.code(), &*shown), (Some(0), expected));
 

@@ -55,7 +55,7 @@ fn a_wrong_cookie_when_we_dial() {
             let event = told(&beamlink, "refused", "cookie_mismatch", HOST);
             assert_eq!(event["node"], "ex_esdb@node0");
             let message = event["message"].as_str().unwrap();
-            assert!(message.contains("of env RELEASE_COOKIE"), "{message}");
+            assert!(message.contains("from env RELEASE_COOKIE"), "{message}");
             assert!(
                 !beamlink.stderr().contains("wrong"),
                 "the cookie is in the log"

@@ -62,7 +62,7 @@ fn a_new_cookie_counts_for_new_handshakes() {
         // A file that cannot be used changes nothing.
         fs::write(&file, "").unwrap();
         hang_up(&beamlink);
-        beamlink.wait_stderr(LONG_LIMIT, |line| line.contains("SIGHUP: reload failed:"));
+        beamlink.wait_stderr(LONG_LIMIT, |line| line.contains("SIGHUP: reload failed"));
     });
 }
 

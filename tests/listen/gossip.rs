@@ -239,7 +239,7 @@ fn who_is_announced_is_dialled() {
         let told = &objects(&output)[0];
         assert_eq!(told["value"]["to"], format!("{GROUP}:45892"));
         assert!(
-            text(&output.stderr).contains("dial quiet@n0 at once"),
+            text(&output.stderr).contains("connect to quiet@n0 at once"),
             "{output:?}"
         );
         nodes[0].wait_until("Node.list()", "[:good@n1]", LIMIT);

@@ -321,7 +321,7 @@ fn bad_values_name_their_source() {
             "--epmd off",
             r#"flag --epmd: "off" is not one of auto, external, embedded, none"#,
         ),
-        ("--epmd none", "default: without EPMD"),
+        ("--epmd none", "flag --epmd: running without EPMD"),
         ("--name a@b@c", "flag --name: node name"),
         (
             "--peer a@b=0",
@@ -337,8 +337,7 @@ fn bad_values_name_their_source() {
         ("--config {nothere}", "cannot read"),
     ] {
         let found = error(machine().join(flags));
-        let wanted = message.replace("default: without", "flag --epmd: without");
-        assert!(found.contains(&wanted), "{flags}: {found}");
+        assert!(found.contains(message), "{flags}: {found}");
     }
     #[cfg(unix)]
     {

@@ -65,7 +65,7 @@ fn tls_is_used_as_the_beam_of_this_host_uses_it() {
         .env("ERL_ZFLAGS", "-proto_dist inet_tls");
     let settings = twice.join("").unwrap();
     assert!(settings.tls.is_none());
-    assert!(settings.warnings[0].contains("env ERL_FLAGS and by env ERL_ZFLAGS"));
+    assert!(settings.warnings[0].contains("env ERL_FLAGS and env ERL_ZFLAGS"));
     let missing = with_cookie().env(
         "ERL_FLAGS",
         "-proto_dist inet_tls -ssl_dist_optfile /nowhere",
