@@ -4,6 +4,8 @@ use serde::Serialize;
 
 /// Ours, by the name that it has in the table.
 pub(crate) const OURS: &str = "beamlink";
+/// The command as `scripts/static-binary` builds it.
+pub(crate) const STATIC: &str = "static beamlink";
 
 /// One workload.
 #[derive(Debug, Clone, Serialize)]

@@ -121,10 +121,15 @@ impl Drop for Worker {
 
 /// Resident memory in KiB.
 pub(crate) fn rss_kib(pid: u32) -> Result<f64, Failure> {
+    status_kib(pid, "VmRSS:")
+}
+
+/// Returns the size in the line of `/proc/PID/status` that begins with `field`, in KiB.
+pub(crate) fn status_kib(pid: u32, field: &str) -> Result<f64, Failure> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let line = status.lines().find_map(|line| line.strip_prefix(field));
     let number = line.and_then(|rest| rest.split_whitespace().next()?.parse().ok());
-    number.ok_or_else(|| Failure(format!("no VmRSS of {pid}")))
+    number.ok_or_else(|| Failure(format!("no {field} in the status of {pid}")))
 }
 
 /// Nanoseconds that all threads of a process have spent on cores.

@@ -10,12 +10,11 @@ use super::{Measured, Plan};
 use crate::cores;
 use crate::failure::Failure;
 use crate::lab::{COOKIE, Lab};
-use crate::row::{Cells, OURS, Row, Target};
+use crate::row::{Cells, OURS, Row, STATIC, Target};
 
 /// Runs of each, but for Elixir, which takes a hundred times as long.
 const RUNS: usize = 400;
 const RUNS_OF_ELIXIR: usize = 5;
-const STATIC: &str = "static beamlink";
 
 pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     let server = lab.beams[0].server.name().to_owned();

@@ -7,44 +7,57 @@ use interop::{Beamlink, BeamlinkOptions};
 use super::{Measured, Plan};
 use crate::failure::Failure;
 use crate::lab::{COOKIE, Lab};
-use crate::row::{Cells, OURS, Row, Target};
-use crate::worker::rss_kib;
+use crate::row::{Cells, OURS, Row, STATIC, Target};
+use crate::worker::{rss_kib, status_kib};
 
 const PROCESSES: usize = 100_000;
 const LIMIT: Duration = Duration::from_secs(30);
 
 pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
-    Ok(vec![idle(lab, plan)?, processes(lab, plan)?].into())
+    let [resident, anonymous] = idle(lab, plan)?;
+    Ok(vec![resident, anonymous, processes(lab, plan)?].into())
 }
 
-/// `beamlink join`, connected to one BEAM, and that BEAM.
-fn idle(lab: &mut Lab, plan: Plan) -> Result<Row, Failure> {
-    let mut cells = Cells::default();
+/// Measures `beamlink join`, connected to one BEAM, and that BEAM.
+fn idle(lab: &Lab, plan: Plan) -> Result<[Row; 2], Failure> {
+    let (mut resident, mut anonymous) = (Cells::default(), Cells::default());
+    let mut add = |contender: &str, pid| {
+        resident.add(contender, rss_kib(pid)? / 1024.0);
+        anonymous.add(contender, status_kib(pid, "RssAnon:")? / 1024.0);
+        Ok::<(), Failure>(())
+    };
+    let mut programs = vec![(OURS, lab.programs.beamlink()?)];
+    programs.extend(
+        lab.programs
+            .beamlink_static
+            .as_deref()
+            .map(|it| (STATIC, it)),
+    );
     for round in 0..plan.rounds {
-        let options = BeamlinkOptions::new(lab.programs.beamlink()?)
-            .env("RELEASE_COOKIE", COOKIE)
-            .env("ERL_EPMD_PORT", &lab.epmd.port().to_string())
-            .args(&[
-                "--name",
-                &format!("zz_maint_idle{round}@localhost"),
-                "--no-gossip",
-            ])
-            .args(&["--peer", lab.beams[0].caller.name()]);
-        let joined = Beamlink::start(options);
-        joined.wait_event(LIMIT, |event| event["event"] == "nodeup");
-        std::thread::sleep(Duration::from_millis(300));
-        cells.add(OURS, rss_kib(joined.os_pid())? / 1024.0);
+        for (at, (contender, program)) in programs.iter().enumerate() {
+            let name = format!("zz_maint_idle{round}_{at}@localhost");
+            let options = BeamlinkOptions::new(program)
+                .env("RELEASE_COOKIE", COOKIE)
+                .env("ERL_EPMD_PORT", &lab.epmd.port().to_string())
+                .args(&["--name", &name, "--no-gossip"])
+                .args(&["--peer", lab.beams[0].caller.name()]);
+            let joined = Beamlink::start(options);
+            joined.wait_event(LIMIT, |event| event["event"] == "nodeup");
+            std::thread::sleep(Duration::from_millis(300));
+            add(contender, joined.os_pid())?;
+        }
         for beams in &lab.beams {
-            cells.add(&beams.name, rss_kib(beams.caller.os_pid())? / 1024.0);
+            add(&beams.name, beams.caller.os_pid())?;
         }
     }
-    Ok(Row::new(
-        "memory",
-        "idle `beamlink join`, resident memory",
-        "MiB",
-        cells,
-        vec![Target::at_most(10.0)],
-    ))
+    let row = |what, cells, targets| {
+        let workload = format!("idle `beamlink join`, {what}");
+        Row::new("memory", workload, "MiB", cells, targets)
+    };
+    Ok([
+        row("resident memory", resident, vec![Target::at_most(10.0)]),
+        row("without pages of files", anonymous, Vec::new()),
+    ])
 }
 
 /// Bytes of a process that waits.
