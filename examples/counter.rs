@@ -35,7 +35,7 @@ impl GenServer for Counter {
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> Result<(), beamlink::Error> {
     let node = Node::builder("zz_maint_counter@localhost")
         .cookie(Cookie::new("clique"))
         .peer("app@localhost".parse()?)

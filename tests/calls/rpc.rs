@@ -347,6 +347,8 @@ fn a_call_to_a_beam_ends_with_a_value_or_the_reason() {
                 absent.to_string(),
                 "undef: there is no no_such_module.f/1 on the peer"
             );
+            let alias = call("Enum", "sum", vec![Term::nil()]).unwrap_err();
+            assert!(alias.to_string().ends_with("\"Elixir.Enum\""), "{alias}");
             // An undefined function further down is an error of the one that called it.
             let deeper = vec![Term::atom("no_such"), Term::atom("f"), Term::nil()];
             match call("erlang", "apply", deeper) {

@@ -251,7 +251,7 @@ impl EpmdKeeper {
         let active = first_registration(&settings).await?;
         let creation = Some(active.creation());
         let (states, state) = watch::channel(active.state());
-        log!(info, name = settings.name.name(), state = ?active.state(), "registered");
+        log!(debug, name = settings.name.name(), state = ?active.state(), "registered");
         let task = Some(tokio::spawn(keep(settings, active, states)));
         Ok(EpmdKeeper {
             creation,

@@ -25,7 +25,10 @@ pub enum RpcError {
         stack: Term,
     },
     /// `undef`: there is no such function.
-    #[error("undef: there is no {}.{}/{arity} on the peer", .module.as_str(), .function.as_str())]
+    #[error(
+        "undef: there is no {}.{}/{arity} on the peer{}",
+        .module.as_str(), .function.as_str(), missing_prefix(.module.as_str())
+    )]
     Undefined {
         /// The module that was called.
         module: Atom,
@@ -55,6 +58,15 @@ pub enum RpcError {
     /// The answer cannot be decoded, or has another type than the wanted one.
     #[error("cannot decode the answer: {0}")]
     Answer(DeserializeError),
+}
+
+/// Returns a hint if `module` looks like an Elixir alias, which is not the name of its module.
+fn missing_prefix(module: &str) -> String {
+    if module.starts_with(char::is_uppercase) && !module.starts_with("Elixir.") {
+        format!("; the name of an Elixir module is \"Elixir.{module}\"")
+    } else {
+        String::new()
+    }
 }
 
 fn advice(reason: &Atom) -> &'static str {

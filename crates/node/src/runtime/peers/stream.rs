@@ -58,7 +58,10 @@ pub(super) trait WriteHalf: Send + Sync + fmt::Debug {
 pub(super) enum Wear {
     None,
     /// In the next quiet moment.
-    #[cfg_attr(not(feature = "tls"), expect(dead_code, reason = "only TLS wears"))]
+    #[cfg_attr(
+        not(any(test, feature = "tls")),
+        expect(dead_code, reason = "only TLS wears")
+    )]
     Soon,
     Now,
 }
