@@ -1,6 +1,6 @@
 //! The table of all findings. Each is detected in one file of `findings/`: search there for its name in this enum.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 
 use super::severity::Severity;
 
@@ -907,69 +907,6 @@ impl fmt::Display for Code {
     }
 }
 
-/// Returns the text of `docs/TROUBLESHOOTING.md`: the explanations of all codes.
-pub fn troubleshooting() -> String {
-    let mut text = "# Why does my cluster not form?\n\n\
-        `beamlink doctor [NODE…]` reports these findings, the likeliest cause first, and\n\
-        `beamlink explain CODE` shows one. `beamlink explain --all` generates this page.\n\n\
-        **An ExESDB node deletes its replica when it stops.** Before you restart one, read\n\
-        [EXESDB.md](EXESDB.md#6-restarts).\n\n"
-        .to_owned();
-    for code in Code::ALL {
-        // Writing to a string does not fail.
-        let _ = writeln!(text, "- [`{code}`](#{code}): {}", code.title());
-    }
-    for code in Code::ALL {
-        let _ = write!(
-            text,
-            "\n## {code}\n\n**{}.** {}",
-            code.title(),
-            code.explanation()
-        );
-    }
-    text.lines().map(|line| wrapped(line) + "\n").collect()
-}
-
-/// The width of the page, in characters.
-const WIDTH: usize = 100;
-
-/// Wraps a paragraph or a list item at `WIDTH`. The page has no code blocks or tables, and its
-/// headings are short.
-fn wrapped(paragraph: &str) -> String {
-    // A line may break only between these pieces: not in a code span, and not before a marker.
-    let mut pieces: Vec<String> = Vec::new();
-    for word in paragraph.split(' ') {
-        match pieces.last_mut() {
-            Some(last) if last.matches('`').count() % 2 == 1 || is_marker(word) => {
-                last.push(' ');
-                last.push_str(word);
-            }
-            _ => pieces.push(word.to_owned()),
-        }
-    }
-    let is_item = paragraph.starts_with("- ");
-    let indent = if is_item { "  " } else { "" };
-    let mut lines: Vec<String> = Vec::new();
-    for piece in pieces {
-        match lines.last_mut() {
-            Some(line) if line.chars().count() + piece.chars().count() < WIDTH => {
-                line.push(' ');
-                line.push_str(&piece);
-            }
-            Some(_) => lines.push(format!("{indent}{piece}")),
-            None => lines.push(piece),
-        }
-    }
-    lines.join("\n")
-}
-
-/// Returns whether Markdown might read `word` as the start of a block, such as a list item.
-fn is_marker(word: &str) -> bool {
-    let after_number = word.trim_start_matches(|c: char| c.is_ascii_digit());
-    word.starts_with(['-', '+', '*', '#', '>', '<', '=', '|', '~'])
-        || matches!(after_number, "." | ")")
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::HashSet;
@@ -987,30 +924,5 @@ mod tests {
             }
             assert!(code.entry().more.ends_with('.'), "{code}");
         }
-    }
-
-    #[test]
-    fn lines_break_outside_code_spans_and_not_before_markers() {
-        let long = "x".repeat(WIDTH - 2);
-        assert_eq!(wrapped(&format!("{long} a b")), format!("{long} a\nb"));
-        assert_eq!(wrapped(&format!("- {long} a")), format!("- {long}\n  a"));
-        for rest in ["` a `", "a - b", "a 6. b"] {
-            let text = format!("{long} {rest}");
-            assert_eq!(wrapped(&text), format!("{long}\n{rest}"));
-        }
-        for line in troubleshooting().lines() {
-            assert!(line.chars().count() <= WIDTH, "{line}");
-        }
-    }
-
-    #[test]
-    fn the_document_is_what_the_table_says() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/TROUBLESHOOTING.md");
-        let written = std::fs::read_to_string(path).unwrap_or_default();
-        assert_eq!(
-            written,
-            troubleshooting(),
-            "regenerate it: cargo run -- explain --all > docs/TROUBLESHOOTING.md"
-        );
     }
 }

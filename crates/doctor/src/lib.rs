@@ -18,6 +18,7 @@ mod settings;
 mod severity;
 mod sources;
 mod survey;
+mod troubleshooting;
 pub mod validation;
 
 use beamlink_node::{cluster, node, otp, runtime};
@@ -26,7 +27,7 @@ use beamlink_wire::{
     Cookie, GossipSecret, NodeName, dist, epmd, gossip, is_of_guest, lock, proc_net, tls,
 };
 
-pub use code::{Code, Section, troubleshooting};
+pub use code::{Code, Section};
 pub use finding::{Finding, Subject, ranked};
 pub use findings::findings;
 pub use round::{Doctor, Report};
@@ -37,3 +38,4 @@ pub use survey::{
     ConnectedPeers, Environment, Examined, Facts, Interface, Limits, Matrix, Mnesia, Obstacle,
     Origin, Other, PeerAnswers, Reach, Refused, Services, Stage, Store, Stores, Strategy, Survey,
 };
+pub use troubleshooting::troubleshooting;
