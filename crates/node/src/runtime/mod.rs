@@ -150,8 +150,7 @@ struct Core {
     claim: OnceLock<Claim>,
     /// Set while a reader looks for an answer without sleeping, because only one may do so. Always set in visits, where none may.
     busy: AtomicBool,
-    /// Set by a reader whose connection has just sent something, and cleared by a flooded one.
-    has_written: AtomicBool,
+    writes: peers::Writes,
     /// See [`Runtime::limit_messages`].
     largest_message: AtomicUsize,
     next_pid: AtomicU64,
@@ -223,7 +222,7 @@ impl Runtime {
             ticked: AtomicU64::new(0),
             claim: OnceLock::new(),
             busy: AtomicBool::new(false),
-            has_written: AtomicBool::new(false),
+            writes: peers::Writes::default(),
             largest_message: AtomicUsize::new(usize::MAX),
             next_pid: AtomicU64::new(1),
             next_reference: AtomicU64::new(1),

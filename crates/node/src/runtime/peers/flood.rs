@@ -3,6 +3,7 @@
 //! A BEAM writes each message separately, and each write wakes the reader, which costs far more
 //! than the message. During a flood the reader therefore pauses, and takes several at once.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long the reader's thread sleeps. Linux adds up to 50 µs.
@@ -15,11 +16,35 @@ const LARGE: usize = 4 * 1024;
 /// How many reads in a row are a flood.
 const READS: u8 = 16;
 
+/// Shows each flooded reader of a runtime whether any connection has sent something.
+///
+/// The number is odd after a write, until a reader has seen it. Only the first write changes it,
+/// because a store for each call would move it between the caches of all cores.
+#[derive(Debug, Default)]
+pub(in crate::runtime) struct Writes(AtomicU64);
+
+impl Writes {
+    pub(super) fn note(&self) {
+        if self.0.load(Ordering::Relaxed).is_multiple_of(2) {
+            self.0.fetch_or(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns a number that is greater than the last one if there was a write in between.
+    fn generation(&self) -> u64 {
+        let even = self.0.load(Ordering::Relaxed).next_multiple_of(2);
+        self.0.fetch_max(even, Ordering::Relaxed);
+        even
+    }
+}
+
 /// Counts small reads in quick succession.
 #[derive(Debug, Default)]
 pub(super) struct Flood {
     last: Option<Instant>,
     reads: u8,
+    /// The last [`Writes::generation`] that this reader has seen.
+    generation: u64,
 }
 
 impl Flood {
@@ -38,7 +63,16 @@ impl Flood {
         self.last = self.last.map(|last| last + length);
     }
 
-    pub(super) fn is_on(&self) -> bool {
+    /// Returns whether to pause now. A write on any connection restarts the count of reads, because
+    /// its reply may follow.
+    pub(super) fn should_pause(&mut self, writes: &Writes) -> bool {
+        if self.reads < READS {
+            return false;
+        }
+        let generation = writes.generation();
+        if std::mem::replace(&mut self.generation, generation) != generation {
+            self.reads = 0;
+        }
         self.reads >= READS
     }
 }
@@ -54,7 +88,7 @@ mod tests {
         for _ in 0..1000 {
             now += Duration::from_micros(micros);
             flood.note_read(length, now);
-            if flood.is_on() {
+            if flood.should_pause(&Writes::default()) {
                 now += 2 * PAUSE;
                 flood.note_pause(2 * PAUSE);
                 pauses += 1;
@@ -74,9 +108,25 @@ mod tests {
     fn one_slow_read_stops_the_pauses() {
         let (mut flood, now) = (Flood::default(), Instant::now());
         (0..100).for_each(|_| flood.note_read(60, now));
-        assert!(flood.is_on());
+        assert!(flood.should_pause(&Writes::default()));
         flood.note_pause(PAUSE);
         flood.note_read(60, now + PAUSE + GAP);
-        assert!(!flood.is_on());
+        assert!(!flood.should_pause(&Writes::default()));
+    }
+
+    #[test]
+    fn a_write_interrupts_the_pauses_of_each_flooded_reader() {
+        let (writes, now) = (Writes::default(), Instant::now());
+        let mut floods = [Flood::default(), Flood::default()];
+        for _ in 0..3 {
+            for flood in &mut floods {
+                (0..100).for_each(|_| flood.note_read(60, now));
+                assert!(flood.should_pause(&writes));
+            }
+            writes.note();
+            for flood in &mut floods {
+                assert!(!flood.should_pause(&writes));
+            }
+        }
     }
 }

@@ -32,6 +32,7 @@ pub use connection::{DownReason, PeerInfo};
 pub use dial::{DialError, PeerAddress};
 #[doc(hidden)]
 pub use dial::{reach, resolve};
+pub(super) use flood::Writes;
 pub use handshake_io::HandshakeFailure;
 pub(super) use outbox::Refused;
 #[doc(hidden)]

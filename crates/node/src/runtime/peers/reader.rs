@@ -185,11 +185,7 @@ impl Reader<'_> {
     /// Only one reader of a runtime does so at a time, and all other tasks of its thread run before it looks again.
     async fn busy_wait(&mut self) -> Option<io::Result<usize>> {
         if self.last_write.is_recent(self.connection) {
-            let flag = &self.runtime.0.has_written;
-            // A store for each call would move the flag between the caches of all cores.
-            if !flag.load(Ordering::Relaxed) {
-                flag.store(true, Ordering::Relaxed);
-            }
+            self.runtime.0.writes.note();
         }
         let _only = OnlyOne::of(&self.runtime.0.busy)?;
         // After `yield_now`, no other thread could take the tasks that wait in this one, and one of them may compute for long.
@@ -212,12 +208,9 @@ impl Reader<'_> {
     /// It blocks the thread, because a timer of tokio takes a millisecond, and each write of the
     /// peer would still wake the thread.
     fn pause_in_flood(&mut self) {
-        // Another reader polls for an answer, or this is a visit.
-        if !self.flood.is_on() || self.runtime.0.busy.load(Ordering::Relaxed) {
-            return;
-        }
-        if self.runtime.0.has_written.swap(false, Ordering::Relaxed) {
-            self.flood = Flood::default();
+        let shared = &self.runtime.0;
+        // `busy`: another reader polls for an answer, or this is a visit.
+        if shared.busy.load(Ordering::Relaxed) || !self.flood.should_pause(&shared.writes) {
             return;
         }
         let begin = Instant::now();
