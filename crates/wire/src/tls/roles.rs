@@ -44,6 +44,12 @@ pub(super) fn load(options: TlsOptions) -> Result<Loaded, TlsFileError> {
         true => server(&options, &mut warnings)?,
         false => None,
     };
+    if let (Some(keyfile), None, None) = (&options.client.keyfile, &identity, &server) {
+        let path = keyfile.display();
+        warnings.push(format!(
+            "the key in {path} is not used: give its certificate (--tls-cert, certfile)"
+        ));
+    }
     // Both roles often have the same files.
     let mut known = std::collections::HashSet::new();
     warnings.retain(|warning| known.insert(warning.clone()));

@@ -281,3 +281,21 @@ fn files_are_read_again_and_stay_if_they_cannot_be_used() {
     tls.replace_by(&options.load().unwrap());
     assert!(is_for("app"));
 }
+
+#[test]
+fn a_key_without_a_certificate_gives_a_warning() {
+    let options = || TlsOptions::new().verify(Verify::None);
+    assert_eq!(options().load().unwrap().warnings(), [""; 0]);
+    assert_eq!(
+        options().keyfile("/a.key").load().unwrap().warnings(),
+        ["the key in /a.key is not used: give its certificate (--tls-cert, certfile)"]
+    );
+
+    // One role uses the key.
+    with_authority(|ca| {
+        let own = issue(ca, "app", "P-256", SAN, BY_CA);
+        let mut options = options().keyfile(&own.keyfile);
+        options.server.certfile = Some(own.certfile);
+        assert_eq!(options.load().unwrap().warnings(), [""; 0]);
+    });
+}
