@@ -1,10 +1,11 @@
 //! `--all`: three nodes, a beamlink among them, and one that is frozen.
 
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::process::Stdio;
 
 use serde_json::Value;
 
-use crate::visit::ground::{PEER, signal, with_each};
+use crate::visit::ground::{PEER, Said, beamlink, signal, with_each, with_one};
 
 fn sorted(text: &str) -> Vec<&str> {
     let mut lines: Vec<&str> = text.lines().collect();
@@ -103,6 +104,24 @@ fn one_timeout_covers_listing_and_running() {
         std::thread::sleep(std::time::Duration::from_secs(3));
         ground.beam.thaw();
         assert_eq!(child.wait().unwrap().code(), Some(16));
+    });
+}
+
+#[test]
+fn waiting_for_stdin_does_not_count_towards_the_timeout() {
+    let name = "waiting_for_stdin_does_not_count_towards_the_timeout";
+    with_one(name, |ground| {
+        let children = [&[][..], &["--all"]].map(|all| {
+            let mut command = beamlink(ground.epmd.port(), &["rpc", PEER, "--timeout", "5s"]);
+            command.args(all).stdin(Stdio::piped()).spawn().unwrap()
+        });
+        std::thread::sleep(std::time::Duration::from_secs(6));
+        for mut child in children {
+            child.stdin.take().unwrap().write_all(b"6 * 7").unwrap();
+            let said = Said::of(&child.wait_with_output().unwrap());
+            assert_eq!(said.status, Some(0), "{said:?}");
+            assert!(said.stdout.contains("42"), "{said:?}");
+        }
     });
 }
 

@@ -1,7 +1,7 @@
 //! Opens the store for a command.
 
 use std::pin::pin;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use beamlink::eventstore::{Store, StoreError};
 use beamlink::node::Visitor;
@@ -36,13 +36,9 @@ pub(super) fn run(mut action: impl Action, settings: &Events) -> Exit {
     if let Err(failure) = action.check() {
         return visit::tell(Err(failure), as_json);
     }
-    // The check may read all of stdin, which does not count towards `--timeout`.
-    let timed = Visit {
-        started: Instant::now(),
-        ..settings.visit.clone()
-    };
+    let deadline = visit::Deadline::from_now(&settings.visit);
     let answer = async {
-        let answer = visit::within(&timed, on_store(&action, settings)).await;
+        let answer = deadline.run(on_store(&action, settings)).await;
         answer.unwrap_or_else(|limit| action.timed_out(limit))
     };
     visit::in_tokio(as_json, pin!(answer))

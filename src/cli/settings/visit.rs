@@ -1,7 +1,7 @@
 //! The settings of one-shot commands.
 
 use std::net::IpAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use beamlink::tls::Tls;
 use beamlink::{Cookie, NodeName};
@@ -66,8 +66,6 @@ pub(crate) struct Visit {
     /// `None` for plain distribution.
     pub(crate) tls: Option<Tls>,
     pub(crate) timeout: Option<Duration>,
-    /// When `timeout` began to run.
-    pub(crate) started: Instant,
     pub(crate) json: bool,
     pub(crate) log: Option<String>,
     /// Warnings for the user.
@@ -120,7 +118,6 @@ impl Visit {
             label: None,
             epmd_port: from.with_default(&table::EPMD_PORT, resolve::port)?,
             timeout: timeout(from)?,
-            started: Instant::now(),
             json: from.with_default(&table::ANSWER_JSON, resolve::switch)?,
             log: from.optional(&table::QUIET_LOG, resolve::log_filter)?,
             tls,

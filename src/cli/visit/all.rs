@@ -12,7 +12,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
 use super::answer::tell_of;
-use super::{AT_ONCE, Answer, Command, Failure, is_beam, prepare, reach, run_on, within};
+use super::{AT_ONCE, Answer, Command, Deadline, Failure, is_beam, prepare, reach, run_on};
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::{console, foreign};
@@ -70,7 +70,8 @@ type Outcome = Option<Result<Answer, Failure>>;
 const SKIPPED: &str = "skipped, because it is not a BEAM";
 
 async fn run_on_all(command: impl ForAll, settings: &Visit) -> Result<Answer, Failure> {
-    let listing = within(settings, list(&command, settings)).await;
+    let deadline = Deadline::from_now(settings);
+    let listing = deadline.run(list(&command, settings)).await;
     let (first, others) = listing.map_err(Failure::timeout)??;
     let own = Visit {
         label: Some(first.peer().clone()),
@@ -84,7 +85,7 @@ async fn run_on_all(command: impl ForAll, settings: &Visit) -> Result<Answer, Fa
         .into_iter()
         .chain(others)
         .map(async |(settings, visitor)| {
-            let outcome = visit(&command, &settings, visitor).await;
+            let outcome = visit(&command, &settings, deadline, visitor).await;
             (settings.label, outcome)
         })
         .collect();
@@ -125,7 +126,12 @@ async fn list(
     Ok((visitor, NodeName::all_in(&nodes)))
 }
 
-async fn visit(command: &impl ForAll, settings: &Visit, visitor: Option<Visitor>) -> Outcome {
+async fn visit(
+    command: &impl ForAll,
+    settings: &Visit,
+    deadline: Deadline,
+    visitor: Option<Visitor>,
+) -> Outcome {
     let arriving = async {
         let visitor = match visitor {
             Some(visitor) => visitor,
@@ -144,11 +150,11 @@ async fn visit(command: &impl ForAll, settings: &Visit, visitor: Option<Visitor>
         Failure::new(Exit::Timeout, "timeout: the node did not answer")
     };
     let arrived = tokio::select! {
-        arrived = within(settings, arriving) => arrived.map_err(Failure::timeout).flatten(),
+        arrived = deadline.run(arriving) => arrived.map_err(Failure::timeout).flatten(),
         failure = given_up => Err(failure),
     };
     match arrived.transpose()? {
-        Ok(visitor) => Some(run_on(command, settings, async { Ok(visitor) }).await),
+        Ok(visitor) => Some(run_on(command, settings, deadline, async { Ok(visitor) }).await),
         Err(failure) => Some(Err(failure)),
     }
 }

@@ -112,7 +112,8 @@ pub(crate) fn run(mut command: impl Command) -> Exit {
     // The command is dropped before its answer is printed, because it may hold the terminal.
     let answer = async {
         let command = command;
-        run_on(&command, &settings, reach(&command, &settings)).await
+        let deadline = Deadline::from_now(&settings);
+        run_on(&command, &settings, deadline, reach(&command, &settings)).await
     };
     in_tokio(settings.json, pin!(answer))
 }
@@ -124,11 +125,7 @@ fn prepare(command: &mut impl Command) -> Result<Visit, Exit> {
     let settings = settings.map_err(|error| refused(error, flags))?;
     begin(&settings);
     match command.check() {
-        // The check may wait for stdin, which does not count towards `--timeout`.
-        Ok(()) => Ok(Visit {
-            started: Instant::now(),
-            ..settings
-        }),
+        Ok(()) => Ok(settings),
         Err(failure) => Err(tell(Err(failure), settings.json)),
     }
 }
@@ -145,6 +142,7 @@ async fn reach(command: &impl Command, settings: &Visit) -> Result<Visitor, Fail
 async fn run_on(
     command: &impl Command,
     settings: &Visit,
+    deadline: Deadline,
     visitor: impl Future<Output = Result<Visitor, Failure>>,
 ) -> Result<Answer, Failure> {
     let visited = async {
@@ -152,7 +150,7 @@ async fn run_on(
         let result = command.run(&visitor, settings).await;
         result.map_err(|failure| with_cause(failure, &visitor))
     };
-    let visited = within(settings, visited).await;
+    let visited = deadline.run(visited).await;
     let visited = visited.unwrap_or_else(|limit| command.timed_out(settings, limit));
     match command.printed() {
         Some(printed) => answer::with_output(visited, &printed.of(settings)),
@@ -184,14 +182,28 @@ pub(crate) fn begin(settings: &Visit) {
     }
 }
 
-/// Runs `work` until `--timeout` has passed, and then returns that time as the error.
-pub(crate) async fn within<T>(
-    settings: &Visit,
-    work: impl Future<Output = T>,
-) -> Result<T, Duration> {
-    let limit = settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES);
-    let left = limit.saturating_sub(settings.started.elapsed());
-    tokio::time::timeout(left, work).await.map_err(|_| limit)
+/// The time that `--timeout` allows for all steps of a command.
+#[derive(Clone, Copy)]
+pub(crate) struct Deadline {
+    started: Instant,
+    limit: Duration,
+}
+
+impl Deadline {
+    /// Starts the time. Read stdin first, because waiting for it does not count.
+    pub(crate) fn from_now(settings: &Visit) -> Deadline {
+        Deadline {
+            started: Instant::now(),
+            limit: settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES),
+        }
+    }
+
+    /// Runs `work` until the deadline. The error is the value of `--timeout`.
+    pub(crate) async fn run<T>(self, work: impl Future<Output = T>) -> Result<T, Duration> {
+        let left = self.limit.saturating_sub(self.started.elapsed());
+        let result = tokio::time::timeout(left, work).await;
+        result.map_err(|_| self.limit)
+    }
 }
 
 /// Connects to the node of `settings`, and tells the user if it has another name.
