@@ -132,7 +132,7 @@ AwaitExit = fun(Children, Deadline) ->
     Exited
 end,
 DescribeCrashLoop = fun({Supervisor, {Count, Seconds, First}}, Since, Deadline) ->
-    {Exited, Reason} = (fun Watch(Children, Tries) ->
+    Watch = fun Watch(Children, Tries) ->
         Named = NewChildren(Children),
         case AwaitExit(Named, Deadline) of
             missed ->
@@ -143,7 +143,9 @@ DescribeCrashLoop = fun({Supervisor, {Count, Seconds, First}}, Since, Deadline) 
                 end;
             Seen -> Seen
         end
-    end)(First, 3),
+    end,
+    % The loop is reported even if its child cannot be named.
+    {Exited, Reason} = try Watch(First, 3) catch error:_ -> {[], []} end,
     #{supervisor => Identify(Supervisor), restarts => Count, seconds => Seconds, reason => Reason,
       children => lists:usort([Name || {Name, _} <- Exited])}
 end,
