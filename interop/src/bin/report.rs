@@ -77,13 +77,7 @@ fn main() -> ExitCode {
     let in_a_row = in_a_row(&before, code.as_deref(), passed);
     let run = run_told(&scenarios, &cells, begin.elapsed());
     let scale = scale.unwrap_or_default();
-    // The page speaks of all scenarios.
-    if let Some(page) = page.filter(|_| is_whole)
-        && let Err(error) = rewrite(&page, &report.page(&run, &scale))
-    {
-        eprintln!("{page}: {error}");
-        return ExitCode::FAILURE;
-    }
+    let summary = report.page(&run, &scale);
     let text = report.finish(&(run + &in_a_row), &scale, &before);
     match file {
         Some(file) => {
@@ -93,6 +87,13 @@ fn main() -> ExitCode {
             }
         }
         None => print!("{text}"),
+    }
+    // The page speaks of all scenarios.
+    if let Some(page) = page.filter(|_| is_whole)
+        && let Err(error) = rewrite(&page, &summary)
+    {
+        eprintln!("{page}: {error}");
+        return ExitCode::FAILURE;
     }
     eprintln!(
         "{} cells in {:.0} s, {} with harm, {} not run",
@@ -106,7 +107,7 @@ fn main() -> ExitCode {
 
 /// Replaces the end of the page, from [`RESULT`] on.
 fn rewrite(page: &str, result: &str) -> std::io::Result<()> {
-    let before = std::fs::read_to_string(page).unwrap_or_default();
+    let before = std::fs::read_to_string(page)?;
     let method = before.split(RESULT).next().unwrap_or_default();
     std::fs::write(page, format!("{method}{RESULT}\n\n{result}"))
 }
