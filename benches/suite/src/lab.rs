@@ -7,6 +7,7 @@ use interop::{BeamNode, BeamOptions, Epmd, Otp};
 
 use crate::cores::{self, FAR, NEAR};
 use crate::failure::Failure;
+use crate::row::{OURS, STATIC};
 use crate::worker::Worker;
 
 pub(crate) const COOKIE: &str = "suite";
@@ -108,7 +109,7 @@ pub(crate) struct Programs {
     /// `None` when they were not built.
     pub(crate) peers: Option<PathBuf>,
     beamlink: Option<PathBuf>,
-    pub(crate) beamlink_static: Option<PathBuf>,
+    beamlink_static: Option<PathBuf>,
 }
 
 impl Programs {
@@ -143,6 +144,13 @@ impl Programs {
     pub(crate) fn beamlink(&self) -> Result<&Path, Failure> {
         let missing = || Failure("the command beamlink is not built: run scripts/bench".to_owned());
         self.beamlink.as_deref().ok_or_else(missing)
+    }
+
+    /// Returns each build of the command, with its name in the results.
+    pub(crate) fn builds(&self) -> Result<Vec<(&'static str, &Path)>, Failure> {
+        let mut builds = vec![(OURS, self.beamlink()?)];
+        builds.extend(self.beamlink_static.as_deref().map(|path| (STATIC, path)));
+        Ok(builds)
     }
 
     /// Starts a beamlink node that uses TLS, with these files: its certificate, its key, and its authority.

@@ -19,7 +19,7 @@ const RUNS_OF_ELIXIR: usize = 5;
 pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     let server = lab.beams[0].server.name().to_owned();
     let epmd = lab.epmd.port();
-    let binary = lab.programs.beamlink()?.to_owned();
+    let builds = lab.programs.builds()?;
     let mut rows = Vec::new();
     for (shown, words, others) in [
         (
@@ -32,10 +32,8 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     ] {
         let mut cells = Cells::default();
         let runs = if plan.rounds == 1 { 3 } else { RUNS };
-        let mut contenders = vec![(OURS, binary.as_path(), words.as_slice())];
-        if let Some(binary) = &lab.programs.beamlink_static {
-            contenders.push((STATIC, binary, &words));
-        }
+        let ours = builds.iter().map(|&(who, path)| (who, path, &words[..]));
+        let mut contenders: Vec<_> = ours.collect();
         let erl_call = ["-sname", &server, "-c", COOKIE, "-a", "erlang node"];
         if others {
             contenders.push(("erl_call", Path::new("erl_call"), &erl_call));

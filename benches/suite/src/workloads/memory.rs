@@ -7,7 +7,7 @@ use interop::{Beamlink, BeamlinkOptions};
 use super::{Measured, Plan};
 use crate::failure::Failure;
 use crate::lab::{COOKIE, Lab};
-use crate::row::{Cells, OURS, Row, STATIC, Target};
+use crate::row::{Cells, OURS, Row, Target};
 use crate::worker::{rss_kib, status_kib};
 
 const PROCESSES: usize = 100_000;
@@ -26,13 +26,7 @@ fn idle(lab: &Lab, plan: Plan) -> Result<[Row; 2], Failure> {
         anonymous.add(contender, status_kib(pid, "RssAnon:")? / 1024.0);
         Ok::<(), Failure>(())
     };
-    let mut programs = vec![(OURS, lab.programs.beamlink()?)];
-    programs.extend(
-        lab.programs
-            .beamlink_static
-            .as_deref()
-            .map(|it| (STATIC, it)),
-    );
+    let programs = lab.programs.builds()?;
     for round in 0..plan.rounds {
         for (at, (contender, program)) in programs.iter().enumerate() {
             let name = format!("zz_maint_idle{round}_{at}@localhost");
