@@ -13,11 +13,11 @@ use nix::pty::{PtyMaster, grantpt, posix_openpt, ptsname_r, unlockpt};
 use crate::cli::http::served;
 use crate::cli::join::LONG;
 
-/// `beamlink top` that shows something, and the other side of its terminal.
-fn top(address: &str) -> (Child, PtyMaster) {
+/// Returns both sides of a new pseudo-terminal.
+fn terminal() -> (File, PtyMaster) {
     // Another test's child that inherits it would keep the terminal alive.
     let flags = OFlag::O_RDWR | OFlag::O_NOCTTY | OFlag::O_CLOEXEC;
-    let mut screen = posix_openpt(flags).unwrap();
+    let screen = posix_openpt(flags).unwrap();
     grantpt(&screen).unwrap();
     unlockpt(&screen).unwrap();
     let terminal = File::options()
@@ -26,14 +26,21 @@ fn top(address: &str) -> (Child, PtyMaster) {
         .custom_flags(OFlag::O_NOCTTY.bits())
         .open(ptsname_r(&screen).unwrap())
         .unwrap();
+    (terminal, screen)
+}
+
+/// Starts `beamlink top`, and waits until it shows something. Returns the other side of its
+/// terminal, too. It reads keys from `keyboard`, or else from that terminal.
+fn top(address: &str, keyboard: Option<File>) -> (Child, PtyMaster) {
+    let (terminal, mut screen) = terminal();
     let top = format!(
-        "stty rows 30 cols 120; exec {} top http://{address} --delay 200ms",
+        "stty rows 30 cols 120 <&1; exec {} top http://{address} --delay 200ms",
         env!("CARGO_BIN_EXE_beamlink")
     );
     let child = Command::new("sh")
         .args(["-c", &top])
         .env("TERM", "xterm")
-        .stdin(terminal.try_clone().unwrap())
+        .stdin(keyboard.unwrap_or_else(|| terminal.try_clone().unwrap()))
         .stdout(terminal.try_clone().unwrap())
         .stderr(terminal)
         .spawn()
@@ -65,11 +72,17 @@ fn end(mut child: Child) -> ExitStatus {
 fn it_ends_when_its_terminal_is_gone_and_on_sigterm() {
     let (_join, address) = served();
     // It is not the terminal of a session, so no SIGHUP comes.
-    let (child, screen) = top(&address);
+    let (child, screen) = top(&address, None);
     drop(screen);
     assert_eq!(end(child).code(), Some(0));
 
-    let (child, mut screen) = top(&address);
+    // With keys from another terminal, a failed write is the first sign of the hangup.
+    let (keyboard, _other) = terminal();
+    let (child, screen) = top(&address, Some(keyboard));
+    drop(screen);
+    assert_eq!(end(child).code(), Some(0));
+
+    let (child, mut screen) = top(&address, None);
     interop::signal(child.id(), "TERM");
     let reader = thread::spawn(move || {
         let mut shown = Vec::new();
@@ -79,5 +92,7 @@ fn it_ends_when_its_terminal_is_gone_and_on_sigterm() {
     });
     assert_eq!(end(child).code(), Some(0));
     // Back from the alternate screen.
-    assert!(reader.join().unwrap().contains("\u{1b}[?1049l"));
+    let shown = reader.join().unwrap();
+    assert!(shown.contains("\u{1b}[?1049l"));
+    assert!(shown.contains("\u{1b}[?25h"), "the cursor is visible");
 }

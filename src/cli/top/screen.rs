@@ -1,6 +1,7 @@
 //! I/O: takes over the terminal, draws each answer and passes on the keys.
 
-use std::io;
+use std::io::{self, IsTerminal as _};
+use std::mem::ManuallyDrop;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
@@ -31,15 +32,22 @@ pub(super) fn show<S: Screen>(
     answers: &Receiver<S::Answer>,
     stop: &AtomicBool,
 ) -> Result<(), Failure> {
-    let shown = ratatui::try_init().and_then(|mut terminal| {
+    let terminals = || [io::stdin().is_terminal(), io::stdout().is_terminal()];
+    let at_start = terminals();
+    let shown = ratatui::try_init().and_then(|terminal| {
+        // Its `Drop` and `ratatui::restore` print their errors with `eprintln!`, which panics if
+        // the terminal is gone.
+        let mut terminal = ManuallyDrop::new(terminal);
         let shown = run(&mut terminal, screen, answers, stop);
-        ratatui::restore();
+        let _ = ratatui::try_restore();
+        let _ = terminal.show_cursor();
         shown
     });
     match shown {
         Ok(()) => Ok(()),
-        // The terminal is gone.
+        // The terminal is gone. Not each of crossterm's errors says so.
         Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => Ok(()),
+        Err(_) if terminals() != at_start => Ok(()),
         Err(error) => {
             let message = format!("cannot use the terminal: {error}");
             Err(Failure::new(Exit::NotStarted, message))
