@@ -333,3 +333,46 @@ async fn who_asks_and_does_not_read_is_refused_at_some_point() {
     assert!(results >= most && refusals > 0, "{results}, {refusals}");
     assert_eq!(results + refusals, REQUESTS);
 }
+
+/// If we dropped the socket, the peer's next tick would reset the connection.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_that_reads_late_gets_what_was_sent_before_the_stop() {
+    const SIZE: usize = 200_000;
+    let port = interop::tcp();
+    let node = start(port, None).await;
+    let name = node.name().clone();
+    let raw = spawn_blocking(move || Raw::join(port, "late@localhost", &name));
+    let mut raw = raw.await.unwrap();
+    while node.nodes().is_empty() {
+        sleep(Duration::from_millis(5)).await;
+    }
+    let (sent, is_sent) = oneshot::channel();
+    node.spawn(async move |process: Process| {
+        let to: NodeName = "late@localhost".parse().unwrap();
+        let message = Term::Binary(vec![7; SIZE].into());
+        let _ = sent.send(process.send(("nobody", &to), message).await);
+    });
+    is_sent.await.unwrap().unwrap();
+    let reading = spawn_blocking(move || {
+        for _ in 0..10 {
+            raw.0.write_all(&[0; 4])?;
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        raw.0.read_to_end(&mut Vec::new())
+    });
+    node.stop().await;
+    assert!(reading.await.unwrap().unwrap() > SIZE);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_that_never_closes_does_not_use_up_the_time_of_a_stop() {
+    let port = interop::tcp();
+    let node = start(port, None).await;
+    let name = node.name().clone();
+    let raw = spawn_blocking(move || Raw::join(port, "frozen@localhost", &name));
+    let _raw = raw.await.unwrap();
+    while node.nodes().is_empty() {
+        sleep(Duration::from_millis(5)).await;
+    }
+    assert_eq!(timeout(LIMIT, node.stop_within(LIMIT * 2)).await, Ok(true));
+}

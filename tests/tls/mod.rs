@@ -2,6 +2,7 @@
 
 mod authorities;
 mod case;
+mod closing;
 mod clusters;
 mod commands;
 mod differential;

@@ -3,6 +3,7 @@
 pub(crate) mod all;
 mod answer;
 mod apply;
+mod closing;
 mod failure;
 pub(crate) mod follow;
 mod groups;
@@ -251,6 +252,9 @@ async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
     let visitor = visit.connect(address).await;
     let visitor = visitor.map_err(|error| Failure::connecting(error, settings))?;
     visitor.runtime().limit_messages(limits::message());
+    if settings.tls.is_some() {
+        closing::register(visitor.runtime());
+    }
     Ok(visitor)
 }
 
@@ -281,6 +285,7 @@ pub(crate) fn in_tokio(
         let told = tokio::task::spawn_blocking(move || tell(result, json));
         told.await.unwrap_or(Exit::NotStarted)
     });
+    runtime.block_on(closing::close_all());
     // Dropping the runtime would wait for a thread that still reads stdin.
     runtime.shutdown_background();
     exit

@@ -30,6 +30,7 @@ impl Node {
     /// 3. The servers and supervisors without a parent exit with `shutdown`, the youngest first.
     ///    Each handles its mailbox before, and a server runs its `terminate`.
     /// 4. The node closes all connections together, and gives its name back to EPMD.
+    /// 5. It waits until its peers have closed their ends, for up to a second.
     ///
     /// Returns false, and logs a warning, if a call or a server was cut off.
     ///
@@ -39,6 +40,7 @@ impl Node {
     /// # }
     /// ```
     pub async fn stop_within(self, limit: Duration) -> bool {
+        let (begin, runtime) = (Instant::now(), self.runtime().clone());
         let is_complete = wind_down(&self, limit).await;
         let Node {
             epmd,
@@ -50,6 +52,8 @@ impl Node {
         // The driver closes all connections now. If it has panicked, there is nothing left to do.
         let _ = driver.await;
         epmd.stop().await;
+        let left = limit.saturating_sub(begin.elapsed());
+        let _ = timeout(left, runtime.sockets_closed()).await;
         is_complete
     }
 

@@ -19,6 +19,7 @@ use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::watch;
 
 pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
 pub(crate) use peers::ask_name;
@@ -124,6 +125,8 @@ struct Core {
     processes: RwLock<HashMap<(u32, u32), Arc<Entry>>>,
     names: RwLock<Names>,
     peers: RwLock<HashMap<Atom, Arc<Connection>>>,
+    /// Has a receiver for each socket to a peer, also after its connection has ended.
+    sockets: watch::Sender<()>,
     table: Mutex<ConnectionTable>,
     /// Locked while a connection begins or ends, so that all processes notice these changes in the same order.
     changes: Mutex<Stopped>,
@@ -203,6 +206,7 @@ impl Runtime {
             processes: RwLock::default(),
             names: RwLock::default(),
             peers: RwLock::default(),
+            sockets: watch::Sender::default(),
             table: Mutex::new(ConnectionTable::new(settings.name.clone())),
             changes: Mutex::default(),
             common,

@@ -3,11 +3,11 @@
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes};
+use tokio::sync::SetOnce;
 
 use super::batch::Batch;
 use super::leftovers::Leftovers;
@@ -98,7 +98,7 @@ pub(crate) struct Connection {
     /// Whether the runtime has removed this connection.
     down: AtomicBool,
     /// Why the connection ends, once it does.
-    closing: OnceLock<DownReason>,
+    closing: SetOnce<DownReason>,
     stream: Box<dyn WriteHalf>,
 }
 
@@ -129,7 +129,7 @@ impl Connection {
             ticktime: AtomicU64::new(millis(net_ticktime)),
             down: AtomicBool::new(false),
             started,
-            closing: OnceLock::new(),
+            closing: SetOnce::new(),
             stream,
             info,
         }
@@ -226,12 +226,19 @@ impl Connection {
         if let Some(last) = self.outbox.close() {
             self.write(last);
         }
-        self.stream.close();
     }
 
     /// Returns why the connection ends, once it does.
     pub(crate) fn closing(&self) -> Option<&DownReason> {
         self.closing.get()
+    }
+
+    /// Waits until the connection is closed, and returns why.
+    pub(super) async fn closed(&self) -> DownReason {
+        let reason = self.closing.wait().await;
+        // After a failed write, tokio may not have noticed yet what the peer sent before it closed.
+        tokio::task::yield_now().await;
+        reason.clone()
     }
 
     /// Tells the other tasks that the reader begins to dispatch frames.
@@ -278,7 +285,8 @@ impl Connection {
         Ok(())
     }
 
-    /// The writer task: writes what the other tasks leave to it, until the outbox is closed and empty.
+    /// The writer task: writes what the other tasks leave to it. Shuts the stream down once the
+    /// outbox is closed and empty.
     pub(super) async fn write_all(&self) -> io::Result<()> {
         while let Some(mut batch) = self.outbox.take().await {
             self.write_some(&mut batch)?;
@@ -288,7 +296,7 @@ impl Connection {
             }
             self.outbox.wrote(batch, 0);
         }
-        Ok(())
+        self.stream.shutdown()
     }
 
     /// Counts received bytes.

@@ -2,8 +2,11 @@
 
 use std::net::SocketAddr;
 use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
 
 use bytes::BytesMut;
+use tokio::io;
+use tokio::time::timeout;
 
 use super::connection::{Connection, DownReason, PeerInfo};
 use super::reader;
@@ -16,6 +19,12 @@ use crate::runtime::processes::Caller;
 use crate::runtime::{PeerEvent, Runtime, Stopped};
 use crate::term::Term;
 use crate::throttle::log_throttled;
+
+/// How long a closed connection discards what arrives, and waits for the peer to close its end.
+///
+/// A socket that is dropped while the peer writes resets the connection. That loses what we have
+/// not sent yet, and delays a BEAM's `nodedown` over TLS (docs/PROTOCOL.md, 2.6).
+const LINGER: Duration = Duration::from_secs(1);
 
 impl Runtime {
     /// Makes an authenticated stream the connection to its peer, and starts the tasks that read and write it. `rest` are the
@@ -63,6 +72,7 @@ impl Runtime {
             self.pid().clone(),
         ));
         self.peer_up(&connection);
+        let open = self.0.sockets.subscribe();
         drop(stopped);
         let writer = connection.clone();
         let writer = tokio::spawn(async move {
@@ -70,12 +80,19 @@ impl Runtime {
                 writer.close(DownReason::Closed(error.to_string()));
             }
         });
-        let runtime = self.clone();
+        let (runtime, mut read) = (self.clone(), stream.read);
         tokio::spawn(async move {
-            let reason = reader::read_all(&runtime, &connection, stream.read, rest).await;
+            let reason = tokio::select! {
+                biased;
+                reason = reader::read_all(&runtime, &connection, &mut *read, rest) => reason,
+                reason = connection.closed() => reason,
+            };
             runtime.reader_ended(&connection, reason);
+            drop(runtime);
+            let _ = timeout(LINGER, io::copy(&mut read, &mut io::sink())).await;
             // The writer may be waiting for a peer that no longer reads.
             writer.abort();
+            drop(open);
         });
         true
     }
@@ -158,6 +175,12 @@ impl Runtime {
     /// Returns whether the sockets have taken all that was sent.
     pub(crate) fn is_flushed(&self) -> bool {
         self.connections().iter().all(|peer| peer.is_flushed())
+    }
+
+    /// Waits until all peers have closed their ends after [`Runtime::stop`], for up to a second.
+    #[doc(hidden)]
+    pub async fn sockets_closed(&self) {
+        self.0.sockets.closed().await;
     }
 
     /// Ends all connections, and all processes with the reason `shutdown`. No new connection is made afterwards.

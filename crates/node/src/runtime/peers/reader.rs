@@ -41,7 +41,7 @@ thread_local! {
 pub(super) async fn read_all(
     runtime: &Runtime,
     connection: &Arc<Connection>,
-    stream: Box<dyn ReadHalf>,
+    stream: &mut dyn ReadHalf,
     buffer: BytesMut,
 ) -> DownReason {
     let mut reader = Reader {
@@ -78,7 +78,7 @@ pub(super) async fn read_all(
 struct Reader<'a> {
     runtime: &'a Runtime,
     connection: &'a Arc<Connection>,
-    stream: Box<dyn ReadHalf>,
+    stream: &'a mut dyn ReadHalf,
     /// Bytes that are not decoded yet.
     buffer: BytesMut,
     decoder: FrameDecoder,

@@ -10,7 +10,7 @@
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::io::{self, BufRead as _, IoSlice, Read as _, Write};
-use std::net::{Shutdown, SocketAddr};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker, ready};
@@ -160,6 +160,16 @@ impl State {
             }
         }
         Ok(true)
+    }
+
+    /// Sends what is encrypted, and leaves the rest to the reader.
+    fn flush_or_wake_reader(&mut self, socket: &TcpStream) -> io::Result<()> {
+        if !self.flush(socket)?
+            && let Some(reader) = self.reader.take()
+        {
+            reader.wake();
+        }
+        Ok(())
     }
 
     /// Decrypts the beginning of `arrived`.
@@ -392,11 +402,7 @@ impl WriteHalf for SecureWrite {
         }
         let count = state.tls.writer().write_vectored(pieces)?;
         state.sent += count.div_ceil(RECORD) as u64;
-        if !state.flush(socket)?
-            && let Some(reader) = state.reader.take()
-        {
-            reader.wake();
-        }
+        state.flush_or_wake_reader(socket)?;
         Ok(count)
     }
 
@@ -404,9 +410,11 @@ impl WriteHalf for SecureWrite {
         self.0.poll_flush(context, true)
     }
 
-    fn close(&self) {
-        // This fails if the socket has ended, and then the reader has noticed it.
-        let _ = SockRef::from(&self.0.socket).shutdown(Shutdown::Read);
+    /// Sends no FIN, because that would make a BEAM's writes fail (docs/PROTOCOL.md, 2.6).
+    fn shutdown(&self) -> io::Result<()> {
+        let mut state = self.0.state();
+        state.tls.send_close_notify();
+        state.flush_or_wake_reader(&self.0.socket)
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {

@@ -36,8 +36,8 @@ pub(super) trait WriteHalf: Send + Sync + fmt::Debug {
     /// Returns `Ready` once there may be room again. Only one task waits for this at a time.
     fn poll_writable(&self, context: &mut Context<'_>) -> Poll<io::Result<()>>;
 
-    /// Ends the stream for its reader. Bytes that were written before still reach the peer.
-    fn close(&self);
+    /// Tells the peer that nothing more will be written. The peer can still write.
+    fn shutdown(&self) -> io::Result<()>;
 
     /// Returns the address of our end.
     fn local_addr(&self) -> io::Result<SocketAddr>;
@@ -135,9 +135,8 @@ impl WriteHalf for OwnedWriteHalf {
         self.as_ref().poll_write_ready(context)
     }
 
-    fn close(&self) {
-        // This fails if the socket has ended, and then the reader has noticed it.
-        let _ = SockRef::from(self.as_ref()).shutdown(Shutdown::Read);
+    fn shutdown(&self) -> io::Result<()> {
+        SockRef::from(self.as_ref()).shutdown(Shutdown::Write)
     }
 
     fn local_addr(&self) -> io::Result<SocketAddr> {
