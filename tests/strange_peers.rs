@@ -354,9 +354,9 @@ async fn a_peer_that_reads_late_gets_what_was_sent_before_the_stop() {
     });
     is_sent.await.unwrap().unwrap();
     let reading = spawn_blocking(move || {
-        for _ in 0..10 {
+        for _ in 0..3 {
             raw.0.write_all(&[0; 4])?;
-            std::thread::sleep(Duration::from_millis(5));
+            std::thread::sleep(Duration::from_millis(15));
         }
         raw.0.read_to_end(&mut Vec::new())
     });

@@ -4,7 +4,6 @@
 use std::process::Command;
 use std::time::Duration;
 
-use beamlink::tls::TlsVersion;
 use interop::{BeamNode, Missing, Otp};
 
 use crate::tls::ground::{COOKIE, LIMIT, OWN, PEER, TlsHost, peer};
@@ -12,7 +11,7 @@ use crate::tls::ground::{COOKIE, LIMIT, OWN, PEER, TlsHost, peer};
 /// Less than OTP's five seconds.
 const SOON: Duration = Duration::from_secs(3);
 /// A socket that is simply dropped makes a write fail in about half of the rounds.
-const ROUNDS: usize = 8;
+const ROUNDS: usize = 4;
 
 /// Returns Elixir code that starts a process which sends to `node` until that is down.
 fn send_until_down(node: &str) -> String {
@@ -23,15 +22,18 @@ fn send_until_down(node: &str) -> String {
 }
 
 /// Checks after each round of `connect_and_close` that the BEAM soon has no connection.
-fn assert_noticed(name: &str, connect_and_close: impl Fn(&TlsHost, &mut BeamNode, TlsVersion)) {
+fn assert_noticed(name: &str, connect_and_close: impl Fn(&TlsHost, &mut BeamNode)) {
     let test = |otp: Otp| -> Result<(), Missing> {
-        let ground = TlsHost::new(&otp)?;
-        let mut beam = ground.strict_beam("inet_tls", ", {versions, ['tlsv1.3', 'tlsv1.2']}")?;
-        for version in [TlsVersion::Tls12, TlsVersion::Tls13].repeat(ROUNDS / 2) {
-            connect_and_close(&ground, &mut beam, version);
-            beam.wait_until("Node.list(:connected)", "[]", SOON);
+        for version in ["tlsv1.2", "tlsv1.3"] {
+            let ground = TlsHost::new(&otp)?;
+            let options = format!(", {{versions, ['{version}']}}");
+            let mut beam = ground.strict_beam("inet_tls", &options)?;
+            for _ in 0..ROUNDS {
+                connect_and_close(&ground, &mut beam);
+                beam.wait_until("Node.list(:connected)", "[]", SOON);
+            }
+            assert_eq!(beam.log(), "[]");
         }
-        assert_eq!(beam.log(), "[]");
         Ok(())
     };
     for otp in Otp::each() {
@@ -44,22 +46,19 @@ fn assert_noticed(name: &str, connect_and_close: impl Fn(&TlsHost, &mut BeamNode
 #[test]
 #[ignore = "system, alone"]
 fn a_node_that_stops_is_down_at_once() {
-    assert_noticed(
-        "a_node_that_stops_is_down_at_once",
-        |ground, beam, version| {
-            let node = ground.node(ground.options().versions(&[version]).load().unwrap());
-            ground.run(node.connect(&peer())).unwrap();
-            beam.wait_until("Node.list()", &format!("[:{OWN}]"), LIMIT);
-            beam.value(&send_until_down(&format!(":{OWN}")));
-            ground.run(node.stop());
-        },
-    );
+    assert_noticed("a_node_that_stops_is_down_at_once", |ground, beam| {
+        let node = ground.node(ground.options().load().unwrap());
+        ground.run(node.connect(&peer())).unwrap();
+        beam.wait_until("Node.list()", &format!("[:{OWN}]"), LIMIT);
+        beam.value(&send_until_down(&format!(":{OWN}")));
+        ground.run(node.stop());
+    });
 }
 
 #[test]
 #[ignore = "system, alone"]
 fn a_command_that_exits_is_down_at_once() {
-    assert_noticed("a_command_that_exits_is_down_at_once", |ground, _, _| {
+    assert_noticed("a_command_that_exits_is_down_at_once", |ground, _| {
         // It finds the TLS flags of the BEAM by its name.
         let output = Command::new(env!("CARGO_BIN_EXE_beamlink"))
             .args(["rpc", PEER, &send_until_down("hd(Node.list(:hidden))")])

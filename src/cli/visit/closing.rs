@@ -6,6 +6,7 @@
 use std::sync::Mutex;
 
 use beamlink::runtime::Runtime;
+use futures_util::FutureExt as _;
 
 use crate::lock::Lock;
 
@@ -14,7 +15,7 @@ static VISITS: Mutex<Vec<Runtime>> = Mutex::new(Vec::new());
 /// Adds the runtime of a visit to those that [`close_all`] closes.
 pub(super) fn register(runtime: &Runtime) {
     let mut visits = VISITS.lock().unpoisoned();
-    visits.retain(|visit| !visit.peers().is_empty());
+    visits.retain(|visit| visit.sockets_closed().now_or_never().is_none());
     visits.push(runtime.clone());
 }
 

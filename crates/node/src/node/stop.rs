@@ -30,7 +30,7 @@ impl Node {
     /// 3. The servers and supervisors without a parent exit with `shutdown`, the youngest first.
     ///    Each handles its mailbox before, and a server runs its `terminate`.
     /// 4. The node closes all connections together, and gives its name back to EPMD.
-    /// 5. It waits until its peers have closed their ends, for up to a second.
+    /// 5. It waits until its peers have closed their ends, for up to a second of what is left.
     ///
     /// Returns false, and logs a warning, if a call or a server was cut off.
     ///
