@@ -28,6 +28,12 @@ fn the_commands_hear_reckon_db_and_announce_nothing() {
             objects(&command.output().unwrap()).pop().unwrap()
         };
         let short = join(&ground, &[]);
+        // The default name is short. The warning names one that works.
+        let warning = short.wait_stderr(LIMIT, |line| line.contains("--name"));
+        let long = format!("zz_maint_beamlink@{}", ground.address(1));
+        assert!(warning.contains(&format!("--name {long}")), "{warning}");
+
+        // Beside a node, the commands listen only to the groups that it has joined by now.
         let (listened, examined) = std::thread::scope(|scope| {
             let listen = scope.spawn(|| run(&["gossip", "listen", "--json", "--seconds", "7"]));
             let examined = run(&["doctor", "--json", "--listen", "7"]);
@@ -42,10 +48,6 @@ fn the_commands_hear_reckon_db_and_announce_nothing() {
             "{examined}"
         );
 
-        // The default name is short. The warning names one that works.
-        let warning = short.wait_stderr(LIMIT, |line| line.contains("--name"));
-        let long = format!("zz_maint_beamlink@{}", ground.address(1));
-        assert!(warning.contains(&format!("--name {long}")), "{warning}");
         assert!(short.terminate().unwrap().success());
         let _guest = join(&ground, &["--name", &long]);
         node.wait_until("Node.list()", &format!("[:{long:?}]"), LIMIT);
