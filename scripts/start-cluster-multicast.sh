@@ -14,7 +14,8 @@
 #   --public               images from public bases by Docker alone; else of Debian packages, as root and without a registry
 #
 # Variables: EX_ESDB_IMAGE and EX_ESDB_GATER_IMAGE in place of the fixture, EX_ESDB_ENV_FILE in place of .env.cluster,
-# BEAMLINK_HTTP_PORT where port 4000 of this host is taken, EX_ESDB_EXPORTS as for stop-cluster.sh.
+# BEAMLINK_HTTP_PORT where port 4000 of this host is taken, EX_ESDB_EXPORTS as for stop-cluster.sh,
+# EX_ESDB_MEMORY for the memory limit of each ExESDB node (1g).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/stack.bash

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Asks every node of the stack for its connections. Status 0 if each node lists all others, and 1 with the missing names
-# otherwise.
+# Checks the stack: each container is healthy, each node lists all others, and `beamlink validate`
+# passes, which includes the store and the gossip port. The status is 1 if anything is wrong.
 #
-#   --wait SECONDS   how long nodes that run may take to find each other (15)
+#   --wait SECONDS   how long nodes that run may take to find each other and their store (45)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/stack.bash
 
-wait=15
+wait=45
 while [ $# -gt 0 ]; do
     case $1 in
         --wait) wait=${2:?a number of seconds} && shift ;;
@@ -26,7 +26,9 @@ list() { docker exec "$1" /beamlink nodes "$(node_of "$1")" 2>&1; }
 
 # What is wrong with a node, one line each; nothing where it lists all others that run.
 check() {
-    local container=$1 listed other
+    local container=$1 listed other state
+    state=$(state_of "$container")
+    [ "$state" = 'running healthy' ] || say "is not healthy: its container $container is $state"
     listed=$(list "$container") || { say "does not answer: $listed" && return; }
     for other in "${running[@]}"; do
         [ "$other" = "$container" ] || grep -qFx "$(node_of "$other")" <<<"$listed" ||
@@ -54,5 +56,12 @@ for container in "${running[@]}"; do
         say "  $(node_of "$container")  lists the $((${#running[@]} - 1)) others that run"
     fi
 done
+if [ -z "$(running_nodes)" ]; then
+    broken=yes
+    say "  no ExESDB node runs"
+elif [ "$broken" = no ]; then
+    wait_for_members $((wait > SECONDS ? wait - SECONDS : 1)) || broken=yes
+fi
 [ "$broken" = no ] || fail 1 "The cluster is not whole: ${#all[@]} nodes, see above."
 say "The cluster is whole: ${#all[@]} nodes, each lists the $((${#all[@]} - 1)) others."
+say "The store runs on all $(running_nodes | wc -l) ExESDB nodes."

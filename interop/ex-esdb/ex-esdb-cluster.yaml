@@ -22,7 +22,8 @@ x-node: &node
   stop_grace_period: 30s
   # A BEAM makes a table with a row for each file that it may open.
   ulimits: {nofile: 4096}
-  mem_limit: 512m
+  # A store of 100,000 events needs about 800 MB on each node (docs/BACKUP.md).
+  mem_limit: "${EX_ESDB_MEMORY:-1g}"
   cpus: 1.0
   # The release's own check boots a second BEAM, which takes more than the rest of an idle node.
   healthcheck: &health
