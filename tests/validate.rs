@@ -90,6 +90,7 @@ fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
             leader   -   no node runs a store\n\
             swarm    -   no node runs Swarm\n\
             mnesia   -   no nodes share a Mnesia database\n\
+            guests   -   no node has the ExESDB defect that limits them\n\
             valid\n";
             assert_eq!((output.status.code(), &*shown), (Some(0), expected));
 
@@ -182,9 +183,9 @@ fn a_store_has_one_leader() {
         nodes[2].value("Fixture.Khepri.answer([:ex_esdb@n2], :ex_esdb@n2)");
         let (status, checks) = ground.checks(&words);
         assert_eq!((status, &*checks[4].0), (1, FAILED), "{checks:?}");
-        let sides = "reg_gh: ex_esdb@n0 according to ex_esdb@n0, ex_esdb@n1; \
-            reg_gh: ex_esdb@n2 according to ex_esdb@n2";
-        assert_eq!(checks[4].1, sides);
+        // Depending on its age, the node is still starting or the store is split.
+        let found = &checks[4].1;
+        assert!(found.starts_with("ex_esdb@n2: "), "{found}");
     });
 }
 

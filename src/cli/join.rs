@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use beamlink::Node;
@@ -93,6 +94,8 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
         },
         wanted: settings.exit_when,
         cookie_origin: settings.cookie_origin(),
+        command_flags: flags.for_command(),
+        is_defect_logged: AtomicBool::new(false),
     };
     let exit = tokio::select! {
         told = watch.run() => match told {
@@ -113,7 +116,11 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
         () = service::tell(node.observer()) => Exit::Done,
     };
     service::stopping();
-    node.stop().await;
+    // Beside ExESDB's defect, stopping can take seconds. A further signal ends the wait.
+    tokio::select! {
+        () = node.stop() => {}
+        _ = signals.next() => {}
+    }
     exit
 }
 
@@ -253,6 +260,9 @@ struct Watch<'a> {
     wanted: Option<usize>,
     /// Where our cookie came from.
     cookie_origin: String,
+    /// The flags that a printed command needs to reach the same nodes.
+    command_flags: String,
+    is_defect_logged: AtomicBool,
 }
 
 impl Watch<'_> {
@@ -278,7 +288,17 @@ impl Watch<'_> {
     /// The reader of stdout may stop reading. Signals and everything else must still be handled meanwhile.
     async fn say(&self, notice: Notice) -> io::Result<()> {
         let output = self.output;
-        let told = tokio::task::spawn_blocking(move || output.tell(&notice));
+        let is_logged = match notice {
+            // The library logs this itself.
+            Notice::Hidden { .. } => true,
+            // One warning has the fix for the whole cluster.
+            Notice::ExesdbDefect { .. } => self.is_defect_logged.swap(true, Ordering::Relaxed),
+            _ => false,
+        };
+        let told = tokio::task::spawn_blocking(move || match is_logged {
+            true => output.print(&notice),
+            false => output.tell(&notice),
+        });
         told.await.unwrap_or(Ok(()))
     }
 
@@ -310,7 +330,8 @@ impl Watch<'_> {
             },
             Event::ExEsdbDefect { node } => Notice::ExesdbDefect {
                 node: node.to_string(),
-                message,
+                // The message ends with a command.
+                message: message + &self.command_flags,
             },
             Event::Hidden { guest } => Notice::Hidden {
                 guest: guest.map(|guest| guest.to_string()),

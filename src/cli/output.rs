@@ -189,6 +189,11 @@ impl Output {
     /// Stdout is closed or full: whoever wanted the events is gone.
     pub(crate) fn tell(self, notice: &Notice) -> io::Result<()> {
         log(notice.level(), notice);
+        self.print(notice)
+    }
+
+    /// Does what [`Output::tell`] does, without the log.
+    pub(crate) fn print(self, notice: &Notice) -> io::Result<()> {
         if !self.json {
             return Ok(());
         }

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use beamlink::NodeName;
 use beamlink::doctor::validation::{
-    Check, Outcome, gossip_check, leader_check, lists_check, members, members_check, mnesia_check,
-    replicas_check, swarm_check,
+    Check, Outcome, gossip_check, guests_check, lists_check, members, members_check, mnesia_check,
+    replicas_check, store_check, swarm_check,
 };
 use beamlink::doctor::{Examined, Section};
 use beamlink::gossip::Gossip;
@@ -28,10 +28,14 @@ const HEALTH: &str = "4000/health";
 
 /// Check that a cluster is complete: for scripts and CI
 ///
-/// Seven checks, in this order: the expected number of members, and all named or listed nodes reachable; every list complete;
-/// the gossip port open on each node, if any node gossips; a successful answer of the health endpoint, if there is one; one
-/// leader for each store, and no other fault of a store; Swarm working, if it runs; Mnesia running and whole on all its members, if nodes share one. Guests such as beamlink do not count as members. Without NODE it
-/// begins with the nodes whose heartbeats arrive and those that the EPMD of this host lists, which takes five seconds. It is a
+/// The checks, in this order: the expected number of members, and all named or listed nodes
+/// reachable; every list complete; the gossip port open on each node, if any node gossips; a
+/// successful answer of the health endpoint, if there is one; one leader for each store, and no
+/// other fault of a store; Swarm working, if it runs; Mnesia running and whole on all its members,
+/// if nodes share one; no more visible guests than ExESDB's defect allows.
+///
+/// Guests such as beamlink do not count as members. Without NODE it begins with the nodes whose
+/// heartbeats arrive and those that the EPMD of this host lists, which takes five seconds. It is a
 /// hidden node.
 ///
 /// Exit status: 0 all checks pass, 1 a check fails, 2 usage.
@@ -136,7 +140,7 @@ async fn look(settings: &Examine, args: &ValidateArgs, health: &Health) -> Vec<C
         lists_check(&members),
         gossip_check(&members, port),
         health.check(&members).await,
-        leader_check(&members),
+        store_check(&report.nodes, &report.services),
         swarm_check(&report.nodes, &report.services),
         mnesia_check(&report.nodes, &report.services),
     ];
@@ -144,6 +148,7 @@ async fn look(settings: &Examine, args: &ValidateArgs, health: &Health) -> Vec<C
         args.replicas
             .map(|count| replicas_check(&members, count.into())),
     );
+    checks.push(guests_check(&report.nodes, &report.services));
     checks
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use beamlink::NodeName;
 use beamlink::cluster::{Direction, NodeState, NodeView, Overview};
-use beamlink::doctor::{Facts, Limits, Survey, findings};
+use beamlink::doctor::{Facts, Limits, Survey, findings, judgements};
 use beamlink::gossip::VerdictKind;
 use beamlink::node::Observer;
 use beamlink::runtime::PeerUsage;
@@ -32,6 +32,9 @@ pub(crate) struct ClusterView {
     pub(crate) wanted: usize,
     /// Why it is not ready.
     pub(crate) reasons: Vec<String>,
+    /// As in `/readyz`. Empty if the node is older than this field.
+    #[serde(default)]
+    pub(crate) warnings: Vec<String>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) edges: Vec<Edge>,
     pub(crate) stores: Vec<Store>,
@@ -124,7 +127,7 @@ pub(crate) struct Edge {
 pub(crate) struct Store {
     pub(crate) name: String,
     pub(crate) members: Vec<String>,
-    /// More than one if the members disagree.
+    /// The leader of each side that has one. A store that is split has several.
     pub(crate) leaders: Vec<String>,
     /// The highest number of streams that a member reports; `None` if none does.
     pub(crate) streams: Option<u64>,
@@ -205,6 +208,7 @@ impl Sources<'_> {
             ready: health.ready,
             wanted: health.wanted,
             reasons: health.reasons,
+            warnings: health.warnings,
             nodes: self.nodes(),
             edges: self.edges(),
             stores,
@@ -372,26 +376,15 @@ impl Sources<'_> {
         edges
     }
 
-    /// Returns each store with all members and leaders that any node names.
+    /// Returns each store with the members and leaders of all its sides.
     fn stores(&self) -> Vec<Store> {
-        let mut stores: BTreeMap<&str, (BTreeSet<&NodeName>, BTreeSet<&NodeName>)> =
-            BTreeMap::new();
-        let views = self
-            .survey
-            .nodes
-            .iter()
-            .filter_map(|node| node.stores.as_ref());
-        for view in views.flat_map(|stores| &stores.stores) {
-            let (members, leaders) = stores.entry(&view.id).or_default();
-            members.extend(view.members.iter().flatten());
-            leaders.extend(&view.leader);
-        }
-        let names =
-            |nodes: BTreeSet<&NodeName>| nodes.into_iter().map(NodeName::to_string).collect();
-        let stores = stores.into_iter().map(|(name, (members, leaders))| Store {
+        let stores = judgements(&self.survey.nodes, &self.survey.services).into_iter();
+        let stores = stores.map(|(name, store)| Store {
             name: name.to_owned(),
-            members: names(members),
-            leaders: names(leaders),
+            members: store.members().iter().map(|it| it.to_string()).collect(),
+            leaders: (store.sides.iter().flat_map(|side| &side.leader))
+                .map(NodeName::to_string)
+                .collect(),
             streams: self
                 .survey
                 .services

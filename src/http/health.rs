@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use beamlink::cluster::exesdb::FIX;
 use beamlink::epmd::EpmdState;
 use serde::Serialize;
 
@@ -29,6 +30,8 @@ pub(crate) struct Health {
     registered: bool,
     /// Why it is not ready.
     pub(crate) reasons: Vec<String>,
+    /// What is not as it was configured, although it does not affect readiness.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Health {
@@ -54,6 +57,12 @@ impl Health {
         if peers < view.wanted {
             reasons.push(format!("{peers} of {} peers are up", view.wanted));
         }
+        let warning = observer.runtime().is_hidden_by_guest_limit().then(|| {
+            format!(
+                "this node is hidden, so it is not in Node.list(): ExESDB's defect allows only one \
+                 visible guest. {FIX} in the environment of its nodes lifts this limit"
+            )
+        });
         let ready = reasons.is_empty();
         Health {
             status: if ready { "ok" } else { "not ready" },
@@ -64,6 +73,7 @@ impl Health {
             wanted: view.wanted,
             registered,
             reasons,
+            warnings: Vec::from_iter(warning),
         }
     }
 

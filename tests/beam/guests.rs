@@ -97,18 +97,20 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
         first.thaw();
         expect(&mut nodes, 1, 1);
 
-        for node in &nodes {
-            let defect = second.wait_event(LONG_LIMIT, |event| {
-                is_event(event, "exesdb_defect") && event["node"] == node.name()
-            });
-            let message = defect["message"].as_str().unwrap();
-            assert!(message.contains("config :phoenix_pubsub, name: :ex_esdb_system"));
-            let (_, arguments) = message.split_once("beamlink rpc").unwrap();
-            let command = format!("{} rpc{arguments}", env!("CARGO_BIN_EXE_beamlink"));
-            let mut shell = ground.hosts[0].command("sh");
-            let output = shell.args(["-c", &command]).env("RELEASE_COOKIE", COOKIE);
-            assert_eq!(output.output().unwrap().stdout, b":ok\n");
-        }
+        // One warning has the fix for all nodes, and the library says why this guest is hidden.
+        second.wait_event(LONG_LIMIT, |event| is_event(event, "exesdb_defect"));
+        let log = second.stderr();
+        assert_eq!(log.matches("joining as a hidden node").count(), 1, "{log}");
+        let warnings = log.lines().filter(|line| line.contains("beamlink rpc"));
+        let [warning] = Vec::from_iter(warnings)[..] else {
+            panic!("{log}")
+        };
+        assert!(warning.contains("set ELIXIR_ERL_OPTIONS="), "{warning}");
+        let (_, arguments) = warning.split_once("beamlink rpc").unwrap();
+        let command = format!("{} rpc{arguments}", env!("CARGO_BIN_EXE_beamlink"));
+        let mut shell = ground.hosts[0].command("sh");
+        let shell = shell.args(["-c", &command]).env("RELEASE_COOKIE", COOKIE);
+        assert!(shell.output().unwrap().status.success());
         expect(&mut nodes, 2, 0);
         expect_no_reset(&mut nodes, &before);
     });
@@ -137,5 +139,89 @@ fn guests_wait_only_where_a_node_may_get_the_defect() {
         nodes[1].value(&format!("Code.prepend_path({ebin:?})"));
         let _guests: Vec<Beamlink> = (0..3).map(|number| guest(&ground, number)).collect();
         expect(&mut nodes, 1, 2);
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_guest_neither_enters_nor_leaves_while_a_node_restarts() {
+    let test = "a_guest_neither_enters_nor_leaves_while_a_node_restarts";
+    on_ground(test, Network::new(&["node0"]), |ground| {
+        let (mut nodes, before) = stores(&ground);
+        // It has booted already, so the order of the events does not depend on the machine's load.
+        let mut other = BeamNode::start(ground.beam("other", 0)).unwrap();
+        other.value(&format!("Node.connect(:{})", nodes[0].name()));
+        let guest = guest(&ground, 0);
+        lists(&mut nodes[0], &name(0), LONG_LIMIT);
+        other.kill9();
+        guest.terminate();
+        expect(&mut nodes, 0, 0);
+
+        let events = "for {at, _, node, _} <- Fixture.Nodes.events(), do: [at, to_string(node)]";
+        let events: Vec<(i64, String)> = serde_json::from_str(&nodes[0].value(events)).unwrap();
+        let pauses = events.windows(2).filter(|pair| pair[1].1 == name(0));
+        let pauses = Vec::from_iter(pauses.map(|pair| pair[1].0 - pair[0].0));
+        assert_eq!(pauses.len(), 2, "{events:?}");
+        assert!(pauses.iter().all(|pause| *pause >= 5_000), "{events:?}");
+        expect_no_reset(&mut nodes, &before);
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault() {
+    let test = "a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault";
+    on_ground(test, Network::new(&["node0"]), |ground| {
+        let (mut nodes, _) = stores(&ground);
+        let directory = tempfile::tempdir().unwrap();
+        let env_file = directory.path().join("an env file");
+        std::fs::write(&env_file, format!("RELEASE_COOKIE={COOKIE}")).unwrap();
+        let member = nodes[0].name().to_owned();
+        let run = |words: &[&str], status| {
+            let mut command = ground.command(0, words);
+            if words[0] != "health" {
+                command.args([&member, "--env-file"]).arg(&env_file);
+            }
+            let output = command.output().unwrap();
+            let text = String::from_utf8(output.stdout).unwrap();
+            assert_eq!(output.status.code(), Some(status), "{text}");
+            text
+        };
+        let with = |number, flags: &[&str]| {
+            let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
+            ready(options.args(&["--name", &name(number)]).args(flags))
+        };
+        let doctor = ["doctor", "--only", "exesdb"];
+        let validate = ["validate", "--expect", "3"];
+
+        let _first = guest(&ground, 0);
+        expect(&mut nodes, 1, 0);
+        let _limited = with(1, &["--http", "4001"]);
+        let _by_choice = with(2, &["--hidden", "--http", "4002"]);
+        expect(&mut nodes, 1, 2);
+        let ready = run(&["health", "http://127.0.0.1:4001/readyz"], 0);
+        assert!(ready.contains("this node is hidden"), "{ready}");
+        let ready = run(&["health", "http://127.0.0.1:4002/readyz"], 0);
+        assert!(ready.contains(r#""warnings":[]"#), "{ready}");
+        let said = run(&doctor, 0);
+        assert!(
+            said.contains(&format!("keeps {} hidden", name(1))),
+            "{said}"
+        );
+        run(&validate, 0);
+
+        let _forced = with(3, &["--force-visible"]);
+        expect(&mut nodes, 2, 2);
+        assert!(run(&validate, 1).contains("guests   FAILED"));
+        let said = run(&doctor, 1);
+        assert!(said.contains("FAULT cluster-monitor-crashes"), "{said}");
+
+        // The command works as it is printed, with no cookie in the environment.
+        let command = said.lines().find_map(|it| it.strip_prefix("  command: "));
+        let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {}", command.unwrap());
+        let mut shell = ground.hosts[0].command("sh");
+        shell.args(["-c", &script, env!("CARGO_BIN_EXE_beamlink")]);
+        assert!(shell.env_remove("HOME").output().unwrap().status.success());
+        assert!(!run(&doctor, 0).contains("cluster-monitor-crashes"));
     });
 }

@@ -10,4 +10,6 @@ mod copies;
 mod faults;
 mod ground;
 mod search;
+mod sides;
 mod streams;
+mod versions;

@@ -44,13 +44,15 @@ fn heartbeats_of_the_configured_cluster_lead_to_a_node() {
     let node = |at: usize| {
         BeamOptions::new(&otp, &format!("ex_esdb@n{at}"), COOKIE, 4369)
             .on(&hosts[at])
-            .env("FIXTURE_KHEPRI", "on")
             .env("FIXTURE_GOSSIP", "on")
             .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", GROUP)
     };
     // The second node is another cluster, whose plain heartbeats everybody can read.
     let nodes = vec![node(0).env("EX_ESDB_CLUSTER_SECRET", "ours"), node(1)];
     let mut nodes = BeamNode::start_all(nodes).unwrap();
+    for node in &mut nodes {
+        node.value("Fixture.EventStore.start([node()])");
+    }
     let health = |at: usize, secret: &str, group: &str| {
         let mut command = hosts[at].command(BEAMLINK);
         command

@@ -632,15 +632,35 @@ codes! {
             permanently gone (`rabbitmqctl forget_cluster_node`, `ejabberdctl leave_cluster`)",
         more: "The members are `mnesia:system_info(db_nodes)`.",
     }
+    SwarmSilent = "swarm-silent", ExEsdb, Fault {
+        title: "Swarm's tracker does not answer",
+        means: "workers cannot be found or started, because the tracker waits for a peer",
+        remedy: "restart the node that hangs or does not answer Swarm. If there is none, restart \
+            this node",
+        more: "Swarm 3.4 asks each new node for its applications without a timeout, so one silent \
+            node stops all trackers.",
+    }
+    SwarmStuck = "swarm-stuck", ExEsdb, Fault {
+        title: "Swarm registers no processes",
+        means: "Swarm's trackers wait for each other. ExESDB has no gateway workers, so nobody \
+            can read or write",
+        remedy: "restart one of them, and run the doctor again half a minute later. The others \
+            may recover by themselves",
+        more: "This happens when ExESDB nodes start together, so start them one by one. \
+            `sys:get_state('Elixir.Swarm.Tracker')` begins with `syncing` or `awaiting_sync_ack`, \
+            and `sync_node` is the awaited node. Only restarting a node in the cycle helps. \
+            Nothing is reported in a node's first 30 s.",
+    }
     SplitBrain = "split-brain", ExEsdb, Fault {
-        title: "A store has several leaders",
-        means: "parts of the cluster write independently",
-        remedy: "export each side (`beamlink events export FILE --node NODE`), and repair the \
-            network. Stop all nodes of the smaller side, 6 s apart. Start one, wait until \
-            `beamlink validate NODE --replicas N --wait 120` succeeds for the N nodes that run, \
-            and continue with the next. Then import the smaller side's export",
-        more: "Nodes that name the same leader are one side. A restarted node joins the store of \
-            any node that it sees. The import reports streams that differ between the sides.",
+        title: "A store is split",
+        means: "each side accepts its own writes, and a node deletes its replica when it stops",
+        remedy: "stop the applications that write, and run the export commands that the doctor \
+            prints. Repair the network if nodes are not connected. Stop the nodes that are listed \
+            for a restart, 6 s apart. Start them one by one, and run the wait command after each. \
+            Then run the import commands",
+        more: "Nodes that name each other as members are one side. The largest side with a leader \
+            stays. If two sides have different events in one stream, the import keeps both: see \
+            docs/BACKUP.md.",
     }
     NoQuorum = "no-quorum", ExEsdb, Fault {
         title: "A store has lost its majority",
@@ -661,10 +681,12 @@ codes! {
             leader.",
     }
     StoreStopped = "store-stopped", ExEsdb, Fault {
-        title: "A store is stopped on a member",
+        title: "A store is stopped on a node",
         means: "the node is up, but counts as a member that is down",
         remedy: "read the node's log for the reason, then restart the node",
-        more: "In a node's first 30 s, this is `store-starting`.",
+        more: "If the node still has a gateway worker, this is a fault even after it has left the \
+            store, because the worker tells clients that streams are empty. In a node's first 30 \
+            s, this is `store-starting`.",
     }
     MembersDiffer = "members-differ", ExEsdb, Fault {
         title: "Nodes disagree about a store's members",
@@ -678,24 +700,12 @@ codes! {
         remedy: "start members until a majority is up, 3 s apart, and stop no other node",
         more: "`ra_leaderboard:lookup_leader/1` returns `undefined` on every node.",
     }
-    SwarmSilent = "swarm-silent", ExEsdb, Fault {
-        title: "Swarm's tracker does not answer",
-        means: "workers cannot be found or started, because the tracker waits for a peer",
-        remedy: "restart the node that hangs or does not answer Swarm. If there is none, restart \
-            this node",
-        more: "Swarm 3.4 asks each new node for its applications without a timeout, so one silent \
-            node stops all trackers.",
-    }
-    SwarmStuck = "swarm-stuck", ExEsdb, Fault {
-        title: "Swarm registers no processes",
-        means: "Swarm's trackers wait for each other. ExESDB has no gateway workers, so nobody \
-            can read or write",
-        remedy: "restart one of them, and run the doctor again half a minute later. The others \
-            may recover by themselves",
-        more: "This happens when ExESDB nodes start together, so start them one by one. \
-            `sys:get_state('Elixir.Swarm.Tracker')` begins with `syncing` or `awaiting_sync_ack`, \
-            and `sync_node` is the awaited node. Only restarting a node in the cycle helps. \
-            Nothing is reported in a node's first 30 s.",
+    StoreUnexamined = "store-unexamined", ExEsdb, Fault {
+        title: "A node did not answer a question about its store",
+        means: "the doctor cannot say that the store is healthy",
+        remedy: "run the doctor again. If the finding stays, `beamlink inspect NODE` shows what \
+            keeps the node busy",
+        more: "The doctor waits 2 to 4 s for each answer, and the page 1 to 2 s.",
     }
     StoreStarting = "store-starting", ExEsdb, Hint {
         title: "A node is still joining its store",
@@ -708,10 +718,11 @@ codes! {
         title: "Nodes that come and go can erase ExESDB's store",
         means: "four such events within 6 s, by guests or real nodes, make all these nodes delete \
             their replicas",
-        remedy: "add `config :phoenix_pubsub, name: :ex_esdb_system` to the configuration of each \
-            node. On a running node: `beamlink rpc NODE 'Application.put_env(:phoenix_pubsub, \
-            :name, :ex_esdb_system)'`",
-        more: "The command's effect lasts until the node restarts. See docs/SAFETY.md.",
+        remedy: "set `ELIXIR_ERL_OPTIONS=\"-phoenix_pubsub name ex_esdb_system\"` in the \
+            environment of every ExESDB node and gateway. The command that the doctor prints has \
+            the same effect on the running nodes, until they start again",
+        more: "This is a fault if more than one guest is visible, because their departure alone \
+            can erase the store. See docs/SAFETY.md.",
     }
     CertificateUnverifiable = "certificate-unverifiable", Nodes, Hint {
         title: "beamlink cannot verify a certificate",

@@ -30,6 +30,8 @@ use beamlink_wire::{
 pub use code::{Code, Section};
 pub use finding::{Finding, Subject, ranked};
 pub use findings::findings;
+#[doc(hidden)]
+pub use findings::judgements;
 pub use round::{Doctor, Report};
 pub use settings::Checked;
 pub use severity::Severity;

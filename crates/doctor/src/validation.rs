@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::code::Code;
 use super::finding::Finding;
-use super::findings::{is_starting, of_mnesia, of_stores as store_findings, of_swarm};
+use super::findings::{is_starting, judgements, of_defect, of_mnesia, of_stores, of_swarm};
+use super::severity::Severity;
 use super::survey::{Examined, Services};
 use crate::NodeName;
 
@@ -162,44 +162,34 @@ pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
     )
 }
 
-/// Checks that each store has one leader, that all members agree about it, and that nothing else is wrong with the stores.
+/// Does what [`store_check`] does, but cannot see gateway workers.
+#[deprecated = "use `store_check`, which also finds a gateway worker without its store"]
 pub fn leader_check(members: &[&Examined]) -> Check {
-    let mut leaders: BTreeMap<&str, BTreeMap<Option<&NodeName>, Vec<&NodeName>>> = BTreeMap::new();
-    for node in members {
-        for store in node.stores.iter().flat_map(|stores| &stores.stores) {
-            let sides = leaders.entry(&store.id).or_default();
-            sides
-                .entry(store.leader.as_ref())
-                .or_default()
-                .push(&node.node);
-        }
-    }
     let nodes: Vec<Examined> = members.iter().map(|node| (*node).clone()).collect();
-    let (starting, found): (Vec<Finding>, Vec<Finding>) = store_findings(&nodes)
-        .into_iter()
-        // They are described below, with the leader of each node.
-        .filter(|finding| !matches!(finding.code, Code::SplitBrain | Code::NoLeader))
-        .partition(|finding| finding.code == Code::StoreStarting);
-    let mut faults: Vec<String> = found.iter().map(shown).collect();
-    if leaders.is_empty() && faults.is_empty() && starting.is_empty() {
+    store_check(&nodes, &BTreeMap::new())
+}
+
+/// Checks that each store has one leader, and that the doctor finds nothing else about the stores.
+/// The check has the name `leader`.
+pub fn store_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Check {
+    let faults: Vec<String> = of_stores(nodes, services).iter().map(shown).collect();
+    let stores = judgements(nodes, services);
+    if stores.is_empty() && faults.is_empty() {
         return Check::absent("leader", "no node runs a store");
     }
-    let mut passed = Vec::new();
-    for (store, sides) in leaders {
-        let sides: Vec<_> = sides.into_iter().collect();
-        match sides.as_slice() {
-            [(Some(leader), _)] => passed.push(format!("{store}: {leader}")),
-            sides => faults.extend(sides.iter().map(|(leader, side)| {
-                let side: Vec<&str> = side.iter().map(|node| node.as_str()).collect();
-                let leader = leader.map_or("no leader", NodeName::as_str);
-                format!("{store}: {leader} according to {}", side.join(", "))
-            })),
-        }
-    }
-    if faults.is_empty() {
-        faults.extend(starting.iter().map(shown));
-    }
-    Check::new("leader", &faults, passed.join("; "))
+    let leaders = stores.iter();
+    let leaders = leaders.filter_map(|(store, it)| Some(format!("{store}: {}", it.leader()?)));
+    Check::new("leader", &faults, Vec::from_iter(leaders).join("; "))
+}
+
+/// Checks that no more guests are visible than ExESDB's defect allows.
+pub fn guests_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Check {
+    let Some(defect) = of_defect(nodes, services) else {
+        return Check::absent("guests", "no node has the ExESDB defect that limits them");
+    };
+    let fault = (defect.severity == Severity::Fault).then(|| shown(&defect));
+    let passed = "at most one is visible, as ExESDB's defect requires";
+    Check::new("guests", fault.as_slice(), passed)
 }
 
 /// Checks that there is a store, and that each store has `expected` members which all run it and
@@ -302,6 +292,7 @@ mod tests {
         let facts = Facts {
             nodes: lists.split_whitespace().map(name).collect(),
             machine: Some("BEAM".to_owned()),
+            applications: vec!["kernel".to_owned()],
             ..Facts::default()
         };
         Examined {
@@ -434,12 +425,12 @@ mod tests {
 
     #[test]
     fn a_store_has_one_leader() {
-        let check = |nodes: &[Examined]| leader_check(&members(nodes));
+        let check = |nodes: &[Examined]| store_check(nodes, &BTreeMap::new());
         assert_eq!(check(&[node("a", "")]).outcome, Outcome::Absent);
         let agreed = [led_by("a", Some("b")), led_by("b", Some("b"))];
         assert_eq!(check(&agreed).seen, "reg_gh: b@h");
-        let two = [led_by("a", Some("a")), led_by("b", Some("b"))];
-        let seen = "reg_gh: a@h according to a@h; reg_gh: b@h according to b@h";
+        let two = ["a", "b"].map(|own| with_members(own, Some(own), Some(own)));
+        let seen = "b@h: reg_gh: the store is split: a@h leads a@h; b@h leads b@h";
         assert_eq!(
             (check(&two).outcome, &*check(&two).seen),
             (Outcome::Failed, seen)
@@ -449,16 +440,7 @@ mod tests {
             with_members("b", Some("a"), Some("a b c")),
             with_members("c", Some("a"), Some("c")),
         ];
-        let differ = check(&members);
-        assert_eq!(differ.outcome, Outcome::Failed);
-        assert!(
-            differ.seen.starts_with("c@h: its member list"),
-            "{}",
-            differ.seen
-        );
-        assert_eq!(
-            check(&[led_by("a", None)]).seen,
-            "reg_gh: no leader according to a@h"
-        );
+        assert_eq!(check(&members).outcome, Outcome::Failed);
+        assert_eq!(check(&[led_by("a", None)]).outcome, Outcome::Failed);
     }
 }

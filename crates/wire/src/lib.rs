@@ -19,6 +19,8 @@ pub mod lock;
 pub mod log;
 #[doc(hidden)]
 pub mod proc_net;
+#[doc(hidden)]
+pub mod shell;
 
 use beamlink_term as term;
 

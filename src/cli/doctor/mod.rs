@@ -84,7 +84,7 @@ pub(crate) fn run(args: &DoctorArgs) -> Exit {
                 cookie, cookies, ..
             } = &settings.doctor;
             report.try_cookies(cookie, cookies).await;
-            show(&report, &settings).0
+            show(report, &settings).0
         }
     });
     // A look-up that the resolver does not answer must not hold up the end.
@@ -114,7 +114,7 @@ async fn watch(settings: &Examine) -> Exit {
                 // To try others in each round would fill the logs of the nodes.
                 let doctor = &settings.doctor;
                 name_cookie(&mut report.findings, &doctor.cookie, &doctor.cookies);
-                let (found, printed) = show(&report, settings);
+                let (found, printed) = show(report, settings);
                 exit = found;
                 if printed.is_err() {
                     return exit;
@@ -130,7 +130,12 @@ async fn watch(settings: &Examine) -> Exit {
 }
 
 /// Prints the report. The error says that nobody reads the output any more.
-fn show(report: &Report, settings: &Examine) -> (Exit, io::Result<()>) {
+fn show(mut report: Report, settings: &Examine) -> (Exit, io::Result<()>) {
+    let evidence = report.findings.iter_mut().flat_map(|it| &mut it.evidence);
+    for (_, command) in evidence.filter(|(_, text)| text.starts_with("beamlink ")) {
+        command.push_str(&settings.command_flags);
+    }
+    let report = &report;
     let verdict = Verdict::of(report, &settings.doctor);
     let printed = if settings.json {
         let json = format!("{}\n", json::report(report, verdict));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use beamlink::eventstore::{Store, StoreError};
 use beamlink::node::Visitor;
 
-use super::search;
+use super::{search, sides};
 use crate::cli::exit::Exit;
 use crate::cli::settings::{Events, Visit};
 use crate::cli::visit::{self, Answer, Failure};
@@ -15,6 +15,11 @@ use crate::cli::visit::{self, Answer, Failure};
 pub(super) trait Action {
     fn check(&mut self) -> Result<(), Failure> {
         Ok(())
+    }
+
+    /// Returns whether the command reads or writes the store that the majority of the nodes runs.
+    fn uses_leader(&self) -> bool {
+        true
     }
 
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
@@ -53,6 +58,9 @@ async fn on_store(action: &impl Action, settings: &Events) -> Result<Answer, Fai
     if let Some(limit) = visit.timeout {
         // The store gives up first, because its error names the cause.
         store = store.with_timeout(limit * 3 / 4);
+    }
+    if action.uses_leader() {
+        sides::check(&store, visitor.peer(), settings.search.is_none())?;
     }
     action.run(store, &visitor, &visit).await
 }

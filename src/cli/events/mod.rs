@@ -11,6 +11,7 @@ mod position_file;
 mod progress;
 mod read;
 mod search;
+mod sides;
 mod tail;
 
 use super::exit::Exit;
@@ -38,7 +39,10 @@ enum Subcommand {
     Tail(Box<With<tail::Tail>>),
     /// List the streams and their versions
     Streams(With<overview::Streams>),
-    /// Show the members and the leader; fail if the store cannot take appends
+    /// Show the members, the leader and the faults of the store
+    ///
+    /// It fails if the store cannot take appends, or if a fault endangers events: a split, a
+    /// gateway worker without the store, or too many visible guests.
     Health(With<overview::Health>),
     /// Write all streams and snapshots to a file
     ///

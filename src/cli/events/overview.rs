@@ -1,6 +1,6 @@
 //! `beamlink events streams` and `beamlink events health`.
 
-use beamlink::eventstore::Store;
+use beamlink::eventstore::{Side, Store, StoreFault};
 use beamlink::node::Visitor;
 use serde_json::json;
 
@@ -32,26 +32,45 @@ impl Action for Streams {
 pub(super) struct Health {}
 
 impl Action for Health {
+    fn uses_leader(&self) -> bool {
+        false
+    }
+
     async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
         let (name, health) = (store.name(), store.health().await);
         let rows = health.members.iter().map(|member| {
-            let state = match &health.leader {
-                Some(leader) if *leader == member.node => "leader",
-                _ if member.running => "running",
-                _ => "down",
+            let leads = |side: &Side| side.leader.as_ref() == Some(&member.node);
+            let state = match member.running {
+                true if health.sides.iter().any(leads) => "leader",
+                true => "running",
+                false => "down",
             };
             let worker = if member.has_worker { "yes" } else { "no" };
             [member.node.as_str(), state, worker].map(str::to_owned)
         });
         let table = table(["MEMBER", "STATE", "WORKER"], rows);
-        if let Err(error) = health.writable() {
-            return Err(Failure::remote(format!("{name}: {error}\n{table}")));
+        let refusal = health.writable().err();
+        let mut problems = Vec::from_iter(health.faults.iter().map(StoreFault::to_string));
+        let starting = health.starting.iter();
+        problems.extend(starting.map(|node| format!("{node} has not joined the store yet")));
+        let verdict = match (&refusal, problems.is_empty()) {
+            (Some(error), _) => format!("{name}: {error}"),
+            (None, true) => format!("{name} accepts appends"),
+            (None, false) => format!("{name} accepts appends, but is not healthy"),
+        };
+        let mut text = format!("{}\n{table}", foreign::line(&verdict));
+        for problem in &problems {
+            text += &format!("\n- {}", foreign::line(problem));
         }
-        let value = json!({"store": name, "leader": health.leader, "members": health.members});
-        Ok(Answer::new(
-            format!("{name} accepts appends\n{table}"),
-            value,
-        ))
+        if !health.faults.is_empty() {
+            text += "\nRun `beamlink doctor` for the remedies.";
+        }
+        if refusal.is_some() || health.faults.iter().any(StoreFault::endangers_events) {
+            return Err(Failure::remote(text));
+        }
+        let mut value = json!(health);
+        value["store"] = name.into();
+        Ok(Answer::new(text, value))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Findings in words: what was seen, and what to do.
 
 use beamlink::probe::{Finding, Problem, ProcessRef, Resource};
+use beamlink_wire::shell::quoted;
 use serde_json::json;
 
 use crate::cli::exit::Exit;
@@ -248,25 +249,5 @@ fn limit(resource: Resource, node: &str) -> (&'static str, String) {
                  list_to_atom. The flag +t raises the limit"
             ),
         ),
-    }
-}
-
-/// Returns `word` as one word of a shell command.
-fn quoted(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "@._-".contains(letter);
-    if word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_name_from_a_node_stays_one_word_of_a_command() {
-        assert_eq!(quoted("app@10.0.0.1"), "app@10.0.0.1");
-        assert_eq!(quoted("a@h;'$(id)"), r"'a@h;'\''$(id)'");
     }
 }

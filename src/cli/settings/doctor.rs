@@ -28,6 +28,8 @@ pub(crate) struct Examine {
     /// How the nodes find each other, besides gossip.
     pub(crate) sources: Sources,
     pub(crate) json: bool,
+    /// The flags that a printed command needs to reach the same nodes.
+    pub(crate) command_flags: String,
     /// Warnings for the user.
     pub(crate) warnings: Vec<String>,
 }
@@ -96,6 +98,7 @@ impl Examine {
             },
             sources,
             json,
+            command_flags: flags.flags.for_command(),
             warnings: from.warnings,
         })
     }

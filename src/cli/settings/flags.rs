@@ -5,6 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::marker::PhantomData;
 use std::path::PathBuf;
 
+use beamlink_wire::shell::quoted;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use zeroize::Zeroizing;
 
@@ -44,6 +45,22 @@ impl Flags {
 
     pub(super) fn get(&self, setting: &Setting) -> Option<&[Zeroizing<String>]> {
         self.given.get(setting.flag).map(Vec::as_slice)
+    }
+
+    /// Returns the given flags that another command needs to reach the same nodes, as shell words
+    /// with a space before each. Secrets are left out.
+    pub(crate) fn for_command(&self) -> String {
+        let files = [("config", &self.config), ("env-file", &self.env_file)];
+        let files = files.map(|(flag, path)| Some((flag, path.as_ref()?.to_str()?)));
+        let own = [table::COOKIE, table::TIMEOUT, table::JSON, table::LOG].map(|it| it.flag);
+        let settings = table::VISIT.iter().filter(|it| !own.contains(&it.flag));
+        let given = settings.flat_map(|setting| {
+            let texts = self.get(setting).unwrap_or_default().iter();
+            texts.map(|text| (setting.flag, text.as_str()))
+        });
+        let words = files.into_iter().flatten().chain(given);
+        let words = words.map(|(flag, text)| format!(" --{flag}={}", quoted(text)));
+        words.collect()
     }
 
     /// Returns the same without these settings.

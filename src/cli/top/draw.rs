@@ -56,7 +56,9 @@ fn figures(frame: &mut Frame<'_>, top: &Top, area: Rect) {
     let up = view.nodes.iter();
     let up = up.filter(|node| node.state == State::Up && !node.own && counts(node.hidden));
     let missing = view.edges.iter().filter(|edge| !edge.up).count();
-    let ready = if view.ready {
+    let ready = if view.ready && !view.warnings.is_empty() {
+        Span::styled(format!("ready, but {}", view.warnings.join("; ")), BAD)
+    } else if view.ready {
         Span::styled("ready", Style::new().fg(Color::Green))
     } else {
         Span::styled(format!("not ready: {}", view.reasons.join("; ")), BAD)

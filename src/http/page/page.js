@@ -180,7 +180,7 @@ function stores(all) {
   $("stores").replaceChildren(...all.map(store => {
     const item = make("div", undefined, "store");
     item.append(make("b", store.name), make("div", "★ " + (store.leaders.join(", ") || "no leader"), "lead"),
-      make("div", store.members.length + " members: " + store.members.join(", ")));
+      make("div", store.members.length + (store.members.length === 1 ? " member: " : " members: ") + store.members.join(", ")));
     if (Number.isInteger(store.streams)) item.append(make("div", store.streams + (store.streams === 1 ? " stream" : " streams")));
     return item;
   }));
@@ -221,6 +221,8 @@ function show(all) {
   $("ready").textContent = view.ready ? "ready" : "not ready";
   $("ready").className = "pill " + (view.ready ? "good" : "bad");
   $("ready").title = view.reasons.join("; ");
+  $("warnings").textContent = (view.warnings || []).join("; ");
+  $("warnings").hidden = !$("warnings").textContent;
   figures(view);
   picture(view.nodes.filter(node => counts(view, node)), view.edges, leaders, members);
   lastHour(view);

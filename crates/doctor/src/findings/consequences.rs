@@ -54,6 +54,14 @@ pub(super) fn without_consequences(mut found: Vec<Finding>) -> Vec<Finding> {
     // The node runs, and the reason why nobody is connected to it is known.
     let known = subjects(&found, RUNS);
     found.retain(|finding| finding.code != Code::MemberDown || !known.contains(&finding.subject));
+    // The split stays a finding, because its remedy saves the events.
+    let stuck = found.iter().filter(|it| it.code == Code::SwarmStuck);
+    let stuck = Vec::from_iter(stuck.flat_map(nodes));
+    for split in found.iter_mut().filter(|it| it.code == Code::SplitBrain) {
+        if nodes(split).iter().any(|node| stuck.contains(node)) {
+            split.seen += ". The cause is swarm-stuck: a node that waits for Swarm does not join";
+        }
+    }
     found = of_pairs(found, Code::CookieMismatch);
     found = explained(
         found,

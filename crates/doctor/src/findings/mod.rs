@@ -29,7 +29,6 @@ mod mnesia;
 mod names;
 mod other_cluster;
 mod probes;
-mod quorum;
 mod reach;
 mod reckon;
 mod restarts;
@@ -44,6 +43,7 @@ use super::code::Section;
 use super::finding::{Finding, ranked};
 use super::survey::Survey;
 
+pub(super) use cluster_monitor::finding as of_defect;
 pub(super) use consequences::with_those_of_sources;
 pub(super) use datagrams::findings as of_datagrams;
 #[cfg(feature = "dns")]
@@ -55,10 +55,10 @@ pub(super) use host_names::on_loopback;
 pub(super) use kubernetes::findings as of_kubernetes;
 pub(super) use mnesia::findings as of_mnesia;
 pub(super) use names::differs_from_releases;
-pub(super) use quorum::is_starting;
 pub(super) use reckon::findings as of_reckon;
 pub(super) use secrets::{open_files, weak_secrets};
-pub(super) use stores::findings as of_stores;
+pub use stores::judgements;
+pub(super) use stores::{findings as of_stores, is_starting};
 pub(super) use swarm::findings as of_swarm;
 
 /// Returns what is wrong with a cluster, the likeliest cause first.
@@ -109,7 +109,7 @@ fn all(survey: &Survey) -> Vec<Finding> {
     found.extend(kernel_settings::findings(nodes));
     found.extend(connections::findings(survey));
     found.extend(mnesia::findings(nodes, &survey.services));
-    found.extend(stores::findings(nodes));
+    found.extend(stores::findings(nodes, &survey.services));
     found.extend(swarm::findings(nodes, &survey.services));
     found.extend(cluster_monitor::finding(nodes, &survey.services));
     found.extend(libraries::findings(nodes, &survey.services));

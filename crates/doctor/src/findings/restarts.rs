@@ -40,14 +40,19 @@ pub(super) fn add_precautions(found: &mut [Finding], all: &[Examined]) {
     let stores = all.iter().flat_map(|node| &node.stores);
     let stores = stores.flat_map(|stores| &stores.stores);
     members.extend(stores.flat_map(|store| store.members.iter().flatten()));
+    // An ordinary export has only one side of a split store.
+    let has_exports = |finding: &Finding| finding.evidence.iter().any(|it| it.0 == "export");
+    let export = match found.iter().find(|finding| has_exports(finding)) {
+        Some(split) => format!("first run the export commands of {}", split.code),
+        None => "export first (`beamlink events export FILE`)".to_owned(),
+    };
     let precautions = format!(
-        ". An ExESDB node deletes its replica when it stops: export first (`beamlink events \
-         export FILE`), and stop no other node until `beamlink validate NODE --replicas {} \
-         --wait 120` succeeds",
+        ". An ExESDB node deletes its replica when it stops: {export}, and stop no other node \
+         until `beamlink validate NODE --replicas {} --wait 120` succeeds",
         members.len()
     );
     for finding in found {
-        if RESTARTS.contains(&finding.code) {
+        if RESTARTS.contains(&finding.code) && !has_exports(finding) {
             finding.remedy.push_str(&precautions);
         }
     }
@@ -83,11 +88,12 @@ mod tests {
         for code in Code::ALL {
             assert_eq!(remedy(*code, &["phoenix"]), code.remedy());
             let is_of_another = matches!(code, Code::MnesiaSplit | Code::ReckonSecretDiffers);
+            let has_own_steps = *code == Code::SplitBrain;
             let restarts = code
                 .remedy()
                 .replace("a restart is not", "")
                 .contains("restart");
-            if restarts && !is_of_another {
+            if restarts && !is_of_another && !has_own_steps {
                 let remedy = remedy(*code, &["ex_esdb", "ex_esdb_gater"]);
                 assert!(remedy.contains("--replicas 1 "), "{code}: {remedy}");
             }

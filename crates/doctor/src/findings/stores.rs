@@ -1,213 +1,257 @@
-//! The stores of ExESDB: their members and leaders, and whether the nodes agree about them.
+//! The stores of ExESDB. The node's crate judges each store, and this file turns its faults into
+//! findings with remedies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::majority::{answered, differing, subject};
-use super::quorum::{Absent, View, is_starting};
+use beamlink_wire::shell::quoted;
+
+use super::majority::{answered, subject};
 use crate::NodeName;
+use crate::cluster::exesdb::store::{Judgement, Replica, STARTING, Side, StoreFault, View};
 use crate::code::Code;
+use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Examined, Facts, Matrix};
+use crate::survey::{Examined, Facts, Matrix, Obstacle, Services, Stage, Store};
+
+/// Returns whether a node has started a moment ago, so that its stores and its Swarm cannot be
+/// judged yet.
+pub(crate) fn is_starting(node: &Examined) -> bool {
+    let uptime = node.facts.as_ref().and_then(|facts| facts.uptime);
+    uptime.is_some_and(|uptime| uptime < STARTING)
+}
+
+/// Judges each store that a node runs, or for which it has a gateway worker.
+pub fn judgements<'a>(
+    all: &'a [Examined],
+    services: &'a BTreeMap<NodeName, Services>,
+) -> BTreeMap<&'a str, Judgement> {
+    let running = all.iter().flat_map(replicas).map(|store| &store.id);
+    let served = services.values().flat_map(Services::workers);
+    let ids: BTreeSet<&str> = running.chain(served).map(String::as_str).collect();
+    let judged = |id| (id, Judgement::of(&views(id, all, services)));
+    ids.into_iter().map(judged).collect()
+}
+
+fn replicas(node: &Examined) -> impl Iterator<Item = &Store> {
+    node.stores.iter().flat_map(|stores| &stores.stores)
+}
+
+fn views(
+    id: &str,
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> BTreeMap<NodeName, View> {
+    let replica_of = |node| replicas(node).find(|store| store.id == id);
+    let unknown = View {
+        replica: Replica::Unknown,
+        has_worker: false,
+        is_starting: false,
+    };
+    // A node that does not answer us is up if others are connected to it, unless it is frozen.
+    let listed = all
+        .iter()
+        .flat_map(|node| node.listed().unwrap_or_default());
+    let listed = listed.filter(|node| !is_frozen(node, all));
+    let mut views: BTreeMap<_, _> = listed.map(|it| (it.clone(), unknown.clone())).collect();
+    // A part that is cut off still names the members and the leader that it had before. The finding
+    // about the partition explains that. If it names other members, it is a store of its own.
+    let parts = Matrix::of_those(all, Facts::is_beam).parts();
+    let replicas_in = |part: &Vec<NodeName>| {
+        let nodes = all.iter().filter(|node| part.contains(&node.node));
+        Vec::from_iter(nodes.filter_map(replica_of))
+    };
+    let largest = parts.iter().rev().max_by_key(|it| replicas_in(it).len());
+    let is_cut_off = |node: &NodeName, own: &Store| {
+        largest.is_some_and(|part| {
+            !part.contains(node) && replicas_in(part).iter().any(|it| it.members == own.members)
+        })
+    };
+    for node in all.iter().filter(|node| node.facts.is_some()) {
+        let replica = match replica_of(node) {
+            Some(own) if is_cut_off(&node.node, own) => Replica::Unknown,
+            Some(own) => Replica::Running {
+                leader: own.leader.clone(),
+                members: own.members.iter().flatten().cloned().collect(),
+            },
+            None if withheld_stores(node) => Replica::Unknown,
+            None => Replica::Stopped,
+        };
+        let workers = services.get(&node.node).map(Services::workers);
+        let view = View {
+            replica,
+            has_worker: workers.is_some_and(|workers| workers.iter().any(|store| store == id)),
+            is_starting: is_starting(node),
+        };
+        views.insert(node.node.clone(), view);
+    }
+    views
+}
+
+/// Returns whether the node accepts connections and does not answer. Another finding says so.
+fn is_frozen(node: &NodeName, all: &[Examined]) -> bool {
+    let node = all.iter().find(|one| one.node == *node);
+    matches!(
+        node.and_then(Examined::stopped),
+        Some((
+            Stage::Handshake,
+            Obstacle::Handshake(HandshakeError::Silent { .. })
+        )) | Some((Stage::Ping, _))
+    )
+}
+
+/// Returns whether the node may run stores, and has not said which.
+fn withheld_stores(node: &Examined) -> bool {
+    let may_run =
+        |facts: &Facts| facts.runs("khepri") || facts.is_beam() && facts.applications.is_empty();
+    node.stores.is_none() && node.facts.as_ref().is_some_and(may_run)
+}
 
 /// Returns the findings about stores.
-pub(crate) fn findings(all: &[Examined]) -> Vec<Finding> {
-    let mut found = Vec::new();
-    let mut views: BTreeMap<&str, Vec<View<'_>>> = BTreeMap::new();
-    for node in all {
-        for store in node.stores.iter().flat_map(|stores| &stores.stores) {
-            views
-                .entry(&store.id)
-                .or_default()
-                .push((&node.node, store));
-        }
-        if node.stores.as_ref().and_then(|stores| stores.swarm) == Some(false) {
-            let seen = "its Swarm.Tracker did not answer sys:get_state/2 within 3 s";
-            let subject = Subject::Node(node.node.clone());
-            found.push(Finding::new(Code::SwarmSilent, subject, seen));
-        }
-    }
-    let parts = Matrix::of_those(all, Facts::is_beam).parts();
-    found.extend(starting(all, &views));
-    let mut absent = Absent::default();
-    for (store, views) in views {
-        match absent.note(store, &views, all) {
-            // It explains why the nodes know no leader, or different ones.
-            Some(no_quorum) => found.push(no_quorum),
-            None => {
-                let views = without_newcomers(all, without_parts_apart(&parts, views));
-                found.extend(of_store(store, &views));
+pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Finding> {
+    let judgements = judgements(all, services);
+    let mut found: Vec<Finding> = Vec::new();
+    for (store, judgement) in &judgements {
+        let faults = judgement.faults.iter();
+        for new in faults.filter_map(|fault| finding(store, fault, judgement, all)) {
+            // A node that is down is one finding, however many stores it has.
+            let is_same = |old: &&mut Finding| (old.code, &old.subject) == (new.code, &new.subject);
+            match found.iter_mut().find(is_same) {
+                Some(old) => {
+                    old.seen = format!("{}; {}", old.seen, new.seen);
+                    old.evidence.extend(new.evidence);
+                }
+                None => found.push(new),
             }
         }
     }
-    found.extend(absent.findings());
+    let mut add = |code, seen: &str, applies: &dyn Fn(&Examined, &Facts) -> bool| {
+        let applies = |node: &&Examined| node.facts.iter().any(|facts| applies(node, facts));
+        let nodes = Vec::from_iter(all.iter().filter(applies).map(|node| node.node.clone()));
+        found.extend((!nodes.is_empty()).then(|| Finding::new(code, subject(nodes), seen)));
+    };
+    add(
+        Code::StoreStarting,
+        "started less than 30 s ago, and the store does not run there or has no other member",
+        &|node, facts| {
+            let has_none = node.stores.as_ref().is_some_and(|it| it.stores.is_empty());
+            let needs_one = is_starting(node) && facts.runs("khepri") && facts.runs("ex_esdb");
+            let mut stores = judgements.values();
+            needs_one && has_none || stores.any(|store| store.starting.contains(&node.node))
+        },
+    );
+    add(
+        Code::StoreUnexamined,
+        "a question about its stores, its gateway workers or ExESDB's defect got no answer in time",
+        &|node, facts| {
+            let no_gateway = services
+                .get(&node.node)
+                .is_some_and(|it| it.gateway.is_none());
+            let has_store = facts.runs("khepri") || !judgements.is_empty();
+            facts.runs_exesdb() && no_gateway || has_store && withheld_stores(node)
+        },
+    );
+    let silent = all.iter().filter(|node| {
+        let stores = node.stores.as_ref();
+        stores.is_some_and(|stores| stores.swarm == Some(false))
+    });
+    found.extend(silent.map(|node| {
+        let seen = "its Swarm.Tracker did not answer sys:get_state/2 within 3 s";
+        Finding::new(Code::SwarmSilent, Subject::Node(node.node.clone()), seen)
+    }));
     found.extend(guests_first(all));
     found
 }
 
-/// Finds nodes that have just started, and have not joined the store of the others yet.
-fn starting(all: &[Examined], views: &BTreeMap<&str, Vec<View<'_>>>) -> Option<Finding> {
-    let is_pending = |node: &&Examined| {
-        let (Some(facts), Some(stores)) = (&node.facts, &node.stores) else {
-            return false;
-        };
-        let lacks = |views: &Vec<View<'_>>| match views.iter().find(|view| *view.0 == node.node) {
-            Some(own) => stands_alone(own) && views.len() > 1,
-            None => {
-                let mut members = views
-                    .iter()
-                    .flat_map(|(_, view)| view.members.iter().flatten());
-                members.any(|member| *member == node.node)
-            }
-        };
-        let needs_one = facts.runs("khepri") && facts.runs("ex_esdb");
-        (needs_one && stores.stores.is_empty()) || views.values().any(lacks)
+fn finding(
+    store: &str,
+    fault: &StoreFault,
+    judgement: &Judgement,
+    all: &[Examined],
+) -> Option<Finding> {
+    let new = |code, nodes: &[NodeName]| {
+        Finding::new(code, subject(nodes.to_vec()), format!("{store}: {fault}"))
     };
-    let nodes = all.iter().filter(|node| is_starting(node));
-    let nodes: Vec<NodeName> = nodes
-        .filter(is_pending)
-        .map(|node| node.node.clone())
-        .collect();
-    let seen =
-        "started less than 30 s ago, and the store does not run there or has no other member";
-    (!nodes.is_empty()).then(|| Finding::new(Code::StoreStarting, subject(nodes), seen))
-}
-
-fn stands_alone((node, view): &View<'_>) -> bool {
-    view.members.as_deref() == Some(std::slice::from_ref(*node))
-}
-
-/// Leaves out what a partition explains. A part that is cut off still has the members of the whole store, and names the leader that
-/// it had before. If it has other members, it is a store of its own.
-fn without_parts_apart<'a>(parts: &[Vec<NodeName>], mut views: Vec<View<'a>>) -> Vec<View<'a>> {
-    let count = |part: &&Vec<NodeName>| {
-        let inside = views.iter().filter(|(node, _)| part.contains(node));
-        inside.count()
-    };
-    // The first of the largest parts.
-    let Some(largest) = parts.iter().rev().max_by_key(count) else {
-        return views;
-    };
-    let inside = views.iter().filter(|(node, _)| largest.contains(node));
-    let members: Vec<_> = inside.map(|(_, view)| view.members.clone()).collect();
-    views.retain(|(node, view)| largest.contains(node) || !members.contains(&view.members));
-    views
-}
-
-/// Leaves out nodes that have started a moment ago and stand alone. A new node leads a store of its own for some ten seconds, and then
-/// joins that of the others.
-fn without_newcomers<'a>(all: &[Examined], mut views: Vec<View<'a>>) -> Vec<View<'a>> {
-    views.retain(|view| {
-        !stands_alone(view)
-            || !all
-                .iter()
-                .any(|one| one.node == *view.0 && is_starting(one))
-    });
-    views
-}
-
-fn of_store(store: &str, views: &[View<'_>]) -> Vec<Finding> {
-    if views.is_empty() {
-        return Vec::new();
-    }
-    let mut sides: BTreeMap<&NodeName, Vec<&NodeName>> = BTreeMap::new();
-    for (node, view) in views {
-        if let Some(leader) = &view.leader {
-            sides.entry(leader).or_default().push(node);
+    let one = std::slice::from_ref;
+    Some(match fault {
+        StoreFault::Split(sides) => {
+            let others = sides.iter().skip(1).flat_map(|side| side.nodes.clone());
+            let finding = new(Code::SplitBrain, &Vec::from_iter(others));
+            with_rescue(finding, store, sides)
         }
-    }
-    if sides.len() > 1 {
-        return vec![split_brain(store, &sides)];
-    }
-    let all: Vec<NodeName> = views.iter().map(|(node, _)| (*node).clone()).collect();
-    if sides.is_empty() {
-        let seen = format!("no node reports a leader for the store {store}");
-        return vec![Finding::new(Code::NoLeader, Subject::Nodes(all), seen)];
-    }
-    let of_leader = views.iter().find(|(node, _)| sides.contains_key(node));
-    let members = of_leader.and_then(|(_, view)| view.members.as_deref());
-    let is_removed = |(node, view): &View<'_>| {
-        view.leader.is_none() && members.is_some_and(|members| !members.contains(node))
-    };
-    let (outside, inside): (Vec<View<'_>>, Vec<View<'_>>) =
-        views.iter().partition(|view| is_removed(view));
-    let mut found = members_differ(store, &inside);
-    found.extend(outside.iter().map(|(node, _)| removed(store, node)));
-    let leaderless = inside.iter().filter(|(_, view)| view.leader.is_none());
-    found.extend(leaderless.map(|(node, _)| {
-        let seen = format!("it reports no leader for the store {store}, but other nodes do");
-        Finding::new(Code::NoLeader, Subject::Node((*node).clone()), seen)
-            .means(
-                "it is outside the store, or has lost its leader: writes through this node are \
-                 not stored",
-            )
-            .remedy("check that it is connected to the leader; then restart it")
-    }));
-    found
+        StoreFault::Outside(nodes) => {
+            let mut sides = judgement.sides.clone();
+            let first = sides.first()?.clone();
+            sides.retain(|side| *side == first || side.nodes == *nodes);
+            let finding = new(Code::MembersDiffer, nodes)
+                .means(
+                    "it was removed from the store, or the others were reset. Writes through it \
+                     are not stored, and it may have events that the others lack",
+                )
+                .remedy(
+                    "run the export commands below. Then stop it, move its data directory away, \
+                     and start it again. When the wait command succeeds, run the import commands",
+                );
+            with_rescue(finding, store, &sides)
+        }
+        StoreFault::NoQuorum { absent, .. } => {
+            let with_state = |finding: Finding, member: &NodeName| {
+                let state = match answered(all).any(|(node, _)| node == member) {
+                    true => "store stopped",
+                    false if is_frozen(member, all) => "frozen",
+                    false => "down",
+                };
+                finding.evidence(state, member)
+            };
+            absent.iter().fold(new(Code::NoQuorum, absent), with_state)
+        }
+        StoreFault::NoLeader(nodes) if judgement.sides.first()?.leader.is_some() => {
+            new(Code::NoLeader, nodes)
+                .means("it has lost the leader that the others follow: writes through it may fail")
+                .remedy("check that it is connected to the leader; then restart it")
+        }
+        StoreFault::NoLeader(nodes) => new(Code::NoLeader, nodes),
+        StoreFault::MembersDiffer(nodes) => new(Code::MembersDiffer, nodes),
+        StoreFault::MemberDown(node) if is_frozen(node, all) => return None,
+        StoreFault::MemberDown(node) => new(Code::MemberDown, one(node)),
+        StoreFault::Stopped(node) => new(Code::StoreStopped, one(node)),
+        StoreFault::WorkerWithoutStore(node) => new(Code::StoreStopped, one(node))
+            .means("clients that reach its gateway worker read empty streams, and cannot append"),
+        // `cluster_monitor.rs` counts the guests, also where no store runs.
+        _ => return None,
+    })
 }
 
-/// A node that was removed from its store, and then started with the data that it had before.
-fn removed(store: &str, node: &NodeName) -> Finding {
-    let seen = format!(
-        "the leader does not list it as a member of the store {store}, but it still has a \
-         member's data"
-    );
-    Finding::new(Code::MembersDiffer, Subject::Node(node.clone()), seen)
-        .means("it was removed from the store: it waits for a leader, and writes through this \
-            node are not stored. A restart does not help")
-        .remedy("stop it, move its data directory away, and start it again: it joins the store and gets a copy of its data")
-}
-
-fn split_brain(store: &str, sides: &BTreeMap<&NodeName, Vec<&NodeName>>) -> Finding {
-    let mut sides: Vec<(&&NodeName, &Vec<&NodeName>)> = sides.iter().collect();
-    sides.sort_by_key(|(_, side)| std::cmp::Reverse(side.len()));
-    let shown = |side: &[&NodeName]| {
-        let names: Vec<&str> = side.iter().map(|node| node.as_str()).collect();
-        names.join(", ")
+/// Adds the commands that save the events of all sides in the store of the first one.
+fn with_rescue(mut finding: Finding, store: &str, sides: &[Side]) -> Finding {
+    let Some(kept) = sides.first().and_then(|side| side.nodes.first()) else {
+        return finding;
     };
-    let leaders: Vec<String> = sides
-        .iter()
-        .map(|(leader, side)| format!("{leader} leads {}", shown(side)))
-        .collect();
-    // If two sides are equally large, neither is the smaller one.
-    let largest = sides.first().map_or(0, |(_, side)| side.len());
-    let is_tie = sides
-        .iter()
-        .filter(|(_, side)| side.len() == largest)
-        .count()
-        > 1;
-    let smaller = sides.iter().skip(usize::from(!is_tie));
-    let smaller = smaller.flat_map(|(_, side)| side.iter());
-    let smaller: Vec<NodeName> = smaller.map(|node| (*node).clone()).collect();
-    let seen = format!(
-        "the store {store} has {} leaders: {}",
-        sides.len(),
-        leaders.join("; ")
-    );
-    let mut finding = Finding::new(Code::SplitBrain, subject(smaller), seen);
-    if is_tie {
-        let decide = "decide which side counts as the smaller one, because both are equally large";
-        finding = finding.remedy(format!("{decide}; then {}", Code::SplitBrain.remedy()));
+    let (kept, id) = (quoted(kept.as_str()), quoted(store));
+    // Without a leader, nobody knows which replica of a side is the most complete.
+    let sources = sides.iter().flat_map(|side| match &side.leader {
+        Some(leader) => std::slice::from_ref(leader),
+        None => &side.nodes,
+    });
+    let sources = sources.map(|node| (quoted(&format!("split-{store}-{node}.events")), node));
+    let sources = Vec::from_iter(sources);
+    for (file, node) in &sources {
+        let node = quoted(node.as_str());
+        let export = format!("beamlink events export {file} --store {id} --node {node} --replica");
+        finding = finding.evidence("export", export);
     }
-    for (leader, side) in sides {
-        finding = finding.evidence(&format!("side of {leader}"), shown(side));
+    let mut count = sides[0].nodes.len();
+    for node in sides[1..].iter().flat_map(|side| &side.nodes) {
+        count += 1;
+        let wait = format!("beamlink validate {kept} --replicas {count} --wait 120");
+        finding = finding.evidence("restart", node).evidence("wait", wait);
+    }
+    // The first side is imported too, because a restarted node can take its place.
+    for (file, _) in &sources {
+        let import =
+            format!("beamlink events import {file} --store {id} --node {kept} --keep-both");
+        finding = finding.evidence("import", import);
     }
     finding
-}
-
-fn members_differ(store: &str, views: &[View<'_>]) -> Vec<Finding> {
-    let known: Vec<(NodeName, Vec<NodeName>)> = views
-        .iter()
-        .filter_map(|(node, view)| Some(((*node).clone(), view.members.clone()?)))
-        .collect();
-    differing(
-        known,
-        |_| Code::MembersDiffer,
-        &format!("member list of the store {store}"),
-        |members| {
-            let names: Vec<&str> = members.iter().map(NodeName::as_str).collect();
-            names.join(" ")
-        },
-    )
 }
 
 /// Finds guests that ExESDB would choose as its coordinator, because their names come first.
@@ -231,90 +275,4 @@ fn guests_first(all: &[Examined]) -> Vec<Finding> {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-    use crate::survey::{Reach, Store, Stores};
-
-    fn name(text: &str) -> NodeName {
-        format!("{text}@h").parse().unwrap()
-    }
-
-    /// `a:abc:b` is that a says that the members are a, b and c, and b leads.
-    fn found(views: &str) -> Vec<String> {
-        let views: Vec<(NodeName, Store)> = views
-            .split_whitespace()
-            .map(|view| {
-                let parts: Vec<&str> = view.split(':').collect();
-                let members = parts[1].chars().map(|char| name(&char.to_string()));
-                let store = Store {
-                    id: "s".to_owned(),
-                    members: Some(members.collect()),
-                    leader: Some(parts[2]).filter(|leader| !leader.is_empty()).map(name),
-                };
-                (name(parts[0]), store)
-            })
-            .collect();
-        let views: Vec<(&NodeName, &Store)> =
-            views.iter().map(|(node, store)| (node, store)).collect();
-        let shown = |finding: &Finding| format!("{} {}", finding.code, finding.subject);
-        of_store("s", &views).iter().map(shown).collect()
-    }
-
-    #[test]
-    fn each_kind_of_disagreement() {
-        assert!(found("a:abc:a b:abc:a c:abc:a").is_empty());
-        assert_eq!(found("a:abc:a b:abc:a c:abc:c"), ["split-brain c@h"]);
-        assert_eq!(
-            found("a:ab:a b:ab:a c:cd:c d:cd:c e:ab:a"),
-            ["split-brain c@h, d@h"]
-        );
-        assert_eq!(found("a:abc: b:abc: c:abc:"), ["no-leader a@h, b@h, c@h"]);
-        assert_eq!(found("a:abc:a b:abc:a c:abc:"), ["no-leader c@h"]);
-        assert_eq!(found("a:abc:a b:abc:a c:c:a"), ["members-differ c@h"]);
-        // It was removed, and still has its old data.
-        assert_eq!(found("a:ab:a b:ab:a c:abc:"), ["members-differ c@h"]);
-        assert!(found("").is_empty());
-    }
-
-    #[test]
-    fn a_store_may_stand_alone_until_it_has_joined() {
-        let node = |own: &str, members: &str, uptime| {
-            let members = members.chars().map(|char| name(&char.to_string()));
-            let members: Vec<NodeName> = members.collect();
-            let store = Store {
-                id: "s".to_owned(),
-                leader: members.first().cloned(),
-                members: Some(members),
-            };
-            Examined {
-                node: name(own),
-                reach: Reach::default(),
-                facts: Some(Facts {
-                    applications: vec!["khepri".to_owned()],
-                    uptime: Some(Duration::from_secs(uptime)),
-                    ..Facts::default()
-                }),
-                stores: Some(Stores {
-                    stores: vec![store],
-                    swarm: None,
-                }),
-                others: Vec::new(),
-            }
-        };
-        let codes = |uptime| {
-            let all = [
-                node("a", "ab", 99),
-                node("b", "ab", 99),
-                node("c", "c", uptime),
-            ];
-            findings(&all)
-                .iter()
-                .map(|finding| finding.code)
-                .collect::<Vec<_>>()
-        };
-        assert_eq!(codes(29), [Code::StoreStarting]);
-        assert_eq!(codes(30), [Code::SplitBrain]);
-    }
-}
+mod tests;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::iter::successors;
 
 use super::majority::subject;
-use super::quorum::is_starting;
+use super::stores::is_starting;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -16,7 +16,8 @@ pub(crate) fn findings(
 ) -> Vec<Finding> {
     let answers = nodes.iter().filter_map(|node| {
         let services = services.get(&node.node)?;
-        Some((node, services.swarm.as_ref()?))
+        let workers = services.gateway.as_ref().map(|it| it.workers.len());
+        Some((node, services.swarm.as_ref()?, workers))
     });
     of_answers(&answers.collect::<Vec<_>>())
 }
@@ -30,16 +31,17 @@ struct Waiting<'a> {
     waits_for: Option<&'a NodeName>,
 }
 
-fn of_answers(answers: &[(&Examined, &Swarm)]) -> Vec<Finding> {
+/// Each answer has the number of gateway workers, if the node runs ExESDB.
+fn of_answers(answers: &[(&Examined, &Swarm, Option<usize>)]) -> Vec<Finding> {
     // The trackers of the others may wait for that of a node which starts.
-    if answers.iter().any(|(node, _)| is_starting(node)) {
+    if answers.iter().any(|(node, ..)| is_starting(node)) {
         return Vec::new();
     }
     let mut waiting: Vec<Waiting<'_>> = Vec::new();
     let mut found = Vec::new();
-    for (node, swarm) in answers {
+    for (node, swarm, workers) in answers {
         match swarm.state.as_deref() {
-            Some("tracking") if lacks_worker(node, swarm) => found.push(no_worker(&node.node)),
+            Some("tracking") if lacks_worker(node, *workers) => found.push(no_worker(&node.node)),
             // Another finding says that the tracker does not answer.
             Some("tracking") | None => {}
             Some(state) => waiting.push(Waiting {
@@ -55,9 +57,9 @@ fn of_answers(answers: &[(&Examined, &Swarm)]) -> Vec<Finding> {
 }
 
 /// Returns whether the node runs a store, and no worker through which clients reach it.
-fn lacks_worker(node: &Examined, swarm: &Swarm) -> bool {
+fn lacks_worker(node: &Examined, workers: Option<usize>) -> bool {
     let runs_a_store = node.stores.iter().any(|stores| !stores.stores.is_empty());
-    runs_a_store && swarm.gateway_workers == Some(0)
+    runs_a_store && workers == Some(0)
 }
 
 fn no_worker(node: &NodeName) -> Finding {
@@ -134,13 +136,13 @@ mod tests {
     const STARTED: Duration = Duration::from_secs(30);
 
     /// Nodes with a store that have been up for so long, each with the state of its tracker and the number of its workers.
-    fn found(answers: &[(&str, &str, i64)], uptime: Duration) -> Vec<String> {
+    fn found(answers: &[(&str, &str, usize)], uptime: Duration) -> Vec<String> {
         let store = Store {
             id: "s".to_owned(),
             members: None,
             leader: None,
         };
-        let answer = |(name, state, workers): &(&str, &str, i64)| {
+        let answer = |(name, state, workers): &(&str, &str, usize)| {
             let node = Examined {
                 node: format!("{name}@h").parse().unwrap(),
                 reach: Reach::default(),
@@ -157,12 +159,11 @@ mod tests {
             let swarm = Swarm {
                 state: Some((*state).to_owned()).filter(|state| !state.is_empty()),
                 waits_for: None,
-                gateway_workers: Some(*workers),
             };
-            (node, swarm)
+            (node, swarm, Some(*workers))
         };
-        let answers: Vec<(Examined, Swarm)> = answers.iter().map(answer).collect();
-        let answers: Vec<_> = answers.iter().map(|(node, swarm)| (node, swarm)).collect();
+        let answers: Vec<(Examined, Swarm, _)> = answers.iter().map(answer).collect();
+        let answers: Vec<_> = answers.iter().map(|it| (&it.0, &it.1, it.2)).collect();
         let shown = |finding: &Finding| format!("{}: {}", finding.subject, finding.seen);
         of_answers(&answers).iter().map(shown).collect()
     }

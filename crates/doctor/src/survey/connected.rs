@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 
 use super::cluster::{Refused, Survey};
 use super::facts::{Facts, Limits};
+use super::gateway::Gateway;
 use super::node::Examined;
 use super::peer::Peer;
 use super::questions::{identity, visible_nodes};
@@ -32,8 +33,8 @@ const MOST_REFUSED: usize = 64;
 ///
 /// Each time, a BEAM is called ten times for its peers and its limits, once more if it runs Mnesia,
 /// and three times more if it runs stores. Every 20 seconds, ten more calls ask for what hardly
-/// changes, such as its applications, and some more for the state of Swarm and the number of
-/// streams. No answer is waited for longer than a second.
+/// changes, such as its applications, and some more for the state of Swarm, ExESDB's gateway and
+/// the number of streams. No answer is waited for longer than two seconds.
 ///
 /// ```no_run
 /// use beamlink::doctor::{ConnectedPeers, Survey, findings};
@@ -76,7 +77,7 @@ struct Identity {
     facts: Facts,
     /// The answer takes the peer some work.
     swarm: Option<Swarm>,
-    has_exesdb_defect: bool,
+    gateway: Option<Gateway>,
     /// The number of streams in each store.
     streams: BTreeMap<String, u64>,
     at: Instant,
@@ -153,7 +154,7 @@ async fn ask(
             creation: info.creation,
             facts: identity(peer).await,
             swarm: None,
-            has_exesdb_defect: false,
+            gateway: None,
             streams: BTreeMap::new(),
             at: Instant::now(),
         },
@@ -173,11 +174,10 @@ async fn ask(
         }
     };
     let services = Services::ask_again(peer, &known.facts);
-    let defect = async {
-        if is_new {
-            known.facts.runs_exesdb() && peer.has_exesdb_defect().await
-        } else {
-            known.has_exesdb_defect
+    let gateway = async {
+        match known.gateway.clone() {
+            None => Gateway::ask(peer, &known.facts).await,
+            gateway => gateway,
         }
     };
     let limits = async {
@@ -186,10 +186,10 @@ async fn ask(
         }
         Limits::ask(peer).await
     };
-    let (stores, swarm, defect, mut services, limits) =
-        tokio::join!(stores, swarm, defect, services, limits);
-    known.has_exesdb_defect = defect;
-    services.has_exesdb_defect = defect;
+    let (stores, swarm, gateway, mut services, limits) =
+        tokio::join!(stores, swarm, gateway, services, limits);
+    known.gateway.clone_from(&gateway);
+    services.gateway = gateway;
     if let Some(stores) = &stores
         && is_new
         && known.facts.runs("ex_esdb")

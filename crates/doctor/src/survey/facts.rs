@@ -111,7 +111,7 @@ impl Facts {
     }
 
     /// Returns whether it runs ExESDB or its gateway.
-    pub(super) fn runs_exesdb(&self) -> bool {
+    pub(crate) fn runs_exesdb(&self) -> bool {
         self.runs("ex_esdb") || self.runs("ex_esdb_gater")
     }
 

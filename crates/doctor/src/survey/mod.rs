@@ -14,6 +14,7 @@ mod cookie_source;
 mod dns;
 mod environment;
 mod facts;
+mod gateway;
 mod gossip;
 pub(super) mod host;
 #[cfg(feature = "kubernetes")]
@@ -52,6 +53,8 @@ pub use services::Services;
 pub use stores::{Store, Stores};
 
 #[cfg(feature = "kubernetes")]
+#[cfg(test)]
+pub(super) use gateway::Gateway;
 pub(super) use kubernetes::KubernetesAnswers;
 pub(super) use probe::{Probe, ProbeOutcome};
 pub(super) use reckon::{ReckonAnswers, ReckonNode, Says};

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::terms::{ok, text};
 use crate::NodeName;
-use crate::cluster::exesdb;
 use crate::node::{Observer, Visitor};
 use crate::otp::erpc::{self, Request, Rpc, RpcError};
 use crate::otp::script;
@@ -79,10 +78,17 @@ impl<'a> Peer<'a> {
         Some(vec![parsed.ok()?, Term::nil()])
     }
 
-    /// Returns whether it runs ExESDB's `ClusterMonitor` with the defect; false without an answer.
-    pub(super) async fn has_exesdb_defect(self) -> bool {
-        let answer = exesdb::has_defect(self.runtime, self.node);
-        matches!(tokio::time::timeout(self.limit, answer).await, Ok(Ok(true)))
+    /// Returns the value of a script; `None` if the node did not parse it, so that it did not run.
+    pub(super) async fn evaluate(self, source: &str) -> Option<Result<Term, RpcError>> {
+        let answer = self
+            .call("erl_eval", "exprs", self.parse(source).await?)
+            .await;
+        Some(answer.map(|answer| script::value(&answer)))
+    }
+
+    /// Returns the runtime that is connected to it.
+    pub(super) fn runtime(self) -> &'a Runtime {
+        self.runtime
     }
 
     /// Returns a number of `erlang:system_info/1`.

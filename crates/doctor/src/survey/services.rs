@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::facts::Facts;
+use super::gateway::Gateway;
 use super::libraries;
 use super::mnesia::Mnesia;
 use super::peer::Peer;
@@ -20,8 +21,8 @@ pub struct Services {
     pub streams: BTreeMap<String, u64>,
     /// Swarm, if it runs there.
     pub(crate) swarm: Option<Swarm>,
-    /// Whether ExESDB's `ClusterMonitor` crashes there at each `nodeup` and `nodedown`.
-    pub(crate) has_exesdb_defect: bool,
+    /// The gateway of ExESDB, if it runs there and has answered.
+    pub(crate) gateway: Option<Gateway>,
     /// Libraries that give work to guests. Only a visit asks for them: a running node warns of them itself.
     pub(crate) libraries: Vec<Library>,
     /// How it uses TLS, if it does. Only a visit asks for it.
@@ -29,20 +30,22 @@ pub struct Services {
 }
 
 impl Services {
+    /// Returns the stores for which the node has a gateway worker.
+    pub(crate) fn workers(&self) -> &[String] {
+        self.gateway.as_ref().map_or(&[], |it| &it.workers)
+    }
+
     /// Asks a node that is visited, for Swarm only if the stores of ExESDB are of interest.
     pub(super) async fn ask(peer: Peer<'_>, facts: &Facts, with_stores: bool) -> Services {
-        let swarm = async {
-            if with_stores {
-                Swarm::ask(peer, facts).await
-            } else {
-                None
+        let of_stores = async {
+            match with_stores {
+                true => tokio::join!(Swarm::ask(peer, facts), Gateway::ask(peer, facts)),
+                false => (None, None),
             }
         };
-        let defect = async { with_stores && facts.runs_exesdb() && peer.has_exesdb_defect().await };
-        let (mnesia, swarm, has_exesdb_defect, libraries, tls) = tokio::join!(
+        let (mnesia, (swarm, gateway), libraries, tls) = tokio::join!(
             Mnesia::ask(peer, facts),
-            swarm,
-            defect,
+            of_stores,
             libraries::ask(peer, facts),
             TlsUse::ask(peer, facts),
         );
@@ -50,7 +53,7 @@ impl Services {
             mnesia,
             streams: BTreeMap::new(),
             swarm,
-            has_exesdb_defect,
+            gateway,
             libraries,
             tls,
         }

@@ -1,6 +1,6 @@
 //! What a node says about Swarm, through which ExESDB finds its gateway workers.
 //!
-//! The state of Swarm's tracker grows with the cluster, and so does its registry. So the node evaluates two short expressions,
+//! The state of Swarm's tracker grows with the cluster. So the node evaluates a short expression,
 //! and returns only what is needed.
 
 use std::time::Duration;
@@ -9,11 +9,9 @@ use super::facts::Facts;
 use super::peer::Peer;
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
-use crate::otp::script;
 use crate::term::Term;
 
 const STATE: &str = include_str!("swarm/state.erl");
-const GATEWAY_WORKERS: &str = include_str!("swarm/gateway_workers.erl");
 
 /// A healthy tracker leaves the state `tracking` for milliseconds, when it compares its registry with that of another node.
 const AGAIN: Duration = Duration::from_millis(300);
@@ -25,8 +23,6 @@ pub(crate) struct Swarm {
     pub(crate) state: Option<String>,
     /// The node whose tracker it waits for, if it does.
     pub(crate) waits_for: Option<NodeName>,
-    /// How many gateway workers of ExESDB are registered on the node; `None` if it does not run ExESDB, or did not say.
-    pub(crate) gateway_workers: Option<i64>,
 }
 
 impl Swarm {
@@ -37,29 +33,17 @@ impl Swarm {
         }
         let tracker = vec![Term::atom("Elixir.Swarm.Tracker")];
         peer.get("erlang", "whereis", tracker).await?.as_pid()?;
-        // Only ExESDB has the atom `gateway_worker`.
-        let workers = async {
-            if facts.runs("ex_esdb") {
-                evaluate(peer, GATEWAY_WORKERS).await?.ok()?.as_int()
-            } else {
-                None
+        let state = match tracker_state(peer).await {
+            Some(Some((state, _))) if state != "tracking" => {
+                tokio::time::sleep(AGAIN).await;
+                tracker_state(peer).await
             }
+            state => state,
         };
-        let state = async {
-            match tracker_state(peer).await {
-                Some(Some((state, _))) if state != "tracking" => {
-                    tokio::time::sleep(AGAIN).await;
-                    tracker_state(peer).await
-                }
-                state => state,
-            }
-        };
-        let (state, gateway_workers) = tokio::join!(state, workers);
         let (state, waits_for) = state?.unzip();
         Some(Swarm {
             state,
             waits_for: waits_for.flatten(),
-            gateway_workers,
         })
     }
 }
@@ -67,7 +51,7 @@ impl Swarm {
 /// Returns the state of the tracker and the node that it waits for; `Some(None)` if the tracker does not answer, and `None` if that
 /// is not known.
 async fn tracker_state(peer: Peer<'_>) -> Option<Option<(String, Option<NodeName>)>> {
-    match evaluate(peer, STATE).await? {
+    match peer.evaluate(STATE).await? {
         Ok(answer) => {
             let [state, waits_for] = answer.as_tuple()? else {
                 return None;
@@ -78,11 +62,4 @@ async fn tracker_state(peer: Peer<'_>) -> Option<Option<(String, Option<NodeName
         Err(RpcError::Exit(_) | RpcError::Timeout(_)) => Some(None),
         Err(_) => None,
     }
-}
-
-/// Returns the value of a script. `None`: the node did not parse it, so Swarm was not asked.
-async fn evaluate(peer: Peer<'_>, source: &str) -> Option<Result<Term, RpcError>> {
-    let arguments = peer.parse(source).await?;
-    let answer = peer.call("erl_eval", "exprs", arguments).await;
-    Some(answer.map(|answer| script::value(&answer)))
 }

@@ -324,6 +324,7 @@ impl Driver {
             Outcome::Surveyed(node, Some(survey), has_defect) => {
                 self.surveyed(&node, survey);
                 if has_defect && self.defective.insert(node.clone()) {
+                    self.entering.entrance().meet_defect();
                     self.shared.tell(Event::ExEsdbDefect { node });
                 }
             }

@@ -75,7 +75,8 @@ pub enum Event {
         library: Library,
     },
     /// The `ClusterMonitor` of ExESDB on a peer crashes at each `nodeup` and `nodedown`, and four
-    /// crashes within 6 s delete its replica. Reported once for each node. The message has the fix.
+    /// crashes within 6 s delete its replica. Reported once for each node. The message has the fix
+    /// for the whole cluster.
     ExEsdbDefect {
         /// The peer.
         node: NodeName,
@@ -134,9 +135,9 @@ impl fmt::Display for Event {
             Event::CountsGuests { node, library } => libraries::warn(f, *library, node),
             Event::ExEsdbDefect { node } => write!(
                 f,
-                "ExESDB on {node} deletes its replica if four nodes join or leave within 6 s, \
-                 because its ClusterMonitor crashes each time; add `{}` to its configuration. To \
-                 apply the fix without a restart, run this with the same cookie or --env-file: {}",
+                "set {} in the environment of every ExESDB node and gateway: without it, four \
+                 nodes that join or leave within 6 s erase the store, and only one guest can be \
+                 visible. To fix the running nodes until they restart, run: {}",
                 exesdb::FIX,
                 exesdb::fix_command(node)
             ),
@@ -148,8 +149,8 @@ impl fmt::Display for Event {
                 }
                 write!(
                     f,
-                    ", and a second visible guest could make ExESDB erase its store; `{}` on its \
-                     nodes lifts this limit",
+                    ", and a second visible guest could make ExESDB erase its store; {} in the \
+                     environment of its nodes lifts this limit",
                     exesdb::FIX
                 )
             }

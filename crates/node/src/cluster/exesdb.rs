@@ -6,41 +6,58 @@
 //!
 //! Guests share this budget through two processes on each such node, which exit by themselves.
 //! `beamlink_turn` lives for 7 s after a guest was let in. `beamlink_guest` lives while that guest
-//! is visible, and for 10 s afterwards.
+//! is visible, and for 10 s afterwards. The supervisor's own list of restarts tells them about the
+//! events of real nodes.
+
+pub mod store;
 
 use std::time::Duration;
 
+use beamlink_wire::shell::quoted;
+
 use crate::NodeName;
 use crate::otp::erpc::{self, Request, RpcError};
-use crate::otp::script;
+use crate::otp::{GUEST_LIMIT, script};
 use crate::runtime::Runtime;
 use crate::term::{Atom, Term};
 
-/// The line of configuration that fixes the defect.
-#[doc(hidden)]
-pub const FIX: &str = "config :phoenix_pubsub, name: :ex_esdb_system";
+/// The environment variable that fixes the defect, as a line of an env file.
+pub const FIX: &str = r#"ELIXIR_ERL_OPTIONS="-phoenix_pubsub name ex_esdb_system""#;
 
 const MONITOR: &str = "Elixir.ExESDBGater.ClusterMonitor";
-const BUDGET: &str = include_str!("exesdb/budget.erl");
+pub(crate) const BUDGET: &str = include_str!("exesdb/budget.erl");
 
 /// How long a node may take to answer the peer that asks it for us, in milliseconds.
 const SECOND_HAND_MS: i64 = 1_000;
 /// How long a peer may take to answer.
 pub(super) const LIMIT: Duration = Duration::from_secs(2);
 
-/// Returns the shell command that applies [`FIX`] to `node` until that node restarts.
-#[doc(hidden)]
+/// Returns the shell command that has the effect of [`FIX`] on `node` and on all nodes that it
+/// lists, until they restart.
 pub fn fix_command(node: &NodeName) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "@._-:".contains(c);
-    let name = match node.as_str() {
-        name if name.chars().all(is_plain) => name.to_owned(),
-        name => format!("'{}'", name.replace('\'', r"'\''")),
-    };
-    format!("beamlink rpc {name} 'Application.put_env(:phoenix_pubsub, :name, :ex_esdb_system)'")
+    let fix = "Application.put_env(:phoenix_pubsub, :name, :ex_esdb_system)";
+    format!("beamlink rpc {} --all '{fix}'", quoted(node.as_str()))
+}
+
+/// Returns the guests that are connected to `peer` as hidden nodes because of the defect.
+pub async fn hidden_guests(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
+    let hidden = call(
+        runtime,
+        peer,
+        ("erlang", "nodes"),
+        vec![Term::atom("hidden")],
+    )
+    .await?;
+    let mut hidden = NodeName::all_in(&hidden);
+    hidden.retain(|node| !node.is_visitor());
+    let key = GUEST_LIMIT.map(Term::atom).to_vec();
+    let answers = multicall(runtime, peer, &hidden, ("application", "get_env"), key).await?;
+    let is_set = |answer: &Answer| matches!(answer, Answer::Value(set) if set.as_tuple().is_some());
+    let guests = hidden.into_iter().zip(answers).filter(|it| is_set(&it.1));
+    Ok(guests.map(|(guest, _)| guest).collect())
 }
 
 /// Returns whether the `ClusterMonitor` of `peer` runs and has the defect. It changes nothing.
-#[doc(hidden)]
 pub async fn has_defect(runtime: &Runtime, peer: &NodeName) -> Result<bool, RpcError> {
     ask_one(runtime, peer, Action::Look).await
 }
@@ -71,12 +88,14 @@ pub(super) enum Action<'a> {
 
 /// The restart budget of a node that has the defect, or may get it while it boots.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Budget {
+pub(crate) struct Budget {
     /// False while the node boots, and for a moment after each crash.
-    pub(super) is_monitor_running: bool,
+    pub(crate) is_monitor_running: bool,
     /// Whether a guest was let in within the last 7 s.
     pub(super) is_turn_taken: bool,
     pub(super) place: Place,
+    /// Whether no node has come or gone for 6 s; `None` if the node cannot tell, as while it boots.
+    pub(super) is_quiet: Option<bool>,
 }
 
 /// The place of the one guest that may be visible.
@@ -175,8 +194,8 @@ impl<'a> Gateways<'a> {
 }
 
 /// Reads the result of the script; `None` if the node is free of the defect.
-fn budget(result: &Term) -> Option<Budget> {
-    let [is_monitor_running, is_turn_taken, place] = result.as_tuple()? else {
+pub(crate) fn budget(result: &Term) -> Option<Budget> {
+    let [is_monitor_running, is_turn_taken, place, is_quiet] = result.as_tuple()? else {
         return None;
     };
     let guest = place.as_tuple().and_then(|parts| parts.get(1)?.as_atom());
@@ -188,6 +207,7 @@ fn budget(result: &Term) -> Option<Budget> {
             None if place.as_atom() == Some("free") => Place::Free,
             None => Place::Reserved,
         },
+        is_quiet: is_quiet.as_atom().and_then(|atom| atom.parse().ok()),
     })
 }
 
@@ -248,8 +268,7 @@ mod tests {
 
     #[test]
     fn a_name_stays_one_word_in_the_command() {
-        let command = |name: &str| fix_command(&name.parse().unwrap());
-        assert!(command("ex_esdb@node0").starts_with("beamlink rpc ex_esdb@node0 'App"));
-        assert!(command("a@$(b)'c").starts_with(r"beamlink rpc 'a@$(b)'\''c' 'App"));
+        let command = fix_command(&"a@$(b)'c".parse().unwrap());
+        assert!(command.starts_with(r"beamlink rpc 'a@$(b)'\''c' --all 'App"));
     }
 }

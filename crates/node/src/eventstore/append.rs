@@ -138,9 +138,7 @@ impl Append<'_> {
                 }
             }
         };
-        if self.plan.pending().is_some() {
-            shared.turns.set_pending(stream, self.id, None);
-        }
+        shared.turns.set_pending(stream, self.id, None);
         Ok(outcome)
     }
 
@@ -167,18 +165,23 @@ impl Append<'_> {
     /// last one, or `None` if the stream has another length. Even then they may be stored: khepri
     /// repeats a command whose leader went down, and reports the result of the repetition.
     async fn send(
-        &self,
+        &mut self,
         leader: &Replica,
         mut at: u64,
         skip: usize,
     ) -> Result<Option<u64>, StoreError> {
-        // This is noted first, because the future may be dropped while it waits.
-        let turns = &self.store.shared.turns;
-        turns.set_pending(self.stream, self.id, self.plan.pending());
+        self.store.shared.locator.check_writing(&leader.node)?;
         let mut left = self.events.get(skip..).unwrap_or_default();
         while !left.is_empty() {
             let (events, rest) = left.split_at(fitting(left));
-            if !leader.append(self.stream, at, events).await? {
+            let was_sent = self.plan.pending().is_some();
+            // The store remembers it, too, because this future may be dropped while it waits.
+            let note_sent = |is_sent| {
+                self.plan.set_sent(was_sent || is_sent);
+                let turns = &self.store.shared.turns;
+                turns.set_pending(self.stream, self.id, self.plan.pending());
+            };
+            if !leader.append(self.stream, at, events, note_sent).await? {
                 return Ok(None);
             }
             self.store.shared.locator.renew(leader);

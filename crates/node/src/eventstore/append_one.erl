@@ -3,6 +3,10 @@
 %% would also cost a second Ra command, by which khepri finds duplicates.
 Now = 'Elixir.DateTime':utc_now(),
 Micros = 'Elixir.DateTime':to_unix(Now, microsecond),
-Record = 'Elixir.ExESDB.StreamsHelper':to_event_record(Event, Stream, Version, Now, Micros),
-Result = khepri:put(Store, Path, Record, #{timeout => Timeout}),
-{Result, length(ra_leaderboard:lookup_members(Store))}.
+try 'Elixir.ExESDB.StreamsHelper':to_event_record(Event, Stream, Version, Now, Micros) of
+    Record ->
+        Result = khepri:put(Store, Path, Record, #{timeout => Timeout}),
+        {Result, length(ra_leaderboard:lookup_members(Store))}
+catch
+    error:Reason -> {refused, Reason}
+end.

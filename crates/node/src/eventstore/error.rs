@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::plan::Expected;
 use crate::NodeName;
+use crate::cluster::exesdb::store::{Side, StoreFault};
 use crate::term::{DeserializeError, SerializeError};
 
 /// Why a store did not serve a request.
@@ -24,6 +25,27 @@ pub enum StoreError {
     /// The store of this name belongs to ReckonDB.
     #[error("ReckonDB is not supported: the store {0:?} belongs to it, not to ExESDB 0.11")]
     Unsupported(String),
+    /// The node lacks a function of ExESDB, khepri or ra that the client calls, or the function has
+    /// changed. Nothing was written, and a retry does not help.
+    #[error(
+        "this version of beamlink cannot use the store on {node} ({}): {reason}; it supports \
+         ex_esdb 0.11 with khepri 0.17 to 0.19",
+        if .versions.is_empty() { "versions unknown".to_owned() } else { .versions.join(", ") }
+    )]
+    Incompatible {
+        /// The node that was asked.
+        node: NodeName,
+        /// The applications that it has, such as `khepri 0.17.2`.
+        versions: Vec<String>,
+        /// What is missing or has failed, for people.
+        reason: String,
+    },
+    /// Nodes run separate stores of this name, and none of these sides has a majority.
+    #[error(
+        "{}; no side has a majority, and `beamlink doctor` shows how to save them all",
+        StoreFault::Split(.0.clone())
+    )]
+    Split(Vec<Side>),
     /// Half of the members or more do not run the store, or do not answer.
     #[error("no quorum: {running} of {members} members run the store and answer; start the others")]
     NoQuorum {

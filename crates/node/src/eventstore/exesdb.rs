@@ -11,8 +11,7 @@ use std::time::Duration;
 
 use super::error::StoreError;
 use super::event::{Event, NewEvent};
-use super::health::View;
-use super::link::{Function, Link, Variables, millis, tagged};
+use super::link::{Function, Link, Prepared, Variables, millis, tagged};
 use super::records::{as_map, event, map, new_event, utf8};
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
@@ -28,8 +27,6 @@ const IDS: &str = include_str!("ids.erl");
 const STORES: &str = include_str!("stores.erl");
 const WORKERS: &str = include_str!("workers.erl");
 const PUSH: &str = include_str!("push.erl");
-
-const STORE_IDS: Function = ("khepri_cluster", "get_store_ids");
 
 /// A node that seems to run a store.
 pub(super) struct Host {
@@ -84,54 +81,36 @@ impl Replica {
         )
     }
 
-    async fn ask(&self, function: Function, arguments: Vec<Term>) -> Result<Term, StoreError> {
-        self.link
-            .rpc(&self.node, function, arguments, AT_ONCE)
-            .await
-    }
-
     /// Lets the node evaluate Erlang expressions within the time limit, and returns the value of
     /// the last one. The script also gets the variables `Store` and `Timeout` (in milliseconds).
     pub(super) async fn evaluate(
         &self,
         script: &'static str,
+        variables: Variables,
+    ) -> Result<Term, StoreError> {
+        self.run(self.prepare(script).await?, variables).await
+    }
+
+    async fn prepare(&self, script: &'static str) -> Result<Prepared<'_>, StoreError> {
+        // Without the boxes, the futures of callers nest deeper than the compiler allows.
+        Box::pin(self.link.prepare(&self.node, script, self.limit)).await
+    }
+
+    async fn run(
+        &self,
+        script: Prepared<'_>,
         mut variables: Variables,
     ) -> Result<Term, StoreError> {
         variables.extend([("Store", self.id()), ("Timeout", millis(self.limit))]);
-        let Replica { link, node, .. } = self;
-        // Without the box, the futures of callers nest deeper than the compiler allows.
-        Box::pin(link.evaluate(node, script, variables, self.limit)).await
+        Box::pin(script.run(variables)).await
     }
 
     /// Returns a clone with another time limit.
-    fn within(&self, limit: Duration) -> Replica {
+    pub(super) fn within(&self, limit: Duration) -> Replica {
         Replica {
             limit,
             ..self.clone()
         }
-    }
-
-    /// Returns what the node says about the store; `None` if it does not run it.
-    pub(super) async fn view(&self) -> Result<Option<View>, StoreError> {
-        let ids = self.ask(STORE_IDS, vec![]).await?;
-        if !ids.as_list().unwrap_or_default().contains(&self.id()) {
-            return Ok(None);
-        }
-        let (leader, members, worker) = tokio::join!(
-            self.ask(("ra_leaderboard", "lookup_leader"), vec![self.id()]),
-            self.ask(("ra_leaderboard", "lookup_members"), vec![self.id()]),
-            self.worker(),
-        );
-        Ok(Some(View {
-            leader: node_of(&leader?),
-            members: members?
-                .as_list()
-                .unwrap_or_default()
-                .iter()
-                .filter_map(node_of)
-                .collect(),
-            has_worker: worker.is_ok(),
-        }))
     }
 
     /// Returns the gateway worker of this node.
@@ -149,7 +128,11 @@ impl Replica {
     /// Checks that a majority follows this node now, and that the node has applied all acknowledged
     /// writes.
     pub(super) async fn confirm_leader(&self) -> Result<(), StoreError> {
-        self.check_members(&self.within(AT_ONCE).evaluate(CONFIRM, vec![]).await?)
+        let answer = self.within(AT_ONCE).evaluate(CONFIRM, vec![]).await?;
+        match tagged(&answer, "refused") {
+            Some([reason]) => Err(self.refused("ra:consistent_query/3", reason).await),
+            _ => self.check_members(&answer),
+        }
     }
 
     /// Checks that the store on this node has most of the known members. A node that was restarted
@@ -268,33 +251,44 @@ impl Replica {
         Ok(ids.collect())
     }
 
-    /// Appends events if the stream has exactly `length` events, and returns whether it had. After
-    /// an error they may be stored, now or later.
+    /// Appends events if the stream has exactly `length` events, and returns whether it had.
+    ///
+    /// It calls `note_sent(true)` just before the request leaves, and `note_sent(false)` if the node
+    /// refuses it. Between the two, the events may be stored, now or later, whatever is returned.
     pub(super) async fn append(
         &self,
         stream: &str,
         length: u64,
         events: &[NewEvent],
+        mut note_sent: impl FnMut(bool),
     ) -> Result<bool, StoreError> {
         let mut variables = vec![
             ("Stream", stream.into()),
             ("Path", next_event_path(stream, length)),
         ];
-        let answer = if let [event] = events {
+        let script = if let [event] = events {
             let version = Term::integer(length.into());
             variables.extend([("Event", new_event(event)), ("Version", version)]);
-            self.evaluate(APPEND_ONE, variables).await?
+            APPEND_ONE
         } else {
             let events = events.iter().zip(length..).map(|(event, at)| {
                 Term::tuple([Term::integer(at.into()), event_key(at), new_event(event)])
             });
             variables.push(("Events", Term::list(events)));
-            self.evaluate(APPEND, variables).await?
+            APPEND
         };
+        let script = self.prepare(script).await?;
+        note_sent(true);
+        let answer = self.run(script, variables).await?;
         let stream = Term::list([Term::atom("streams"), stream.into()]);
         match answer.as_tuple() {
             Some([result, members]) if result.as_atom() == Some("ok") => {
                 self.check_members(members).map(|()| true)
+            }
+            Some([result, reason]) if result.as_atom() == Some("refused") => {
+                note_sent(false);
+                let function = "ExESDB.StreamsHelper.to_event_record/5";
+                Err(self.refused(function, reason).await)
             }
             Some([result, _]) if failed_at(result) == Some(&stream) => Ok(false),
             Some([result, _]) => Err(self.unexpected(result)),
@@ -397,11 +391,6 @@ fn snapshot_path([source, stream]: [&str; 2], version: Term) -> Term {
         stream.into(),
         version,
     ])
-}
-
-/// Returns the node of a server of ra, `{Name, Node}`.
-fn node_of(server: &Term) -> Option<NodeName> {
-    server.as_tuple()?.get(1)?.as_atom()?.parse().ok()
 }
 
 /// Returns khepri's `*`.

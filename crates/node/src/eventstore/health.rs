@@ -1,4 +1,4 @@
-//! Derives the state of a store from what its members say. It does no I/O.
+//! The state of a store as programs see it. It does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,23 +6,35 @@ use serde::Serialize;
 
 use super::error::StoreError;
 use crate::NodeName;
-
-/// What a node that runs the store says about it. It also names members and a leader that are down.
-#[derive(Debug, Clone)]
-pub(super) struct View {
-    pub(super) leader: Option<NodeName>,
-    pub(super) members: Vec<NodeName>,
-    pub(super) has_worker: bool,
-}
+use crate::cluster::exesdb::store::{Judgement, Side, StoreFault, View};
 
 /// The state of a store, as [`Store::health`](super::Store::health) found it.
+///
+/// ```no_run
+/// # async fn example(store: beamlink::eventstore::Store) {
+/// let health = store.health().await;
+/// for fault in &health.faults {
+///     eprintln!("{}: {fault}", store.name());
+/// }
+/// let is_well = health.writable().is_ok() && health.faults.is_empty();
+/// # }
+/// ```
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Health {
-    /// The running member that a majority of all members follows.
+    /// The running member that a majority of all members follows. Reads and appends go to it.
     pub leader: Option<NodeName>,
-    /// All members, sorted by name.
+    /// The members of all sides, sorted by name.
     pub members: Vec<Member>,
+    /// The groups of nodes that replicate the same data. If there is a `leader`, it leads the first.
+    pub sides: Vec<Side>,
+    /// The nodes that started less than 30 s ago, and have not joined the store yet.
+    pub starting: Vec<NodeName>,
+    /// What is wrong. `beamlink doctor` reports the same faults, with their remedies.
+    pub faults: Vec<StoreFault>,
+    /// Why a write would fail although there is a leader.
+    #[serde(skip)]
+    pub(super) refusal: Option<StoreError>,
 }
 
 /// A member of a store.
@@ -38,26 +50,25 @@ pub struct Member {
 }
 
 impl Health {
-    /// Counts every node as a member that any view names. A node that has just started leads a store of its own, and drops that
-    /// store when it joins the others: it must not have a majority.
+    /// If no node runs the store, the nodes that were `asked` count as its members.
     pub(super) fn of(views: &BTreeMap<NodeName, View>, asked: &BTreeSet<NodeName>) -> Health {
-        let named = views.values().flat_map(|view| &view.members);
-        let mut nodes: BTreeSet<&NodeName> = named.chain(views.keys()).collect();
+        let judgement = Judgement::of(views);
+        let mut nodes = judgement.members();
         if nodes.is_empty() {
             nodes.extend(asked);
         }
-        let leader = views.iter().find(|(node, own)| {
-            let follows = |view: &&View| view.leader.as_ref() == Some(node);
-            follows(own) && views.values().filter(follows).count() * 2 > nodes.len()
-        });
         let members = nodes.iter().map(|&node| Member {
             node: node.clone(),
-            running: views.contains_key(node),
+            running: judgement.sides.iter().any(|side| side.nodes.contains(node)),
             has_worker: views.get(node).is_some_and(|view| view.has_worker),
         });
         Health {
-            leader: leader.map(|(node, _)| node.clone()),
+            leader: judgement.leader().cloned(),
             members: members.collect(),
+            sides: judgement.sides,
+            starting: judgement.starting,
+            faults: judgement.faults,
+            refusal: None,
         }
     }
 
@@ -65,18 +76,23 @@ impl Health {
     pub(super) fn led_by(&self) -> Result<&NodeName, StoreError> {
         let running = self.members.iter().filter(|member| member.running).count();
         let members = self.members.len();
-        self.leader.as_ref().ok_or(if running * 2 > members {
-            StoreError::NoLeader
-        } else {
-            StoreError::NoQuorum { running, members }
-        })
+        match (&self.leader, self.faults.first()) {
+            (Some(leader), _) => Ok(leader),
+            (None, Some(StoreFault::Split(sides))) => Err(StoreError::Split(sides.clone())),
+            _ if running * 2 > members => Err(StoreError::NoLeader),
+            _ => Err(StoreError::NoQuorum { running, members }),
+        }
     }
 
-    /// Checks that the store can take appends and snapshots.
+    /// Checks that the store can take appends and snapshots. It may have [`faults`](Health::faults)
+    /// nevertheless.
     ///
     /// # Errors
-    /// Returns [`StoreError::NoQuorum`], [`StoreError::NoLeader`] or [`StoreError::NoWorker`].
+    /// Returns [`StoreError::NoQuorum`], [`StoreError::NoLeader`], [`StoreError::Split`],
+    /// [`StoreError::NoWorker`] or [`StoreError::Incompatible`], or the error with which the
+    /// leader failed to answer.
     pub fn writable(&self) -> Result<(), StoreError> {
+        self.refusal.clone().map_or(Ok(()), Err)?;
         let leader = self.led_by()?;
         let mut members = self.members.iter();
         if members.any(|member| member.node == *leader && member.has_worker) {
@@ -90,6 +106,7 @@ impl Health {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::exesdb::store::Replica;
 
     fn node(letter: char) -> NodeName {
         format!("{letter}@host").parse().unwrap()
@@ -100,9 +117,12 @@ mod tests {
         let views = views.split_whitespace().map(|word| {
             let nodes: Vec<_> = word.chars().map(node).collect();
             let view = View {
-                leader: Some(nodes[1].clone()),
-                members: nodes[2..].to_vec(),
+                replica: Replica::Running {
+                    leader: Some(nodes[1].clone()),
+                    members: nodes[2..].iter().cloned().collect(),
+                },
                 has_worker: !word.starts_with('c'),
+                is_starting: false,
             };
             (nodes[0].clone(), view)
         });
@@ -117,6 +137,7 @@ mod tests {
                 members: 3,
             })
         };
+        let split = Err(StoreError::Split(health("aaa bbb").sides));
         for (views, leader, writable) in [
             ("aaa", Some('a'), Ok(())),
             ("aaabc baabc", Some('a'), Ok(())),
@@ -128,7 +149,7 @@ mod tests {
                 Err(StoreError::NoWorker(node('c'))),
             ),
             ("baabc caabc", None, Err(StoreError::NoLeader)),
-            ("aaa bbb", None, Err(StoreError::NoLeader)),
+            ("aaa bbb", None, split),
             ("aaabc", None, no_quorum(1)),
             ("", None, no_quorum(0)),
         ] {

@@ -96,23 +96,29 @@ impl Link {
         erpc::call(&self.runtime, request.timeout(limit)).await
     }
 
-    /// Calls `server`, a process on `node`, from `relay`.
-    async fn relayed(
-        &self,
-        relay: &NodeName,
-        node: &NodeName,
-        server: Term,
-        request: Term,
-        limit: Duration,
-    ) -> Result<Term, RpcError> {
-        // The call must not make the relay dial a node.
-        let nodes = self.direct(relay, ("erlang", "nodes"), vec![], limit);
-        if !NodeName::all_in(&nodes.await?).contains(node) {
-            return Err(RpcError::NoConnection(node.clone()));
+    /// Finds the way to `node`. Nothing is sent to it yet.
+    async fn route(&self, node: &NodeName, limit: Duration) -> Result<Route<'_>, StoreError> {
+        let relay = self.relay(node);
+        let is_connected = match &relay {
+            // A call must not make the relay dial a node.
+            Some(relay) => {
+                let nodes = self.direct(relay, ("erlang", "nodes"), vec![], limit).await;
+                let nodes = nodes.map_err(|error| StoreError::failed(node, error))?;
+                NodeName::all_in(&nodes).contains(node)
+            }
+            None => self.runtime.line_to(node.atom()).is_some(),
+        };
+        let node = node.clone();
+        if !is_connected {
+            let error = RpcError::NoConnection(node.clone());
+            return Err(StoreError::failed(&node, error));
         }
-        let arguments = vec![server, request, millis(limit)];
-        self.direct(relay, ("gen_server", "call"), arguments, limit)
-            .await
+        Ok(Route {
+            link: self,
+            node,
+            relay,
+            limit,
+        })
     }
 
     /// Calls a function on any node.
@@ -123,44 +129,26 @@ impl Link {
         arguments: Vec<Term>,
         limit: Duration,
     ) -> Result<Term, StoreError> {
-        let failed = |error| StoreError::failed(node, error);
-        let Some(relay) = self.relay(node) else {
-            return self
-                .direct(node, function, arguments, limit)
-                .await
-                .map_err(failed);
-        };
-        // Unlike `erpc`, `rex` lets the caller name the group leader. With ours, the node would dial us when the function logs.
-        let [rex, call, module, function, user] =
-            ["rex", "call", function.0, function.1, "user"].map(Term::atom);
-        let rex = Term::tuple([rex, Term::Atom(node.atom().clone())]);
-        let request = Term::tuple([call, module, function, Term::list(arguments), user]);
-        let answer = self
-            .relayed(&relay, node, rex, request, limit)
-            .await
-            .map_err(failed)?;
-        match tagged(&answer, "badrpc") {
-            Some(_) => Err(StoreError::failed(node, answer.to_elixir())),
-            None => Ok(answer),
-        }
+        let route = self.route(node, limit).await?;
+        route.call(function, arguments).await
     }
 
-    /// Lets any node evaluate Erlang expressions, and returns the value of the last one.
-    pub(super) async fn evaluate(
+    /// Does everything that comes before the evaluation of Erlang expressions on any node. If it
+    /// fails or is dropped, they have not run.
+    pub(super) async fn prepare(
         &self,
         node: &NodeName,
         script: &'static str,
-        variables: Variables,
         limit: Duration,
-    ) -> Result<Term, StoreError> {
-        let parser = self.relay(node).unwrap_or_else(|| node.clone());
-        let block = self.parse(&parser, script, limit).await;
-        let block = block.map_err(|error| StoreError::failed(&parser, error))?;
-        self.rpc(node, EVALUATE, evaluation(block, variables), limit)
-            .await
+    ) -> Result<Prepared<'_>, StoreError> {
+        let route = self.route(node, limit).await?;
+        let parser = route.relay.as_ref().unwrap_or(node);
+        let block = self.parse(parser, script, limit).await;
+        let block = block.map_err(|error| StoreError::failed(parser, error))?;
+        Ok(Prepared { route, block })
     }
 
-    /// Does what [`Link::evaluate`] does, on a connected node.
+    /// Lets a connected node evaluate Erlang expressions, and returns the value of the last one.
     pub(super) async fn evaluate_direct(
         &self,
         node: &NodeName,
@@ -185,6 +173,52 @@ impl Link {
         let block = script::block(term);
         let mut scripts = self.scripts.lock().unpoisoned();
         Ok(scripts.entry(script).or_insert(block).clone())
+    }
+}
+
+/// The way to a node that was connected a moment ago.
+struct Route<'a> {
+    link: &'a Link,
+    node: NodeName,
+    relay: Option<NodeName>,
+    limit: Duration,
+}
+
+impl Route<'_> {
+    async fn call(&self, function: Function, arguments: Vec<Term>) -> Result<Term, StoreError> {
+        let (link, node, limit) = (self.link, &self.node, self.limit);
+        let failed = |error| StoreError::failed(node, error);
+        let Some(relay) = &self.relay else {
+            let answer = link.direct(node, function, arguments, limit).await;
+            return answer.map_err(failed);
+        };
+        // Unlike `erpc`, `rex` lets the caller name the group leader. With ours, the node would
+        // dial us when the function logs.
+        let [rex, call, module, function, user] =
+            ["rex", "call", function.0, function.1, "user"].map(Term::atom);
+        let rex = Term::tuple([rex, Term::Atom(node.atom().clone())]);
+        let request = Term::tuple([call, module, function, Term::list(arguments), user]);
+        let arguments = vec![rex, request, millis(limit)];
+        let answer = link.direct(relay, ("gen_server", "call"), arguments, limit);
+        let answer = answer.await.map_err(failed)?;
+        match tagged(&answer, "badrpc") {
+            Some(_) => Err(StoreError::failed(node, answer.to_elixir())),
+            None => Ok(answer),
+        }
+    }
+}
+
+/// A script that is ready to be sent to a node.
+pub(super) struct Prepared<'a> {
+    route: Route<'a>,
+    block: Term,
+}
+
+impl Prepared<'_> {
+    /// Runs the script, and returns the value of its last expression.
+    pub(super) async fn run(self, variables: Variables) -> Result<Term, StoreError> {
+        let arguments = evaluation(self.block, variables);
+        self.route.call(EVALUATE, arguments).await
     }
 }
 

@@ -9,10 +9,13 @@ use tokio::time::Instant;
 
 use super::error::StoreError;
 use super::exesdb::{self, AT_ONCE, Replica};
-use super::health::{Health, View};
+use super::health::Health;
 use super::link::Link;
+use super::view::Answer;
 use crate::NodeName;
+use crate::cluster::exesdb::store::{self, too_many_guests};
 use crate::lock::Lock;
+use crate::log;
 use crate::term::Atom;
 
 /// The pause before a failed request is repeated, and the shortest time between two searches for the leader.
@@ -64,9 +67,19 @@ pub(super) struct Locator {
 #[derive(Debug, Default)]
 struct Known {
     members: BTreeSet<NodeName>,
+    /// What the nodes said in the last search.
+    answers: BTreeMap<NodeName, Answer>,
     leader: Option<NodeName>,
     /// The leader that was confirmed last, and when.
     confirmed: Option<(NodeName, Instant)>,
+}
+
+impl Known {
+    fn health(&self) -> Health {
+        let views = self.answers.iter();
+        let views = views.map(|(node, answer)| (node.clone(), answer.view()));
+        Health::of(&views.collect(), &self.members)
+    }
 }
 
 impl Locator {
@@ -90,10 +103,10 @@ impl Locator {
     }
 
     /// Asks each member about the store, and begins to connect to those that run it.
-    pub(super) async fn health(&self) -> Health {
+    pub(super) async fn survey(&self) -> Health {
         let mut asked = self.known.lock().unpoisoned().members.clone();
         // Members that do not answer delay both questions, so the known ones are asked meanwhile.
-        let (stores, mut views) = tokio::join!(discover(&self.link), self.views(&asked));
+        let (stores, mut answers) = tokio::join!(discover(&self.link), self.ask(&asked));
         let sighting = stores
             .unwrap_or_default()
             .remove(&self.store)
@@ -102,37 +115,84 @@ impl Locator {
         let mut named = sighting.nodes;
         // The second round finds the members that have no worker.
         for _ in 0..2 {
-            named.extend(views.values().flat_map(|view| view.members.clone()));
-            views.extend(self.views(&(&named - &asked)).await);
+            for answer in answers.values() {
+                if let store::Replica::Running { members, .. } = answer.view().replica {
+                    named.extend(members);
+                }
+            }
+            answers.extend(self.ask(&(&named - &asked)).await);
             asked.extend(named.clone());
         }
-        // If no member answers, the connections to all of them may have ended.
-        for node in asked
-            .iter()
-            .filter(|node| views.is_empty() || views.contains_key(node))
-        {
-            self.link.seek(node);
-        }
-        let health = Health::of(&views, &asked);
         let mut known = self.known.lock().unpoisoned();
-        known.members = health
-            .members
-            .iter()
-            .map(|member| member.node.clone())
-            .collect();
+        let before = known.health().faults;
+        (known.members, known.answers) = (asked, answers);
+        let health = known.health();
+        known.members = health.members.iter().map(|it| it.node.clone()).collect();
         if known.leader != health.leader {
             (known.leader, known.confirmed) = (health.leader.clone(), None);
+        }
+        drop(known);
+        for member in &health.members {
+            // If no member answers, the connections to all of them may have ended.
+            if member.running || health.sides.is_empty() {
+                self.link.seek(&member.node);
+            }
+        }
+        for fault in &health.faults {
+            if fault.endangers_events() && !before.contains(fault) {
+                log!(warn, "{}: {fault}", self.store.as_str());
+            }
         }
         health
     }
 
-    /// Returns the views of those nodes that answer and run the store.
-    async fn views(&self, nodes: &BTreeSet<NodeName>) -> BTreeMap<NodeName, View> {
-        let views = nodes.iter().map(|node| async {
-            let view = self.replica(node, AT_ONCE).view().await.ok()??;
-            Some((node.clone(), view))
+    /// Returns the result of the last survey.
+    pub(super) fn last_health(&self) -> Health {
+        self.known.lock().unpoisoned().health()
+    }
+
+    /// Surveys the store, and also checks the leader as an append does, and the visible guests.
+    pub(super) async fn health(&self) -> Health {
+        let mut health = self.survey().await;
+        if let Some(leader) = &health.leader {
+            let confirmed = self.replica(leader, AT_ONCE).confirm_leader().await;
+            health.refusal = self.check_writing(leader).and(confirmed).err();
+        }
+        let answers = self.known.lock().unpoisoned().answers.clone();
+        let guests = answers.iter().map(|(node, answer)| async move {
+            let guests = answer.guests();
+            // A node that does not say counts as one with the defect.
+            let is_safe =
+                guests.len() < 2 || self.replica(node, AT_ONCE).has_defect().await == Ok(false);
+            if is_safe { Vec::new() } else { guests }
         });
-        join_all(views).await.into_iter().flatten().collect()
+        let guests = join_all(guests).await;
+        (health.faults).extend(too_many_guests(guests.iter().flatten()));
+        health
+    }
+
+    /// Fails if the leader, or without one any node, lacks a function that every request needs.
+    pub(super) fn check_opening(&self) -> Result<(), StoreError> {
+        let known = self.known.lock().unpoisoned();
+        let counts = |node: &NodeName| known.leader.as_ref().is_none_or(|leader| leader == node);
+        let mut answers = known.answers.iter().filter(|(node, _)| counts(node));
+        answers.try_for_each(|(node, answer)| answer.check_opening(node))
+    }
+
+    /// Fails if `node` lacks a function that a write needs.
+    pub(super) fn check_writing(&self, node: &NodeName) -> Result<(), StoreError> {
+        let known = self.known.lock().unpoisoned();
+        let answer = known.answers.get(node);
+        answer.map_or(Ok(()), |answer| answer.check_writing(node))
+    }
+
+    /// Returns the answers of those nodes that give one.
+    async fn ask(&self, nodes: &BTreeSet<NodeName>) -> BTreeMap<NodeName, Answer> {
+        let answers = nodes.iter().map(|node| async {
+            let answer = self.replica(node, AT_ONCE).view().await.ok()?;
+            Some((node.clone(), answer))
+        });
+        join_all(answers).await.into_iter().flatten().collect()
     }
 
     /// Returns the leader, after a majority has confirmed it. `limit` is for the reads and writes that follow.
@@ -177,7 +237,7 @@ impl Locator {
         let (_, health) = match search.take().filter(|(at, _)| at.elapsed() < PAUSE) {
             Some(recent) => search.insert(recent),
             None => {
-                let health = self.health().await;
+                let health = self.survey().await;
                 search.insert((Instant::now(), health))
             }
         };

@@ -33,7 +33,10 @@ mod store;
 mod streams;
 mod subscription;
 mod turns;
+mod view;
 
+#[doc(inline)]
+pub use crate::cluster::exesdb::store::{Side, StoreFault};
 #[doc(hidden)]
 pub use backup::format::{Encoder, Reader, Record};
 pub use backup::{Backup, BackupError, Counts, FormatError, Imported};

@@ -117,11 +117,19 @@ impl<'a> Plan<'a> {
         if self.expected == Expected::Exists && length == 0 {
             return Step::WrongVersion;
         }
-        (self.first, self.is_sent) = (Some(length - stored as u64), true);
+        let first = Some(length - stored as u64);
+        // A request for an earlier place cannot write any more.
+        self.is_sent &= self.first == first;
+        self.first = first;
         Step::Send {
             at: length,
             skip: stored,
         }
+    }
+
+    /// Notes whether any request for the place of the last [`Step::Send`] may have been written.
+    pub(super) fn set_sent(&mut self, is_sent: bool) {
+        self.is_sent = is_sent;
     }
 
     /// Returns the version of the first event, if a request may have stored it or may still do so.
@@ -157,6 +165,7 @@ mod tests {
             let Step::Send { at, skip } = step else {
                 break step;
             };
+            plan.set_sent(true);
             match random.random_range(0..8) {
                 0 => break step,
                 1 | 2 => stream.push("other"),

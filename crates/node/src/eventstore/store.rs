@@ -61,8 +61,9 @@ impl Store {
     ///
     /// # Errors
     /// Returns [`StoreError::NotConnected`] or [`StoreError::NoStore`],
-    /// [`StoreError::Unsupported`] for a store of ReckonDB, and [`StoreError::Failed`] if a peer
-    /// does not answer.
+    /// [`StoreError::Unsupported`] for a store of ReckonDB, [`StoreError::Incompatible`] if the
+    /// store lacks a function that the client needs, and [`StoreError::Failed`] if a peer does not
+    /// answer. A store that lacks only a function for writing can be opened and read.
     pub async fn open(node: &impl LocalNode, name: &str) -> Result<Store, StoreError> {
         let link = Link::new(node.runtime());
         let no_store = |known| StoreError::NoStore {
@@ -95,7 +96,8 @@ impl Store {
             appended: watch::Sender::new(()),
         });
         // The only peer may be gone by the first request, so learn of the other members now.
-        shared.locator.health().await;
+        shared.locator.survey().await;
+        shared.locator.check_opening()?;
         Ok(Store {
             shared,
             timeout: TIMEOUT,
@@ -129,9 +131,17 @@ impl Store {
         }
     }
 
-    /// Asks each member whether it runs the store, and which leader it follows. A member that is silent for 2 s counts as down.
+    /// Asks each member for its own view of the store, and lets a majority confirm the leader, as an
+    /// append does. A member that is silent for 2 s counts as down.
     pub async fn health(&self) -> Health {
         self.shared.locator.health().await
+    }
+
+    /// Returns what the members said when the client last asked them, which it does when it opens
+    /// the store and when it has lost the leader. It sends no request, so unlike
+    /// [`health`](Store::health) it confirms no leader and counts no guests.
+    pub fn last_health(&self) -> Health {
+        self.shared.locator.last_health()
     }
 
     /// Returns the version of the last event of `stream`; `None` if it has no events.
@@ -173,7 +183,8 @@ impl Store {
     }
 }
 
-/// Repeats `attempt` until it succeeds. Returns the last error when the time is up, or when no connection can come any more.
+/// Repeats `attempt` until it succeeds. Returns the last error when the time is up, or when no
+/// further attempt can succeed.
 pub(super) async fn persist<T, F>(
     link: &Link,
     limit: Duration,
@@ -189,6 +200,7 @@ where
                 Err(_) if link.is_final() && link.peers().is_empty() => {
                     return Err(StoreError::NotConnected);
                 }
+                Err(error @ StoreError::Incompatible { .. }) => return Err(error),
                 Err(error) => last = error,
                 done => return done,
             }

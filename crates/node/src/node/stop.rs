@@ -13,14 +13,19 @@ use crate::term::{Pid, Term};
 const LIMIT: Duration = Duration::from_secs(4);
 /// How long the last answers may take to be written. A peer that does not read costs this time.
 const FLUSH: Duration = Duration::from_secs(1);
+/// How long a visible node waits for a quiet moment to leave ExESDB. By then its own arrival is
+/// forgotten, so its departure and the restart of a real node are within ExESDB's limit.
+const QUIET: Duration = Duration::from_secs(7);
 const POLL: Duration = Duration::from_millis(2);
 
 impl Node {
     /// Stops the node in order and leaves the cluster, as [`Node::stop_within`] does. The time
-    /// limit is 4 s, or four fifths of the `:shutdown` of a supervised program.
+    /// limit is 4 s, plus up to 7 s for step 4. A supervised program has 80% of its `:shutdown`
+    /// for all steps.
     pub async fn stop(self) {
+        let extra = self.parent.as_ref().map_or(QUIET, |_| Duration::ZERO);
         let limit = self.stop_limit();
-        self.stop_within(limit).await;
+        self.stop_by(limit, extra).await;
     }
 
     /// Stops the node in order, and leaves the cluster after `limit` at the latest:
@@ -29,8 +34,10 @@ impl Node {
     /// 2. Running calls of functions and GenServers may take three quarters of `limit`.
     /// 3. The servers and supervisors without a parent exit with `shutdown`, the youngest first.
     ///    Each handles its mailbox before, and a server runs its `terminate`.
-    /// 4. The node closes all connections together, and gives its name back to EPMD.
-    /// 5. It waits until its peers have closed their ends, for up to a second of what is left.
+    /// 4. A visible node beside ExESDB with [its defect](crate::cluster::AtGuestLimit) waits until
+    ///    no node has come or gone for 6 s, but no longer than 7 s.
+    /// 5. The node closes all connections together, and gives its name back to EPMD.
+    /// 6. It waits until its peers have closed their ends, for up to a second of what is left.
     ///
     /// Returns false, and logs a warning, if a call or a server was cut off.
     ///
@@ -40,8 +47,23 @@ impl Node {
     /// # }
     /// ```
     pub async fn stop_within(self, limit: Duration) -> bool {
+        self.stop_by(limit, Duration::ZERO).await
+    }
+
+    /// Only the wait for ExESDB may use the `extra` time.
+    async fn stop_by(self, limit: Duration, extra: Duration) -> bool {
         let (begin, runtime) = (Instant::now(), self.runtime().clone());
         let is_complete = wind_down(&self, limit).await;
+        let left = limit.saturating_add(extra).saturating_sub(begin.elapsed());
+        let waiting = Instant::now();
+        let quiet = self.inner().entrance.wait_to_leave(&runtime);
+        if timeout(left.min(QUIET), quiet).await.is_err() && left < QUIET {
+            log!(
+                warn,
+                "leaving without knowing that ExESDB is within its restart limit"
+            );
+        }
+        let limit = limit.saturating_add(waiting.elapsed().min(extra));
         let Node {
             epmd,
             _alive: alive,

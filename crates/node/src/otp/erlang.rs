@@ -10,6 +10,10 @@ use crate::term::{Pid, Term};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct BadArgument;
 
+/// The arguments for which `application:get_env/2` returns `{ok, true}` on a node that is hidden
+/// because of the limit of guests.
+pub(crate) const GUEST_LIMIT: [&str; 2] = ["beamlink", "hidden_by_guest_limit"];
+
 /// Calls `module:function(arguments)`; `None` when there is no such function.
 pub(super) fn call(
     runtime: &Runtime,
@@ -43,6 +47,15 @@ pub(super) fn call(
         ("erlang", "memory", [item]) => return Some(memory_of(item)),
         ("erlang", "statistics", [item]) => return Some(statistics(runtime, item)),
         ("application", "which_applications", [] | [_]) => applications(),
+        // The doctor asks this.
+        ("application", "get_env", [application, key])
+            if [application, key].map(Term::as_atom) == GUEST_LIMIT.map(Some) =>
+        {
+            match runtime.is_hidden_by_guest_limit() {
+                true => pair("ok", Term::from(true)),
+                false => Term::atom("undefined"),
+            }
+        }
         ("code", "which", [Term::Atom(_)]) => Term::atom("non_existing"),
         // There is no code of the BEAM's here, and none can be brought: what it comes as is nothing that runs here.
         ("code", "is_loaded", [Term::Atom(_)]) => Term::from(false),

@@ -39,6 +39,7 @@ use std::sync::Arc;
 
 pub use arguments::{FromArguments, IntoArguments};
 pub use blocking::Cancel;
+pub(crate) use erlang::GUEST_LIMIT;
 pub(crate) use functions::Failure;
 pub use functions::{Functions, Raised};
 

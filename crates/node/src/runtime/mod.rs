@@ -268,6 +268,12 @@ impl Runtime {
         self.0.is_hidden.load(Ordering::SeqCst)
     }
 
+    /// Returns whether this node was started as a visible one, and is hidden now because it is
+    /// [beyond the limit of guests](crate::cluster::AtGuestLimit).
+    pub fn is_hidden_by_guest_limit(&self) -> bool {
+        self.is_hidden() && !self.settings().hidden
+    }
+
     /// Sets whether further connections are hidden.
     pub(crate) fn set_hidden(&self, is_hidden: bool) {
         self.0.is_hidden.store(is_hidden, Ordering::SeqCst);

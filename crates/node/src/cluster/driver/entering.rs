@@ -142,7 +142,9 @@ impl Driver {
         let before = std::mem::replace(&mut entering.followed, standing);
         if standing == Standing::Hidden && before != standing {
             let guest = entering.entrance.visible_guest();
-            self.shared.tell(Event::Hidden { guest });
+            let event = Event::Hidden { guest };
+            log!(warn, "{event}");
+            self.shared.tell(event);
         }
         if before == Standing::Hidden && before != standing {
             self.shared.tell(Event::Visible);

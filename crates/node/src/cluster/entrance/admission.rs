@@ -1,8 +1,10 @@
-//! Asks a peer whether this node may become visible, and claims its turn where that is needed.
+//! Asks a peer whether this node may become visible or leave, and claims its turn where that is
+//! needed.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::budget::{AtGuestLimit, Verdict, verdict};
+use super::budget::{AtGuestLimit, Verdict, is_quiet, verdict};
 use super::listing::ExEsdbNodes;
 use crate::NodeName;
 use crate::cluster::exesdb::{Action, Gateways, LIMIT, call};
@@ -38,18 +40,15 @@ pub(super) async fn ask(
     if !runtime.peer_can(peer.atom(), Flags::SPAWN) {
         return Ok(Admission::NoBeam);
     }
-    let erlang = |function, arguments| call(runtime, peer, ("erlang", function), arguments);
-    let (machine, others) = tokio::try_join!(
-        erlang("system_info", vec![Term::atom("machine")]),
-        erlang("nodes", vec![]),
+    let machine = vec![Term::atom("machine")];
+    let (machine, nodes) = tokio::try_join!(
+        call(runtime, peer, ("erlang", "system_info"), machine),
+        cluster(runtime, peer),
     )?;
     if machine == Term::charlist("beamlink") {
         return Ok(Admission::NoBeam);
     }
-    let mut nodes = NodeName::all_in(&others);
-    let is_alone = nodes.is_empty();
-    nodes.push(peer.clone());
-    nodes.sort();
+    let (is_alone, is_steady) = (nodes.len() == 1, known.is_steady(&nodes));
     let Some(gateways) = Gateways::find(runtime, peer, nodes).await? else {
         return Ok(Admission::NoExEsdb);
     };
@@ -60,7 +59,8 @@ pub(super) async fn ask(
     }
     let own = guest.name();
     let budgets = gateways.ask(&gateways.nodes, Action::Look).await?;
-    let mut result = verdict(&budgets, own, at_limit);
+    (known.had_defect).fetch_or(!budgets.is_empty(), Ordering::Relaxed);
+    let mut result = verdict(&budgets, is_steady, own, at_limit);
     // A frozen node handles all events that it has missed within a moment.
     if gateways.is_incomplete && !budgets.is_empty() && result == Verdict::Enter {
         result = Verdict::Wait;
@@ -78,8 +78,32 @@ pub(super) async fn ask(
     for nodes in [first, rest] {
         if result == Verdict::Enter && !nodes.is_empty() {
             let budgets = gateways.ask(nodes, Action::Claim(own)).await?;
-            result = verdict(&budgets, own, at_limit);
+            result = verdict(&budgets, is_steady, own, at_limit);
         }
     }
     Ok(Admission::ExEsdb(result))
+}
+
+/// Asks `peer` whether the visible `guest` can leave without using up the restart budget.
+pub(super) async fn may_leave(
+    guest: &Runtime,
+    peer: &NodeName,
+    known: &ExEsdbNodes,
+) -> Result<bool, RpcError> {
+    let nodes = cluster(guest, peer).await?;
+    let is_steady = known.is_steady(&nodes);
+    let Some(gateways) = Gateways::find(guest, peer, nodes).await? else {
+        return Ok(true);
+    };
+    let budgets = gateways.ask(&gateways.nodes, Action::Look).await?;
+    Ok(is_quiet(&budgets, is_steady))
+}
+
+/// Returns `peer` and the nodes that it lists, sorted.
+async fn cluster(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
+    let listed = call(runtime, peer, ("erlang", "nodes"), vec![]).await?;
+    let mut nodes = NodeName::all_in(&listed);
+    nodes.push(peer.clone());
+    nodes.sort();
+    Ok(nodes)
 }

@@ -1,9 +1,9 @@
 //! Decides from the restart budgets of all nodes whether a guest may become visible. It does no
 //! I/O.
 //!
-//! A node with ExESDB's defect survives three events within 6 s, and one of them is kept for a real
-//! node. A guest causes one event when it arrives. It can be killed at any moment, which is another
-//! one. So only one guest may be visible, and the next may come once the departure is forgotten.
+//! A node with ExESDB's defect survives three events within 6 s, and the restart of a real node
+//! takes two of them. So only one guest may be visible, and it arrives and leaves only if no node
+//! has come or gone for 6 s. A guest that is killed cannot wait for that.
 
 use crate::NodeName;
 use crate::cluster::exesdb::{Budget, Place};
@@ -36,19 +36,30 @@ pub enum AtGuestLimit {
 pub(super) enum Verdict {
     /// The guest may become visible, once it has claimed its turn on all nodes with the defect.
     Enter,
-    /// A guest came or went a moment ago.
+    /// A node came or went a moment ago.
     Wait,
     /// This other guest is visible.
     Full(NodeName),
 }
 
-/// Decides for the guest `own`.
+/// Returns whether no node has had an event for 6 s. `is_steady` says whether the guest itself has
+/// seen the same nodes for that long, which decides for a node that cannot tell.
+pub(super) fn is_quiet(budgets: &[(NodeName, Budget)], is_steady: bool) -> bool {
+    let mut budgets = budgets.iter();
+    budgets.all(|(_, budget)| budget.is_quiet.unwrap_or(is_steady))
+}
+
+/// Decides for the guest `own`. `is_steady` is as for [`is_quiet`].
 pub(super) fn verdict(
     budgets: &[(NodeName, Budget)],
+    is_steady: bool,
     own: &NodeName,
     at_limit: AtGuestLimit,
 ) -> Verdict {
-    let mut verdict = Verdict::Enter;
+    let mut verdict = match is_quiet(budgets, is_steady) {
+        true => Verdict::Enter,
+        false => Verdict::Wait,
+    };
     for (_, budget) in budgets {
         let must_wait = match &budget.place {
             Place::Free => false,

@@ -2,8 +2,11 @@
 
 use std::collections::HashSet;
 use std::sync::Mutex;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use futures_util::future::select_ok;
+use tokio::time::Instant;
 
 use crate::NodeName;
 use crate::cluster::exesdb::call;
@@ -13,17 +16,34 @@ use crate::runtime::Runtime;
 /// With more names than this, those of nodes that are not connected are forgotten.
 const KEPT: usize = 4096;
 
-/// The nodes that have ExESDB, with the defect or without it.
+/// The supervisor of ExESDB's monitor remembers an event for up to this time.
+const REMEMBERED: Duration = Duration::from_secs(6);
+
 #[derive(Debug, Default)]
-pub(super) struct ExEsdbNodes(Mutex<HashSet<NodeName>>);
+pub(super) struct ExEsdbNodes {
+    /// The nodes that have ExESDB, with the defect or without it.
+    nodes: Mutex<HashSet<NodeName>>,
+    /// Whether one of them was ever found to have the defect.
+    pub(super) had_defect: AtomicBool,
+    /// The visible nodes of their cluster, and since when every answer has named exactly these.
+    cluster: Mutex<Option<(Vec<NodeName>, Instant)>>,
+}
 
 impl ExEsdbNodes {
+    /// Notes the visible nodes of the cluster, and returns whether they were the same for 6 s.
+    pub(super) fn is_steady(&self, nodes: &[NodeName]) -> bool {
+        let mut cluster = self.cluster.lock().unpoisoned();
+        cluster.take_if(|(known, _)| known != nodes);
+        let (_, since) = cluster.get_or_insert_with(|| (nodes.to_vec(), Instant::now()));
+        since.elapsed() >= REMEMBERED
+    }
+
     pub(super) fn is_empty(&self) -> bool {
-        self.0.lock().unpoisoned().is_empty()
+        self.nodes.lock().unpoisoned().is_empty()
     }
 
     pub(super) fn add(&self, guest: &Runtime, nodes: &[NodeName]) {
-        let mut known = self.0.lock().unpoisoned();
+        let mut known = self.nodes.lock().unpoisoned();
         if known.len() > KEPT {
             known.retain(|node| guest.line_to(node.atom()).is_some());
         }
@@ -32,7 +52,7 @@ impl ExEsdbNodes {
 
     /// Returns those to which `guest` has a visible connection.
     pub(super) fn connected_to(&self, guest: &Runtime) -> Vec<NodeName> {
-        let (peers, known) = (guest.peers(), self.0.lock().unpoisoned());
+        let (peers, known) = (guest.peers(), self.nodes.lock().unpoisoned());
         let visible = peers.into_iter().filter(|peer| !peer.hidden);
         let names = visible.map(|peer| peer.name);
         names.filter(|name| known.contains(name)).collect()

@@ -24,6 +24,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use rand::seq::IteratorRandom as _;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -86,6 +87,8 @@ pub(crate) struct Entrance {
     asking: AtomicUsize,
     /// Whether the user knows why we wait.
     is_reported: AtomicBool,
+    /// Whether this node waits for a quiet moment to stop.
+    is_leaving: AtomicBool,
     exesdb: ExEsdbNodes,
     /// When this node was last let in.
     opened_at: Mutex<Instant>,
@@ -123,6 +126,7 @@ impl Entrance {
             refusals: Refusals::default(),
             asking: AtomicUsize::new(0),
             is_reported: AtomicBool::new(false),
+            is_leaving: AtomicBool::new(false),
             exesdb: ExEsdbNodes::default(),
             opened_at: Mutex::new(Instant::now()),
             visible_guest: Mutex::default(),
@@ -182,7 +186,7 @@ impl Entrance {
         self.check_place().await;
         let admits = || {
             let is_free = Instant::now() >= self.settings.free_at;
-            self.situation().admits(is_free)
+            self.situation().admits(is_free) && !self.is_leaving.load(Ordering::Relaxed)
         };
         if self.is_open() || !self.settings.seeks || !admits() {
             return admits();
@@ -268,6 +272,9 @@ impl Entrance {
         peer: &NodeName,
         address: PeerAddress,
     ) -> Result<(), DialError> {
+        if self.is_leaving.load(Ordering::Relaxed) {
+            return Err(DialError::Stopped { peer: peer.clone() });
+        }
         self.check_place().await;
         tokio::select! {
             biased;
@@ -471,6 +478,33 @@ impl Entrance {
     /// with ExESDB lists it, because another guest may get its place afterwards.
     fn has_place(&self) -> bool {
         *self.standing.borrow() == Standing::Open && !self.exesdb.is_empty()
+    }
+
+    /// Notes that a peer has the defect.
+    pub(super) fn meet_defect(&self) {
+        self.exesdb.had_defect.store(true, Ordering::Relaxed);
+    }
+
+    /// Waits until the visible `node` can leave without harm: until no node with the defect has had
+    /// an event for 6 s. From now on it makes and accepts no new connections.
+    pub(crate) async fn wait_to_leave(&self, node: &Runtime) {
+        self.is_leaving.store(true, Ordering::Relaxed);
+        let any_peer = || (self.exesdb.connected_to(node).into_iter()).choose(&mut rand::rng());
+        let mut is_reported = false;
+        // A question also fails if a node goes down at that moment.
+        while self.exesdb.had_defect.load(Ordering::Relaxed)
+            && let Some(peer) = any_peer()
+            && admission::may_leave(node, &peer, &self.exesdb).await != Ok(true)
+        {
+            if !std::mem::replace(&mut is_reported, true) {
+                log!(
+                    info,
+                    "staying for a few seconds, so that ExESDB stays within its restart limit: a \
+                     node joined or left in the last 6 s, or does not answer"
+                );
+            }
+            pause().await;
+        }
     }
 
     /// Closes the entrance if `node` has lost its last connection to ExESDB.

@@ -74,7 +74,8 @@ impl SpawnService for Arc<Answers> {
                 if !is_taken && arguments[3].to_erlang().to_string().contains("claim") {
                     self.turns.fetch_add(1, Ordering::SeqCst);
                 }
-                Term::parse_erlang(&format!("{{value, {{true, {is_taken}, free}}, []}}")).unwrap()
+                Term::parse_erlang(&format!("{{value, {{true, {is_taken}, free, true}}, []}}"))
+                    .unwrap()
             }
             other => panic!("{other}"),
         };

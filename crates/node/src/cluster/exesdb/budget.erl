@@ -5,7 +5,7 @@
 %%           place of the visible guest. `hold' takes only that place.
 %%   Guest   the name of the guest that asks
 %%
-%% Returns `cured', or `{IsRunning, IsTurnTaken, Place}' as it was before the action.
+%% Returns `cured', or `{IsRunning, IsTurnTaken, Place, IsQuiet}' as it was before the action.
 
 %% Spawns a process under a name. Returns false if the name is taken.
 Start = fun(Name, Run) ->
@@ -40,6 +40,28 @@ Place = fun() ->
     end
 end,
 
+Monitor = whereis('Elixir.ExESDBGater.ClusterMonitor'),
+
+%% Each event crashes the monitor, and its supervisor notes the second of each restart. Returns
+%% whether the supervisor has forgotten all of them, with a second to spare, or `unknown'.
+IsQuiet = fun() ->
+    %% The monitor can take 2 s to reach its crash.
+    IsIdle = is_pid(Monitor) andalso
+        case process_info(Monitor, [current_function, message_queue_len]) of
+            [{_, {gen_server, _, _}}, {_, 0}] -> true;
+            _ -> false
+        end,
+    try tuple_to_list(sys:get_state('Elixir.ExESDBGater.System', 500)) of
+        [state, _, _, _, _, _, Period, Restarts | _] when is_integer(Period), is_list(Restarts) ->
+            Oldest = erlang:monotonic_time(second) - Period - 1,
+            IsIdle andalso lists:all(fun(Restart) -> Restart < Oldest end, Restarts);
+        _ ->
+            unknown
+    catch
+        _:_ -> unknown
+    end
+end,
+
 Act = fun
     (look) ->
         is_pid(whereis(beamlink_turn));
@@ -63,5 +85,5 @@ case PubSub =:= ex_esdb_system orelse is_atom(PubSub) andalso is_pid(whereis(Pub
         cured;
     false ->
         Before = Place(),
-        {is_pid(whereis('Elixir.ExESDBGater.ClusterMonitor')), Act(Action), Before}
+        {is_pid(Monitor), Act(Action), Before, IsQuiet()}
 end.

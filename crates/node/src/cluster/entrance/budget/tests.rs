@@ -1,4 +1,4 @@
-//! Runs random schedules of guests against a model of three nodes and of `budget.erl`.
+//! Runs random schedules of guests and restarts against a model of three nodes and of `budget.erl`.
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -15,8 +15,10 @@ const HOLD: u32 = 100;
 #[derive(Default)]
 struct Node {
     visible: Vec<NodeName>,
-    /// When guests came or went.
+    /// When nodes came or went.
     events: Vec<u32>,
+    /// When the last guest came.
+    arrived: u32,
     turn_until: u32,
     /// The guest of the place, and when its process last looked at `nodes()`.
     place: Option<(NodeName, u32)>,
@@ -35,6 +37,7 @@ impl Node {
                 Some((guest, _)) if visible.contains(guest) => Place::Taken(guest.clone()),
                 Some(_) => Place::Reserved,
             },
+            is_quiet: Some(self.events.iter().all(|at| at + WINDOW < now)),
         }
     }
 
@@ -52,6 +55,7 @@ impl Node {
         self.visible.retain(|other| other != guest);
         if is_visible {
             self.visible.push(guest.clone());
+            self.arrived = now;
             self.place.get_or_insert((guest.clone(), now));
         }
         self.events.push(now);
@@ -70,8 +74,9 @@ enum Step {
     Connect(usize),
 }
 
-/// Returns the most events that guests caused at one node within the window, and the arrivals.
-fn run(seed: u64, at_limit: AtGuestLimit) -> (usize, usize) {
+/// Returns the most events that one node had within the window, and the arrivals of guests. If
+/// `restarts` is set, real nodes restart, and a guest is not killed before it is 6 s old.
+fn run(seed: u64, at_limit: AtGuestLimit, restarts: bool) -> (usize, usize) {
     let mut random = StdRng::seed_from_u64(seed);
     let mut nodes: [Node; NODES] = Default::default();
     let name = |number: u32| format!("guest{number}@host").parse::<NodeName>().unwrap();
@@ -79,11 +84,19 @@ fn run(seed: u64, at_limit: AtGuestLimit) -> (usize, usize) {
         .map(|number| (name(number), Step::Stopped))
         .collect();
     let (mut arrivals, lifetime) = (0, random.random_range(5..400));
+    let (down, up) = (random.random_range(0..150), random.random_range(150..200));
     for now in 0..1_200 {
+        if restarts && [down + 50, up].contains(&(now % 300)) {
+            nodes.iter_mut().for_each(|node| node.events.push(now));
+        }
         // Now and then all guests are stopped within a moment, as by `docker compose down`.
         let lifetime = if now % 300 > 295 { 2 } else { lifetime };
         for (number, (own, step)) in guests.iter_mut().enumerate() {
-            if random.random_ratio(1, lifetime) {
+            // A guest that is stopped waits for a quiet moment, and is killed if none comes.
+            let is_old = |node: &Node| node.arrived + WINDOW < now;
+            let may_stop =
+                !restarts || !matches!(*step, Step::Connect(1..)) || nodes.iter().all(is_old);
+            if random.random_ratio(1, lifetime) && may_stop {
                 let connected = if let Step::Connect(at) = *step { at } else { 0 };
                 for node in &mut nodes[..connected] {
                     node.set_visible(now, own, false);
@@ -98,7 +111,7 @@ fn run(seed: u64, at_limit: AtGuestLimit) -> (usize, usize) {
             }
             let allows = |budgets: Vec<Budget>| {
                 let budgets: Vec<_> = budgets.into_iter().map(|it| (name(0), it)).collect();
-                verdict(&budgets, own, at_limit) == Verdict::Enter
+                verdict(&budgets, false, own, at_limit) == Verdict::Enter
             };
             *step = match *step {
                 Step::Stopped if random.random_ratio(1, 10) => Step::Look,
@@ -132,15 +145,39 @@ fn run(seed: u64, at_limit: AtGuestLimit) -> (usize, usize) {
 fn guests_leave_room_for_the_event_of_a_real_node() {
     let mut arrivals = 0;
     for seed in 0..300 {
-        let (most, count) = run(seed, AtGuestLimit::HideUntilFree);
+        let (most, count) = run(seed, AtGuestLimit::HideUntilFree, false);
         assert!(most <= 2, "seed {seed}: {most} events within 6 s");
         arrivals += count;
     }
     assert!(arrivals > 900, "only {arrivals} guests became visible");
 }
 
+#[test]
+fn guests_leave_room_for_the_restart_of_a_real_node() {
+    for seed in 0..300 {
+        let (most, arrivals) = run(seed, AtGuestLimit::HideUntilFree, true);
+        assert!(most <= 3 && arrivals > 0, "seed {seed}: {most} events");
+    }
+}
+
+#[test]
+fn a_node_that_cannot_tell_of_its_events_is_watched() {
+    let own: NodeName = "guest@host".parse().unwrap();
+    for (is_quiet, is_steady, expected) in [
+        (Some(true), false, Verdict::Enter),
+        (Some(false), true, Verdict::Wait),
+        (None, false, Verdict::Wait),
+        (None, true, Verdict::Enter),
+    ] {
+        let budget = Node::default().look(0);
+        let budgets = [(own.clone(), Budget { is_quiet, ..budget })];
+        let found = verdict(&budgets, is_steady, &own, AtGuestLimit::Hide);
+        assert_eq!(found, expected);
+    }
+}
+
 /// Shows that the schedules can find a reset, and what the option gives up.
 #[test]
 fn guests_that_stay_visible_can_use_up_the_budget() {
-    assert!((0..300).any(|seed| run(seed, AtGuestLimit::StayVisible).0 >= 4));
+    assert!((0..300).any(|seed| run(seed, AtGuestLimit::StayVisible, false).0 >= 4));
 }

@@ -1,0 +1,351 @@
+//! Judges a store of ExESDB from each node's own view of it. It does no I/O.
+//!
+//! The client, the doctor, `validate` and the page all use this judgement. They ask each node
+//! separately, because khepri and ra also name members that are down, and because the nodes of a
+//! split store each give a correct answer about a different store.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Serialize, Serializer};
+
+use crate::NodeName;
+
+/// A node may take this long after its start to join the store of the others. ExESDB waits 5 s for
+/// Swarm, and joins 5 to 10 s later.
+pub const STARTING: Duration = Duration::from_secs(30);
+
+/// What is known about the part that one node has in a store.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct View {
+    /// The node's copy of the store.
+    pub replica: Replica,
+    /// Whether the node has a gateway worker for the store.
+    pub has_worker: bool,
+    /// Whether the node has run for less than [`STARTING`].
+    pub is_starting: bool,
+}
+
+/// The state of a node's copy of a store.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Replica {
+    /// The node runs the store.
+    Running {
+        /// The leader that it names, which may be down.
+        leader: Option<NodeName>,
+        /// The members that it names. The list is empty until ra has noted one.
+        members: BTreeSet<NodeName>,
+    },
+    /// The node answers, and does not run the store.
+    Stopped,
+    /// The node did not tell us, but other nodes are connected to it.
+    Unknown,
+}
+
+/// Nodes that replicate the same data. A store that is not split has one side.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Side {
+    /// The nodes that run it, sorted.
+    pub nodes: Vec<NodeName>,
+    /// The members that these nodes name, including those that are down, sorted.
+    pub members: Vec<NodeName>,
+    /// The member that a majority of these members follows.
+    pub leader: Option<NodeName>,
+}
+
+/// Something that is wrong with a store. It is serialized as its message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StoreFault {
+    /// Nodes accept writes to separate stores of one name. The first side is the largest one that
+    /// has a leader.
+    Split(Vec<Side>),
+    /// These nodes have a replica, but the nodes that they regard as members run another store.
+    Outside(Vec<NodeName>),
+    /// Half of the members or more do not run the store.
+    NoQuorum {
+        /// The members that do not run it.
+        absent: Vec<NodeName>,
+        /// The number of all members.
+        members: usize,
+    },
+    /// These nodes follow no leader that has a majority.
+    NoLeader(Vec<NodeName>),
+    /// These nodes name other members than the leader does.
+    MembersDiffer(Vec<NodeName>),
+    /// This member does not answer.
+    MemberDown(NodeName),
+    /// This member answers, but does not run the store.
+    Stopped(NodeName),
+    /// This node answers gateway requests without running the store, so it tells clients that
+    /// streams are empty.
+    WorkerWithoutStore(NodeName),
+    /// These guests are visible to a node with ExESDB's defect, which allows only one. They can
+    /// erase the store when they stop.
+    TooManyGuests(Vec<NodeName>),
+}
+
+impl StoreFault {
+    /// Returns whether events may get lost or clients get wrong answers, even while the store
+    /// accepts appends. The other faults only reduce its availability.
+    pub fn endangers_events(&self) -> bool {
+        use StoreFault::*;
+        matches!(
+            self,
+            Split(_) | Outside(_) | WorkerWithoutStore(_) | TooManyGuests(_)
+        )
+    }
+}
+
+/// Returns a fault if `guests`, which nodes with the defect list, are more than it allows.
+pub fn too_many_guests<'a>(guests: impl IntoIterator<Item = &'a NodeName>) -> Option<StoreFault> {
+    let guests: BTreeSet<NodeName> = guests.into_iter().cloned().collect();
+    (guests.len() > 1).then(|| StoreFault::TooManyGuests(Vec::from_iter(guests)))
+}
+
+/// The state of a store.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Judgement {
+    /// The sides: those with a leader first, then the larger ones, and those of `starting` last.
+    pub sides: Vec<Side>,
+    /// The nodes that have just started, and have not joined the store of the others yet.
+    pub starting: Vec<NodeName>,
+    /// What is wrong, each cause before its consequences.
+    pub faults: Vec<StoreFault>,
+}
+
+impl Judgement {
+    /// Judges a store. A member without a view counts as down.
+    pub fn of(views: &BTreeMap<NodeName, View>) -> Judgement {
+        let views = Views(views);
+        let mut sides = views.sides();
+        let starting = views.starting(&sides);
+        let is_new = |side: &Side| side.nodes.iter().all(|node| starting.contains(node));
+        sides.sort_by_key(|side| {
+            let size = Reverse(side.nodes.len());
+            (is_new(side), side.leader.is_none(), size)
+        });
+        let settled = &sides[..sides.partition_point(|side| !is_new(side))];
+        let mut faults = Vec::new();
+        if let Some((first, others)) = settled.split_first() {
+            if others.iter().any(|side| side.leader.is_some()) {
+                faults.push(StoreFault::Split(settled.to_vec()));
+            } else {
+                let outside = others.iter().map(|side| side.nodes.clone());
+                faults.extend(outside.map(StoreFault::Outside));
+            }
+            faults.extend(views.faults_of(first, &starting));
+        }
+        let misleading = views.0.iter().filter(|(_, view)| {
+            view.has_worker && view.replica == Replica::Stopped && !view.is_starting
+        });
+        faults.extend(misleading.map(|(node, _)| StoreFault::WorkerWithoutStore(node.clone())));
+        Judgement {
+            sides,
+            starting,
+            faults,
+        }
+    }
+
+    /// Returns the nodes that any side names as members.
+    pub fn members(&self) -> BTreeSet<&NodeName> {
+        self.sides.iter().flat_map(|side| &side.members).collect()
+    }
+
+    /// Returns the leader of the side that has a majority of all [members](Judgement::members). A
+    /// smaller side may be dropped at any time, as that of a node is when it joins the others.
+    pub fn leader(&self) -> Option<&NodeName> {
+        let side = self.sides.first()?;
+        let has_majority = side.nodes.len() * 2 > self.members().len();
+        side.leader.as_ref().filter(|_| has_majority)
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Views<'a>(&'a BTreeMap<NodeName, View>);
+
+impl<'a> Views<'a> {
+    fn replica(self, node: &NodeName) -> Option<&'a Replica> {
+        Some(&self.0.get(node)?.replica)
+    }
+
+    /// Returns the members that `node` names, or `None` if it does not run the store.
+    fn members(self, node: &NodeName) -> Option<&'a BTreeSet<NodeName>> {
+        match self.replica(node)? {
+            Replica::Running { members, .. } => Some(members),
+            _ => None,
+        }
+    }
+
+    fn leader(self, node: &NodeName) -> Option<&'a NodeName> {
+        match self.replica(node)? {
+            Replica::Running { leader, .. } => leader.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// Groups the nodes that name each other as members. One direction is not enough: a node that
+    /// was reset is still named by its former peers, and one that was removed still names them.
+    fn sides(self) -> Vec<Side> {
+        let names = |one, other| {
+            let members = self.members(one);
+            members.is_some_and(|members| members.is_empty() || members.contains(other))
+        };
+        let mut groups: Vec<BTreeSet<&NodeName>> = Vec::new();
+        for node in self.0.keys().filter(|node| self.members(node).is_some()) {
+            let is_linked = |other: &&'a NodeName| names(node, other) && names(other, node);
+            let linked = groups.extract_if(.., |group| group.iter().any(is_linked));
+            let group = linked.flatten().chain([node]).collect();
+            groups.push(group);
+        }
+        groups.sort();
+        groups.iter().map(|nodes| self.side(nodes)).collect()
+    }
+
+    fn side(self, nodes: &BTreeSet<&'a NodeName>) -> Side {
+        let named = nodes.iter().filter_map(|node| self.members(node)).flatten();
+        let members: BTreeSet<&NodeName> = named.chain(nodes.iter().copied()).collect();
+        let leads = |leader: &&NodeName| {
+            let follows = |member: &NodeName| match self.replica(member) {
+                Some(Replica::Unknown) => true,
+                _ => nodes.contains(member) && self.leader(member) == Some(leader),
+            };
+            let followers = members.iter().filter(|member| follows(member));
+            follows(leader) && followers.count() * 2 > members.len()
+        };
+        let mut leaders = nodes.iter().filter_map(|node| self.leader(node));
+        Side {
+            leader: leaders.find(leads).cloned(),
+            nodes: nodes.iter().copied().cloned().collect(),
+            members: members.into_iter().cloned().collect(),
+        }
+    }
+
+    /// A node begins without a store, and then leads one of its own until it joins the others.
+    fn starting(self, sides: &[Side]) -> Vec<NodeName> {
+        let is_pending = |(node, view): &(&NodeName, &View)| match &view.replica {
+            Replica::Running { members, .. } => sides.len() > 1 && members.iter().eq([*node]),
+            Replica::Stopped => {
+                view.has_worker || sides.iter().any(|side| side.members.contains(node))
+            }
+            Replica::Unknown => false,
+        };
+        let new = self.0.iter().filter(|(_, view)| view.is_starting);
+        new.filter(is_pending).map(|it| it.0.clone()).collect()
+    }
+
+    /// Returns what is wrong within one side.
+    fn faults_of(self, side: &Side, starting: &[NodeName]) -> Vec<StoreFault> {
+        let is_absent = |member: &&NodeName| {
+            !side.nodes.contains(member)
+                && !starting.contains(member)
+                && self.replica(member) != Some(&Replica::Unknown)
+        };
+        let absent: Vec<NodeName> = side.members.iter().filter(is_absent).cloned().collect();
+        let members = side.members.len();
+        if absent.len() * 2 >= members {
+            // This explains why the nodes know no leader, or different ones.
+            return vec![StoreFault::NoQuorum { absent, members }];
+        }
+        let absence = |member: NodeName| match self.0.get(&member) {
+            None => Some(StoreFault::MemberDown(member)),
+            Some(view) if view.replica == Replica::Stopped && !view.has_worker => {
+                Some(StoreFault::Stopped(member))
+            }
+            // It has a worker, or belongs to another side. Both are faults of their own.
+            Some(_) => None,
+        };
+        let mut faults: Vec<StoreFault> = absent.into_iter().filter_map(absence).collect();
+        let mut add = |fault: fn(_) -> StoreFault, differs: &dyn Fn(&NodeName) -> bool| {
+            let nodes = Vec::from_iter(side.nodes.iter().filter(|node| differs(node)).cloned());
+            faults.extend((!nodes.is_empty()).then(|| fault(nodes)));
+        };
+        match &side.leader {
+            Some(leader) => {
+                add(StoreFault::NoLeader, &|node| {
+                    self.leader(node) != Some(leader)
+                });
+                let known = |node: &NodeName| self.members(node).filter(|list| !list.is_empty());
+                add(
+                    StoreFault::MembersDiffer,
+                    &|node| matches!((known(node), known(leader)), (Some(own), Some(led)) if own != led),
+                );
+            }
+            // The majority may be on its way.
+            None if side.members.iter().any(|node| starting.contains(node)) => {}
+            None => add(StoreFault::NoLeader, &|_| true),
+        }
+        faults
+    }
+}
+
+/// Joins the names of nodes by commas.
+pub fn listed(nodes: &[NodeName]) -> String {
+    Vec::from_iter(nodes.iter().map(NodeName::as_str)).join(", ")
+}
+
+impl fmt::Display for Side {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.leader {
+            Some(leader) => write!(f, "{leader} leads {}", listed(&self.nodes)),
+            None => write!(f, "nobody leads {}", listed(&self.nodes)),
+        }
+    }
+}
+
+impl fmt::Display for StoreFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            StoreFault::Split(sides) => {
+                let sides = Vec::from_iter(sides.iter().map(Side::to_string));
+                write!(f, "the store is split: {}", sides.join("; "))
+            }
+            StoreFault::Outside(nodes) => write!(
+                f,
+                "the replica on {} is outside the store that the other nodes run",
+                listed(nodes)
+            ),
+            StoreFault::NoQuorum { absent, members } => write!(
+                f,
+                "the store runs on {} of its {members} members, but needs {}",
+                members.saturating_sub(absent.len()),
+                members / 2 + 1
+            ),
+            StoreFault::NoLeader(nodes) => {
+                write!(f, "no leader with a majority is known on {}", listed(nodes))
+            }
+            StoreFault::MembersDiffer(nodes) => write!(
+                f,
+                "the list of members on {} differs from that of the leader",
+                listed(nodes)
+            ),
+            StoreFault::MemberDown(node) => write!(f, "the member {node} does not answer"),
+            StoreFault::Stopped(node) => {
+                write!(f, "the member {node} answers, but does not run the store")
+            }
+            StoreFault::WorkerWithoutStore(node) => write!(
+                f,
+                "{node} answers gateway requests without running the store, so it tells clients \
+                 that streams are empty"
+            ),
+            StoreFault::TooManyGuests(guests) => write!(
+                f,
+                "{} guests are visible ({}), and ExESDB's defect can erase the store when they stop",
+                guests.len(),
+                listed(guests)
+            ),
+        }
+    }
+}
+
+impl Serialize for StoreFault {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,128 @@
+//! Asks one node about a store, and whether it has the functions that the client calls.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use super::error::StoreError;
+use super::exesdb::{AT_ONCE, Replica};
+use crate::NodeName;
+use crate::cluster::exesdb::{self, store};
+use crate::term::{Term, from_term};
+
+/// A module, a function and its arity.
+type Mfa = (&'static str, &'static str, i64);
+
+/// The functions without which the client can do nothing. Most are not part of a stable interface.
+const OPENING: &[Mfa] = &[
+    ("khepri_cluster", "get_store_ids", 0),
+    ("khepri_adv", "get_many", 3),
+    ("ra", "consistent_query", 3),
+    ("ra_leaderboard", "lookup_leader", 1),
+    ("ra_leaderboard", "lookup_members", 1),
+];
+
+/// The further functions that a write needs. A store that lacks one can still be exported.
+const WRITING: &[Mfa] = &[
+    ("Elixir.ExESDB.StreamsHelper", "to_event_record", 5),
+    ("khepri", "create", 4),
+    ("khepri", "get", 3),
+    ("khepri", "put", 4),
+    ("khepri", "transaction", 5),
+    ("khepri_tx", "put", 2),
+];
+
+/// The result of `view.erl`.
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Answer {
+    is_running: bool,
+    /// At most one node.
+    leader: Term,
+    members: Term,
+    has_worker: bool,
+    /// In seconds.
+    uptime: u64,
+    visible: Term,
+    missing: Vec<String>,
+    versions: Vec<String>,
+}
+
+impl Answer {
+    pub(super) fn view(&self) -> store::View {
+        let running = || store::Replica::Running {
+            leader: NodeName::all_in(&self.leader).pop(),
+            members: NodeName::all_in(&self.members).into_iter().collect(),
+        };
+        store::View {
+            replica: (self.is_running.then(running)).unwrap_or(store::Replica::Stopped),
+            has_worker: self.has_worker,
+            is_starting: Duration::from_secs(self.uptime) < store::STARTING,
+        }
+    }
+
+    /// Returns the visible nodes whose names are those of guests.
+    pub(super) fn guests(&self) -> Vec<NodeName> {
+        let mut visible = NodeName::all_in(&self.visible);
+        visible.retain(|node| crate::is_of_guest(node.name()));
+        visible
+    }
+
+    /// Fails if `node`, which gave this answer, lacks a function that every request needs.
+    pub(super) fn check_opening(&self, node: &NodeName) -> Result<(), StoreError> {
+        let is_missing = |(module, function, arity): &Mfa| {
+            (self.missing).contains(&format!("{module}:{function}/{arity}"))
+        };
+        match OPENING.iter().any(is_missing) {
+            true => self.check_writing(node),
+            false => Ok(()),
+        }
+    }
+
+    /// Fails if `node`, which gave this answer, lacks any function that the client calls.
+    pub(super) fn check_writing(&self, node: &NodeName) -> Result<(), StoreError> {
+        match self.missing.join(", ") {
+            missing if missing.is_empty() => Ok(()),
+            missing => Err(self.incompatible(node, format!("it lacks {missing}"))),
+        }
+    }
+
+    fn incompatible(&self, node: &NodeName, reason: String) -> StoreError {
+        StoreError::Incompatible {
+            node: node.clone(),
+            versions: self.versions.clone(),
+            reason,
+        }
+    }
+}
+
+impl Replica {
+    /// Returns what the node says about the store and about itself.
+    pub(super) async fn view(&self) -> Result<Answer, StoreError> {
+        let functions = OPENING.iter().chain(WRITING);
+        let functions = functions.map(|&(module, function, arity)| {
+            Term::tuple([Term::atom(module), Term::atom(function), arity.into()])
+        });
+        let variables = vec![("Functions", Term::list(functions))];
+        let quick = self.within(AT_ONCE);
+        let answer = quick.evaluate(include_str!("view.erl"), variables).await?;
+        from_term(&answer).map_err(|_| self.unexpected(&answer))
+    }
+
+    /// Returns the error for a node on which `function` has raised `reason`.
+    pub(super) async fn refused(&self, function: &str, reason: &Term) -> StoreError {
+        let reason = reason.to_elixir().to_string();
+        let reason = format!("{function} failed with {reason:.200}");
+        match self.view().await {
+            Ok(answer) => answer.incompatible(&self.node, reason),
+            Err(error) => error,
+        }
+    }
+
+    /// Returns whether the node has the defect that limits the number of visible guests.
+    pub(super) async fn has_defect(&self) -> Result<bool, StoreError> {
+        let variables = vec![("Action", Term::atom("look")), ("Guest", Term::nil())];
+        let quick = self.within(AT_ONCE);
+        let budget = exesdb::budget(&quick.evaluate(exesdb::BUDGET, variables).await?);
+        Ok(budget.is_some_and(|budget| budget.is_monitor_running))
+    }
+}

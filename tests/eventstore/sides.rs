@@ -1,0 +1,131 @@
+//! Stores whose nodes disagree, as each command judges them.
+
+use std::process::Command;
+
+use beamlink::eventstore::Expected::Any;
+use serde_json::Value;
+
+use crate::eventstore::commands::{BEAMLINK, done, output, prepared, start};
+use crate::eventstore::ground::{OpenStore, on_ground};
+
+#[test]
+#[ignore = "system"]
+fn every_command_finds_a_split_and_the_remedy_saves_both_sides() {
+    on_ground("a_split_of_two_and_one", &[two_and_one, one_and_one]);
+}
+
+#[test]
+#[ignore = "system"]
+fn every_command_finds_a_worker_without_its_store() {
+    on_ground("a_worker_without_its_store", &[worker_without_store]);
+}
+
+/// Waits until no node counts as starting.
+fn settle(ground: &mut OpenStore) {
+    for member in 0..ground.cluster.members.len() {
+        ground.wait(member, "elem(:erlang.statistics(:wall_clock), 0) > 31_000");
+    }
+}
+
+/// Runs a command line as a user would paste it, in the directory of the test.
+#[track_caller]
+fn run(ground: &OpenStore, directory: &tempfile::TempDir, line: &str, status: i32) -> String {
+    let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {line}");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &script, BEAMLINK]).current_dir(directory);
+    output(prepared(ground, &mut shell).spawn().unwrap(), status)
+}
+
+/// Checks that all commands fail and name `fault`. Returns the doctor's first finding.
+#[track_caller]
+fn all_find(ground: &OpenStore, fault: &str) -> Value {
+    let (directory, node) = (
+        tempfile::tempdir().unwrap(),
+        ground.cluster.members[0].name(),
+    );
+    let count = ground.cluster.members.len();
+    for (line, status) in [
+        (format!("beamlink validate {node} --expect {count}"), 1),
+        (format!("beamlink events health --node {node}"), 17),
+    ] {
+        let said = run(ground, &directory, &line, status);
+        assert!(said.contains(fault), "{line}: {said}");
+    }
+    let faults = ground.run(ground.store.health()).faults;
+    assert!(faults[0].to_string().contains(fault), "{faults:?}");
+    let doctor = format!("beamlink doctor {node} --only exesdb --json");
+    let report: Value = serde_json::from_str(&run(ground, &directory, &doctor, 1)).unwrap();
+    let finding = report["findings"][0].clone();
+    assert!(finding["seen"].to_string().contains(fault), "{finding}");
+    finding
+}
+
+/// Runs the commands of one step of the remedy.
+fn follow(ground: &OpenStore, directory: &tempfile::TempDir, finding: &Value, step: &str) {
+    for command in finding["evidence"][step].as_array().unwrap() {
+        run(ground, directory, command.as_str().unwrap(), 0);
+    }
+}
+
+fn append_on(ground: &mut OpenStore, member: usize, stream: &str, id: &str) {
+    ground.wait(member, "leader?()");
+    let answer = ground.ask(member, &format!("append({stream:?}, {id:?})"));
+    assert!(answer.starts_with("{:ok"), "{answer}");
+}
+
+fn two_and_one(ground: &mut OpenStore) {
+    ground.ask(2, "run_alone()");
+    ground.append("larger", Any, "a b").unwrap();
+    ground.append("both", Any, "c").unwrap();
+    append_on(ground, 2, "smaller", "x");
+    append_on(ground, 2, "both", "y");
+    append_on(ground, 2, "both", "z");
+    // Commands name the last member, which is the smaller side.
+    for words in ["streams", "read both", "append both t", "export -"] {
+        let said = output(start(ground, words, ""), 17);
+        assert!(said.contains("is outside the store"), "{words}: {said}");
+    }
+
+    settle(ground);
+    let finding = all_find(ground, "the store is split");
+    let larger = ground.cluster.members[0].name();
+    let said = done(ground, &format!("streams --node {larger}"));
+    assert!(
+        said.contains("warning: reg_gh: the store is split"),
+        "{said}"
+    );
+    let directory = tempfile::tempdir().unwrap();
+    follow(ground, &directory, &finding, "export");
+    ground.cluster.members.pop().unwrap().kill9();
+    for _ in 0..2 {
+        follow(ground, &directory, &finding, "import");
+    }
+    let streams = ground.run(ground.store.streams()).unwrap();
+    let streams = Vec::from_iter(streams.keys().map(|stream| ground.ids(stream)));
+    assert_eq!(streams, ["c", "y z", "a b", "x"]);
+}
+
+fn one_and_one(ground: &mut OpenStore) {
+    ground.ask(1, "run_alone()");
+    append_on(ground, 0, "first", "d");
+    append_on(ground, 1, "second", "e");
+    let finding = all_find(ground, "the store is split");
+    let said = output(start(ground, "streams --timeout 4", ""), 17);
+    assert!(said.contains("no side has a majority"), "{said}");
+    let directory = tempfile::tempdir().unwrap();
+    follow(ground, &directory, &finding, "export");
+    ground.cluster.members.pop().unwrap().kill9();
+    follow(ground, &directory, &finding, "import");
+    assert_eq!([ground.ids("first"), ground.ids("second")], ["d", "e"]);
+}
+
+fn worker_without_store(ground: &mut OpenStore) {
+    ground.append("kept", Any, "a").unwrap();
+    settle(ground);
+    assert!(done(ground, "health").starts_with("reg_gh accepts appends\n"));
+    ground.ask(2, "lose_store()");
+    let finding = all_find(ground, "gateway requests without running the store");
+    assert_eq!(finding["code"], "store-stopped");
+    let said = done(ground, "read kept");
+    assert!(said.contains("warning: reg_gh: ex_esdb2@"), "{said}");
+}

@@ -1,0 +1,75 @@
+//! Stores whose functions differ from those that the client calls.
+
+use std::time::Instant;
+
+use beamlink::eventstore::Expected::Any;
+use beamlink::eventstore::{AppendError, Store, StoreError};
+
+use crate::eventstore::commands::{done, output, start};
+use crate::eventstore::ground::{LIMIT, OpenStore, on_ground};
+
+#[test]
+fn a_store_of_another_version() {
+    on_ground(
+        "a_store_of_another_version",
+        &[
+            an_append_that_is_refused_is_not_unknown,
+            a_store_that_cannot_be_written_can_be_read,
+            a_store_that_cannot_be_read_is_not_opened,
+        ],
+    );
+}
+
+fn replace(ground: &mut OpenStore, module: &str, definitions: &str) {
+    for member in 0..ground.cluster.members.len() {
+        ground.ask(member, &format!("replace({module}, {definitions:?})"));
+    }
+}
+
+fn an_append_that_is_refused_is_not_unknown(ground: &mut OpenStore) {
+    ground.append("old", Any, "a").unwrap();
+    let changed = "def to_event_record(:new_format, _, _, _, _), do: nil";
+    replace(ground, "ExESDB.StreamsHelper", changed);
+    let begin = Instant::now();
+    // The second round shows that the client does not remember the events as sent.
+    for ids in ["b", "c d", "b", "c d"] {
+        match ground.append("old", Any, ids) {
+            Err(AppendError::NotStored(StoreError::Incompatible { versions, .. })) => {
+                assert!(versions[0].starts_with("ex_esdb "), "{versions:?}");
+            }
+            other => panic!("{other:?}"),
+        }
+    }
+    assert!(begin.elapsed() < LIMIT, "it was tried again and again");
+}
+
+fn a_store_that_cannot_be_written_can_be_read(ground: &mut OpenStore) {
+    replace(ground, "ExESDB.StreamsHelper", "nil");
+    for words in ["append old t", "health"] {
+        let said = output(start(ground, words, ""), 17);
+        let reason = "lacks Elixir.ExESDB.StreamsHelper:to_event_record/5";
+        assert!(said.contains(reason) && said.contains("khepri "), "{said}");
+        assert!(
+            !said.contains("unknown") && !said.contains("accepts"),
+            "{said}"
+        );
+    }
+    assert_eq!(done(ground, "read old").lines().count(), 1);
+}
+
+fn a_store_that_cannot_be_read_is_not_opened(ground: &mut OpenStore) {
+    // The real store does not survive without ra.
+    if !ground.cluster.is_real() {
+        let changed = "def consistent_query(_, query, _) when is_function(query), do: nil";
+        replace(ground, ":ra", changed);
+        let said = output(start(ground, "streams", ""), 17);
+        assert!(said.contains("consistent_query/3 failed with"), "{said}");
+    }
+    replace(ground, ":khepri_adv", "nil");
+    match ground.run(Store::open(&ground.node, "reg_gh")) {
+        Err(StoreError::Incompatible { reason, .. }) => {
+            assert!(reason.contains("khepri_adv:get_many/3"), "{reason}");
+        }
+        other => panic!("{other:?}"),
+    }
+}
