@@ -10,7 +10,8 @@
 //! nodes that it lists whether they have the defect of ExESDB, or may get it while they boot.
 //! - If none has, this node becomes visible at once.
 //! - Otherwise only one guest is visible at a time, and the next one comes 10 s after its departure
-//!   at the earliest. A further guest [works as a hidden node](AtGuestLimit).
+//!   at the earliest. A further guest [works as a hidden node](AtGuestLimit). The visible one
+//!   arrives and [stops](crate::Node::stop_within) only if no node has come or gone for 6 s.
 //! - If the peer refuses the question, this node waits for [`guard`](MembershipConfig::guard),
 //!   10 s, from its start, or from the stop that a
 //!   [state folder](crate::node::NodeBuilder::state_folder) remembers.
