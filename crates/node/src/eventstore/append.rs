@@ -4,7 +4,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::error::{AppendError, StoreError};
-use super::event::{Event, NewEvent};
+use super::event::NewEvent;
 use super::exesdb::Replica;
 use super::plan::{Expected, Plan, Step};
 use super::records::check_stream;
@@ -120,10 +120,8 @@ impl Append<'_> {
         let outcome = loop {
             let leader = self.store.leader().await?;
             let length = leader.length(stream).await?;
-            let found = leader.events(stream, self.plan.place(length)).await?;
-            let pairs = found.iter().zip(self.events);
-            let own = pairs.take_while(|(found, own)| is_same(found, own));
-            let found: Vec<&str> = own.map(|(_, own)| &*own.id).collect();
+            let place = self.plan.place(length);
+            let found = leader.stored(stream, place, self.events).await?;
             match self.plan.next(length, &found) {
                 Step::Send { at, skip } => {
                     if let Some(version) = self.send(&leader, at, skip).await? {
@@ -186,12 +184,6 @@ impl Append<'_> {
         }
         Ok(at.checked_sub(1))
     }
-}
-
-/// The store does not keep ids unique, and Elixir code may leave them out. So the id alone could
-/// make an event of another writer pass for ours.
-fn is_same(found: &Event, own: &NewEvent) -> bool {
-    found.id == own.id && found.event_type == own.event_type && found.data.term == own.data.term
 }
 
 /// Returns how many of the first events go into one Ra command. The first one always does.

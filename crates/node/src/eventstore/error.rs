@@ -71,6 +71,10 @@ pub enum StoreError {
         /// The version that the subscription expects next.
         position: u64,
     },
+    /// An event or a snapshot does not fit into the memory limit of the `beamlink` command. The
+    /// string names the record and the limit. A program that uses the library has no such limit.
+    #[error("{0}")]
+    TooLarge(String),
 }
 
 fn loss(length: u64, position: u64) -> String {

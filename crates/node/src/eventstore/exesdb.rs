@@ -6,17 +6,16 @@
 //! whatever has been stored since.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::time::Duration;
 
 use super::error::StoreError;
-use super::event::{Event, NewEvent};
+use super::event::NewEvent;
 use super::health::View;
 use super::link::{Function, Link, Variables, millis, tagged};
 use super::records::{as_map, event, map, new_event, utf8};
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
-use crate::term::{Atom, Export, Pid, Term};
+use crate::term::{Atom, Pid, Term};
 
 /// The time limit for an answer that a healthy node gives at once.
 pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
@@ -220,36 +219,6 @@ impl Replica {
             .unwrap_or(0))
     }
 
-    /// Returns the events of these versions, and fails if one is missing.
-    pub(super) async fn events(
-        &self,
-        stream: &str,
-        versions: Range<u64>,
-    ) -> Result<Vec<Event>, StoreError> {
-        if versions.is_empty() {
-            return Ok(Vec::new());
-        }
-        let repeated = |term: Term| Term::list(versions.clone().map(|_| term.clone()));
-        let path = |version| event_path(stream, version);
-        // One query for each event lets the writes of others pass between them.
-        let arguments = vec![
-            export(("khepri", "get"), 3),
-            repeated(self.id()),
-            Term::list(versions.clone().map(path)),
-            repeated(map([("timeout", millis(self.limit))])),
-        ];
-        let answer = self
-            .link
-            .rpc(&self.node, ("lists", "zipwith3"), arguments, self.limit)
-            .await?;
-        let mut records = answer.as_list().unwrap_or_default().iter();
-        let events = versions.map(|version| {
-            let record = records.next().unwrap_or(&answer);
-            event(stream, version, record).ok_or_else(|| self.unexpected(record))
-        });
-        events.collect()
-    }
-
     /// Returns the id of the event at each stream and version; `None` where there is no event.
     pub(super) async fn ids(
         &self,
@@ -365,7 +334,7 @@ fn event_key(version: u64) -> Term {
     format!("{version:06}").into()
 }
 
-fn event_path(stream: &str, version: u64) -> Term {
+pub(super) fn event_path(stream: &str, version: u64) -> Term {
     Term::list([Term::atom("streams"), stream.into(), event_key(version)])
 }
 
@@ -407,13 +376,4 @@ fn node_of(server: &Term) -> Option<NodeName> {
 /// Returns khepri's `*`.
 fn wildcard() -> Term {
     Term::tuple(["if_name_matches", "any", "undefined"].map(Term::atom))
-}
-
-fn export((module, function): Function, arity: u8) -> Term {
-    let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-    Term::Export(Box::new(Export {
-        module,
-        function,
-        arity,
-    }))
 }

@@ -50,6 +50,10 @@ impl Link {
         }
     }
 
+    pub(super) fn runtime(&self) -> &Runtime {
+        &self.runtime
+    }
+
     /// Returns the connected nodes that may run ExESDB.
     pub(super) fn peers(&self) -> Vec<NodeName> {
         let peers = self.runtime.peers().into_iter();

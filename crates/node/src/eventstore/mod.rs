@@ -21,6 +21,7 @@ mod backup;
 mod error;
 mod event;
 mod exesdb;
+mod fetch;
 mod health;
 mod link;
 mod locator;

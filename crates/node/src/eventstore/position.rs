@@ -129,9 +129,9 @@ impl Position {
         self.next(stream) > 0 && self.last.contains_key(stream)
     }
 
-    /// Returns whether `event` is the one that was before the position in its stream.
-    pub(super) fn follows(&self, event: &Event) -> bool {
-        self.last.get(&event.stream) == Some(&digest(&event.id))
+    /// Returns whether the event before the position in `stream` had this id.
+    pub(super) fn follows(&self, stream: &str, id: &str) -> bool {
+        self.last.get(stream) == Some(&digest(id))
     }
 }
 

@@ -189,6 +189,7 @@ where
                 Err(_) if link.is_final() && link.peers().is_empty() => {
                     return Err(StoreError::NotConnected);
                 }
+                Err(error @ StoreError::TooLarge(_)) => return Err(error),
                 Err(error) => last = error,
                 done => return done,
             }

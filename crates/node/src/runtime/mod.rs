@@ -307,7 +307,7 @@ impl Runtime {
         self.0.largest_message.store(bytes, Ordering::Relaxed);
     }
 
-    fn largest_message(&self) -> usize {
+    pub(crate) fn largest_message(&self) -> usize {
         self.0.largest_message.load(Ordering::Relaxed)
     }
 
