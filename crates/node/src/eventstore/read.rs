@@ -8,7 +8,7 @@ use super::error::StoreError;
 use super::event::Event;
 use super::store::Store;
 
-/// The number of events in a page, unless the caller sets another.
+/// The most events in a page, unless the caller sets another.
 pub(super) const PAGE: u64 = 200;
 
 impl Store {
@@ -69,7 +69,8 @@ impl Pages {
         self
     }
 
-    /// Sets the number of events in a page: 200 unless set, at least 1 and at most 10,000.
+    /// Sets the most events in a page: 200 unless set, at least 1 and at most 10,000. A page has
+    /// fewer if they would exceed 1 MiB together. A larger event is a page of its own.
     pub fn page_size(mut self, events: u64) -> Pages {
         self.window.page = events.clamp(1, 10_000);
         self
@@ -90,17 +91,14 @@ impl Pages {
             left,
         } = &*self;
         let read = store.on_leader(|leader| async move {
-            let (page, rest) = window.split(match left {
+            let left = match left {
                 Some(left) => left.clone(),
                 None => window.versions(leader.length(stream).await?),
-            });
-            Ok((leader.events(stream, page).await?, rest))
+            };
+            Ok((leader.events(stream, &window.page(&left)).await?, left))
         });
-        let (mut events, rest) = read.await?;
-        self.left = Some(rest);
-        if self.window.backwards {
-            events.reverse();
-        }
+        let (events, left) = read.await?;
+        self.left = Some(self.window.rest(left, events.len() as u64));
         Ok((!events.is_empty()).then_some(events))
     }
 
@@ -144,13 +142,22 @@ impl Window {
         }
     }
 
-    /// Returns the next page and the rest.
-    fn split(&self, Range { start, end }: Range<u64>) -> (Range<u64>, Range<u64>) {
-        let size = self.page.min(end - start);
+    /// Returns the versions to ask for next, in the order in which they are read.
+    fn page(&self, left: &Range<u64>) -> Vec<u64> {
+        let (left, size) = (left.clone(), self.page as usize);
         if self.backwards {
-            (end - size..end, start..end - size)
+            left.rev().take(size).collect()
         } else {
-            (start..start + size, start + size..end)
+            left.take(size).collect()
+        }
+    }
+
+    /// Returns the versions that are left after `read` events.
+    fn rest(&self, Range { start, end }: Range<u64>, read: u64) -> Range<u64> {
+        if self.backwards {
+            start..end - read
+        } else {
+            start + read..end
         }
     }
 }
@@ -188,9 +195,10 @@ mod tests {
             expected.truncate(window.limit as usize);
             let (mut left, mut read) = (window.versions(length), Vec::new());
             while !left.is_empty() {
-                let (page, rest) = window.split(left);
-                read.extend(in_order(page));
-                left = rest;
+                let mut page = window.page(&left);
+                page.truncate(random.random_range(1..=page.len()));
+                left = window.rest(left, page.len() as u64);
+                read.extend(page);
             }
             assert_eq!(read, expected, "{window:?} of {length}");
         }

@@ -9,7 +9,6 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::error::StoreError;
 use super::event::Event;
-use super::exesdb::Replica;
 use super::locator::PAUSE;
 use super::position::{Position, Selection, Step};
 use super::read::PAGE;
@@ -67,7 +66,8 @@ impl Store {
     }
 }
 
-/// Delivers each event once, in the order of its stream. It holds at most 200 events, and reads no more until they are taken.
+/// Delivers each event once, in the order of its stream. It holds at most 200 events or 1 MiB, or
+/// one larger event, and reads no more until they are taken.
 ///
 /// ```no_run
 /// # use beamlink::eventstore::{Position, Selection, Store, StoreError};
@@ -168,25 +168,29 @@ impl Subscription {
     /// Reads a page of the first stream that is behind, and then lets the other streams have their turn.
     async fn read(&mut self, stream: String, length: u64) -> Result<(), StoreError> {
         let position = self.position.next(&stream);
-        // The event before the position shows whether this is still the same stream.
-        let start = position - u64::from(self.position.knows_last(&stream));
         let size = if self.shrunk.contains(&stream) {
             0
         } else {
             PAGE
         };
-        let (name, end) = (&stream, position.saturating_add(size).min(length));
-        let page = if length < position {
-            Ok(Vec::new())
+        let versions: Vec<u64> = (position..position.saturating_add(size).min(length)).collect();
+        // The id before the position shows whether this is still the same stream.
+        let knows_last = self.position.knows_last(&stream);
+        let last = knows_last.then(|| (stream.as_str(), position - 1));
+        let (name, versions, last) = (&stream, &versions, last.as_slice());
+        let read = if length < position {
+            Ok((Vec::new(), Vec::new()))
         } else {
-            let read = |leader: Replica| async move { leader.events(name, start..end).await };
-            self.store.on_leader(read).await
+            let read = self.store.on_leader(|leader| async move {
+                tokio::try_join!(leader.ids(last), leader.events(name, versions))
+            });
+            read.await
         };
         // After an error, the next scan finds the stream again.
         self.behind.pop_front();
-        let mut page = VecDeque::from(page?);
-        let last = (start < position).then(|| page.pop_front()).flatten();
-        if length < position || last.is_some_and(|event| !self.position.follows(&event)) {
+        let (last_id, page) = read?;
+        let is_known = |id: &String| self.position.follows(&stream, id);
+        if length < position || !last_id.iter().all(|id| id.as_ref().is_some_and(is_known)) {
             if self.shrunk.insert(stream.clone()) {
                 return Err(StoreError::Shrunk {
                     stream,
@@ -196,7 +200,8 @@ impl Subscription {
             }
             return Ok(());
         }
-        self.page = page;
+        let end = position + page.len() as u64;
+        self.page = page.into();
         self.shrunk.remove(&stream);
         if end < length {
             self.behind.push_back((stream, length));

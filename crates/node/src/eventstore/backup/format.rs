@@ -5,6 +5,7 @@ use std::io::{self, Read};
 
 use flate2::Crc;
 
+use crate::eventstore::fetch::{Limit, excess, terms_in};
 use crate::term::{Decoder, Term};
 
 /// A conversion of the encoding changes the first byte, and one of the line ends the last three.
@@ -72,6 +73,10 @@ pub enum FormatError {
     /// An event or a snapshot is too large for the format. The string names it.
     #[error("{0} is larger than 256 MiB, which an export cannot hold")]
     TooLarge(String),
+    /// A record of the input does not fit into the memory limit of the `beamlink` command. The
+    /// string names the record and the limit. A program that uses the library has no such limit.
+    #[error("{0}")]
+    OverLimit(String),
 }
 
 /// The place of a record in a store. Each name is a binary or an atom. Keys sort in the order of
@@ -210,13 +215,23 @@ pub struct Reader<R> {
     previous: Option<Key>,
     /// The number of bytes that were read.
     pub offset: u64,
+    /// The number of terms that were read.
+    pub(super) terms: u64,
+    limit: Limit,
     pub counts: Counts,
 }
 
 impl<R: Read> Reader<R> {
     /// Reads the header.
     pub fn new(input: R) -> Result<Reader<R>, FormatError> {
+        Reader::within(input, Limit::NONE)
+    }
+
+    /// Reads the header. The reader refuses a record that exceeds `limit`.
+    pub(in crate::eventstore) fn within(input: R, limit: Limit) -> Result<Reader<R>, FormatError> {
         let mut reader = Reader {
+            limit,
+            terms: 0,
             input,
             crc: Crc::new(),
             previous: None,
@@ -248,11 +263,27 @@ impl<R: Read> Reader<R> {
         if size > LARGEST {
             return Err(damaged("the record is larger than 256 MiB"));
         }
-        let body = self.up_to(size)?;
-        self.crc.update(&body);
+        // A record that is too large is read in pieces, because its size may be the damaged part.
+        let piece = u32::try_from(self.limit.bytes).unwrap_or(u32::MAX).max(1);
+        let mut body = Vec::new();
+        for start in (0..size).step_by(piece as usize) {
+            body = self.up_to(piece.min(size - start))?;
+            self.crc.update(&body);
+        }
         if self.number()? != self.crc.sum() {
             return Err(damaged("the checksum is wrong"));
         }
+        let terms = terms_in(&body);
+        for (size, limit, unit) in [
+            (size as usize, self.limit.bytes, "bytes"),
+            (terms, self.limit.terms, "terms"),
+        ] {
+            if size > limit {
+                let record = format!("the record at byte {offset}");
+                return Err(FormatError::OverLimit(excess(&record, size, limit, unit)));
+            }
+        }
+        self.terms += terms as u64;
         let mut decoder = Decoder::new(body.into());
         let term = decoder.versioned_up_to(0).ok();
         let term = term.filter(|_| decoder.remaining().is_empty());

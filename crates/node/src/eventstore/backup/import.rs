@@ -12,10 +12,11 @@ use tokio::task::spawn_blocking;
 use super::error::BackupError;
 use super::format::{Counts, FormatError, Key, Reader, Record};
 use super::requests::{self, Restored};
+use crate::eventstore::fetch::Limit;
 use crate::eventstore::store::Store;
 use crate::term::Term;
 
-/// A batch ends at this many records, or at this many bytes of the input.
+/// A batch ends at this many records, at this many bytes of the input, or at the [`Limit`].
 const BATCH: (usize, u64) = (3200, 2 << 20);
 /// The number of streams that are written at the same time. Raft commits their events together.
 const CONCURRENT_STREAMS: usize = 32;
@@ -35,12 +36,12 @@ pub struct Imported {
 }
 
 /// Reads a regular file to its end, and returns it at its former position, with its counts.
-pub(super) fn check(mut file: File) -> Result<(File, Option<Counts>), FormatError> {
+pub(super) fn check(mut file: File, limit: Limit) -> Result<(File, Option<Counts>), FormatError> {
     if !file.metadata()?.is_file() {
         return Ok((file, None));
     }
     let start = file.stream_position()?;
-    let mut reader = Reader::new(BufReader::new(&file))?;
+    let mut reader = Reader::within(BufReader::new(&file), limit)?;
     while reader.next()?.is_some() {}
     let counts = reader.counts;
     file.seek(SeekFrom::Start(start))?;
@@ -53,7 +54,8 @@ pub(super) async fn import(
     progress: impl Fn(u64),
 ) -> Result<Imported, BackupError> {
     let (sender, mut batches) = mpsc::channel(1);
-    let reading = spawn_blocking(move || read_batches(input, &sender));
+    let limit = store.limit();
+    let reading = spawn_blocking(move || read_batches(input, limit, &sender));
     let done = AtomicU64::new(0);
     let advance = |records: usize| {
         progress(done.fetch_add(records as u64, Ordering::Relaxed) + records as u64);
@@ -139,12 +141,14 @@ async fn restore<'a>(
 /// the events that it includes.
 fn read_batches(
     input: impl Read,
+    limit: Limit,
     batches: &mpsc::Sender<Vec<Record>>,
 ) -> Result<Counts, FormatError> {
-    let mut reader = Reader::new(BufReader::new(input))?;
-    let (mut batch, mut start) = (Vec::new(), 0);
+    let mut reader = Reader::within(BufReader::new(input), limit)?;
+    let most_bytes = BATCH.1.min(limit.bytes as u64);
+    let (mut batch, mut start) = (Vec::new(), (0, 0));
     loop {
-        let offset = reader.offset;
+        let before = (reader.offset, reader.terms);
         let record = match reader.next() {
             Ok(Some(record)) => record,
             end => {
@@ -152,13 +156,15 @@ fn read_batches(
                 return end.map(|_| reader.counts);
             }
         };
-        let is_full = batch.len() >= BATCH.0 || offset - start >= BATCH.1;
+        let is_full = batch.len() >= BATCH.0
+            || reader.offset - start.0 > most_bytes
+            || reader.terms - start.1 > limit.terms as u64;
         if is_full || reader.counts.snapshots == 1 {
             if batches.blocking_send(std::mem::take(&mut batch)).is_err() {
                 // The import has stopped, and does not use the result.
                 return Ok(reader.counts);
             }
-            start = offset;
+            start = before;
         }
         batch.push(record);
     }

@@ -20,6 +20,7 @@ pub use error::BackupError;
 pub use format::{Counts, FormatError};
 pub use import::Imported;
 
+use super::fetch::Limit;
 use super::store::Store;
 use target::Target;
 
@@ -31,6 +32,10 @@ impl Store {
             replace: false,
             progress: Box::new(|_, _| {}),
         }
+    }
+
+    fn limit(&self) -> Limit {
+        Limit::of(&self.shared.locator.link)
     }
 }
 
@@ -112,7 +117,8 @@ impl<'a> Backup<'a> {
     /// # Errors
     /// Fails as [`Backup::import`] does, but stores nothing of a regular file that is not intact.
     pub async fn import_file(self, file: File) -> Result<Imported, BackupError> {
-        let checked = spawn_blocking(move || import::check(file)).await;
+        let limit = self.store.limit();
+        let checked = spawn_blocking(move || import::check(file, limit)).await;
         let (file, counts) = checked.map_err(|error| FormatError::Read(error.into()))??;
         let total = counts.map(|counts| counts.records());
         import::import(self.store, file, |done| (self.progress)(done, total)).await

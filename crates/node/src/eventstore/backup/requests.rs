@@ -3,6 +3,7 @@
 use super::error::BackupError;
 use super::format::{Key, Record, integer};
 use crate::eventstore::error::StoreError;
+use crate::eventstore::link::tagged;
 use crate::eventstore::records::utf8;
 use crate::eventstore::store::Store;
 use crate::term::Term;
@@ -53,22 +54,27 @@ pub(super) async fn list(store: &Store) -> Result<Listing, StoreError> {
     Ok(listing)
 }
 
-/// Returns the values of the first keys: at least one, and as many as make up 1 MiB.
+/// Returns the values of the first keys: at least one, and as many as fit into a page.
 pub(super) async fn fetch(store: &Store, keys: &[Key]) -> Result<Vec<Option<Term>>, StoreError> {
-    let paths = Term::list(keys.iter().map(|key| path(key, key.stream.clone())));
-    let read = |answer: &Term| {
-        let values = answer.as_list()?;
-        let values = (1..=keys.len()).contains(&values.len()).then_some(values)?;
-        let value = |value: &Term| Some(value.as_list()?.first().cloned());
-        values.iter().map(value).collect()
-    };
-    run(
-        store,
-        include_str!("fetch.erl"),
-        Some(("Paths", paths)),
-        read,
-    )
-    .await
+    let request = store.on_leader(|leader| async move {
+        let paths = keys.iter().map(|key| path(key, key.stream.clone()));
+        let answers = leader
+            .fetch(paths.collect(), || keys[0].to_string())
+            .await?;
+        let values = answers.iter().map(|answer| match tagged(answer, "ok") {
+            Some([value]) => Ok(Some(value.clone())),
+            _ if is_not_found(answer) => Ok(None),
+            _ => Err(leader.unexpected(answer)),
+        });
+        values.collect()
+    });
+    request.await
+}
+
+/// Recognizes `{error, {khepri, node_not_found, Details}}`.
+fn is_not_found(answer: &Term) -> bool {
+    let reason = || tagged(tagged(answer, "error")?.first()?, "khepri")?.first();
+    reason().and_then(Term::as_atom) == Some("node_not_found")
 }
 
 /// Checks that the store still has `record`. A store that was reset does not, even if it has

@@ -1,0 +1,9 @@
+%% Returns how many of the first `Events` are stored. Each is `{Path, Fields}`, and counts if the
+%% record at `Path` has these fields.
+IsStored = fun({Path, Fields}) ->
+    case khepri:get(Store, Path, #{timeout => Timeout}) of
+        {ok, Record} -> is_map(Record) andalso maps:with(maps:keys(Fields), Record) =:= Fields;
+        Error -> exit(Error)
+    end
+end,
+length(lists:takewhile(IsStored, Events)).
