@@ -8,6 +8,7 @@ use beamlink::node::Visitor;
 
 use super::search;
 use crate::cli::exit::Exit;
+use crate::cli::limits;
 use crate::cli::settings::{Events, Visit};
 use crate::cli::visit::{self, Answer, Failure};
 
@@ -54,7 +55,11 @@ async fn on_store(action: &impl Action, settings: &Events) -> Result<Answer, Fai
         // The store gives up first, because its error names the cause.
         store = store.with_timeout(limit * 3 / 4);
     }
-    action.run(store, &visitor, &visit).await
+    let result = action.run(store, &visitor, &visit).await;
+    result.map_err(|failure| match failure.exit {
+        Exit::Lost => visit::with_cause(failure, &visitor),
+        _ => failure,
+    })
 }
 
 async fn only_store(visitor: &Visitor) -> Result<String, Failure> {
@@ -78,6 +83,7 @@ impl From<StoreError> for Failure {
                 "connection lost: the node is down; specify another member with --node",
             ),
             StoreError::Timeout(_) => Failure::new(Exit::Timeout, error),
+            StoreError::TooLarge(_) => Failure::remote(format!("{error}{}", limits::advice())),
             _ => Failure::remote(error),
         }
     }

@@ -2,22 +2,24 @@
 
 use std::cell::{Cell, RefCell};
 use std::io::{self, BufReader, IsTerminal as _, Seek as _, SeekFrom};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use beamlink::eventstore::{AppendError, Expected, NewEvent, Payload, Store, StoreError};
 use beamlink::node::Visitor;
 use serde_json::json;
-use tokio::sync::mpsc;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, mpsc};
 
 use super::action::Action;
 use super::backup::duplicate;
 use super::input::{self, Refusal};
 use super::line;
-use crate::cli::console;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
 use crate::cli::visit::{Answer, Failure, words};
+use crate::cli::{console, limits};
 
 /// The most events of one request. The store applies nothing else while it writes them.
 const BATCH: usize = 20;
@@ -170,9 +172,12 @@ impl Append {
         existing: Option<u64>,
     ) -> Result<Option<u64>, Failure> {
         let ((sender, mut lines), merge) = (mpsc::channel(BATCH), self.merge);
+        // The lines that are read and not yet stored have at most the weight of one large line.
+        let (room, tokio) = (Arc::new(Semaphore::new(limits::text())), Handle::current());
         let reading = tokio::task::spawn_blocking(move || {
-            input::read(io::stdin().lock(), merge, &mut |number, event| {
-                sender.blocking_send((number, event)).is_ok()
+            input::read(io::stdin().lock(), merge, &mut |number, line| {
+                let permit = tokio.block_on(room.clone().acquire_many_owned(line.weight as u32));
+                sender.blocking_send(((number, line.event), permit)).is_ok()
             })
         });
         let (mut batch, mut version) = (Vec::new(), None);
@@ -181,7 +186,7 @@ impl Append {
                 (Expected::NoStream | Expected::Version(_), Some(last)) => Expected::Version(last),
                 (expected, _) => expected,
             };
-            let batch = std::mem::take(&mut batch);
+            let (batch, _permits): (_, Vec<_>) = batch.drain(..).unzip();
             version = Some(self.append(store, expected, batch, existing).await?);
         }
         let read = reading.await;

@@ -13,11 +13,11 @@ use serde_json::{Value, json};
 
 use super::action::Action;
 use super::progress::Progress;
-use crate::cli::console;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
 use crate::cli::visit::{Answer, Failure};
+use crate::cli::{console, limits};
 
 const CONTINUE: &str = "the import is incomplete; run the same command again to continue";
 
@@ -133,12 +133,20 @@ impl Import {
     fn refused(&self, error: &FormatError, is_checked_first: bool) -> Failure {
         let stored = match error {
             FormatError::Read(_) => "",
-            FormatError::Incomplete { .. } | FormatError::Damaged { .. } if !is_checked_first => {
+            FormatError::Incomplete { .. }
+            | FormatError::Damaged { .. }
+            | FormatError::OverLimit(_)
+                if !is_checked_first =>
+            {
                 "; the records before that were stored"
             }
             _ => "; nothing was stored",
         };
-        Failure::usage(format!("{}: {error}{stored}", self.name()))
+        let advice = match error {
+            FormatError::OverLimit(_) => limits::advice(),
+            _ => "",
+        };
+        Failure::usage(format!("{}: {error}{stored}{advice}", self.name()))
     }
 }
 

@@ -2,13 +2,24 @@
 
 use std::io::{BufRead, Read as _};
 
-use beamlink::eventstore::NewEvent;
-
 use super::line::{self, Line};
+use crate::cli::limits;
 use crate::encoding::in_utf8;
 
 /// The limit for one line in bytes, and for the whole input if it is UTF-16.
 const LONGEST: usize = 16 << 20;
+
+/// Returns [`LONGEST`], or less under a memory limit.
+fn longest() -> usize {
+    LONGEST.min(limits::message())
+}
+
+fn too_long() -> String {
+    match longest() {
+        LONGEST => "more than the limit of 16 MiB".to_owned(),
+        bytes => limits::exceeded(bytes),
+    }
+}
 
 /// Why the input is not read to its end.
 #[derive(Debug, PartialEq, Eq)]
@@ -19,16 +30,17 @@ pub(super) enum Refusal {
     Streams(String),
 }
 
-/// Passes each event and the number of its line to `take`, until that returns `false`. Lines of
+/// Passes each line and its number to `take`, until that returns `false`. Lines of
 /// several streams are refused, unless `merge` is set.
 pub(super) fn read(
     input: impl BufRead,
     merge: bool,
-    take: &mut dyn FnMut(u64, NewEvent) -> bool,
+    take: &mut dyn FnMut(u64, Line) -> bool,
 ) -> Result<(), Refusal> {
     let (mut first, mut refusal) = (None, None);
-    let read = decoded(input, &mut |number, Line { event, stream }| {
-        if let Some(stream) = stream.filter(|_| !merge) {
+    let read = decoded(input, &mut |number, mut line| {
+        if let Some(stream) = line.stream.take().filter(|_| !merge) {
+            let stream = stream.to_string();
             let first = first.get_or_insert_with(|| stream.clone());
             if *first != stream {
                 refusal = Some(format!(
@@ -39,7 +51,7 @@ pub(super) fn read(
                 return false;
             }
         }
-        take(number, event)
+        take(number, line)
     });
     read.map_err(Refusal::Line)?;
     refusal.map_or(Ok(()), |message| Err(Refusal::Streams(message)))
@@ -52,11 +64,14 @@ fn decoded(mut input: impl BufRead, take: &mut dyn FnMut(u64, Line) -> bool) -> 
     }
     let mut bytes = Vec::new();
     input
-        .take(LONGEST as u64 + 1)
+        .take(longest() as u64 + 1)
         .read_to_end(&mut bytes)
         .map_err(unreadable)?;
-    if bytes.len() > LONGEST {
-        return Err("stdin is not UTF-8 and is larger than 16 MiB: convert it to UTF-8".to_owned());
+    if bytes.len() > longest() {
+        return Err(format!(
+            "convert stdin to UTF-8: in UTF-16, it has {}",
+            too_long()
+        ));
     }
     lines(&in_utf8(bytes.into())[..], take)
 }
@@ -66,11 +81,11 @@ fn lines(mut input: impl BufRead, take: &mut dyn FnMut(u64, Line) -> bool) -> Re
     for number in 1_u64.. {
         let fault = |what: &str| format!("line {number} of stdin: {what}");
         bytes.clear();
-        let mut limited = input.by_ref().take(LONGEST as u64 + 1);
+        let mut limited = input.by_ref().take(longest() as u64 + 1);
         match limited.read_until(b'\n', &mut bytes).map_err(unreadable)? {
             0 => break,
-            1..=LONGEST => {}
-            _ => return Err(fault("it is longer than 16 MiB")),
+            length if length <= longest() => {}
+            _ => return Err(fault(&format!("it has {}", too_long()))),
         }
         let text = std::str::from_utf8(&bytes).map_err(|_| fault("it is not UTF-8"))?;
         let text = text.trim_start_matches('\u{feff}').trim();
@@ -120,7 +135,7 @@ mod tests {
         assert!(
             types(&vec![b'x'; LONGEST + 1])
                 .unwrap_err()
-                .contains("16 MiB")
+                .contains(&too_long())
         );
     }
 }

@@ -8,11 +8,22 @@ use serde_json::Value;
 
 static MARK: LazyLock<String> = LazyLock::new(|| format!("{:032x}:", rand::random::<u128>()));
 
-/// Replaces each large integer in JSON by a marked string.
-pub(super) fn quoted(json: &str) -> String {
-    let (mut quoted, mut rest) = (String::with_capacity(json.len()), json);
+/// The limit for one integer. The time to convert it grows with the square of its length.
+const MOST_DIGITS: usize = 100_000;
+/// The number of terms for which an object counts. `serde_json` allocates 11 fields at once.
+const OBJECT: usize = 4;
+
+/// Replaces each large integer in JSON by a marked string. Also returns the number of terms in the
+/// JSON, by which the caller can tell how much memory parsing would take.
+pub(super) fn quoted(json: &str) -> (String, usize) {
+    let (mut quoted, mut rest, mut terms) = (String::with_capacity(json.len()), json, 0);
     while !rest.is_empty() {
         let (token, after) = rest.split_at(token_length(rest));
+        terms += match token.as_bytes() {
+            [b'{'] => OBJECT,
+            [b'[' | b'"' | b'-' | b'0'..=b'9' | b't' | b'f' | b'n', ..] => 1,
+            _ => 0,
+        };
         let digits = token.strip_prefix('-').unwrap_or(token);
         let is_large = digits.starts_with(|first| matches!(first, '1'..='9'))
             && digits.bytes().all(|byte| byte.is_ascii_digit())
@@ -26,7 +37,7 @@ pub(super) fn quoted(json: &str) -> String {
         }
         rest = after;
     }
-    quoted
+    (quoted, terms)
 }
 
 /// Returns the length of the string, the number or the other character at the start of `json`.
@@ -72,6 +83,9 @@ pub(super) fn to_term(value: &Value) -> Result<Term, String> {
             pairs.map(Term::Map)
         }
         _ => match value.as_str().and_then(digits) {
+            Some(digits) if digits.trim_start_matches('-').len() > MOST_DIGITS => Err(format!(
+                "an integer has more than the limit of {MOST_DIGITS} digits: write it as a string"
+            )),
             Some(digits) => Term::parse_erlang(digits).map_err(|error| error.to_string()),
             None => term::to_term(value).map_err(|error| error.to_string()),
         },
@@ -97,9 +111,9 @@ mod tests {
             let text: String = (0..length)
                 .map(|_| pieces[random.random_range(0..pieces.len())])
                 .collect();
-            assert_eq!(unquoted(&quoted(&text)), text);
+            assert_eq!(unquoted(&quoted(&text).0), text);
             let is_valid = |text: &str| serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
-            assert_eq!(is_valid(&quoted(&text)), is_valid(&text), "{text}");
+            assert_eq!(is_valid(&quoted(&text).0), is_valid(&text), "{text}");
         }
     }
 
@@ -109,7 +123,7 @@ mod tests {
             "\"18446744073709551616", {"a": [18446744073709551616, null]}]"#;
         let elixir = r#"[-9223372036854775809, 18446744073709551615, 1.0e20,
             "\"18446744073709551616", %{"a" => [18446744073709551616, nil]}]"#;
-        let value = serde_json::from_str(&quoted(json)).unwrap();
+        let value = serde_json::from_str(&quoted(json).0).unwrap();
         assert_eq!(to_term(&value), Ok(Term::parse_elixir(elixir).unwrap()));
     }
 }

@@ -4,17 +4,19 @@
 //! same term, the line also has `data_etf` or `id_etf`: the term in the External Term Format, in
 //! Base64.
 
-use beamlink::eventstore::{Event, NewEvent, Payload};
-use beamlink::term::{Decoder, Term};
+use beamlink::eventstore::{Event, NewEvent, Payload, StoreError};
+use beamlink::term::{Decoder, Term, count};
 use data_encoding::BASE64;
 use serde_json::{Map, Value, json};
 
 use super::integers;
-use crate::cli::foreign;
 use crate::cli::visit::json::json as term_as_json;
+use crate::cli::{foreign, limits};
 
 /// The limit for a compressed term, in bytes after it is inflated.
 const LARGEST_TERM: usize = 16 << 20;
+/// The tag of a compressed term. Its inflated size follows.
+const COMPRESSED: u8 = 80;
 
 pub(super) fn as_text(event: &Event) -> String {
     let data = match event.data.as_json() {
@@ -34,21 +36,41 @@ pub(super) fn as_text(event: &Event) -> String {
     foreign::line(&line).into_owned()
 }
 
-pub(super) fn as_json(event: &Event) -> String {
+/// Returns the line of `--json`, unless the event has a JSON text that is too large to parse.
+pub(super) fn as_json(event: &Event) -> Result<String, StoreError> {
+    for payload in [&event.data, &event.metadata] {
+        // No byte of JSON counts for more than two terms.
+        let is_long = |bytes: &[u8]| bytes.len() > limits::text() / 2;
+        if payload.term.as_binary().is_some_and(|it| is_long(it))
+            && let Some(text) = payload.as_json()
+            && integers::quoted(text).1 > limits::text()
+        {
+            let (version, stream, most) = (event.version, &event.stream, limits::text());
+            return Err(StoreError::TooLarge(format!(
+                "the JSON of event {version} of stream {stream:?} has more than the limit of \
+                 {most} terms"
+            )));
+        }
+    }
     let mut line = fields(&event.clone().into());
     line["stream"] = event.stream.as_str().into();
     line["version"] = event.version.into();
     line["created"] = created(event).into();
-    written(&line)
+    Ok(written(line))
 }
 
 /// Returns the line with which `events append` stores this event.
 pub(super) fn pending(event: &NewEvent) -> String {
-    written(&fields(event))
+    written(fields(event))
 }
 
-fn written(line: &Value) -> String {
-    foreign::safe_json(&integers::unquoted(&line.to_string()))
+fn written(line: Value) -> String {
+    foreign::safe_json(&integers::unquoted(&into_text(line)))
+}
+
+/// Frees the value, which takes up to a hundred times the memory of its text.
+fn into_text(value: Value) -> String {
+    value.to_string()
 }
 
 fn fields(event: &NewEvent) -> Value {
@@ -69,14 +91,13 @@ fn created(event: &Event) -> String {
 }
 
 fn put(line: &mut Value, key: &str, payload: &Payload) {
-    let (written, read) = view(payload);
-    line[key] = written;
+    line[key] = view(payload);
     match payload.content_type_term() {
         Term::Int(Payload::TERM) => {}
         Term::Int(number) => line[format!("{key}_content_type")] = number.into(),
         other => put_etf(line, &format!("{key}_content_type"), &other),
     }
-    if from_view(&read, payload.content_type).as_ref() != Ok(&payload.term) {
+    if from_view(&line[key], payload.content_type).as_ref() != Ok(&payload.term) {
         put_etf(line, key, &payload.term);
     }
 }
@@ -87,18 +108,15 @@ fn put_etf(line: &mut Value, key: &str, term: &Term) {
     line[format!("{key}_etf")] = BASE64.encode(&bytes).into();
 }
 
-/// Returns a payload as JSON, and what the parser makes of that inside a line: it may round floats, and it refuses deep values.
-fn view(payload: &Payload) -> (Value, Value) {
-    let parsed = payload
-        .as_json()
-        .and_then(|text| serde_json::from_str(&integers::quoted(text)).ok());
-    let written = parsed.unwrap_or_else(|| term_as_json(&payload.term));
+/// Returns a payload as JSON. A value that is too deep for the parser of a line becomes a string.
+fn view(payload: &Payload) -> Value {
+    let text = payload.as_json().map(integers::quoted);
+    let text = text.filter(|(_, terms)| *terms <= limits::text());
+    let parsed = text.and_then(|(text, _)| serde_json::from_str(&text).ok());
+    let written = into_text(parsed.unwrap_or_else(|| term_as_json(&payload.term)));
     match serde_json::from_str::<[Value; 1]>(&format!("[{written}]")) {
-        Ok([read]) => (written, read),
-        Err(_) => {
-            let text = Value::from(payload.term.to_elixir().to_string());
-            (text.clone(), text)
-        }
+        Ok([read]) => read,
+        Err(_) => payload.term.to_elixir().to_string().into(),
     }
 }
 
@@ -112,10 +130,9 @@ fn from_view(value: &Value, content_type: i64) -> Result<Term, String> {
 /// Returns whether `value` shows `payload`. Large integers may be rounded, as beamlink 0.1 and
 /// many tools for JSON write them.
 fn shows(value: &Value, payload: &Payload) -> bool {
-    let rounded =
-        |value: &Value| serde_json::from_str::<Value>(&integers::unquoted(&value.to_string())).ok();
-    let view = view(payload).1;
-    *value == view || rounded(&view).is_some_and(|view| view == *value)
+    let rounded = |view| serde_json::from_str::<Value>(&integers::unquoted(&into_text(view)));
+    let view = view(payload);
+    *value == view || rounded(view).is_ok_and(|view| view == *value)
 }
 
 /// A line of JSON.
@@ -124,12 +141,36 @@ pub(super) struct Line {
     pub(super) event: NewEvent,
     /// The stream from which the event was read.
     pub(super) stream: Option<Value>,
+    /// The memory that the event takes, in terms. It is at most [`limits::text`].
+    pub(super) weight: usize,
+}
+
+/// The fields of a line that are not yet taken.
+struct Fields {
+    values: Map<String, Value>,
+    /// The number of terms in the JSON, and in the `_etf` fields that are taken.
+    terms: usize,
+}
+
+/// Fails if a line with this number of terms does not fit into memory.
+fn check_terms(terms: usize) -> Result<(), String> {
+    let (most, advice) = (limits::text(), limits::advice());
+    if terms > most {
+        return Err(format!(
+            "it has more than the limit of {most} terms{advice}"
+        ));
+    }
+    Ok(())
 }
 
 /// Reads a line of JSON. Unknown fields are refused, because a misspelt `data` would store an empty event forever.
 pub(super) fn parse(text: &str) -> Result<Line, String> {
-    let line = serde_json::from_str(&integers::quoted(text));
-    let mut line: Map<String, Value> = line.map_err(|error| {
+    let (quoted, terms) = integers::quoted(text);
+    check_terms(terms)?;
+    let values: Map<String, Value> = serde_json::from_str(&quoted).map_err(|error| {
+        if error.to_string().starts_with("recursion limit") {
+            return "it is nested deeper than the limit of 127 levels".to_owned();
+        }
         // Quoting has moved the columns.
         let column = serde_json::from_str::<Map<_, _>>(text)
             .err()
@@ -140,12 +181,14 @@ pub(super) fn parse(text: &str) -> Result<Line, String> {
              `events read --json` does"
         )
     })?;
-    if let Some(message) = line
+    drop(quoted);
+    if let Some(message) = values
         .get("error")
         .and_then(|error| error["message"].as_str())
     {
         return Err(format!("the command that wrote it failed: {message}"));
     }
+    let mut line = Fields { values, terms };
     let event_type = take_name(&mut line, "type")?.ok_or("it has no \"type\"")?;
     let mut event = NewEvent::from_payload("", take(&mut line, "data")?)
         .with_type_term(&event_type)
@@ -153,18 +196,23 @@ pub(super) fn parse(text: &str) -> Result<Line, String> {
     if let Some(id) = take_name(&mut line, "id")? {
         event = event.with_id_term(&id);
     }
-    let stream = line.remove("stream");
+    let stream = line.values.remove("stream");
+    let weight = (line.terms + text.len() / 16).min(limits::text());
     let is_set_by_store = |key: &str| matches!(key, "version" | "created");
-    match line.keys().find(|key| !is_set_by_store(key)) {
+    match line.values.keys().find(|key| !is_set_by_store(key)) {
         Some(key) => Err(format!(
             "{key:?} is not a field of an event: put it into \"data\" or \"metadata\""
         )),
-        None => Ok(Line { event, stream }),
+        None => Ok(Line {
+            event,
+            stream,
+            weight,
+        }),
     }
 }
 
-fn take_text(line: &mut Map<String, Value>, key: &str) -> Result<Option<String>, String> {
-    match line.remove(key) {
+fn take_text(line: &mut Fields, key: &str) -> Result<Option<String>, String> {
+    match line.values.remove(key) {
         Some(Value::String(text)) if integers::digits(&text).is_none() => Ok(Some(text)),
         Some(_) => Err(format!("{key:?} must be a string")),
         None => Ok(None),
@@ -172,22 +220,22 @@ fn take_text(line: &mut Map<String, Value>, key: &str) -> Result<Option<String>,
 }
 
 /// Takes an id or a type.
-fn take_name(line: &mut Map<String, Value>, key: &str) -> Result<Option<Term>, String> {
+fn take_name(line: &mut Fields, key: &str) -> Result<Option<Term>, String> {
     match (take_text(line, key)?, take_etf(line, key)?) {
         (Some(text), Some(term)) if text != term.to_elixir().to_string() => Err(differ(key)),
         (text, term) => Ok(term.or(text.map(Term::from))),
     }
 }
 
-fn take(line: &mut Map<String, Value>, key: &str) -> Result<Payload, String> {
+fn take(line: &mut Fields, key: &str) -> Result<Payload, String> {
     let type_key = format!("{key}_content_type");
-    let content_type = match (line.remove(&type_key), take_etf(line, &type_key)?) {
+    let content_type = match (line.values.remove(&type_key), take_etf(line, &type_key)?) {
         (Some(_), Some(_)) => return Err(differ(&type_key)),
         (Some(value), None) => value.as_i64().map(Term::Int),
         (None, term) => term.or(Some(Term::Int(Payload::TERM))),
     };
     let content_type = content_type.ok_or_else(|| format!("{type_key:?} must be an integer"))?;
-    let value = line.remove(key);
+    let value = line.values.remove(key);
     let Some(term) = take_etf(line, key)? else {
         let number = content_type.as_int().unwrap_or(Payload::TERM);
         let term = from_view(&value.unwrap_or_else(|| json!({})), number)?;
@@ -200,21 +248,28 @@ fn take(line: &mut Map<String, Value>, key: &str) -> Result<Payload, String> {
     Ok(payload)
 }
 
-fn take_etf(line: &mut Map<String, Value>, key: &str) -> Result<Option<Term>, String> {
+fn take_etf(line: &mut Fields, key: &str) -> Result<Option<Term>, String> {
     let key = format!("{key}_etf");
-    let decode = |etf: String| term(&etf).ok_or_else(|| format!("{key:?} is not a term in Base64"));
-    take_text(line, &key)?.map(decode).transpose()
+    let Some(base64) = take_text(line, &key)? else {
+        return Ok(None);
+    };
+    let invalid = || format!("{key:?} is not a term in Base64");
+    let bytes = BASE64.decode(base64.as_bytes()).map_err(|_| invalid())?;
+    let terms = match bytes[..] {
+        // Each byte that a compressed term expands to can be a term.
+        [_, COMPRESSED, a, b, c, d, ..] => u32::from_be_bytes([a, b, c, d]).into(),
+        _ => count(bytes.get(1..).unwrap_or_default()).map_err(|_| invalid())?,
+    };
+    line.terms = line
+        .terms
+        .saturating_add(terms.try_into().unwrap_or(usize::MAX));
+    check_terms(line.terms)?;
+    let term = Decoder::new(bytes.into()).versioned_up_to(LARGEST_TERM);
+    term.map(Some).map_err(|_| invalid())
 }
 
 fn differ(key: &str) -> String {
     format!("\"{key}\" and \"{key}_etf\" differ: remove the one that should not be stored")
-}
-
-fn term(base64: &str) -> Option<Term> {
-    let bytes = BASE64.decode(base64.as_bytes()).ok()?;
-    Decoder::new(bytes.into())
-        .versioned_up_to(LARGEST_TERM)
-        .ok()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! `beamlink events read`.
 
-use beamlink::eventstore::{Event, Store};
+use beamlink::eventstore::{Event, Store, StoreError};
 use beamlink::node::Visitor;
 
 use super::action::Action;
@@ -41,7 +41,7 @@ impl Action for Read {
             pages = pages.backwards();
         }
         while let Some(page) = pages.next().await? {
-            if !print(page, settings.json).await {
+            if !print(page, settings.json).await? {
                 break;
             }
         }
@@ -49,16 +49,22 @@ impl Action for Read {
     }
 }
 
-/// Prints events on another thread, so that ticks go on while nobody reads. Returns whether stdout takes more.
-pub(super) async fn print(events: Vec<Event>, as_json: bool) -> bool {
-    let write = if as_json {
-        line::as_json
-    } else {
-        line::as_text
-    };
+/// Prints events on another thread, so that ticks go on while nobody reads. Returns whether stdout
+/// takes more. Fails at an event that is too large, after it has printed those before it.
+pub(super) async fn print(events: Vec<Event>, as_json: bool) -> Result<bool, StoreError> {
     let printed = tokio::task::spawn_blocking(move || {
-        let text: String = events.iter().map(|event| write(event) + "\n").collect();
-        console::try_print(&text).is_ok()
+        let mut text = String::new();
+        let written = events.iter().try_for_each(|event| {
+            let line = if as_json {
+                line::as_json(event)?
+            } else {
+                line::as_text(event)
+            };
+            text.extend([&line, "\n"]);
+            Ok(())
+        });
+        let is_open = console::try_print(&text).is_ok();
+        written.map(|()| is_open)
     });
-    printed.await.unwrap_or(false)
+    printed.await.unwrap_or(Ok(false))
 }

@@ -148,7 +148,7 @@ impl Tail {
                         printing.insert(Box::pin(print(vec![event], settings.json)))
                     }
                 };
-                Ok(printing.await)
+                printing.await
             };
             let printed = tokio::select! {
                 printed = step => printed,
@@ -165,7 +165,11 @@ impl Tail {
             match printed {
                 Ok(true) => (left, printing, reader.unprinted) = (left - 1, None, None),
                 Ok(false) => return Ok(false),
-                Err(error @ (StoreError::NotConnected | StoreError::Shrunk { .. })) => {
+                Err(
+                    error @ (StoreError::NotConnected
+                    | StoreError::Shrunk { .. }
+                    | StoreError::TooLarge(_)),
+                ) => {
                     return Err(error.into());
                 }
                 Err(error) => console::warning(error),
