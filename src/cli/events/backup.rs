@@ -7,7 +7,7 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use beamlink::eventstore::{BackupError, Counts, FormatError, Store};
+use beamlink::eventstore::{BackupError, Counts, FormatError, Kept, Store};
 use beamlink::node::Visitor;
 use serde_json::{Value, json};
 
@@ -25,9 +25,13 @@ const CONTINUE: &str = "the import is incomplete; run the same command again to 
 pub(super) struct Export {
     /// The file to create, or - for stdout
     file: PathBuf,
-    /// Replace FILE if it exists, once the new export is complete
+    /// Replace FILE if it exists, once the new export is complete. If FILE may have events that the
+    /// new export lacks, keep it as FILE.kept-N
     #[arg(short, long)]
     force: bool,
+    /// Exit with 17 and leave FILE as it is if it may have events that the new export lacks
+    #[arg(long, requires = "force")]
+    fail_on_loss: bool,
 }
 
 impl Action for Export {
@@ -37,21 +41,27 @@ impl Action for Export {
                 "cannot write a binary export to a terminal: specify a file, or redirect stdout",
             ));
         }
+        if is_dash(&self.file) && self.fail_on_loss {
+            return Err(Failure::usage(
+                "--fail-on-loss has no old file to compare with: specify a file instead of -",
+            ));
+        }
         Ok(())
     }
 
     async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
         let progress = Progress::new("exported");
         let backup = store.backup().replace(self.force);
+        let backup = backup.fail_on_loss(self.fail_on_loss);
         let backup = backup.on_progress(|done, total| progress.show(done, total));
         let export = async {
             if !is_dash(&self.file) {
-                return backup.export_file(&self.file).await;
+                return backup.save(&self.file).await.map(|it| (it.counts, it.kept));
             }
             let stdout = duplicate(io::stdout()).map_err(BackupError::Write)?;
-            backup.export(stdout).await
+            Ok((backup.export(stdout).await?, None))
         };
-        let counts =
+        let (counts, kept) =
             until_signal(export, Exit::Unwritten, "the export was not completed").await??;
         drop(progress);
         let text = format!("exported {} from {}", described(counts), store.name());
@@ -59,7 +69,13 @@ impl Action for Export {
             console::note(text);
             return Ok(Answer::printed());
         }
-        Ok(Answer::new(text, as_json(&store, counts)))
+        let mut value = as_json(&store, counts);
+        if let Some(Kept { path, reason, .. }) = kept {
+            let path = path.to_string_lossy();
+            console::warning(format_args!("kept the old file as {path}: {reason}"));
+            value["kept"] = json!({"path": path, "reason": reason});
+        }
+        Ok(Answer::new(text, value))
     }
 }
 
@@ -158,6 +174,10 @@ impl From<BackupError> for Failure {
             BackupError::Exists(_) => {
                 Failure::usage(format!("{error}: specify another file, or add --force"))
             }
+            BackupError::Loss { .. } => Failure::remote(format!(
+                "{error}; if the store was reset, import that file; to export anyway and keep the \
+                 file under another name, omit --fail-on-loss"
+            )),
             _ => Failure::remote(error),
         }
     }

@@ -37,7 +37,7 @@ mod turns;
 
 #[doc(hidden)]
 pub use backup::format::{Encoder, Reader, Record};
-pub use backup::{Backup, BackupError, Counts, FormatError, Imported};
+pub use backup::{Backup, BackupError, Counts, FormatError, Imported, Kept, Saved};
 pub use error::{AppendError, PayloadError, StoreError};
 pub use event::{Event, NewEvent, Payload};
 pub use health::{Health, Member};

@@ -22,6 +22,15 @@ pub enum BackupError {
     /// The target of an export exists.
     #[error("{} already exists", .0.display())]
     Exists(PathBuf),
+    /// The export has not replaced a file that may have other events, because
+    /// [`Backup::fail_on_loss`](super::Backup::fail_on_loss) is set.
+    #[error("{} was not replaced: {reason}", .path.display())]
+    Loss {
+        /// The file, which is unchanged.
+        path: PathBuf,
+        /// What could have been lost, for people.
+        reason: String,
+    },
     /// A record that the store had is gone or has changed. The string names it.
     #[error(
         "{0} is missing from the store or has changed, probably because the store was reset in \

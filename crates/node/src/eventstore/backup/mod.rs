@@ -4,6 +4,7 @@ mod error;
 mod export;
 pub(super) mod format;
 mod import;
+mod loss;
 mod requests;
 mod target;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use tokio::task::spawn_blocking;
 pub use error::BackupError;
 pub use format::{Counts, FormatError};
 pub use import::Imported;
+pub use target::Kept;
 
 use super::fetch::Limit;
 use super::store::Store;
@@ -30,6 +32,7 @@ impl Store {
         Backup {
             store: self,
             replace: false,
+            fail_on_loss: false,
             progress: Box::new(|_, _| {}),
         }
     }
@@ -37,6 +40,16 @@ impl Store {
     fn limit(&self) -> Limit {
         Limit::of(&self.shared.locator.link)
     }
+}
+
+/// The result of [`Backup::save`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Saved {
+    /// The size of the export.
+    pub counts: Counts,
+    /// The file that was at the path before, if it was kept.
+    pub kept: Option<Kept>,
 }
 
 /// Exports or imports the exact records of a store. The time limit of the [`Store`] applies to each
@@ -58,13 +71,25 @@ impl Store {
 pub struct Backup<'a> {
     store: &'a Store,
     replace: bool,
+    fail_on_loss: bool,
     progress: Box<dyn Fn(u64, Option<u64>) + Send + Sync + 'a>,
 }
 
 impl<'a> Backup<'a> {
-    /// Lets [`Backup::export_file`] replace an existing file, once the new export is complete.
+    /// Lets [`Backup::save`] and [`Backup::export_file`] replace an existing file, once the new
+    /// export is complete. The old file is [kept](Kept) under another name unless it is empty, or
+    /// is an intact export whose events are all in the new one.
     pub fn replace(self, replace: bool) -> Backup<'a> {
         Backup { replace, ..self }
+    }
+
+    /// Fails with [`BackupError::Loss`] where [`Backup::replace`] would keep the old file under
+    /// another name. The old file then stays in its place, and the new export is discarded.
+    pub fn fail_on_loss(self, fail_on_loss: bool) -> Backup<'a> {
+        Backup {
+            fail_on_loss,
+            ..self
+        }
     }
 
     /// Calls `report` from time to time, with the number of events and snapshots that are done,
@@ -87,15 +112,40 @@ impl<'a> Backup<'a> {
     /// Exports to a file that only its owner can read. The file appears when it is complete and on
     /// the disk. An error, or dropping the future, leaves no partial file.
     ///
+    /// ```no_run
+    /// # use beamlink::eventstore::{BackupError, Store};
+    /// # async fn example(store: Store) -> Result<(), BackupError> {
+    /// let saved = store.backup().replace(true).save("reg_gh.events").await?;
+    /// if let Some(kept) = saved.kept {
+    ///     eprintln!("the old file is now {}: {}", kept.path.display(), kept.reason);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
     /// # Errors
-    /// Fails as [`Backup::export`] does, and with [`BackupError::Exists`].
-    pub async fn export_file(self, path: impl AsRef<Path>) -> Result<Counts, BackupError> {
+    /// Fails as [`Backup::export`] does, and with [`BackupError::Exists`] or [`BackupError::Loss`].
+    pub async fn save(self, path: impl AsRef<Path>) -> Result<Saved, BackupError> {
         let (target, file) = Target::create(path.as_ref(), self.replace)?;
         let (file, counts) = export::export(self.store, file, &self.progress).await?;
         let synced = spawn_blocking(move || file.sync_all()).await;
         let synced = synced.map_err(io::Error::from).flatten();
         synced.map_err(BackupError::Write)?;
-        target.publish()?;
+        let kept = target
+            .publish(self.store.limit(), self.fail_on_loss)
+            .await?;
+        Ok(Saved { counts, kept })
+    }
+
+    /// Does what [`Backup::save`] does, but logs a warning if it keeps the old file.
+    ///
+    /// # Errors
+    /// Fails as [`Backup::save`] does.
+    pub async fn export_file(self, path: impl AsRef<Path>) -> Result<Counts, BackupError> {
+        let Saved { counts, kept } = self.save(path).await?;
+        if let Some(Kept { path, reason }) = kept {
+            crate::log!(warn, "kept the old file as {}: {reason}", path.display());
+        }
         Ok(counts)
     }
 
@@ -130,6 +180,7 @@ impl fmt::Debug for Backup<'_> {
         f.debug_struct("Backup")
             .field("store", &self.store.name())
             .field("replace", &self.replace)
+            .field("fail_on_loss", &self.fail_on_loss)
             .finish_non_exhaustive()
     }
 }

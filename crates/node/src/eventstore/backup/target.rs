@@ -1,11 +1,31 @@
-//! A file that gets its name only when it is complete and on the disk.
+//! A file that gets its name only when it is complete and on the disk, and that destroys no events.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
 
 use super::error::BackupError;
+use super::loss::loss;
+use crate::eventstore::fetch::Limit;
+
+/// How long an export waits for the lock of its directory. Another export holds it for an instant,
+/// but the `flock` command of a scheduled job may hold it until this export has finished.
+const LOCK_WAIT: Duration = Duration::from_secs(2);
+
+/// A file that an export has renamed, because replacing it could have destroyed events.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Kept {
+    /// Its new path: the old one with `.kept-1`, or with the next number that is free.
+    pub path: PathBuf,
+    /// Why it was kept, for people.
+    pub reason: String,
+}
 
 /// Dropping it removes the temporary file.
 #[derive(Debug)]
@@ -44,21 +64,105 @@ impl Target {
         Ok((target, file))
     }
 
-    /// Gives the file its name, and writes the directory to the disk.
-    pub(super) fn publish(self) -> Result<(), BackupError> {
-        // Unlike a rename, a link fails if somebody has created the file meanwhile. Some file
-        // systems have no links.
-        if self.replace || fs::hard_link(&self.temporary, &self.path).is_err() {
-            if !self.replace && self.path.exists() {
+    /// Gives the file its name, and writes the directory to the disk. An old file that may have
+    /// other events is kept under another name, or stays in its place if `fail_on_loss` is set.
+    pub(super) async fn publish(
+        self,
+        limit: Limit,
+        fail_on_loss: bool,
+    ) -> Result<Option<Kept>, BackupError> {
+        let directory = File::open(self.path.with_file_name("."));
+        let kept = loop {
+            let old = identity(&self.path);
+            if old.is_some() && !self.replace {
                 return Err(BackupError::Exists(self.path.clone()));
             }
-            fs::rename(&self.temporary, &self.path).map_err(|it| unwritten(&self.path, &it))?;
-        }
-        let directory = self.path.with_file_name(".");
+            // No new file can get the inode of a file that is open.
+            let _open = File::open(&self.path);
+            let (path, new) = (self.path.clone(), self.temporary.clone());
+            let reason = spawn_blocking(move || old.and_then(|_| loss(&path, &new, limit))).await;
+            let reason = reason.map_err(|error| BackupError::Write(error.into()))?;
+            if let Ok(directory) = &directory {
+                lock(directory).await;
+            }
+            // Another export may have published its file during the comparison.
+            if identity(&self.path) == old {
+                break self.take_place(old.is_some(), reason, fail_on_loss)?;
+            }
+            let _ = directory.as_ref().map(File::unlock);
+        };
         drop(self);
         // The export is complete even if its directory cannot be opened or synchronized.
-        let _ = File::open(directory).and_then(|directory| directory.sync_all());
-        Ok(())
+        let _ = directory.and_then(|directory| directory.unlock().and(directory.sync_all()));
+        Ok(kept)
+    }
+
+    /// Moves the file to its path. `loss` says why the file that `exists` there must be kept.
+    fn take_place(
+        &self,
+        exists: bool,
+        loss: Option<String>,
+        fail_on_loss: bool,
+    ) -> Result<Option<Kept>, BackupError> {
+        let (path, failed) = (self.path.clone(), |error| unwritten(&self.path, &error));
+        let kept = match loss {
+            Some(reason) if fail_on_loss => return Err(BackupError::Loss { path, reason }),
+            Some(reason) => {
+                let path = keep(&path).map_err(failed)?;
+                Some(Kept { path, reason })
+            }
+            None => None,
+        };
+        let moved = if exists {
+            fs::rename(&self.temporary, &path)
+        } else {
+            add_name(&self.temporary, &path)
+        };
+        match moved {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                Err(BackupError::Exists(path))
+            }
+            moved => moved.map(|()| kept).map_err(failed),
+        }
+    }
+}
+
+/// Returns the device and the inode of the file at `path`, if there is one.
+fn identity(path: &Path) -> Option<(u64, u64)> {
+    let found = fs::symlink_metadata(path).ok()?;
+    Some((found.dev(), found.ino()))
+}
+
+/// Locks `directory` until it is closed. Goes on without the lock if the file system has none.
+async fn lock(directory: &File) {
+    let locked = async {
+        while matches!(directory.try_lock(), Err(TryLockError::WouldBlock)) {
+            sleep(Duration::from_millis(5)).await;
+        }
+    };
+    let _ = timeout(LOCK_WAIT, locked).await;
+}
+
+/// Gives the file at `path` the first free name of `PATH.kept-1`, `PATH.kept-2` and so on.
+fn keep(path: &Path) -> io::Result<PathBuf> {
+    let mut number = 0_u64;
+    loop {
+        number += 1;
+        let kept = path.with_added_extension(format!("kept-{number}"));
+        match add_name(path, &kept) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+            added => return added.map(|()| kept),
+        }
+    }
+}
+
+/// Gives `file` another name, and fails if that exists. Unlike a rename, a link checks this
+/// atomically. On a file system without links, the file loses its old name.
+fn add_name(file: &Path, name: &Path) -> io::Result<()> {
+    match fs::hard_link(file, name) {
+        Err(_) if identity(name).is_some() => Err(ErrorKind::AlreadyExists.into()),
+        Err(_) => fs::rename(file, name),
+        linked => linked,
     }
 }
 

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::Path;
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::error::BackupError;
 use super::format::{Encoder, FormatError, Key, Reader, Record};
-use super::target::Target;
+use super::target::{Kept, Target};
+use crate::eventstore::fetch::Limit;
 use crate::term::Term;
 
 fn term(text: &str) -> Term {
@@ -148,8 +150,8 @@ fn the_first_version_of_the_format_stays_readable() {
     assert_eq!(keys, expected);
 }
 
-#[test]
-fn a_file_appears_only_when_it_is_published() {
+#[tokio::test]
+async fn a_file_appears_only_when_it_is_published() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("export");
     let files = || fs::read_dir(&directory).unwrap().count();
@@ -163,8 +165,11 @@ fn a_file_appears_only_when_it_is_published() {
 
     let [first, second] = ["first", "second"].map(|text| written(&path, false, text));
     assert!(!path.exists());
-    first.publish().unwrap();
-    assert!(matches!(second.publish(), Err(BackupError::Exists(_))));
+    first.publish(Limit::NONE, false).await.unwrap();
+    assert!(matches!(
+        second.publish(Limit::NONE, false).await,
+        Err(BackupError::Exists(_))
+    ));
     let again = Target::create(&path, false);
     assert!(matches!(again, Err(BackupError::Exists(_))));
     drop(written(&path, true, "dropped"));
@@ -173,8 +178,102 @@ fn a_file_appears_only_when_it_is_published() {
 
     let link = directory.path().join("link");
     symlink(&path, &link).unwrap();
-    written(&link, true, "third").publish().unwrap();
+    written(&link, true, "third")
+        .publish(Limit::NONE, false)
+        .await
+        .unwrap();
     assert_eq!(fs::read_to_string(&path).unwrap(), "third");
     assert!(Target::create(directory.path(), true).is_err());
-    assert_eq!(files(), 2);
+    assert_eq!(files(), 3, "the file, the link, and the old file");
+}
+
+/// Returns an export with one event for each word: its stream, its version and its value.
+fn export_of(words: &str) -> Vec<u8> {
+    let record = |word: &str| Record {
+        key: Key {
+            source: word.starts_with('s').then(|| term("source")),
+            stream: word[..1].into(),
+            version: word[1..2].parse().unwrap(),
+        },
+        value: word[2..].into(),
+    };
+    encoded(&words.split_whitespace().map(record).collect::<Vec<_>>())
+}
+
+async fn replace(path: &Path, bytes: &[u8]) -> Option<Kept> {
+    let (target, mut file) = Target::create(path, true).unwrap();
+    file.write_all(bytes).unwrap();
+    target.publish(Limit::NONE, false).await.unwrap()
+}
+
+#[tokio::test]
+async fn an_old_file_is_kept_unless_the_new_one_has_all_its_events() {
+    let directory = tempfile::tempdir().unwrap();
+    let (path, new) = (
+        directory.path().join("export"),
+        export_of("a0x a1x c0x s0x"),
+    );
+    let mut all_kept = Vec::new();
+    for (old, reason) in [
+        (Vec::new(), None),
+        (export_of(""), None),
+        (export_of("a0x c0x"), None),
+        (export_of("a0x a1x c0x s0y s1x"), None),
+        (export_of("a0x a1x a2x"), Some("1 of its 3 events")),
+        (export_of("a0x a1y"), Some("first event 1 of stream \"a\"")),
+        (export_of("b0x d0x"), Some("2 of its 2 events")),
+        (new[..new.len() - 1].to_vec(), Some("incomplete")),
+        (b"\x1f\x8b compressed".to_vec(), Some("not an export")),
+    ] {
+        fs::write(&path, &old).unwrap();
+        match (replace(&path, &new).await, reason) {
+            (Some(kept), Some(reason)) if kept.reason.contains(reason) => {
+                all_kept.push((kept.path, old));
+            }
+            (None, None) => {}
+            wrong => panic!("{wrong:?}"),
+        }
+        assert_eq!(fs::read(&path).unwrap(), new);
+    }
+    for (path, old) in all_kept {
+        assert_eq!(fs::read(path).unwrap(), old);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn exports_at_the_same_time_destroy_no_events() {
+    for _ in 0..10 {
+        let directory = tempfile::tempdir().unwrap();
+        let exports = (0..8).map(|value| export_of(&format!("a0{value}")));
+        let mut tasks = tokio::task::JoinSet::new();
+        for export in exports.clone() {
+            let path = directory.path().join("export");
+            tasks.spawn(async move { replace(&path, &export).await });
+        }
+        assert_eq!(tasks.join_all().await.iter().flatten().count(), 7);
+        let files = fs::read_dir(&directory).unwrap();
+        let mut found: Vec<_> = files
+            .map(|it| fs::read(it.unwrap().path()).unwrap())
+            .collect();
+        found.sort();
+        assert_eq!(found, exports.collect::<Vec<_>>());
+    }
+}
+
+#[test]
+fn a_record_over_the_limit_is_told_from_a_damaged_one() {
+    let read = |bytes: &[u8], bytes_limit, terms| {
+        let limit = Limit {
+            bytes: bytes_limit,
+            terms,
+        };
+        let read = Reader::within(bytes, limit).unwrap().next();
+        read.map_or_else(|error| error.to_string(), |_| "fits".to_owned())
+    };
+    let mut export = export_of(&format!("a0{}", "x".repeat(100)));
+    assert_eq!(read(&export, 200, 5), "fits");
+    assert!(read(&export, 200, 4).ends_with("5 terms, more than the limit of 4 terms"));
+    assert!(read(&export, 50, 5).ends_with("more than the limit of 50 bytes"));
+    export[60] ^= 1;
+    assert!(read(&export, 50, 5).contains("checksum"));
 }
