@@ -116,15 +116,18 @@ impl Action for Import {
             error => error.into(),
         })?;
         let (events, snapshots) = (imported.stored_events, imported.stored_snapshots);
+        let both = format!("{} and {}", of(events, "event"), of(snapshots, "snapshot"));
         let stored = match events + snapshots {
+            _ if imported.stored_is_lower_bound => format!("at least {both}"),
             0 => "nothing".to_owned(),
-            _ => format!("{} and {}", of(events, "event"), of(snapshots, "snapshot")),
+            _ => both,
         };
         let (name, all) = (store.name(), described(imported.counts));
         let text = format!("stored {stored}; {name} now contains the whole export: {all}");
         let mut value = as_json(&store, imported.counts);
         value["stored_events"] = events.into();
         value["stored_snapshots"] = snapshots.into();
+        value["stored_is_lower_bound"] = imported.stored_is_lower_bound.into();
         Ok(Answer::new(text, value))
     }
 }

@@ -33,6 +33,9 @@ pub struct Imported {
     pub stored_events: u64,
     /// The number of snapshots that this import has stored.
     pub stored_snapshots: u64,
+    /// Whether the import may have stored more than these two numbers say. A request that is
+    /// repeated, as after a timeout, cannot tell its own records from those that existed before.
+    pub stored_is_lower_bound: bool,
 }
 
 /// Reads a regular file to its end, and returns it at its former position, with its counts.
@@ -74,7 +77,15 @@ pub(super) async fn import(
         }
         let mut runs = stream::iter(runs).buffer_unordered(CONCURRENT_STREAMS);
         while let Some(result) = runs.next().await {
-            let (head, Restored { created, differs }) = result?;
+            let (
+                head,
+                Restored {
+                    created,
+                    is_lower_bound,
+                    differs,
+                },
+            ) = result?;
+            imported.stored_is_lower_bound |= is_lower_bound;
             match head.key.source {
                 None => imported.stored_events += created,
                 Some(_) => imported.stored_snapshots += created,
@@ -126,15 +137,17 @@ async fn restore<'a>(
     run: &'a [Record],
     advance: &impl Fn(usize),
 ) -> Result<(&'a Record, Restored), BackupError> {
-    let (mut created, mut differs) = (0, None);
+    let mut all = Restored::default();
     for records in run.chunks(REQUEST) {
-        if differs.is_none() {
+        if all.differs.is_none() {
             let restored = requests::restore(store, records).await?;
-            (created, differs) = (created + restored.created, restored.differs);
+            all.created += restored.created;
+            all.is_lower_bound |= restored.is_lower_bound;
+            all.differs = restored.differs;
         }
         advance(records.len());
     }
-    Ok((&run[0], Restored { created, differs }))
+    Ok((&run[0], all))
 }
 
 /// Sends all intact records. A batch has either events or snapshots, so a snapshot is stored after

@@ -1,5 +1,7 @@
 //! Lists, reads and creates records in khepri, by scripts that the leader's node evaluates.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use super::error::BackupError;
 use super::format::{Key, Record, integer};
 use crate::eventstore::error::StoreError;
@@ -16,9 +18,12 @@ pub(super) struct Listing {
 }
 
 /// The result of [`restore`].
+#[derive(Default)]
 pub(super) struct Restored {
     /// The number of records that did not exist before.
     pub(super) created: u64,
+    /// Whether a request that was repeated may have created more.
+    pub(super) is_lower_bound: bool,
     /// The record at which the request stopped, because the store has another one in its place.
     pub(super) differs: Option<Key>,
 }
@@ -39,7 +44,7 @@ pub(super) async fn list(store: &Store) -> Result<Listing, StoreError> {
         };
         (path(&key, stream.clone()) == *entry).then_some(key)
     };
-    let read = |answer: &Term| {
+    let read = |answer: &Term, _| {
         let [Term::List(snapshots), Term::List(streams)] = answer.as_tuple()? else {
             return None;
         };
@@ -92,8 +97,8 @@ pub(super) async fn restore(store: &Store, records: &[Record]) -> Result<Restore
         let plain = path(key, key.stream.clone());
         Term::tuple([plain, path(key, without_gap(key)), value.clone()])
     });
-    let read = |answer: &Term| {
-        let [outcome, Term::Int(done), Term::Int(created)] = answer.as_tuple()? else {
+    let read = |answer: &Term, is_repeated: bool| {
+        let [outcome, Term::Int(done), Term::Int(created), raced] = answer.as_tuple()? else {
             return None;
         };
         let next = records.get(usize::try_from(*done).ok()?);
@@ -106,8 +111,11 @@ pub(super) async fn restore(store: &Store, records: &[Record]) -> Result<Restore
             }
             _ => return None,
         };
-        let created = (*created).try_into().ok()?;
-        Some(Ok(Restored { created, differs }))
+        Some(Ok(Restored {
+            created: (*created).try_into().ok()?,
+            is_lower_bound: raced.as_atom() == Some("true") || is_repeated && created < done,
+            differs,
+        }))
     };
     let variable = Some(("Records", Term::list(entries)));
     run(store, include_str!("restore.erl"), variable, read).await?
@@ -139,18 +147,20 @@ fn path(key: &Key, stream: Term) -> Term {
     }
 }
 
-/// Evaluates `script` on the leader's node, and converts its value with `read`.
+/// Evaluates `script` on the leader's node, and converts its value with `read`, which also learns
+/// whether the script was sent before.
 async fn run<T>(
     store: &Store,
     script: &'static str,
     variable: Option<(&'static str, Term)>,
-    read: impl Fn(&Term) -> Option<T>,
+    read: impl Fn(&Term, bool) -> Option<T>,
 ) -> Result<T, StoreError> {
-    let (variable, read) = (&variable, &read);
+    let (variable, read, is_sent) = (&variable, &read, &AtomicBool::new(false));
     let request = store.on_leader(|leader| async move {
         let variables = variable.iter().cloned().collect();
+        let is_repeated = is_sent.swap(true, Ordering::Relaxed);
         let answer = leader.evaluate(script, variables).await?;
-        read(&answer).ok_or_else(|| {
+        read(&answer, is_repeated).ok_or_else(|| {
             let reason = "it does not store its data in the format of ExESDB 0.11";
             StoreError::failed(&leader.node, reason)
         })

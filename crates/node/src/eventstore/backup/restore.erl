@@ -1,7 +1,8 @@
 % Creates Records in their order, and skips those that exist with the same value. Each is
 % {Path, Pattern, Value}, where Pattern is Path with the condition under which it may be created.
-% Returns {Outcome, Done, Created}. Outcome is ok, or says why the next record was not stored:
-% differs if it exists with another value, refused if its condition does not hold.
+% Returns {Outcome, Done, Created, Raced}. Outcome is ok, or says why the next record was not
+% stored: differs if it exists with another value, refused if its condition does not hold. Raced
+% says whether a record appeared while it was being created.
 Options = #{timeout => Timeout},
 Compare = fun(Path, Value) ->
     case khepri:get(Store, Path, Options) of
@@ -14,20 +15,21 @@ end,
 Create = fun(Path, Pattern, Value) ->
     case khepri:create(Store, Pattern, Value, Options) of
         ok -> created;
-        % Another import may have been faster.
-        {error, {khepri, _, _}} -> Compare(Path, Value);
+        % Another import was faster, or khepri has repeated the command after a change of leader.
+        {error, {khepri, _, _}} -> case Compare(Path, Value) of same -> raced; Found -> Found end;
         Error -> error(Error)
     end
 end,
 Restore = fun
-    Restore([], Done, Created) -> {ok, Done, Created};
-    Restore([{Path, Pattern, Value} | Rest], Done, Created) ->
+    Restore([], Done, Created, Raced) -> {ok, Done, Created, Raced};
+    Restore([{Path, Pattern, Value} | Rest], Done, Created, Raced) ->
         Found = Compare(Path, Value),
         case if Found =:= missing -> Create(Path, Pattern, Value); true -> Found end of
-            created -> Restore(Rest, Done + 1, Created + 1);
-            same -> Restore(Rest, Done + 1, Created);
-            differs -> {differs, Done, Created};
-            missing -> {refused, Done, Created}
+            created -> Restore(Rest, Done + 1, Created + 1, Raced);
+            same -> Restore(Rest, Done + 1, Created, Raced);
+            raced -> Restore(Rest, Done + 1, Created, true);
+            differs -> {differs, Done, Created, Raced};
+            missing -> {refused, Done, Created, Raced}
         end
 end,
-Restore(Records, 0, 0).
+Restore(Records, 0, 0, false).
