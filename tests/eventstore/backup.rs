@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::eventstore::commands::{done, events, output, start};
 use crate::eventstore::ground::{OpenStore, eventually, on_ground};
-use crate::eventstore::{copies, search};
+use crate::eventstore::{copies, faults, search};
 
 /// All events and snapshots, as a BEAM reads them.
 const RECORDS: &str = "(any = {:if_name_matches, :any, :undefined}; \
@@ -35,6 +35,8 @@ fn a_store_is_exported_and_imported() {
             an_export_has_what_the_store_had_at_its_start,
             a_failed_export_leaves_no_file,
             a_terminal_gets_progress_and_no_export,
+            a_better_file_is_kept,
+            a_count_that_may_be_too_low_says_so,
             // These share the cluster, because another one would take seconds to start.
             wipe,
             copies::odd_terms_are_copied_exactly,
@@ -125,7 +127,7 @@ fn a_wiped_store_gets_the_exact_records_back(ground: &mut OpenStore) {
     wipe(ground);
     let said = done(ground, &format!("import {file} --json"));
     let expected = json!({"store": "reg_gh", "streams": 5, "events": 126, "snapshots": 2,
-        "stored_events": 126, "stored_snapshots": 2});
+        "stored_events": 126, "stored_snapshots": 2, "stored_is_lower_bound": false});
     let said: Value = serde_json::from_str(&said).unwrap();
     assert_eq!(said["value"], expected);
     let is_same = format!(":persistent_term.get(:before) === {RECORDS}");
@@ -262,4 +264,60 @@ fn a_terminal_gets_progress_and_no_export(ground: &mut OpenStore) {
     let mut first = [0; 29];
     File::from(terminal.master).read_exact(&mut first).unwrap();
     assert_eq!(&first, b"\r\x1b[Kexported 0 of 129 records");
+}
+
+fn a_better_file_is_kept(ground: &mut OpenStore) {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("export").display().to_string();
+    let kept = |number: u32| format!("{file}.kept-{number}");
+    let (force, scheduled) = (
+        format!("export {file} --force"),
+        format!("export {file} --force --fail-on-loss"),
+    );
+    done(ground, &force);
+    let good = fs::read(&file).unwrap();
+    wipe(ground);
+    let said = done(ground, &force);
+    assert!(
+        said.contains(&kept(1)) && said.contains("127 of its 127"),
+        "{said}"
+    );
+
+    ground.append("a", Any, "1 2").unwrap();
+    done(ground, &scheduled);
+    let small = fs::read(&file).unwrap();
+    // After this reset, the store and its stream are longer than before.
+    wipe(ground);
+    ground.append("a", Any, "3 4 5").unwrap();
+    let said = output(start(ground, &scheduled, ""), 17);
+    assert!(said.contains("was not replaced"), "{said}");
+    assert_eq!(fs::read_dir(&directory).unwrap().count(), 2);
+    let said = events(ground, &format!("{force} --json")).output().unwrap();
+    let said: Value = serde_json::from_slice(&said.stdout).unwrap();
+    assert_eq!(said["value"]["kept"]["path"], kept(2));
+    assert!(fs::read(kept(1)).unwrap() == good && fs::read(kept(2)).unwrap() == small);
+
+    wipe(ground);
+    let backup = || ground.store.backup().replace(true);
+    let refused = ground.run(backup().fail_on_loss(true).save(&file));
+    assert!(matches!(refused, Err(BackupError::Loss { .. })));
+    ground.run(backup().export_file(&file)).unwrap();
+    assert!(Path::new(&kept(3)).exists());
+}
+
+fn a_count_that_may_be_too_low_says_so(ground: &mut OpenStore) {
+    ground.append("lost", Any, "unanswered").unwrap();
+    let whole = export(ground);
+    wipe(ground);
+    let leader = ground.leader();
+    faults::logs(ground, "suspend");
+    let words = format!("import - --node {}", ground.cluster.members[leader].name());
+    let mut import = events(ground, &words).spawn().unwrap();
+    import.stdin.take().unwrap().write_all(&whole).unwrap();
+    // The write goes on, but its answer is lost.
+    ground.wait(leader, "holds?(log(), \"unanswered\")");
+    assert_ne!(ground.ask(leader, "kill_requests()"), "0");
+    faults::logs(ground, "resume");
+    let said = output(import, 0);
+    assert!(said.starts_with("stored at least 0 events"), "{said}");
 }

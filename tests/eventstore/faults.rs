@@ -28,7 +28,7 @@ fn a_failing_store() {
 type Appending = JoinHandle<Result<u64, AppendError>>;
 
 /// Suspends or resumes the write-ahead logs of all members.
-fn logs(ground: &mut OpenStore, action: &str) {
+pub(crate) fn logs(ground: &mut OpenStore, action: &str) {
     for member in 0..ground.cluster.members.len() {
         ground.ask(member, &format!(":sys.{action}(log())"));
     }

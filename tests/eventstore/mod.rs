@@ -9,5 +9,6 @@ mod commands;
 mod copies;
 mod faults;
 mod ground;
+mod memory;
 mod search;
 mod streams;

@@ -21,7 +21,9 @@ pub(super) fn quoted(json: &str) -> (String, usize) {
         let (token, after) = rest.split_at(token_length(rest));
         terms += match token.as_bytes() {
             [b'{'] => OBJECT,
-            [b'[' | b'"' | b'-' | b'0'..=b'9' | b't' | b'f' | b'n', ..] => 1,
+            // The `[]` at the end of a list counts, as it does in a message.
+            [b'['] => 2,
+            [b'"' | b'-' | b'0'..=b'9' | b't' | b'f' | b'n', ..] => 1,
             _ => 0,
         };
         let digits = token.strip_prefix('-').unwrap_or(token);

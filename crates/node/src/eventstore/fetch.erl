@@ -9,7 +9,7 @@ Fetch = fun
         Stores = lists:duplicate(length(Now), Store),
         Options = lists:duplicate(length(Now), #{timeout => Timeout}),
         Answers = lists:zipwith3(fun khepri:get/3, Stores, Now, Options),
-        case erlang:external_size(Answers, [{minor_version, 2}]) of
+        case erlang:external_size(Answers) of
             Size when Used =:= 0, Size > Largest -> Size;
             Size when Used > 0, Used + Size > Page -> [];
             Size ->
