@@ -9,6 +9,7 @@ mod commands;
 mod copies;
 mod faults;
 mod ground;
+mod memory;
 mod search;
 mod sides;
 mod streams;

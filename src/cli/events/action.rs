@@ -8,6 +8,7 @@ use beamlink::node::Visitor;
 
 use super::{search, sides};
 use crate::cli::exit::Exit;
+use crate::cli::limits;
 use crate::cli::settings::{Events, Visit};
 use crate::cli::visit::{self, Answer, Failure};
 
@@ -62,7 +63,11 @@ async fn on_store(action: &impl Action, settings: &Events) -> Result<Answer, Fai
     if action.uses_leader() {
         sides::check(&store, visitor.peer(), settings.search.is_none())?;
     }
-    action.run(store, &visitor, &visit).await
+    let result = action.run(store, &visitor, &visit).await;
+    result.map_err(|failure| match failure.exit {
+        Exit::Lost => visit::with_cause(failure, &visitor),
+        _ => failure,
+    })
 }
 
 async fn only_store(visitor: &Visitor) -> Result<String, Failure> {
@@ -86,6 +91,7 @@ impl From<StoreError> for Failure {
                 "connection lost: the node is down; specify another member with --node",
             ),
             StoreError::Timeout(_) => Failure::new(Exit::Timeout, error),
+            StoreError::TooLarge(_) => Failure::remote(format!("{error}{}", limits::advice())),
             _ => Failure::remote(error),
         }
     }

@@ -200,7 +200,9 @@ where
                 Err(_) if link.is_final() && link.peers().is_empty() => {
                     return Err(StoreError::NotConnected);
                 }
-                Err(error @ StoreError::Incompatible { .. }) => return Err(error),
+                Err(error @ (StoreError::Incompatible { .. } | StoreError::TooLarge(_))) => {
+                    return Err(error);
+                }
                 Err(error) => last = error,
                 done => return done,
             }
