@@ -158,7 +158,8 @@ fn a_guest_neither_enters_nor_leaves_while_a_node_restarts() {
         expect(&mut nodes, 0, 0);
 
         let events = "for {at, _, node, _} <- Fixture.Nodes.events(), do: [at, to_string(node)]";
-        let events: Vec<(i64, String)> = serde_json::from_str(&nodes[0].value(events)).unwrap();
+        let mut events: Vec<(i64, String)> = serde_json::from_str(&nodes[0].value(events)).unwrap();
+        events.retain(|(_, node)| !node.starts_with("remsh"));
         let pauses = events.windows(2).filter(|pair| pair[1].1 == name(0));
         let pauses = Vec::from_iter(pauses.map(|pair| pair[1].0 - pair[0].0));
         assert_eq!(pauses.len(), 2, "{events:?}");

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::action::Action;
 use super::progress::Progress;
+use super::sides;
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
@@ -32,9 +33,16 @@ pub(super) struct Export {
     /// Exit with 17 and leave FILE as it is if it may have events that the new export lacks
     #[arg(long, requires = "force")]
     fail_on_loss: bool,
+    /// Export exactly the replica on --node, even if the store is split or has no leader
+    #[arg(long)]
+    replica: bool,
 }
 
 impl Action for Export {
+    fn uses_leader(&self) -> bool {
+        !self.replica
+    }
+
     fn check(&mut self) -> Result<(), Failure> {
         if is_dash(&self.file) && io::stdout().is_terminal() {
             return Err(Failure::usage(
@@ -49,9 +57,15 @@ impl Action for Export {
         Ok(())
     }
 
-    async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
+    async fn run(&self, store: Store, visitor: &Visitor, _: &Visit) -> Result<Answer, Failure> {
+        let (mut backup, mut source) = (store.backup(), store.name().to_owned());
+        if self.replica {
+            sides::warn_of_follower(&store, visitor.peer());
+            backup = backup.replica_of(visitor.peer());
+            source = format!("the replica of {source} on {}", visitor.peer());
+        }
         let progress = Progress::new("exported");
-        let backup = store.backup().replace(self.force);
+        let backup = backup.replace(self.force);
         let backup = backup.fail_on_loss(self.fail_on_loss);
         let backup = backup.on_progress(|done, total| progress.show(done, total));
         let export = async {
@@ -64,7 +78,7 @@ impl Action for Export {
         let (counts, kept) =
             until_signal(export, Exit::Unwritten, "the export was not completed").await??;
         drop(progress);
-        let text = format!("exported {} from {}", described(counts), store.name());
+        let text = format!("exported {} from {source}", described(counts));
         if is_dash(&self.file) {
             console::note(text);
             return Ok(Answer::printed());
@@ -83,6 +97,10 @@ impl Action for Export {
 pub(super) struct Import {
     /// A file of `events export`, or - for stdin
     file: PathBuf,
+    /// If a stream differs from the one in the store, import it as STREAM.conflict-N instead of
+    /// failing
+    #[arg(long)]
+    keep_both: bool,
     #[arg(skip)]
     opened: Cell<Option<File>>,
 }
@@ -93,6 +111,11 @@ impl Action for Import {
         if file.is_terminal() {
             return Err(Failure::usage(
                 "cannot read an export from a terminal: specify a file, or redirect stdin",
+            ));
+        }
+        if self.keep_both && !file.metadata().is_ok_and(|file| file.is_file()) {
+            return Err(Failure::usage(
+                "--keep-both reads the export twice: specify a regular file instead of a pipe",
             ));
         }
         self.opened.set(Some(file));
@@ -107,12 +130,15 @@ impl Action for Import {
         let file = self.opened.take().map_or_else(|| self.open(), Ok)?;
         let is_checked_first = file.metadata().is_ok_and(|file| file.is_file());
         let progress = Progress::new("imported");
-        let backup = store.backup();
+        let backup = store.backup().keep_both(self.keep_both);
         let backup = backup.on_progress(|done, total| progress.show(done, total));
         let imported = until_signal(backup.import_file(file), Exit::Remote, CONTINUE).await?;
         let imported = imported.map_err(|error| match error {
             BackupError::Store(error) => incomplete(error.into()),
             BackupError::Format(error) => self.refused(&error, is_checked_first),
+            BackupError::Conflict { .. } if !self.keep_both => Failure::remote(format!(
+                "{error}; --keep-both imports them under other names"
+            )),
             error => error.into(),
         })?;
         let (events, snapshots) = (imported.stored_events, imported.stored_snapshots);
@@ -123,8 +149,16 @@ impl Action for Import {
             _ => both,
         };
         let (name, all) = (store.name(), described(imported.counts));
-        let text = format!("stored {stored}; {name} now contains the whole export: {all}");
+        let mut text = format!("stored {stored}; {name} now contains the whole export: {all}");
+        if imported.renamed > 0 {
+            text += &format!(
+                "\nthe store has another version of {} of its streams and snapshots, so the \
+                 exported one is in STREAM.conflict-N; `beamlink events streams` lists them",
+                imported.renamed
+            );
+        }
         let mut value = as_json(&store, imported.counts);
+        value["renamed"] = imported.renamed.into();
         value["stored_events"] = events.into();
         value["stored_snapshots"] = snapshots.into();
         value["stored_is_lower_bound"] = imported.stored_is_lower_bound.into();

@@ -30,3 +30,13 @@ pub(super) fn check(store: &Store, peer: &NodeName, is_named: bool) -> Result<()
     }
     Ok(())
 }
+
+/// Warns if the replica on `node` may lack events that its own side has.
+pub(super) fn warn_of_follower(store: &Store, node: &NodeName) {
+    let sides = store.last_health().sides;
+    let own = sides.iter().find(|side| side.nodes.contains(node));
+    if let Some(side) = own.filter(|side| side.leader.as_ref() != Some(node)) {
+        let warning = format!("the replica on {node} may lack the newest events, because {side}");
+        console::warning(foreign::line(&warning));
+    }
+}

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::error::StoreError;
 use super::event::NewEvent;
-use super::link::{Function, Link, Prepared, Variables, millis, tagged};
+use super::link::{Link, Prepared, Variables, millis, tagged};
 use super::records::{as_map, event, map, new_event, utf8};
 use crate::NodeName;
 use crate::otp::erpc::RpcError;

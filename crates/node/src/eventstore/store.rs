@@ -13,6 +13,7 @@ use super::health::Health;
 use super::link::Link;
 use super::locator::{Locator, PAUSE, discover};
 use super::turns::Turns;
+use crate::NodeName;
 use crate::runtime::Runtime;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -44,6 +45,8 @@ pub trait LocalNode {
 pub struct Store {
     pub(super) shared: Arc<Shared>,
     pub(super) timeout: Duration,
+    /// The node that gets the requests in place of the leader. Only an export sets it.
+    pub(super) replica: Option<NodeName>,
 }
 
 #[derive(Debug)]
@@ -101,6 +104,7 @@ impl Store {
         Ok(Store {
             shared,
             timeout: TIMEOUT,
+            replica: None,
         })
     }
 
@@ -126,8 +130,8 @@ impl Store {
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Store {
         Store {
-            shared: self.shared.clone(),
             timeout: timeout.min(LONGEST),
+            ..self.clone()
         }
     }
 
@@ -167,7 +171,11 @@ impl Store {
 
     /// Returns the confirmed leader. A request to it may take half of the time limit, which leaves time to find out what happened.
     pub(super) async fn leader(&self) -> Result<Replica, StoreError> {
-        self.shared.locator.leader(self.timeout / 2).await
+        let (locator, limit) = (&self.shared.locator, self.timeout / 2);
+        match &self.replica {
+            Some(node) => Ok(locator.replica(node, limit)),
+            None => locator.leader(limit).await,
+        }
     }
 
     /// Repeats a request to the leader until it succeeds or the time is up.

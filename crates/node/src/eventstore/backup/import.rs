@@ -36,6 +36,9 @@ pub struct Imported {
     /// Whether the import may have stored more than these two numbers say. A request that is
     /// repeated, as after a timeout, cannot tell its own records from those that existed before.
     pub stored_is_lower_bound: bool,
+    /// The number of streams and snapshots that differ from those in the store, and that are stored
+    /// [under another name](super::Backup::keep_both).
+    pub renamed: u64,
 }
 
 /// Reads a regular file to its end, and returns it at its former position, with its counts.
@@ -51,14 +54,18 @@ pub(super) fn check(mut file: File, limit: Limit) -> Result<(File, Option<Counts
     Ok((file, Some(counts)))
 }
 
+/// Imports what `select` returns for each record.
 pub(super) async fn import(
     store: &Store,
     input: impl Read + Send + 'static,
+    select: impl Fn(Record) -> Option<Record> + Send + 'static,
     progress: impl Fn(u64),
-) -> Result<Imported, BackupError> {
+) -> Result<(Imported, Conflicts), BackupError> {
+    let locator = &store.shared.locator;
+    (store.on_leader(|leader| async move { locator.check_writing(&leader.node) })).await?;
     let (sender, mut batches) = mpsc::channel(1);
     let limit = store.limit();
-    let reading = spawn_blocking(move || read_batches(input, limit, &sender));
+    let reading = spawn_blocking(move || read_batches(input, select, limit, &sender));
     let done = AtomicU64::new(0);
     let advance = |records: usize| {
         progress(done.fetch_add(records as u64, Ordering::Relaxed) + records as u64);
@@ -103,22 +110,16 @@ pub(super) async fn import(
     if let Some(first) = &first {
         requests::confirm(store, first).await?;
     }
-    match conflicts.first {
-        None => Ok(imported),
-        Some(first) => Err(BackupError::Conflict {
-            count: conflicts.count,
-            first: first.to_string(),
-        }),
-    }
+    Ok((imported, conflicts))
 }
 
 /// The records of the export for which the store has other ones.
 #[derive(Default)]
-struct Conflicts {
+pub(super) struct Conflicts {
+    /// The first record that differs in each stream, and each snapshot that differs.
+    keys: BTreeSet<Key>,
     /// The later events and the snapshots of these streams do not fit the store either.
     streams: BTreeSet<Term>,
-    count: u64,
-    first: Option<Key>,
 }
 
 impl Conflicts {
@@ -126,8 +127,24 @@ impl Conflicts {
         if key.source.is_none() {
             self.streams.insert(key.stream.clone());
         }
-        self.count += 1;
-        self.first = self.first.take().into_iter().chain([key]).min();
+        self.keys.insert(key);
+    }
+
+    pub(super) fn count(&self) -> u64 {
+        self.keys.len() as u64
+    }
+
+    /// Returns whether `key` is a snapshot that differs, or belongs to a stream that does.
+    pub(super) fn includes(&self, key: &Key) -> bool {
+        self.streams.contains(&key.stream) || self.keys.contains(key)
+    }
+
+    /// Fails if there is a conflict.
+    pub(super) fn check(&self) -> Result<(), BackupError> {
+        self.keys.first().map_or(Ok(()), |first| {
+            let (count, first) = (self.count(), first.to_string());
+            Err(BackupError::Conflict { count, first })
+        })
     }
 }
 
@@ -154,6 +171,7 @@ async fn restore<'a>(
 /// the events that it includes.
 fn read_batches(
     input: impl Read,
+    select: impl Fn(Record) -> Option<Record>,
     limit: Limit,
     batches: &mpsc::Sender<Vec<Record>>,
 ) -> Result<Counts, FormatError> {
@@ -179,6 +197,6 @@ fn read_batches(
             }
             start = before;
         }
-        batch.push(record);
+        batch.extend(select(record));
     }
 }

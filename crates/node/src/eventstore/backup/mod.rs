@@ -1,5 +1,6 @@
 //! Exports a whole store, and imports it again. `docs/BACKUP.md` is the manual.
 
+mod copies;
 mod error;
 mod export;
 pub(super) mod format;
@@ -22,8 +23,10 @@ pub use format::{Counts, FormatError};
 pub use import::Imported;
 pub use target::Kept;
 
+use super::error::StoreError;
 use super::fetch::Limit;
 use super::store::Store;
+use crate::NodeName;
 use target::Target;
 
 impl Store {
@@ -33,6 +36,8 @@ impl Store {
             store: self,
             replace: false,
             fail_on_loss: false,
+            replica: None,
+            keep_both: false,
             progress: Box::new(|_, _| {}),
         }
     }
@@ -72,6 +77,8 @@ pub struct Backup<'a> {
     store: &'a Store,
     replace: bool,
     fail_on_loss: bool,
+    replica: Option<NodeName>,
+    keep_both: bool,
     progress: Box<dyn Fn(u64, Option<u64>) + Send + Sync + 'a>,
 }
 
@@ -92,6 +99,45 @@ impl<'a> Backup<'a> {
         }
     }
 
+    /// Exports exactly the replica on `node`, whichever side of a split store it is on, and even
+    /// without a leader. The replica of a follower may lack the newest events. Imports ignore this.
+    ///
+    /// ```no_run
+    /// # use beamlink::eventstore::{BackupError, Store};
+    /// # async fn example(store: Store) -> Result<(), BackupError> {
+    /// for side in store.health().await.sides {
+    ///     let node = side.leader.as_ref().unwrap_or(&side.nodes[0]);
+    ///     store.backup().replica_of(node).save(format!("{node}.events")).await?;
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn replica_of(self, node: &NodeName) -> Backup<'a> {
+        let replica = Some(node.clone());
+        Backup { replica, ..self }
+    }
+
+    /// Lets [`Backup::import_file`] keep both versions of a stream that differs from the store's.
+    /// It imports the whole exported stream under the name `STREAM.conflict-N`, with the lowest N
+    /// that has no other events. This needs a regular file, which is read again.
+    pub fn keep_both(self, keep_both: bool) -> Backup<'a> {
+        Backup { keep_both, ..self }
+    }
+
+    /// Returns the store from which an export reads.
+    fn source(&self) -> Result<Store, StoreError> {
+        let sides = self.store.last_health().sides;
+        match self.replica.clone() {
+            Some(node) if !sides.iter().any(|side| side.nodes.contains(&node)) => {
+                Err(StoreError::failed(&node, "it does not run the store"))
+            }
+            replica => Ok(Store {
+                replica,
+                ..self.store.clone()
+            }),
+        }
+    }
+
     /// Calls `report` from time to time, with the number of events and snapshots that are done,
     /// and with their total if it is known.
     pub fn on_progress(self, report: impl Fn(u64, Option<u64>) + Send + Sync + 'a) -> Backup<'a> {
@@ -105,7 +151,7 @@ impl<'a> Backup<'a> {
     /// Fails if no leader answers in time, if the store is reset meanwhile, or if `output` fails.
     /// The output then has no end record, so an import does not take it for complete.
     pub async fn export(self, output: impl Write + Send + 'static) -> Result<Counts, BackupError> {
-        let (_, counts) = export::export(self.store, output, &self.progress).await?;
+        let (_, counts) = export::export(&self.source()?, output, &self.progress).await?;
         Ok(counts)
     }
 
@@ -127,7 +173,7 @@ impl<'a> Backup<'a> {
     /// Fails as [`Backup::export`] does, and with [`BackupError::Exists`] or [`BackupError::Loss`].
     pub async fn save(self, path: impl AsRef<Path>) -> Result<Saved, BackupError> {
         let (target, file) = Target::create(path.as_ref(), self.replace)?;
-        let (file, counts) = export::export(self.store, file, &self.progress).await?;
+        let (file, counts) = export::export(&self.source()?, file, &self.progress).await?;
         let synced = spawn_blocking(move || file.sync_all()).await;
         let synced = synced.map_err(io::Error::from).flatten();
         synced.map_err(BackupError::Write)?;
@@ -158,7 +204,9 @@ impl<'a> Backup<'a> {
     /// intact records before that place. Returns [`BackupError::Conflict`] if the store has other
     /// records. Fails if no leader answers in time, or if the store is reset meanwhile.
     pub async fn import(self, input: impl Read + Send + 'static) -> Result<Imported, BackupError> {
-        import::import(self.store, input, |done| (self.progress)(done, None)).await
+        let progress = |done| (self.progress)(done, None);
+        let (imported, conflicts) = import::import(self.store, input, Some, progress).await?;
+        conflicts.check().map(|()| imported)
     }
 
     /// Checks the whole of a regular file, and then imports it. Another kind of file, such as a
@@ -171,7 +219,12 @@ impl<'a> Backup<'a> {
         let checked = spawn_blocking(move || import::check(file, limit)).await;
         let (file, counts) = checked.map_err(|error| FormatError::Read(error.into()))??;
         let total = counts.map(|counts| counts.records());
-        import::import(self.store, file, |done| (self.progress)(done, total)).await
+        let progress = |done| (self.progress)(done, total);
+        if self.keep_both && total.is_some() {
+            return copies::import(self.store, file, progress).await;
+        }
+        let (imported, conflicts) = import::import(self.store, file, Some, progress).await?;
+        conflicts.check().map(|()| imported)
     }
 }
 
@@ -181,6 +234,8 @@ impl fmt::Debug for Backup<'_> {
             .field("store", &self.store.name())
             .field("replace", &self.replace)
             .field("fail_on_loss", &self.fail_on_loss)
+            .field("replica", &self.replica)
+            .field("keep_both", &self.keep_both)
             .finish_non_exhaustive()
     }
 }
