@@ -118,7 +118,7 @@ fn from_beam(ours: &mut Worker, beams: &mut Beams, plan: Plan) -> Result<Vec<Row
             format!("CPU load while {release} floods beamlink"),
             "cores",
             shares,
-            vec![Target::at_most(0.4)],
+            Vec::new(),
         ),
     ])
 }

@@ -55,6 +55,7 @@ pub struct NodeBuilder {
     net_ticktime: Duration,
     setup_time: Duration,
     connects_on_demand: bool,
+    busy_wait: bool,
     peer_cookies: Vec<(NodeName, Cookie)>,
     state_folder: Option<PathBuf>,
     cluster: cluster::MembershipConfig,
@@ -83,6 +84,7 @@ impl NodeBuilder {
             net_ticktime: Duration::from_secs(60),
             setup_time: Duration::from_secs(7),
             connects_on_demand: false,
+            busy_wait: true,
             peer_cookies: Vec::new(),
             state_folder: None,
             cluster: cluster::MembershipConfig::default(),
@@ -164,6 +166,18 @@ impl NodeBuilder {
     /// Makes it a hidden node, which is in no `Node.list()`.
     pub fn hidden(mut self, hidden: bool) -> NodeBuilder {
         self.hidden = hidden;
+        self
+    }
+
+    /// Sets whether the node polls for an answer for up to 200 µs after it has sent something, as
+    /// the schedulers of a BEAM do (`erl +sbwt`). It does unless this is set, or the process has no
+    /// core to spare. Polling halves the time of a call, but frequent calls keep one core busy.
+    ///
+    /// ```
+    /// let builder = beamlink::Node::builder("zz_maint_app@host").busy_wait(false);
+    /// ```
+    pub fn busy_wait(mut self, busy_wait: bool) -> NodeBuilder {
+        self.busy_wait = busy_wait;
         self
     }
 
@@ -337,6 +351,9 @@ impl NodeBuilder {
             net_ticktime: self.net_ticktime,
             setup_time: self.setup_time,
         });
+        if !self.busy_wait {
+            runtime.forbid_busy_wait();
+        }
         if let Some(tls) = &self.tls {
             runtime.use_tls(tls.clone());
         }

@@ -151,9 +151,9 @@ struct Core {
     ticked: AtomicU64,
     /// Keeps other visits of this machine from using our name, if this is the runtime of a visit.
     claim: OnceLock<Claim>,
-    /// Set while a reader looks for an answer without sleeping, because only one may do so. Always set in visits, where none may.
+    /// Set while a reader looks for an answer without sleeping, because only one may do so. It is
+    /// always set if none may.
     busy: AtomicBool,
-    writes: peers::Writes,
     /// See [`Runtime::limit_messages`].
     largest_message: AtomicUsize,
     next_pid: AtomicU64,
@@ -226,7 +226,6 @@ impl Runtime {
             ticked: AtomicU64::new(0),
             claim: OnceLock::new(),
             busy: AtomicBool::new(false),
-            writes: peers::Writes::default(),
             largest_message: AtomicUsize::new(usize::MAX),
             next_pid: AtomicU64::new(1),
             next_reference: AtomicU64::new(1),

@@ -8,7 +8,6 @@ mod challenges;
 mod connection;
 mod cores;
 mod dial;
-mod flood;
 mod handshake_io;
 mod leftovers;
 mod lifetime;
@@ -32,7 +31,6 @@ pub use connection::{DownReason, PeerInfo};
 pub use dial::{DialError, PeerAddress};
 #[doc(hidden)]
 pub use dial::{reach, resolve};
-pub(super) use flood::Writes;
 pub use handshake_io::HandshakeFailure;
 pub(super) use outbox::Refused;
 #[doc(hidden)]

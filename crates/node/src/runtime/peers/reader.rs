@@ -13,7 +13,6 @@ use tokio::io::AsyncReadExt;
 
 use super::connection::{Connection, DownReason};
 use super::cores;
-use super::flood::{self, Flood};
 use super::outbox::others_first;
 use super::stream::ReadHalf;
 use crate::dist::{Frame, FrameDecoder, FrameLimits};
@@ -53,7 +52,6 @@ pub(super) async fn read_all(
         size: READ_SIZE,
         turn: 0,
         last_write: LastWrite::default(),
-        flood: Flood::default(),
     };
     loop {
         let signals = match reader.dispatch().await {
@@ -87,7 +85,6 @@ struct Reader<'a> {
     /// How many bytes were read since the other tasks of this thread ran.
     turn: usize,
     last_write: LastWrite,
-    flood: Flood,
 }
 
 impl Reader<'_> {
@@ -148,11 +145,8 @@ impl Reader<'_> {
             body.reserve(missing.min(GREATER_READ_SIZE));
             return self.stream.read_buf(&mut body.limit(missing)).await;
         }
-        if awake {
-            if let Some(read) = self.busy_wait().await {
-                return read;
-            }
-            self.pause_in_flood();
+        if awake && let Some(read) = self.busy_wait().await {
+            return read;
         }
         let size = if self.decoder.expects_fragments() {
             HEAD_READ_SIZE
@@ -169,7 +163,6 @@ impl Reader<'_> {
             arrived.map_err(|error| error.to_string())?;
         }
         self.connection.note_received(length);
-        self.flood.note_read(length, Instant::now());
         self.turn += length;
         self.size = if length < self.size {
             READ_SIZE
@@ -184,9 +177,6 @@ impl Reader<'_> {
     ///
     /// Only one reader of a runtime does so at a time, and all other tasks of its thread run before it looks again.
     async fn busy_wait(&mut self) -> Option<io::Result<usize>> {
-        if self.last_write.is_recent(self.connection) {
-            self.runtime.0.writes.note();
-        }
         let _only = OnlyOne::of(&self.runtime.0.busy)?;
         // After `yield_now`, no other thread could take the tasks that wait in this one, and one of them may compute for long.
         others_first().await;
@@ -202,20 +192,13 @@ impl Reader<'_> {
         }
         None
     }
+}
 
-    /// Pauses during a [flood](Flood), unless calls are under way on any connection.
-    ///
-    /// It blocks the thread, because a timer of tokio takes a millisecond, and each write of the
-    /// peer would still wake the thread.
-    fn pause_in_flood(&mut self) {
-        let shared = &self.runtime.0;
-        // `busy`: another reader polls for an answer, or this is a visit.
-        if shared.busy.load(Ordering::Relaxed) || !self.flood.should_pause(&shared.writes) {
-            return;
-        }
-        let begin = Instant::now();
-        std::thread::sleep(flood::PAUSE);
-        self.flood.note_pause(begin.elapsed());
+impl Runtime {
+    /// Keeps the readers from looking for answers without sleeping, for good. Call it before the
+    /// first connection is made.
+    pub(crate) fn forbid_busy_wait(&self) {
+        self.0.busy.store(true, Ordering::Relaxed);
     }
 }
 

@@ -3,7 +3,6 @@
 //! Only the handshake decides its name, so its runtime is started afterwards.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use tokio::net::TcpStream;
@@ -266,8 +265,8 @@ impl Visit<'_> {
         if let Some(tls) = self.tls {
             runtime.use_tls(tls.clone());
         }
-        // This flag keeps the reader from looking for answers without sleeping: for a single answer that costs more than it gains.
-        runtime.0.busy.store(true, Ordering::Relaxed);
+        // For a single answer, it costs more than it gains.
+        runtime.forbid_busy_wait();
         let _ = runtime.0.claim.set(established.claim);
         let verdict = runtime.table().dial(&established.connected.peer);
         if let DialVerdict::Go(id) = verdict {
