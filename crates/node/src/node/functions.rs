@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::methods::methods_of;
 use super::{Node, NodeHandle, Observer};
 use crate::NodeName;
-use crate::otp::blocking::Measured;
+use crate::otp::blocking::Pooled;
 use crate::otp::erpc::{self, Request, Rpc, RpcError};
 use crate::otp::eval::Eval;
 use crate::otp::registry::Registry;
@@ -141,8 +141,10 @@ impl Node {
     /// An argument of another type raises `badarg`. The stack then has a `message` that names the
     /// argument and the field.
     ///
-    /// A function that returns within a millisecond runs on the threads of tokio, and a slower one
-    /// on other threads. For long work use [`Node::export_blocking`], which can be cancelled.
+    /// Every call runs on a thread of tokio's blocking pool, so `body` may block. At most one call
+    /// of it runs for each core. The change of threads costs some 30 µs, which a function that
+    /// never blocks can save with [`Node::export_async`]. For long work use
+    /// [`Node::export_blocking`], which can be cancelled.
     ///
     /// ```no_run
     /// # fn example(node: &beamlink::Node) {
@@ -161,11 +163,11 @@ impl Node {
     ) {
         let key = [module, function].map(Atom::named);
         let rust = type_name_of_val(&body);
-        let measured = Measured::new(move |given| returned(&body(taken::<A>(&given)?)?));
+        let pooled = Pooled::new(move |given| returned(&body(taken::<A>(&given)?)?));
         self.runtime().tick_while_blocked();
         self.functions()
             .export_as(key, A::ARITY, rust, move |_, given| {
-                measured.clone().call(given)
+                pooled.clone().call(given)
             });
     }
 

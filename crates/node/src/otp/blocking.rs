@@ -2,7 +2,7 @@
 
 use std::num::NonZero;
 use std::panic::resume_unwind;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
@@ -17,10 +17,6 @@ use crate::term::Term;
 
 /// How often a running function's caller is checked.
 const CHECK: Duration = Duration::from_millis(20);
-/// A call that takes this long is worth a thread, which costs some 30 µs.
-const SLOW: Duration = Duration::from_millis(1);
-/// How many calls in a row must be fast before a function runs on the threads of tokio.
-const PROOF: u32 = 16;
 
 static CORES: LazyLock<usize> = LazyLock::new(|| available_parallelism().map_or(1, NonZero::get));
 /// All blocking functions of the program share the cores.
@@ -108,54 +104,27 @@ async fn on_thread(
     }
 }
 
-/// A function that may or may not block. It runs on other threads until it has proved to be fast.
-pub(crate) struct Measured {
+/// A function that may block, so each call runs on a thread of tokio's blocking pool.
+pub(crate) struct Pooled {
     body: Box<dyn Fn(Vec<Term>) -> Returned + Send + Sync>,
-    /// How many more calls must be fast.
-    unproved: AtomicU32,
     /// Its own limit, so that it never waits for other functions.
     threads: Arc<Semaphore>,
 }
 
-impl Measured {
+impl Pooled {
     pub(crate) fn new(body: impl Fn(Vec<Term>) -> Returned + Send + Sync + 'static) -> Arc<Self> {
-        Arc::new(Measured {
+        Arc::new(Pooled {
             body: Box::new(body),
-            unproved: AtomicU32::new(PROOF),
             threads: Arc::new(Semaphore::new(*CORES)),
         })
     }
 
     pub(crate) async fn call(self: Arc<Self>, arguments: Vec<Term>) -> Returned {
-        if self.unproved.load(Ordering::Relaxed) == 0 {
-            return self.measure(arguments);
+        let permit = self.threads.clone().acquire_owned().await.ok();
+        let deadline = Invocation::current().and_then(|call| call.deadline);
+        if deadline.is_some_and(|end| end.into_std() <= Instant::now()) {
+            return Err(cancelled().into());
         }
-        // The box keeps the futures of fast calls small.
-        Box::pin(async move {
-            let permit = self.threads.clone().acquire_owned().await.ok();
-            let deadline = Invocation::current().and_then(|call| call.deadline);
-            if deadline.is_some_and(|end| end.into_std() <= Instant::now()) {
-                return Err(cancelled().into());
-            }
-            on_thread(permit, move || self.measure(arguments)).await
-        })
-        .await
-    }
-
-    fn measure(&self, arguments: Vec<Term>) -> Returned {
-        let begin = Instant::now();
-        let returned = (self.body)(arguments);
-        let is_slow = begin.elapsed() >= SLOW;
-        let next = |left: u32| {
-            if is_slow {
-                Some(PROOF)
-            } else {
-                left.checked_sub(1)
-            }
-        };
-        let _ = self
-            .unproved
-            .try_update(Ordering::Relaxed, Ordering::Relaxed, next);
-        returned
+        on_thread(permit, move || (self.body)(arguments)).await
     }
 }
