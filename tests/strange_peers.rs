@@ -364,15 +364,38 @@ async fn a_peer_that_reads_late_gets_what_was_sent_before_the_stop() {
     assert!(reading.await.unwrap().unwrap() > SIZE);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_never_closes_does_not_use_up_the_time_of_a_stop() {
+/// Sends 200 messages to a peer that reads nothing for `pause`, and stops within `limit`. Returns
+/// the result of the stop, and how many bytes the peer has read.
+async fn stop_beside_a_paused_peer(pause: Duration, limit: Duration) -> (bool, usize) {
     let port = interop::tcp();
     let node = start(port, None).await;
-    let name = node.name().clone();
-    let raw = spawn_blocking(move || Raw::join(port, "frozen@localhost", &name));
-    let _raw = raw.await.unwrap();
+    let (name, to) = (node.name().clone(), "paused@localhost");
+    let raw = spawn_blocking(move || Raw::join(port, to, &name));
+    let mut raw = raw.await.unwrap();
     while node.nodes().is_empty() {
         sleep(Duration::from_millis(5)).await;
     }
-    assert_eq!(timeout(LIMIT, node.stop_within(LIMIT * 2)).await, Ok(true));
+    let (to, text): (NodeName, _) = (to.parse().unwrap(), "x".repeat(1000));
+    for _ in 0..200 {
+        node.send(("sink", &to), &text).await.unwrap();
+    }
+    let reading = spawn_blocking(move || {
+        std::thread::sleep(pause);
+        let mut bytes = Vec::new();
+        let _ = raw.0.write_all(&[0; 4]);
+        let _ = raw.0.read_to_end(&mut bytes);
+        bytes.len()
+    });
+    (node.stop_within(limit).await, reading.await.unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_is_complete_only_if_the_peer_has_read_everything() {
+    let pause = Duration::from_secs(3);
+    let ((in_time, bytes), (too_late, _)) = tokio::join!(
+        stop_beside_a_paused_peer(pause, LIMIT * 3),
+        stop_beside_a_paused_peer(pause, pause / 10),
+    );
+    assert!(in_time && bytes > 200_000, "{in_time}, {bytes} bytes");
+    assert!(!too_late);
 }

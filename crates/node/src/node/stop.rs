@@ -16,6 +16,10 @@ const FLUSH: Duration = Duration::from_secs(1);
 /// How long a visible node waits for a quiet moment to leave ExESDB. By then its own arrival is
 /// forgotten, so its departure and the restart of a real node are within ExESDB's limit.
 const QUIET: Duration = Duration::from_secs(7);
+/// The time in which connections notice that their deadline has passed.
+const LATE: Duration = Duration::from_millis(10);
+/// A longer limit is cut to this one, so that no deadline is past the end of the clock.
+const LONGEST: Duration = Duration::from_secs(365 * 24 * 3600);
 const POLL: Duration = Duration::from_millis(2);
 
 impl Node {
@@ -37,9 +41,10 @@ impl Node {
     /// 4. A visible node beside ExESDB with [its defect](crate::cluster::AtGuestLimit) waits until
     ///    no node has come or gone for 6 s, but no longer than 7 s.
     /// 5. The node closes all connections together, and gives its name back to EPMD.
-    /// 6. It waits until its peers have closed their ends, for up to a second of what is left.
+    /// 6. It sends what is still queued, and waits until each peer has read it and closed its end.
     ///
-    /// Returns false, and logs a warning, if a call or a server was cut off.
+    /// Returns false, and logs a warning, if a call or a server was cut off, or if a peer has not
+    /// confirmed everything within `limit`. A frozen peer therefore costs the whole limit.
     ///
     /// ```no_run
     /// # async fn example(node: beamlink::Node) {
@@ -64,6 +69,8 @@ impl Node {
             );
         }
         let limit = limit.saturating_add(waiting.elapsed().min(extra));
+        let left = limit.saturating_sub(begin.elapsed()).min(LONGEST);
+        runtime.drain_until(Instant::now() + left);
         let Node {
             epmd,
             _alive: alive,
@@ -74,9 +81,10 @@ impl Node {
         // The driver closes all connections now. If it has panicked, there is nothing left to do.
         let _ = driver.await;
         epmd.stop().await;
-        let left = limit.saturating_sub(begin.elapsed());
-        let _ = timeout(left, runtime.sockets_closed()).await;
-        is_complete
+        // A connection that was closed earlier may have a later deadline of its own.
+        let left = limit.saturating_sub(begin.elapsed()).saturating_add(LATE);
+        let is_closed = timeout(left, runtime.sockets_closed()).await.is_ok();
+        is_complete && is_closed && runtime.is_drained()
     }
 
     pub(super) fn stop_limit(&self) -> Duration {

@@ -127,6 +127,7 @@ struct Core {
     peers: RwLock<HashMap<Atom, Arc<Connection>>>,
     /// Has a receiver for each socket to a peer, also after its connection has ended.
     sockets: watch::Sender<()>,
+    drain: Arc<peers::Drain>,
     table: Mutex<ConnectionTable>,
     /// Locked while a connection begins or ends, so that all processes notice these changes in the same order.
     changes: Mutex<Stopped>,
@@ -207,6 +208,7 @@ impl Runtime {
             names: RwLock::default(),
             peers: RwLock::default(),
             sockets: watch::Sender::default(),
+            drain: Arc::default(),
             table: Mutex::new(ConnectionTable::new(settings.name.clone())),
             changes: Mutex::default(),
             common,

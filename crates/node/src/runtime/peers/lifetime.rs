@@ -1,12 +1,13 @@
 //! The beginning and the end of connections, and what the processes of this node notice of them.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, MutexGuard};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use bytes::BytesMut;
 use tokio::io;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use super::connection::{Connection, DownReason, PeerInfo};
 use super::reader;
@@ -15,16 +16,26 @@ use super::table::{AttemptId, UpVerdict};
 use crate::NodeName;
 use crate::dist::Connected;
 use crate::lock::Lock;
+use crate::log;
 use crate::runtime::processes::Caller;
 use crate::runtime::{PeerEvent, Runtime, Stopped};
 use crate::term::Term;
 use crate::throttle::log_throttled;
 
-/// How long a closed connection discards what arrives, and waits for the peer to close its end.
+/// How long a closed connection sends its rest, discards what arrives, and waits for the peer to
+/// close its end, unless the runtime [drains](Runtime::drain_until) its connections.
 ///
 /// A socket that is dropped while the peer writes resets the connection. That loses what we have
 /// not sent yet, and delays a BEAM's `nodedown` over TLS (docs/PROTOCOL.md, 2.6).
 const LINGER: Duration = Duration::from_secs(1);
+
+/// The last phase of a runtime's connections.
+#[derive(Debug, Default)]
+pub(in crate::runtime) struct Drain {
+    deadline: OnceLock<Instant>,
+    /// Whether a peer may have missed something that was sent to it.
+    is_cut_off: AtomicBool,
+}
 
 impl Runtime {
     /// Makes an authenticated stream the connection to its peer, and starts the tasks that read and write it. `rest` are the
@@ -88,8 +99,21 @@ impl Runtime {
                 reason = connection.closed() => reason,
             };
             runtime.reader_ended(&connection, reason);
+            let drain = runtime.0.drain.clone();
             drop(runtime);
-            let _ = timeout(LINGER, io::copy(&mut read, &mut io::sink())).await;
+            let deadline = drain.deadline.get().copied();
+            let end = deadline.unwrap_or_else(|| Instant::now() + LINGER);
+            // A peer closes its end once it has read everything, including our end of the stream.
+            let closed = timeout_at(end, io::copy(&mut read, &mut io::sink())).await;
+            let is_drained = deadline.and(connection.closing()) == Some(&DownReason::Disconnected);
+            if is_drained && (closed.is_err() || !connection.is_flushed()) {
+                let peer = &connection.info().name;
+                log!(
+                    warn,
+                    "{peer} has not confirmed that it received the last messages"
+                );
+                drain.is_cut_off.store(true, Ordering::Relaxed);
+            }
             // The writer may be waiting for a peer that no longer reads.
             writer.abort();
             drop(open);
@@ -177,7 +201,18 @@ impl Runtime {
         self.connections().iter().all(|peer| peer.is_flushed())
     }
 
-    /// Waits until all peers have closed their ends after [`Runtime::stop`], for up to a second.
+    /// Gives the connections that are closed from now on time until `deadline`.
+    pub(crate) fn drain_until(&self, deadline: Instant) {
+        let _ = self.0.drain.deadline.set(deadline);
+    }
+
+    /// Returns whether each connection that was drained has delivered everything.
+    pub(crate) fn is_drained(&self) -> bool {
+        !self.0.drain.is_cut_off.load(Ordering::Relaxed)
+    }
+
+    /// Waits until all peers have closed their ends after [`Runtime::stop`], or the connections have
+    /// run out of time.
     #[doc(hidden)]
     pub async fn sockets_closed(&self) {
         self.0.sockets.closed().await;

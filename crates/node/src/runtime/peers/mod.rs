@@ -32,6 +32,7 @@ pub use dial::{DialError, PeerAddress};
 #[doc(hidden)]
 pub use dial::{reach, resolve};
 pub use handshake_io::HandshakeFailure;
+pub(super) use lifetime::Drain;
 pub(super) use outbox::Refused;
 #[doc(hidden)]
 pub use outbox::When;
