@@ -75,6 +75,21 @@ fn a_command_uses_tls_as_the_node_beside_it() {
         );
         // The flags of the node itself are found by its name.
         assert_eq!(told(&beamlink(&ground, rpc, "")), (Some(0), "2\n".into()));
+        // They do not widen a pin.
+        let fingerprint = format!(
+            "x509 -in {} -noout -fingerprint -sha256",
+            own.certfile.display()
+        );
+        ground
+            .certificates
+            .openssl(&format!("{fingerprint} -out own.pin"))?;
+        let pin = fs::read_to_string(ground.certificates.folder().join("own.pin")).unwrap();
+        let right = pin.trim().split_once('=').unwrap().1;
+        for (pin, status) in [(right, 0), (&"0".repeat(64), 13)] {
+            let ping = ["ping", "tls_own@localhost", "--tls-pin", pin];
+            let (found, said) = told(&beamlink(&ground, &ping, ""));
+            assert_eq!(found, Some(status), "{said}");
+        }
         // `top` finds the socket of a connection whose controller is a process.
         let node = ground.node(ground.options().load().unwrap());
         beam.wait_until(&format!("Node.connect(:{})", node.name()), "true", LIMIT);

@@ -32,6 +32,14 @@ impl Own {
         !beam.is_foreign || !self.verifies() && self.verify.is_none()
     }
 
+    /// Keeps the files of a running node, which the user has not named, from widening a pin.
+    fn narrow(&self, found: TlsOptions) -> TlsOptions {
+        match self.ca {
+            Some(_) => found,
+            None => found.only_pins(),
+        }
+    }
+
     fn apply(self, mut options: TlsOptions) -> TlsOptions {
         if self.verifies() {
             options = options.verify_peer();
@@ -110,7 +118,10 @@ impl Resolver<'_> {
             return Ok(None);
         };
         let options = self.read(&tls, directory.as_slice());
-        let loaded = options.and_then(|options| own.apply(options.only_dials()).load());
+        let loaded = options.and_then(|options| {
+            let options = own.narrow(options.only_dials());
+            own.apply(options).load()
+        });
         let unusable = |error| self.warnings.push(format!("{}: {error}", tls.origin));
         Ok(loaded.map_err(unusable).ok())
     }
@@ -130,6 +141,10 @@ impl Resolver<'_> {
         // A variable must not switch off the verification that a flag asks for.
         if own.verify == Some(Verify::None) && ca.min(pin) < verify {
             own.verify = None;
+        }
+        // The reverse holds, too. If both come from the same kind of source, the pin wins.
+        if own.verify == Some(Verify::None) && verify < pin {
+            own.pins.clear();
         }
         Ok(own)
     }
@@ -172,6 +187,7 @@ impl Resolver<'_> {
         let configured = self.configured_beam().tls(&mut warnings);
         self.warnings.append(&mut warnings);
         let has_files = own.cert.is_some() || own.key.is_some() || own.ca.is_some();
+        let is_found = configured.is_none();
         let tls = match (configured, of_node) {
             (Some(tls), _) => tls,
             (None, Some((tls, directory))) if !has_files && own.verify != Some(Verify::None) => {
@@ -181,6 +197,7 @@ impl Resolver<'_> {
             _ => return Ok(None),
         };
         match self.read(&tls, &directories) {
+            Ok(options) if is_found => Ok(Some((own.narrow(options), tls.origin))),
             Ok(options) => Ok(Some((options, tls.origin))),
             // Our own settings say everything that is needed.
             Err(error) if own.cert.is_some() && (own.verifies() || own.verify.is_some()) => {

@@ -55,7 +55,7 @@ pub enum CertificateFault {
     #[error("it is not valid yet{}; is the clock of this machine right?", day(", only from ", .0))]
     NotYetValid(Option<SystemTime>),
     /// No authority that is trusted has signed it.
-    #[error("its authority is not trusted; do both nodes have the same CA file?")]
+    #[error("its authority is not trusted, and it is not pinned; check the CA file and the pins")]
     UnknownAuthority,
     /// It is for other hosts.
     #[error("it is not for {wanted}, but for {}", .names.join(", "))]

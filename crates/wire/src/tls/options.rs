@@ -101,6 +101,8 @@ pub struct TlsOptions {
     pub(crate) client: RoleOptions,
     pub(crate) renegotiate_at: u64,
     pub(super) pins: Vec<Fingerprint>,
+    /// Whether the CA file and our own certificates are trusted besides the pins.
+    pub(super) trusts_files: bool,
     /// Whether the role `server` is used.
     pub(super) serves: bool,
     /// Options of OTP that are not followed.
@@ -125,6 +127,7 @@ impl TlsOptions {
             client: role,
             renegotiate_at: 1 << 28,
             pins: Vec::new(),
+            trusts_files: true,
             serves: true,
             warnings: Vec::new(),
         }
@@ -197,6 +200,9 @@ impl TlsOptions {
     /// Trusts the certificate with this fingerprint, whoever has signed it. Its dates and its host
     /// are still checked, and the node must prove that it has the key. May be called repeatedly.
     ///
+    /// A pin turns verification on, even if it was or will be set to [`Verify::None`]. The CA file
+    /// and our own certificate stay trusted, unless you call [`TlsOptions::only_pins`].
+    ///
     /// Use it for certificates that OTP accepts and beamlink cannot verify, such as those of X.509
     /// version 1. [`CertificateFault::Unverifiable`](super::CertificateFault::Unverifiable) has
     /// the fingerprint.
@@ -213,6 +219,21 @@ impl TlsOptions {
     pub fn pin(mut self, fingerprint: Fingerprint) -> TlsOptions {
         self.pins.push(fingerprint);
         self
+    }
+
+    /// Trusts only the [pinned](TlsOptions::pin) certificates: neither the authorities in the CA
+    /// file, nor our own certificate. Without a pin, it has no effect.
+    pub fn only_pins(mut self) -> TlsOptions {
+        self.trusts_files = false;
+        self
+    }
+
+    /// Returns how `role` checks certificates.
+    pub(super) fn verification(&self, role: &RoleOptions) -> Verify {
+        match role.verify {
+            Verify::None if !self.pins.is_empty() => Verify::Full,
+            verify => verify,
+        }
     }
 
     /// Replaces each path by what `locate` returns for it.

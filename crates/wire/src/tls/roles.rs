@@ -79,7 +79,7 @@ fn check_readable(name: &'static str, role: &RoleOptions) -> Result<(), TlsFileE
 
 fn client(options: &TlsOptions, warnings: &mut Vec<String>) -> Result<ClientConfig, TlsFileError> {
     let role = &options.client;
-    let verifier: Arc<dyn ServerCertVerifier> = match role.verify {
+    let verifier: Arc<dyn ServerCertVerifier> = match options.verification(role) {
         Verify::None => Arc::new(Anybody),
         Verify::Full | Verify::Chain => {
             let trust = trust(options, role, warnings)?;
@@ -111,7 +111,7 @@ fn server(
     let Some(identity) = identity(role, warnings)? else {
         return Ok(None);
     };
-    let verifier: Arc<dyn ClientCertVerifier> = match role.verify {
+    let verifier: Arc<dyn ClientCertVerifier> = match options.verification(role) {
         Verify::None => Arc::new(NoClientAuth),
         Verify::Full | Verify::Chain => {
             let trust = trust(options, role, warnings)?;
@@ -225,6 +225,9 @@ fn missing_issuers(
     role: &RoleOptions,
 ) -> Vec<CertificateDer<'static>> {
     // If certificates are verified, `trust` reports a file that cannot be read.
+    if !options.trusts_files && !options.pins.is_empty() {
+        return Ok(Trust::new(Vec::new(), Vec::new(), options.pins.clone()));
+    }
     let authorities = role.cacertfile.as_deref().map(files::certificates);
     let (Some(own), Some(Ok(authorities))) = (chain.first(), authorities) else {
         return Vec::new();

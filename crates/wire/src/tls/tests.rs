@@ -141,6 +141,26 @@ fn fingerprint(own: &Certificate) -> Fingerprint {
 }
 
 #[test]
+fn a_pin_turns_verification_on() {
+    with_authority(|ca| {
+        let [peer, own] = ["app_peer", "app_own"].map(|name| issue(ca, name, "P-256", SAN, BY_CA));
+        let server = options(&peer, ca.cacertfile()).load().unwrap();
+        let lenient = || {
+            let options = TlsOptions::new().certfile(&own.certfile);
+            options.keyfile(&own.keyfile).verify(Verify::None)
+        };
+        let right = lenient().pin(fingerprint(&peer)).load().unwrap();
+        assert_eq!(agree(&right, &server, "app"), Ok(()));
+        let wrong = lenient().pin(fingerprint(&own));
+        let only_wrong = wrong.clone().cacertfile(ca.cacertfile()).only_pins();
+        for options in [wrong.clone(), wrong.verify(Verify::None), only_wrong] {
+            let fault = refusal(&options.load().unwrap(), &server, "app");
+            assert_eq!(fault, CertificateFault::UnknownAuthority);
+        }
+    });
+}
+
+#[test]
 fn a_known_certificate_needs_its_dates_and_its_key() {
     with_authority(|ca| {
         let late = issue(
