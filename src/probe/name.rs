@@ -95,7 +95,7 @@ pub(super) fn name(term: &Term) -> String {
 /// Writes a term in Elixir's syntax, without the fields of its structs.
 pub(super) fn opaque(term: &Term) -> String {
     let structs = StructTexts::opaque(std::slice::from_ref(term));
-    term.to_elixir().with(&structs).to_string()
+    term.to_elixir().as_in_shell().with(&structs).to_string()
 }
 
 #[cfg(test)]

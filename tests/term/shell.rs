@@ -136,3 +136,20 @@ fn a_struct_has_the_fields_that_are_written() {
         assert_eq!(ours, theirs);
     }
 }
+
+#[test]
+fn a_fun_does_not_show_what_it_has_captured() {
+    let source = "s = \"s3cret\"; f = fn _ -> s end; {f, inspect(f), to_string(:io_lib.write(f))}";
+    let Some(answer) = tell(&op("elixir_eval", [Term::from(source)])) else {
+        return;
+    };
+    let [fun, in_iex, in_erl] = answer.as_tuple().unwrap() else {
+        panic!("{answer:?}")
+    };
+    assert_eq!(Term::from(&*erlang(fun)), *in_erl);
+    // Only the node knows the function in which a fun was written.
+    let in_iex = std::str::from_utf8(in_iex.as_binary().unwrap()).unwrap();
+    let shown = elixir(fun);
+    assert!(shown.ends_with("/1 in :erl_eval>"), "{shown}");
+    assert!(in_iex.starts_with(shown.trim_end_matches('>')), "{in_iex}");
+}

@@ -38,6 +38,8 @@ fn at_depth(term: &Term, depth: usize) -> Value {
         Term::List(terms) => Value::Array(list(terms)),
         Term::Tuple(terms) => Value::Array(list(terms)),
         Term::Map(map) => object(map, depth),
+        // The raw form has the values that the fun has captured.
+        Term::Fun(_) => Value::String(term.to_elixir().as_in_shell().to_string()),
         _ => written(term),
     }
 }

@@ -56,8 +56,9 @@ impl Text<'_> {
     /// Only the module of a struct knows in which order IEx shows its fields, and which it hides: here all of them are
     /// shown, in the order of their names.
     ///
-    /// The text is read again as the same term, with two exceptions. Nothing reads `#DateTime<…>`, a time in another zone
-    /// than UTC. A `MapSet` comes back as Elixir has it since 1.17, without the field `version` of older releases.
+    /// The text is read again as the same term, with three exceptions. A fun is written without the
+    /// values that it has captured. Nothing reads `#DateTime<…>`, a time in another zone than UTC.
+    /// A `MapSet` comes back as Elixir has it since 1.17, without the field `version` of older releases.
     ///
     /// ```
     /// use beamlink::term::Term;

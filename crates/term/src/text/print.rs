@@ -9,7 +9,7 @@ use super::{
     Syntax, Text, calendar, elixir_alias, is_elixir_function, is_hidden, is_plain_elixir_atom,
     is_plain_erlang_atom, special,
 };
-use crate::{Atom, Bits, Map, Term};
+use crate::{Atom, Bits, Decoder, Map, Opaque, Term};
 
 /// A container whose rest is still to be written.
 struct Level<'a> {
@@ -137,6 +137,7 @@ fn begin<'a>(
         Term::Atom(atom) => return print_atom(atom, syntax, f),
         Term::Binary(bytes) => return print_binary(bytes, syntax, style, f),
         Term::Bits(bits) => return print_bits(bits, syntax, f),
+        Term::Fun(opaque) if style.shell => return print_fun(opaque, syntax, f),
         Term::Fun(opaque) => return print_hex("#Fun<", opaque.bytes(), f),
         Term::Record(opaque) => return print_hex("#Record<", opaque.bytes(), f),
         Term::Export(export) => {
@@ -192,6 +193,35 @@ fn begin<'a>(
         style,
     });
     Ok(())
+}
+
+/// Writes a fun as the shells do, without the values that it has captured.
+fn print_fun(fun: &Opaque, syntax: Syntax, f: &mut Formatter<'_>) -> fmt::Result {
+    // NEW_FUN_EXT: the tag, Size (4 bytes), Arity, Uniq (16), Index (4), NumFree (4), and then the
+    // terms Module, OldIndex and OldUniq.
+    let bytes = fun.bytes();
+    let mut terms = Decoder::new(bytes.slice(bytes.len().min(30)..));
+    let head = (bytes.get(5), [(); 3].map(|()| terms.term().ok()));
+    let (
+        Some(arity),
+        [
+            Some(Term::Atom(module)),
+            Some(Term::Int(index)),
+            Some(Term::Int(uniq)),
+        ],
+    ) = &head
+    else {
+        return f.write_str("#Fun<...>");
+    };
+    match syntax {
+        Syntax::Erlang => f.write_str("#Fun<")?,
+        Syntax::Elixir => write!(f, "#Function<{index}.{uniq}/{arity} in ")?,
+    }
+    print_atom(module, syntax, f)?;
+    match syntax {
+        Syntax::Erlang => write!(f, ".{index}.{uniq}>"),
+        Syntax::Elixir => f.write_str(">"),
+    }
 }
 
 /// Writes a struct that has a syntax of its own, or the begin of one; `false` for other maps.
