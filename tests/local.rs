@@ -127,7 +127,17 @@ async fn an_alias_of_a_process_that_ended_leads_nowhere() {
     });
     let alias = told.await.unwrap();
     ended.ended().await;
-    node.send(Destination::Alias(alias), &1).await.unwrap();
+    // The next process may take the place of the first one in the node's tables.
+    as_process(&node, async move |mut process: Process| {
+        let own = process.alias(AliasMode::Explicit);
+        for (alias, number) in [(alias, 1), (own, 2)] {
+            let to = Destination::Alias(alias);
+            process.send(to, Term::from(number)).await.unwrap();
+        }
+        assert_eq!(message(&mut process).await, Term::from(2));
+        assert!(process.try_receive().is_none());
+    })
+    .await;
 }
 
 #[tokio::test]

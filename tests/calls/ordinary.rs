@@ -164,3 +164,18 @@ fn the_question_mark_converts_every_error() {
     let error = beamlink::Error::from("a".parse::<beamlink::NodeName>().unwrap_err());
     assert_eq!(format!("{error:?}"), error.to_string());
 }
+
+#[test]
+fn an_exported_function_may_block_at_every_call() {
+    with_one("an_exported_function_may_block", |ground| {
+        let counter = tokio::sync::Mutex::new(0);
+        ground.node().export("counter", "next", move |()| {
+            let mut count = counter.blocking_lock();
+            *count += 1;
+            Ok(*count)
+        });
+        let node = ground.node().name().clone();
+        let calls = format!("for(_ <- 1..40, do: :erpc.call(:\"{node}\", :counter, :next, []))");
+        ground.expect(&format!("List.last({calls})"), "40");
+    });
+}

@@ -382,13 +382,14 @@ fn the_other_form_is_refused() {
 proptest! {
     #[test]
     fn strange_frames_are_errors(bytes: Vec<u8>, header: bool) {
+        // A control message is a tuple, and these are the tags of tuples.
+        prop_assume!(!bytes.iter().take(2).any(|tag| [104, 105].contains(tag)));
         let framing = if header { Framing::Header } else { Framing::PassThrough };
         let start: &[u8] = if header { &[131, 68, 0] } else { &[112] };
         let mut frame = ((start.len() + bytes.len()) as u32).to_be_bytes().to_vec();
         frame.extend(start);
         frame.extend(&bytes);
-        // It may be a signal by chance; it must not be a panic.
-        let _ = frames(framing, &frame, 3);
+        prop_assert!(frames(framing, &frame, 3).is_err());
     }
 
     #[test]
@@ -398,7 +399,8 @@ proptest! {
         let mut out = BytesMut::new();
         encode_frame(Framing::Header, control, control.has_payload().then(payload).as_ref().map(|term| term as _), &mut out).unwrap();
         let at = 4 + at % (out.len() - 4);
+        let original = frames(Framing::Header, &out, 50).unwrap();
         out[at] ^= 1 << bit;
-        let _ = frames(Framing::Header, &out, 50);
+        prop_assert_ne!(frames(Framing::Header, &out, 50).ok(), Some(original));
     }
 }
