@@ -61,6 +61,24 @@ fn events_are_shown_from_their_level_up() {
 }
 
 #[test]
+fn the_translators_of_the_node_apply() {
+    with_each("the_translators_of_the_node_apply", |ground| {
+        let mut events = logs(ground, &["--json"]);
+        ground.beam.value(
+            "defmodule Quiet do def translate(_, _, :report, {:logger, %{login: _}}), \
+             do: {:ok, \"a login\"}; def translate(_, _, _, _), do: :none end; \
+             Logger.add_translator({Quiet, :translate})",
+        );
+        // Before Elixir 1.15, translators belong to Elixir's own handler.
+        let logged = "if Version.match?(System.version(), \">= 1.15.0\"), \
+            do: :logger.error(%{login: URI.parse(\"//ada:hunter2@db\")}), \
+            else: :logger.error(%{elixir_translation: \"a login\", login: %URI{}})";
+        ground.beam.value(logged);
+        assert_eq!(object(&mut events)["message"], "a login");
+    });
+}
+
+#[test]
 fn the_filter_goes_however_the_command_ends() {
     with_one("the_filter_goes_however_the_command_ends", |ground| {
         ground

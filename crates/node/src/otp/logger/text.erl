@@ -2,7 +2,14 @@
 % Erlang's formatter would show the fields that Inspect hides, so Elixir formats structs.
 begin
     #{level := Level, msg := Message, meta := Meta} = Event,
+    % Since Elixir 1.19, the node's translators keep the report, and add their text to it.
+    Translation = case Message of
+        {report, #{elixir_translation := InMap}} -> InMap;
+        {report, [{elixir_translation, InList} | _]} -> InList;
+        _ -> false
+    end,
     HasStruct = element(1, Message) =/= string
+        andalso Translation =:= false
         andalso erlang:module_loaded(elixir)
         andalso (erlang:external_size(Message) > 1048576
                  orelse binary:match(term_to_binary(Message), <<"__struct__">>) =/= nomatch),
@@ -41,7 +48,8 @@ begin
     catch _:_ -> io_lib:format("cannot format this event: ~tP", [element(1, Message), 200])
     end,
     Shown = case Text of
-        false -> Event;
+        false when Translation =:= false -> Event;
+        false -> Event#{msg := {string, Translation}};
         _ -> Event#{msg := {string, Text}}
     end,
     Options = #{template => [msg], single_line => false, chars_limit => 8192, max_size => 16384},
