@@ -102,8 +102,10 @@ fn pages_are_sized_in_bytes(ground: &mut OpenStore) {
 
 fn an_event_that_cannot_fit_is_named(ground: &mut OpenStore) {
     let json = Payload::json(&vec![1; TERMS]).unwrap();
+    let maps = Term::list(vec![Payload::default().term; TERMS / 4]).into();
     for (stream, data, limit) in [
         ("json", json, "limit of 131072 terms"),
+        ("maps", maps, "limit of 131072 terms"),
         ("list", integers(TERMS), "limit of 131072 terms"),
         ("huge", text(2 << 20), "limit of 2093056 bytes"),
     ] {
@@ -161,6 +163,6 @@ fn a_line_is_stored_or_refused(ground: &mut OpenStore) {
         assert!(said.contains("line 1") && said.contains(limit), "{said}");
     }
     // Each of these lines is near the limit, so they do not fit into memory together.
-    let said = limited(ground, "append lines", &objects(21_000).repeat(6), 0);
-    assert!(said.starts_with("6 stored"), "{said}");
+    let said = limited(ground, "append lines", &objects(13_000).repeat(10), 0);
+    assert!(said.starts_with("10 stored"), "{said}");
 }

@@ -11,7 +11,7 @@ static MARK: LazyLock<String> = LazyLock::new(|| format!("{:032x}:", rand::rando
 /// The limit for one integer. The time to convert it grows with the square of its length.
 const MOST_DIGITS: usize = 100_000;
 /// The number of terms for which an object counts. `serde_json` allocates 11 fields at once.
-const OBJECT: usize = 4;
+pub(super) const OBJECT: usize = 8;
 
 /// Replaces each large integer in JSON by a marked string. Also returns the number of terms in the
 /// JSON, by which the caller can tell how much memory parsing would take.

@@ -17,6 +17,8 @@ use crate::cli::{foreign, limits};
 const LARGEST_TERM: usize = 16 << 20;
 /// The tag of a compressed term. Its inflated size follows.
 const COMPRESSED: u8 = 80;
+/// The most levels of arrays and objects that `serde_json` parses.
+const DEEPEST: usize = 127;
 
 pub(super) fn as_text(event: &Event) -> String {
     let data = match event.data.as_json() {
@@ -36,21 +38,14 @@ pub(super) fn as_text(event: &Event) -> String {
     foreign::line(&line).into_owned()
 }
 
-/// Returns the line of `--json`, unless the event has a JSON text that is too large to parse.
+/// Returns the line of `--json`, unless the event is too large to convert.
 pub(super) fn as_json(event: &Event) -> Result<String, StoreError> {
-    for payload in [&event.data, &event.metadata] {
-        // No byte of JSON counts for more than two terms.
-        let is_long = |bytes: &[u8]| bytes.len() > limits::text() / 2;
-        if payload.term.as_binary().is_some_and(|it| is_long(it))
-            && let Some(text) = payload.as_json()
-            && integers::quoted(text).1 > limits::text()
-        {
-            let (version, stream, most) = (event.version, &event.stream, limits::text());
-            return Err(StoreError::TooLarge(format!(
-                "the JSON of event {version} of stream {stream:?} has more than the limit of \
-                 {most} terms"
-            )));
-        }
+    let (terms, most) = (terms(&event.data) + terms(&event.metadata), limits::text());
+    if terms > most {
+        return Err(StoreError::TooLarge(format!(
+            "event {} of stream {:?} has {terms} terms as JSON, more than the limit of {most} terms",
+            event.version, event.stream
+        )));
     }
     let mut line = fields(&event.clone().into());
     line["stream"] = event.stream.as_str().into();
@@ -108,15 +103,42 @@ fn put_etf(line: &mut Value, key: &str, term: &Term) {
     line[format!("{key}_etf")] = BASE64.encode(&bytes).into();
 }
 
-/// Returns a payload as JSON. A value that is too deep for the parser of a line becomes a string.
+/// Returns the number of terms that a payload has as JSON, as [`integers::quoted`] counts them.
+fn terms(payload: &Payload) -> usize {
+    if let Some(text) = payload.as_json() {
+        return integers::quoted(text).1;
+    }
+    let (mut left, mut terms) = (vec![&payload.term], 0);
+    while let Some(term) = left.pop() {
+        match term {
+            Term::List(items) => left.extend(items.iter()),
+            Term::Tuple(items) => left.extend(items.iter()),
+            Term::Map(map) => {
+                left.extend(map.iter().flat_map(|(key, value)| [key, value]));
+                terms += integers::OBJECT - 1;
+            }
+            _ => {}
+        }
+        terms += 1;
+    }
+    terms
+}
+
+/// Returns a payload as JSON. A value that is too deep for a line becomes a string.
 fn view(payload: &Payload) -> Value {
-    let text = payload.as_json().map(integers::quoted);
-    let text = text.filter(|(_, terms)| *terms <= limits::text());
-    let parsed = text.and_then(|(text, _)| serde_json::from_str(&text).ok());
-    let written = into_text(parsed.unwrap_or_else(|| term_as_json(&payload.term)));
-    match serde_json::from_str::<[Value; 1]>(&format!("[{written}]")) {
-        Ok([read]) => read,
-        Err(_) => payload.term.to_elixir().to_string().into(),
+    let parse = |text| serde_json::from_str(&integers::quoted(text).0).ok();
+    let parsed = payload.as_json().and_then(parse);
+    match parsed.unwrap_or_else(|| term_as_json(&payload.term)) {
+        value if depth(&value) < DEEPEST => value,
+        _ => payload.term.to_elixir().to_string().into(),
+    }
+}
+
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
+        _ => 0,
     }
 }
 
@@ -150,6 +172,8 @@ struct Fields {
     values: Map<String, Value>,
     /// The number of terms in the JSON, and in the `_etf` fields that are taken.
     terms: usize,
+    /// The number of terms that the `_etf` fields that are taken would have as JSON.
+    json_terms: usize,
 }
 
 /// Fails if a line with this number of terms does not fit into memory.
@@ -169,7 +193,7 @@ pub(super) fn parse(text: &str) -> Result<Line, String> {
     check_terms(terms)?;
     let values: Map<String, Value> = serde_json::from_str(&quoted).map_err(|error| {
         if error.to_string().starts_with("recursion limit") {
-            return "it is nested deeper than the limit of 127 levels".to_owned();
+            return format!("it is nested deeper than the limit of {DEEPEST} levels");
         }
         // Quoting has moved the columns.
         let column = serde_json::from_str::<Map<_, _>>(text)
@@ -188,7 +212,11 @@ pub(super) fn parse(text: &str) -> Result<Line, String> {
     {
         return Err(format!("the command that wrote it failed: {message}"));
     }
-    let mut line = Fields { values, terms };
+    let mut line = Fields {
+        values,
+        terms,
+        json_terms: 0,
+    };
     let event_type = take_name(&mut line, "type")?.ok_or("it has no \"type\"")?;
     let mut event = NewEvent::from_payload("", take(&mut line, "data")?)
         .with_type_term(&event_type)
@@ -242,6 +270,9 @@ fn take(line: &mut Fields, key: &str) -> Result<Payload, String> {
         return Ok(Payload::from(term).with_content_type_term(content_type));
     };
     let payload = Payload::from(term).with_content_type_term(content_type);
+    // The payload is converted to JSON for this comparison, and if its outcome is unknown.
+    line.json_terms += terms(&payload);
+    check_terms(line.json_terms)?;
     if value.is_some_and(|value| !shows(&value, &payload)) {
         return Err(differ(key));
     }
