@@ -50,6 +50,11 @@ pub(crate) fn message() -> usize {
     })
 }
 
+/// Returns whether this process may use 1 GiB of memory or less.
+pub(crate) fn is_small() -> bool {
+    message() <= (1 << 30) / 64
+}
+
 /// Returns how many terms a message may have, and how many bytes a text: each can become a term.
 pub(crate) fn text() -> usize {
     message() / 16
