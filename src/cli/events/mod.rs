@@ -70,6 +70,9 @@ struct With<A: clap::Args> {
 }
 
 pub(crate) fn run(args: EventsArgs) -> Exit {
+    if super::limits::is_small() {
+        crate::memory::release_at_once();
+    }
     match args.action {
         Subcommand::Append(args) => run_action(*args),
         Subcommand::Read(args) => run_action(args),
