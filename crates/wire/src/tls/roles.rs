@@ -225,9 +225,6 @@ fn missing_issuers(
     role: &RoleOptions,
 ) -> Vec<CertificateDer<'static>> {
     // If certificates are verified, `trust` reports a file that cannot be read.
-    if !options.trusts_files && !options.pins.is_empty() {
-        return Ok(Trust::new(Vec::new(), Vec::new(), options.pins.clone()));
-    }
     let authorities = role.cacertfile.as_deref().map(files::certificates);
     let (Some(own), Some(Ok(authorities))) = (chain.first(), authorities) else {
         return Vec::new();
@@ -244,6 +241,9 @@ fn trust(
     role: &RoleOptions,
     warnings: &mut Vec<String>,
 ) -> Result<Trust, TlsFileError> {
+    if !options.trusts_files && !options.pins.is_empty() {
+        return Ok(Trust::new(Vec::new(), Vec::new(), options.pins.clone()));
+    }
     let authorities = role.cacertfile.as_deref().map(files::certificates);
     let authorities = authorities.transpose()?.unwrap_or_default();
     // `identity` reports the errors of the roles that are used.
