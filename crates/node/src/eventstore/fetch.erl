@@ -18,4 +18,6 @@ Fetch = fun
         end;
     Fetch(_, _, _) -> []
 end,
+%% A larger heap saves the garbage collections that would copy the answers again and again.
+process_flag(min_heap_size, 500 * min(length(Paths), 200)),
 Fetch(Paths, 1, 0).

@@ -78,12 +78,16 @@ impl Replica {
             return Err(too_large(size, limit.bytes, "bytes"));
         }
         let invalid = || StoreError::failed(&self.node, "it answered with an invalid page");
+        let parts = answer.as_list().unwrap_or_default();
+        // Each term takes at least one byte, so most pages need no counting.
+        let bytes = parts.iter().filter_map(Term::as_binary).map(|it| it.len());
+        let must_count = bytes.sum::<usize>() > limit.terms;
         let (mut answers, mut terms) = (Vec::new(), 0);
-        for part in answer.as_list().unwrap_or_default() {
+        for part in parts {
             let Term::Binary(part) = part else {
                 return Err(invalid());
             };
-            terms += terms_in(part);
+            terms += if must_count { terms_in(part) } else { 0 };
             if terms > limit.terms {
                 if answers.is_empty() {
                     return Err(too_large(terms, limit.terms, "terms"));
