@@ -43,7 +43,8 @@ pub(super) fn as_json(event: &Event) -> Result<String, StoreError> {
     let (terms, most) = (terms(&event.data) + terms(&event.metadata), limits::text());
     if terms > most {
         return Err(StoreError::TooLarge(format!(
-            "event {} of stream {:?} has {terms} terms as JSON, more than the limit of {most} terms",
+            "event {} of stream {:?} has {terms} terms as JSON, more than the limit of \
+             {most} terms",
             event.version, event.stream
         )));
     }
