@@ -9,12 +9,14 @@ Fetch = fun
         Stores = lists:duplicate(length(Now), Store),
         Options = lists:duplicate(length(Now), #{timeout => Timeout}),
         Answers = lists:zipwith3(fun khepri:get/3, Stores, Now, Options),
-        case erlang:external_size(Answers) of
+        %% Unlike term_to_binary, this copies no large binary of answers that will not be sent.
+        Encoded = erlang:term_to_iovec(Answers, [{minor_version, 2}]),
+        case iolist_size(Encoded) of
             Size when Used =:= 0, Size > Largest -> Size;
             Size when Used > 0, Used + Size > Page -> [];
             Size ->
                 Next = min(16 * Count, (Page - Used - Size) * Count div Size),
-                [term_to_binary(Answers, [{minor_version, 2}]) | Fetch(Later, Next, Used + Size)]
+                [iolist_to_binary(Encoded) | Fetch(Later, Next, Used + Size)]
         end;
     Fetch(_, _, _) -> []
 end,
