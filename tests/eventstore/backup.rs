@@ -127,7 +127,8 @@ fn a_wiped_store_gets_the_exact_records_back(ground: &mut OpenStore) {
     wipe(ground);
     let said = done(ground, &format!("import {file} --json"));
     let expected = json!({"store": "reg_gh", "streams": 5, "events": 126, "snapshots": 2,
-        "stored_events": 126, "stored_snapshots": 2, "stored_is_lower_bound": false});
+        "stored_events": 126, "stored_snapshots": 2, "stored_is_lower_bound": false,
+        "renamed": 0});
     let said: Value = serde_json::from_str(&said).unwrap();
     assert_eq!(said["value"], expected);
     let is_same = format!(":persistent_term.get(:before) === {RECORDS}");

@@ -66,12 +66,12 @@ fn the_translators_of_the_node_apply() {
         let mut events = logs(ground, &["--json"]);
         ground.beam.value(
             "defmodule Quiet do def translate(_, _, :report, {:logger, %{login: _}}), \
-             do: {:ok, \"a login\"}; def translate(_, _, _, _), do: :none end; \
-             Logger.add_translator({Quiet, :translate})",
+             do: {:ok, \"a login\"}; def translate(_, _, _, _), do: :none end",
         );
         // Before Elixir 1.15, translators belong to Elixir's own handler.
         let logged = "if Version.match?(System.version(), \">= 1.15.0\"), \
-            do: :logger.error(%{login: URI.parse(\"//ada:hunter2@db\")}), \
+            do: (Logger.add_translator({Quiet, :translate}); \
+                 :logger.error(%{login: URI.parse(\"//ada:hunter2@db\")})), \
             else: :logger.error(%{elixir_translation: \"a login\", login: %URI{}})";
         ground.beam.value(logged);
         assert_eq!(object(&mut events)["message"], "a login");

@@ -198,7 +198,7 @@ fn publish_reaches_all_nodes_or_one() {
         ground.expect_failure(
             &["groups", PEER, "other"],
             17,
-            &["no scope :other: it has Phoenix.PubSub"],
+            &["no scope :other: it has Phoenix.PubSub, :fixture_scope"],
         );
         assert_eq!(ground.beam.log(), "[]");
         assert_eq!(other.log(), "[]");

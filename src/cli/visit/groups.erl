@@ -3,7 +3,7 @@
 %
 % A scope is a process that has a table of the same name, and was started by `pg`, or on OTP 29 by
 % `data_publisher`. Everything is read from these tables: no process is asked.
-Scopes = [Scope || Scope <- registered(),
+Scopes = [Scope || Scope <- lists:sort(registered()),
                    Pid <- [whereis(Scope)], is_pid(Pid), ets:info(Scope, owner) =:= Pid,
                    {dictionary, Dictionary} <- [process_info(Pid, dictionary)],
                    {'$initial_call', {Module, init, 1}} <- Dictionary,

@@ -400,6 +400,8 @@ proptest! {
         encode_frame(Framing::Header, control, control.has_payload().then(payload).as_ref().map(|term| term as _), &mut out).unwrap();
         let at = 4 + at % (out.len() - 4);
         let original = frames(Framing::Header, &out, 50).unwrap();
+        // Bit 2 turns SMALL_ATOM_UTF8_EXT into SMALL_ATOM_EXT, which spells the same atom.
+        prop_assume!((out[at], bit) != (119, 2));
         out[at] ^= 1 << bit;
         prop_assert_ne!(frames(Framing::Header, &out, 50).ok(), Some(original));
     }
