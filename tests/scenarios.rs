@@ -53,11 +53,14 @@ fn no_scenario_goes_worse_with_a_guest() {
             let next = waiting.lock().unwrap().pop();
             let Some(scenario) = next else { break };
             let binary = Path::new(env!("CARGO_BIN_EXE_beamlink"));
+            let scenario = Scenario {
+                tolerated_delay: NOTICEABLE,
+                ..scenario.clone()
+            };
             match scenario.compare(std::slice::from_ref(&otp), Guest::Beamlink(binary)) {
                 Ok(comparison) => {
-                    eprintln!("{}: {:?}", scenario.name, comparison.with.whole);
-                    let harms = comparison.harm.iter();
-                    let found = harms.filter(|harm| !harm.is_delay_below(NOTICEABLE));
+                    eprintln!("{}: {:?}", scenario.name, comparison.counts());
+                    let found = comparison.harm.iter();
                     let found = found.map(|found| format!("{}: {found}", scenario.name));
                     harm.lock().unwrap().extend(found);
                 }

@@ -43,7 +43,8 @@ pub use otp::{Otp, kubernetes};
 pub use ports::{tcp, udp};
 pub use program::Program;
 pub use scenario::{
-    Change, Comparison, Figure, Guest, Harm, Kind, Names, Outcome, Peer, Scenario, Step, Who,
+    Change, Comparison, Figure, Guest, Harm, Incident, Kind, Names, Outcome, Peer, Scenario, Step,
+    Who,
 };
 pub use scenarios::scenarios;
 pub use skip::{Missing, installed, skip, used};

@@ -7,6 +7,8 @@
 //! | `OTP` | only this column: 25, 27, 29 or mixed. The others keep what TABLE has |
 //! | `JOBS` | how many scenarios run at a time |
 //! | `LIMIT` | seconds after which no further scenario starts |
+//! | `RUNS` | the least number of runs of each scenario, with beamlink and without |
+//! | `DELAY_MS` | slower answers are not harm if they take less than this, for a debug build |
 //! | `SEED` | the seed of random choices |
 //! | `CODE` | a name for the version of the code, for which complete runs without harm are counted |
 //! | `SCALE_FILE` | a file with the output of the simulation, which is added to both files |
@@ -15,12 +17,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::{Command, ExitCode};
+use std::str::FromStr;
 use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use beamlink_wire::lock::Lock;
-use interop::{Comparison, Guest, Otp, Outcome, Scenario, scenarios};
+use interop::{Comparison, Guest, Incident, Otp, Scenario, scenarios};
 
 /// Each column: its name, and the releases of its nodes.
 const COLUMNS: [(&str, &[&str]); 4] = [
@@ -36,16 +39,49 @@ const JOBS: usize = 16;
 /// `scripts/conformance` looks for this.
 const IN_A_ROW: &str = "Whole runs in a row without harm: ";
 const EXCUSED: &str = "## What every visible node causes, and why";
+/// Separates excused harm from its reason.
+const BECAUSE: &str = ". The reason: ";
+const COUNTS: &str = "## Lost connections and resets";
+/// The rows of the table of counts.
+const INCIDENTS: [(Incident, &str); 8] = [
+    (
+        Incident::Stopped,
+        "The scenario stopped or killed the other node.",
+    ),
+    (
+        Incident::Separated,
+        "The scenario froze one of the nodes or cut the network between them.",
+    ),
+    (
+        Incident::Global,
+        "`global` disconnected them after a fault of real nodes.",
+    ),
+    (
+        Incident::SlowHandshake,
+        "Their handshake took longer than `net_ticktime`.",
+    ),
+    (Incident::UntracedLoss, "**No cause was traced.**"),
+    (
+        Incident::ResetByRealNodes,
+        "All four events were starts, losses or returns of real nodes.",
+    ),
+    (
+        Incident::ResetWithGuest,
+        "A fault also hit the guest, which added one or two events.",
+    ),
+    (Incident::UntracedReset, "**No cause was traced.**"),
+];
 const GIVEN_UP: &str = "## Runs that were given up and repeated";
 const HARM: &str = "## Harm";
 const SCALE: &str = "## Simulation for scale";
 const SIMULATED: &str = "\
 The state machines of gossip, handshake, connection table and membership run in virtual time among
-simulated BEAMs (`crates/node/src/cluster/tests/scale/`). A guest has at most 8 dials under way
-(`MembershipConfig::dials`).
+simulated BEAMs (`crates/node/src/cluster/tests/scale/`). A guest makes at most 8 connection
+attempts at a time (`MembershipConfig::dials`). The events of one cluster follow each other, and the
+last three columns count from the start of that cluster.
 
-| event | fully connected after | dials a guest so far | most connections a second at one guest | \
-simultaneous dials |
+| event | time until all are connected | connection attempts per guest | most new connections \
+of one guest in a second | times that two nodes dialled each other at once |
 |---|---:|---:|---:|---:|";
 /// The page is written by hand up to this heading.
 const RESULT: &str = "## Result";
@@ -58,7 +94,12 @@ fn main() -> ExitCode {
     };
     let (file, page) = (arguments.next(), arguments.next());
     let begin = Instant::now();
-    let scenarios = scenarios();
+    let mut scenarios = scenarios();
+    for scenario in &mut scenarios {
+        let runs = variable("RUNS").unwrap_or(1);
+        scenario.pairs = runs..=runs.max(*scenario.pairs.end());
+        scenario.tolerated_delay = Duration::from_millis(variable("DELAY_MS").unwrap_or(0));
+    }
     let cells = run(&scenarios, Path::new(&binary));
     let mut report = Report::default();
     let before = file
@@ -141,9 +182,13 @@ fn in_a_row(before: &str, code: Option<&str>, passed: bool) -> String {
     line.map_or_else(String::new, |line| format!("\n\n{line}"))
 }
 
+/// Returns the value of an environment variable, if it is set and valid.
+fn variable<T: FromStr>(name: &str) -> Option<T> {
+    std::env::var(name).ok()?.parse().ok()
+}
+
 fn jobs() -> usize {
-    let jobs = std::env::var("JOBS").ok();
-    jobs.and_then(|jobs| jobs.parse().ok()).unwrap_or(JOBS)
+    variable("JOBS").unwrap_or(JOBS)
 }
 
 /// Whether `scenario` is run with nodes of these releases.
@@ -184,16 +229,19 @@ fn run_told(scenarios: &[Scenario], cells: &Cells, took: Duration) -> String {
     let (possible, ran) = (possible(scenarios), cells.len());
     let kept = if possible > ran {
         format!(
-            " The other {} cells are those of earlier runs, or empty.",
+            " The other {} cells are empty or come from earlier runs, which are not counted below.",
             possible - ran
         )
     } else {
         String::new()
     };
+    let delay = variable::<u64>("DELAY_MS").map_or_else(String::new, |delay| {
+        format!(" Answers within {delay} ms did not count as slower.")
+    });
     let seed = scenarios.first().map_or(1, |scenario| scenario.seed);
     format!(
         "The run of {date} took {:.0} minutes, with {} scenarios at a time, on {cores} cores \
-         ({model}), with OTP {} and seed {seed}.{kept}",
+         ({model}), with OTP {} and seed {seed}.{delay}{kept}",
         took.as_secs_f64() / 60.0,
         jobs(),
         releases.join(", "),
@@ -227,10 +275,7 @@ fn run(scenarios: &[Scenario], binary: &Path) -> Cells {
     places.sort_by_key(|(row, _)| scenarios[*row].length());
     let waiting = Mutex::new(VecDeque::from(places));
     let cells = Mutex::new(Cells::new());
-    let limit = std::env::var("LIMIT")
-        .ok()
-        .and_then(|limit| limit.parse().ok());
-    let limit = limit.map(Duration::from_secs);
+    let limit = variable("LIMIT").map(Duration::from_secs);
     let start = Instant::now();
     let work = |number: usize| {
         while limit.is_none_or(|limit| start.elapsed() < limit) {
@@ -254,6 +299,9 @@ fn run(scenarios: &[Scenario], binary: &Path) -> Cells {
                 "{told}: {} on {name}, {took} s, {waits} s of waiting a run",
                 scenario.name
             );
+            for harm in cell.iter().flat_map(|comparison| &comparison.harm) {
+                eprintln!("    {harm}");
+            }
             let mut cells = cells.lock().unpoisoned();
             cells.insert((row, column), cell);
         }
@@ -283,11 +331,48 @@ struct Report {
     given_up: Vec<Line>,
     harmed: usize,
     missing: usize,
+    /// The number of pairs of runs, and of runs with and without beamlink that were given up.
+    pairs: usize,
+    unfinished: [usize; 2],
+    /// How often each incident happened, with and without beamlink.
+    counts: BTreeMap<Incident, [usize; 2]>,
     /// For each column, the number of scenarios without harm, and the number of scenarios that have been run.
     sound: [(usize, usize); COLUMNS.len()],
 }
 
 impl Report {
+    /// Returns the section with the counts of all runs.
+    fn counts(&self) -> String {
+        let (pairs, [with, without]) = (self.pairs, self.unfinished);
+        let mut text = format!("{COUNTS}\n\n");
+        text += &wrapped(
+            &format!(
+                "The tables count all {pairs} runs with beamlink and all {pairs} runs without it. \
+                 That includes repeated runs, and the {with} with beamlink and {without} without \
+                 it that were given up. A connection counts at each real node that lost it, and a \
+                 reset at each node whose store was reset."
+            ),
+            "",
+        );
+        for (is_reset, title) in [
+            (false, "a real node lost another"),
+            (true, "a store was reset"),
+        ] {
+            let _ = writeln!(
+                text,
+                "\n| why {title} | with beamlink | without |\n|---|---:|---:|"
+            );
+            let mut total = [0, 0];
+            for (incident, cause) in INCIDENTS.iter().filter(|it| it.0.is_reset() == is_reset) {
+                let [with, without] = self.counts.get(incident).copied().unwrap_or_default();
+                total = [total[0] + with, total[1] + without];
+                let _ = writeln!(text, "| {cause} | {with} | {without} |");
+            }
+            let _ = writeln!(text, "| total | {} | {} |", total[0], total[1]);
+        }
+        text
+    }
+
     /// Returns the result for the readers of the page.
     fn page(&self, run: &str, scale: &str) -> String {
         let columns = COLUMNS.iter().zip(self.sound);
@@ -299,9 +384,7 @@ impl Report {
             let places = COLUMNS.map(|(name, _)| format!(", {name}: "));
             let scenario = places.iter().find_map(|end| place.strip_suffix(end));
             let scenario = scenario.unwrap_or(place).trim_start_matches("- ");
-            // "stores that were reset: 4; without: 0; the reason."
-            let reason = text.split_once("; without: ");
-            let reason = reason.and_then(|(_, rest)| rest.split_once("; "));
+            let reason = text.split_once(BECAUSE);
             let reason = reason.map_or(&**text, |(_, reason)| reason);
             reasons.entry(reason).or_default().insert(scenario);
         }
@@ -314,9 +397,10 @@ impl Report {
             scale => format!("\n{SCALE}\n\n{SIMULATED}\n{scale}"),
         };
         format!(
-            "{}\n| nodes | scenarios run | passed |\n|---|---:|---:|\n{}\n{EXCUSED}\n\n{}{scale}",
+            "{}\n| nodes | scenarios run | passed |\n|---|---:|---:|\n{}\n{}\n{EXCUSED}\n\n{}{scale}",
             wrapped(run, ""),
             columns.collect::<String>(),
+            self.counts(),
             reasons.collect::<String>()
         )
     }
@@ -328,28 +412,18 @@ impl Report {
             let place = format!("- {}, {name}: ", scenario.name);
             match cells.get(&(row, column)) {
                 Some(Ok(comparison)) => {
-                    let Comparison {
-                        with,
-                        without,
-                        excused,
-                        pairs,
-                        given_up,
-                        ..
-                    } = comparison;
+                    let Comparison { pairs, excused, .. } = comparison;
                     let verdict = match (comparison.harm.is_empty(), excused.is_empty()) {
                         (false, _) => "**harm**",
                         (true, true) => "no harm",
                         (true, false) => "no harm beyond that of every visible node",
                     };
-                    let runs = match pairs {
+                    let runs = match pairs.len() {
                         1 => String::new(),
                         pairs => format!(" (by {pairs} runs of each)"),
                     };
-                    let _ = write!(self.rows, " {verdict}{runs}; {} |", figures(with, without));
-                    for told in given_up {
-                        let told = told.replace(['\n', '|'], " ");
-                        self.given_up.push((place.clone(), told));
-                    }
+                    let _ = write!(self.rows, " {verdict}{runs}; {} |", figures(comparison));
+                    self.count(comparison, &place);
                     self.harmed += usize::from(!comparison.harm.is_empty());
                     self.sound[column].0 += usize::from(comparison.harm.is_empty());
                     self.sound[column].1 += 1;
@@ -358,7 +432,7 @@ impl Report {
                     }
                     for (harm, reason) in excused {
                         self.excused
-                            .push((place.clone(), format!("{harm}; {reason}.")));
+                            .push((place.clone(), format!("{harm}{BECAUSE}{reason}.")));
                     }
                 }
                 Some(Err(missing)) => {
@@ -369,6 +443,22 @@ impl Report {
             }
         }
         self.rows.push('\n');
+    }
+
+    /// Adds all runs of a scenario to the counts.
+    fn count(&mut self, comparison: &Comparison, place: &str) {
+        self.pairs += comparison.pairs.len();
+        for (incident, [with, without]) in comparison.counts() {
+            let total = self.counts.entry(incident).or_default();
+            *total = [total[0] + with, total[1] + without];
+        }
+        for (side, run) in comparison.pairs.iter().flat_map(|it| it.iter().enumerate()) {
+            if let Some(reason) = &run.given_up {
+                self.unfinished[side] += 1;
+                let reason = reason.replace(['\n', '|'], " ");
+                self.given_up.push((place.to_owned(), reason));
+            }
+        }
     }
 
     fn keep(&mut self, scenario: &Scenario, column: usize, place: &str, before: &str) {
@@ -415,16 +505,23 @@ impl Report {
         format!(
             "# Conformance: all figures\n\n\
              {run}\n\n\
-             Each cell has the times until all nodes listed each other again, with / without beamlink. *asked* is the longest answer to a question in the middle \
-             of the fault. *Lines about the guest* are those that OTP logs about any node that falls silent or is refused, and libcluster about any that it cannot \
-             reach. An empty cell has not been run yet.\n\n\
-             | scenario | {columns} |\n|---|---|---|---|---|\n{}{excused}{faults}{scale}",
-            self.rows
+             Each pair of figures is with / without beamlink. *Losses* and *resets* are sums over \
+             all runs of a scenario, and the other figures are those of its last run. A time \
+             after the name of a step is how long it took until all nodes listed each other. \
+             *Asked* is the slowest answer during the fault. *Lines about the guest* are the log \
+             lines that OTP and libcluster write about any node that is silent, refused or \
+             unreachable. An empty cell has not been run yet.\n\n\
+             | scenario | {columns} |\n|---|---|---|---|---|\n{}\n{}{excused}{faults}{scale}",
+            self.rows,
+            self.counts()
         )
     }
 }
 
-fn figures(with: &Outcome, without: &Outcome) -> String {
+fn figures(comparison: &Comparison) -> String {
+    let Some([with, without]) = comparison.pairs.last() else {
+        return String::new();
+    };
     let mut named: Vec<(&str, Vec<Duration>, Vec<Duration>)> = Vec::new();
     for ((name, with), (_, without)) in with.whole.iter().zip(&without.whole) {
         let at = named.iter().position(|(known, _, _)| known == name);
@@ -444,8 +541,12 @@ fn figures(with: &Outcome, without: &Outcome) -> String {
             all.push(format!("{what} {with} / {without}"));
         }
     };
-    count("losses", with.losses, without.losses);
-    count("resets", with.resets, without.resets);
+    let counts = comparison.counts();
+    for (what, is_reset) in [("losses", false), ("resets", true)] {
+        let selected = counts.iter().filter(|(it, _)| it.is_reset() == is_reset);
+        let sum = |side: usize| selected.clone().map(|(_, counts)| counts[side]).sum();
+        count(what, sum(0), sum(1));
+    }
     count(
         "lines about the guest",
         with.about_guest,

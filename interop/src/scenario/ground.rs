@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::net::TcpStream;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::sync::RwLock;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use super::cause::Causes;
+use super::cause::History;
 use super::strangers::{self, CpuLimit, Door, Names};
 use super::{EPMD_PORT, Figure, GUESTS, Guest, HEALED, Outcome, Peer, Scenario, Step, Who};
 use crate::beam::BeamNode;
@@ -28,9 +29,11 @@ const FLOOD_MEMORY_KIB: u64 = 16 * 1024;
 const FLOOD_DIALS: usize = 16;
 const FLOOD_DIALS_A_SECOND: usize = 4;
 
-/// Held for reading while BEAMs start, which takes a processor for a second each, and for writing while another scenario
-/// measures.
-pub(super) static QUIET: RwLock<()> = RwLock::new(());
+/// Held while the BEAMs of one run start, and while a pair of runs is measured.
+///
+/// If many clusters boot at once, their first TLS handshakes take longer than `net_ticktime`, and
+/// real nodes lose each other ([`Incident::SlowHandshake`](super::Incident::SlowHandshake)).
+pub(super) static QUIET: Mutex<()> = Mutex::new(());
 
 pub(super) struct Ground<'a> {
     // Dropped before the hosts that they run on.
@@ -57,9 +60,7 @@ pub(super) struct Ground<'a> {
     /// The state folder of the guests.
     pub(super) memory: PathBuf,
     pub(super) outcome: Outcome,
-    pub(super) causes: Causes,
-    /// The resets of each node's store that do not count.
-    pub(super) resets_before: Vec<usize>,
+    pub(super) history: History,
     pub(super) tls: Option<Tls>,
 }
 
@@ -111,6 +112,8 @@ impl<'a> Ground<'a> {
         let epmds = hosts.iter().enumerate().take(nodes).map(epmd);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let folder = format!("beamlink-ground-{}-{number}", std::process::id());
+        let members = scenario.peers.iter().filter(|peer| !peer.stranger);
+        let members = members.map(|peer| scenario.name_of(peer));
         Ok(Ground {
             starving: Vec::new(),
             guests: Default::default(),
@@ -131,8 +134,7 @@ impl<'a> Ground<'a> {
             away: Vec::new(),
             memory: std::env::temp_dir().join(folder),
             outcome: Outcome::default(),
-            causes: Causes::default(),
-            resets_before: vec![0; nodes],
+            history: History::new(members.collect(), scenario.ticktime, now()),
             tls: scenario.tls.then(|| Tls::new(&names)).transpose()?,
         })
     }
@@ -149,12 +151,23 @@ impl<'a> Ground<'a> {
         &self.hosts[self.scenario.peers.len() + GUESTS.len()]
     }
 
+    /// Does `work`, or gives up the run and returns `None` if it panics.
+    pub(super) fn attempt<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> Option<T> {
+        caught(|| work(self))
+            .map_err(|reason| self.outcome.given_up.get_or_insert(reason))
+            .ok()
+    }
+
+    /// Executes a step, and adds it to the history.
     pub(super) fn happens(&mut self, step: &Step) -> Result<(), Missing> {
-        let name = |who: &Who| match who {
-            Who::Node(at) => Some(self.scenario.name_of(&self.peers[*at])),
-            Who::Guest | Who::Another(_) => None,
-        };
-        self.causes.happens(step, name);
+        let from = now();
+        self.execute(step)?;
+        let name = |who| self.scenario.name(who);
+        self.history.step(step, from, now(), name);
+        Ok(())
+    }
+
+    fn execute(&mut self, step: &Step) -> Result<(), Missing> {
         match step {
             Step::Starts(all) => self.start(all)?,
             Step::Stops(who) => self.ends(*who, true),
@@ -261,7 +274,6 @@ impl<'a> Ground<'a> {
                     node.wait_until(expression, expected, HEALED);
                 }
             }
-            Step::CountsAnew => self.counts_anew(),
             Step::Passes(time) => std::thread::sleep(*time),
             Step::Asked(name) => self.asked_meanwhile(name),
             Step::Kept => self.kept(),
@@ -299,7 +311,7 @@ impl<'a> Ground<'a> {
             Who::Another(number) => number,
             Who::Node(at) => {
                 if let Some(mut node) = self.nodes[at].take() {
-                    self.collect(at, &mut node);
+                    self.attempt(|ground| ground.collect(at, &mut node));
                     if in_order { node.stop() } else { node.kill9() }
                 }
                 return;
@@ -428,6 +440,18 @@ impl<'a> Ground<'a> {
             beyond: code.is_none_or(|code| code == 0),
         });
     }
+}
+
+/// Returns the result of `work`, or the message of its panic.
+pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+    let message = catch_unwind(AssertUnwindSafe(work)).map_err(|panic| panic.downcast());
+    message.map_err(|text| text.map_or_else(|_| "it panicked".to_owned(), |text| *text))
+}
+
+/// Returns the time in milliseconds, by the clock that `Fixture.Probe.History` uses.
+fn now() -> u64 {
+    let elapsed = UNIX_EPOCH.elapsed().unwrap_or_default();
+    elapsed.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
 impl Drop for Ground<'_> {

@@ -5,20 +5,21 @@ mod compare;
 mod ground;
 mod outcome;
 mod peer;
+mod rule;
 mod settled;
 mod start;
 mod strangers;
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::Duration;
 
 use crate::impairment::Impairment;
-use crate::otp::Otp;
-use crate::skip::Missing;
 
-pub use compare::Comparison;
+pub use cause::Incident;
 pub use outcome::{Figure, Harm, Kind, Outcome};
 pub use peer::{Change, Peer};
+pub use rule::Comparison;
 pub use strangers::Names;
 
 /// The cookie and the secret of the cluster.
@@ -130,8 +131,6 @@ pub enum Step {
     Does(Who, &'static str),
     /// In the run with a guest, waits until this Elixir expression has this value on a real node.
     Sees(Who, &'static str, &'static str),
-    /// Ignores all resets of stores until now. How many there are when many nodes start together is chance.
-    CountsAnew,
     /// Waits for this time.
     Passes(Duration),
     /// Measures on one node how long calls to its cluster take now (`Fixture.Probe`), and records the longest under this name.
@@ -171,10 +170,13 @@ pub struct Scenario {
     pub mixed: bool,
     /// Whether its nodes can start RabbitMQ (`Fixture.Rabbit`). It then runs on this host's own OTP only.
     pub rabbitmq: bool,
-    /// Whether it is chance how often real nodes lose each other, with a guest and without.
+    /// Whether real nodes may log that they cannot reach each other, because it separates them.
     pub losses_are_random: bool,
-    /// The most pairs of runs.
-    pub pairs: usize,
+    /// The least and the most pairs of runs.
+    pub pairs: RangeInclusive<usize>,
+    /// Slower answers are not harm if they take less than this. It is for builds that are not
+    /// optimized.
+    pub tolerated_delay: Duration,
     /// Questions of the final probe that are left out, because they hang even without a guest.
     pub spared: Option<&'static str>,
     /// What may be worse with a guest, with the reason why no guest can prevent it.
@@ -199,7 +201,8 @@ impl Scenario {
             mixed: false,
             rabbitmq: false,
             losses_are_random: false,
-            pairs: PAIRS,
+            pairs: 1..=PAIRS,
+            tolerated_delay: Duration::ZERO,
             spared: None,
             excuses: Vec::new(),
         }
@@ -248,24 +251,12 @@ impl Scenario {
         self
     }
 
-    /// Allows that something is worse with a guest, for this reason.
+    /// Allows that something is worse with a guest, for this reason. Lost connections and resets
+    /// cannot be excused.
     #[must_use]
     pub fn excused(mut self, kind: Kind, reason: &'static str) -> Scenario {
         self.excuses.push((kind, reason));
         self
-    }
-
-    /// Runs the steps, with a guest or without one. The nodes use `releases` in turn.
-    fn play<'a>(
-        &'a self,
-        releases: &'a [Otp],
-        guest: Option<Guest<'a>>,
-    ) -> Result<ground::Ground<'a>, Missing> {
-        let mut ground = ground::Ground::new(self, releases, guest)?;
-        for step in &self.steps {
-            ground.happens(step)?;
-        }
-        Ok(ground)
     }
 
     /// Returns the shortest time that it takes.
@@ -294,6 +285,15 @@ impl Scenario {
     fn guest(&self, number: usize) -> String {
         let (name, host) = GUESTS[number];
         format!("{name}@{}", self.host(host))
+    }
+
+    /// Returns the full name of a real node or a guest.
+    fn name(&self, who: Who) -> String {
+        match who {
+            Who::Node(at) => self.name_of(&self.peers[at]),
+            Who::Guest => self.guest(0),
+            Who::Another(number) => self.guest(number),
+        }
     }
 
     fn name_of(&self, peer: &Peer) -> String {

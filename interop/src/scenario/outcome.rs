@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use super::Incident;
 use super::settled::HANG;
 
 /// The results of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Outcome {
-    /// How often a real node lost another, summed over all nodes.
-    pub losses: usize,
-    /// The losses that neither a step of the scenario nor `global` explains.
-    pub unexplained: usize,
+    /// Why the run was given up, if it was. Its nodes were still asked for their history.
+    pub given_up: Option<String>,
+    /// Each lost connection between real nodes and each reset of a store, with its events.
+    pub incidents: Vec<(Incident, String)>,
     /// Messages of a guest to `global` of a real node about lost connections. A guest must send none.
     pub blamed: Vec<String>,
     /// The exit statuses and last lines of guests that ended by themselves.
@@ -29,8 +30,6 @@ pub struct Outcome {
     pub meanwhile: Vec<(&'static str, Duration)>,
     /// How long each [`Step::Whole`](super::Step::Whole) took.
     pub whole: Vec<(&'static str, Duration)>,
-    /// How often a store was reset.
-    pub resets: usize,
     /// The most nodeups, or nodedowns, of one guest at one node within ten seconds.
     pub flaps: usize,
     /// That node, and its nodeups and nodedowns of guests.
@@ -59,10 +58,8 @@ pub enum Kind {
     Ended,
     /// A guest came or went more than once within ten seconds.
     Flaps,
-    /// Real nodes lost each other.
+    /// A real node lost another one without a traced cause.
     Losses,
-    /// Real nodes lost each other without a known cause.
-    Unexplained,
     /// A real node logged what it does not without a guest.
     Log,
     /// A question of the final probe took longer.
@@ -71,7 +68,7 @@ pub enum Kind {
     Together,
     /// A question hung during the fault.
     Meanwhile,
-    /// A store was reset.
+    /// A store was reset without a traced cause.
     Resets,
     /// The guest itself exceeded a limit.
     Guest,
@@ -85,11 +82,6 @@ impl Kind {
             "together" => Kind::Together,
             _ => Kind::Probe,
         }
-    }
-
-    /// Returns whether only a guest can cause it, so that one run is enough.
-    pub(super) fn is_certain(self) -> bool {
-        matches!(self, Kind::Blame | Kind::Ended | Kind::Flaps)
     }
 }
 
@@ -120,17 +112,17 @@ impl fmt::Display for Harm {
 
 impl Harm {
     /// Returns whether answers only came later than without a guest, and took less than `limit` in each run.
-    pub fn is_delay_below(&self, limit: Duration) -> bool {
+    pub(super) fn is_delay_below(&self, limit: Duration) -> bool {
         let [with, _] = &self.readings;
         let is_short = |micros: &u64| Duration::from_micros(*micros) < limit;
         matches!(self.kind, Kind::Probe | Kind::Together) && with.iter().all(is_short)
     }
 
-    /// Makes the harm of a run that did not finish.
-    pub(super) fn stuck(text: &str) -> Harm {
+    /// Creates harm that needs no comparison. `place` names the run in which it happened.
+    pub(super) fn new(kind: Kind, place: &str, text: &str) -> Harm {
         Harm {
-            kind: Kind::Stuck,
-            text: short(text),
+            kind,
+            text: short(&format!("{place}: {text}")),
             readings: Default::default(),
         }
     }
@@ -184,34 +176,31 @@ pub(super) fn is_slower(with: &Outcome, without: &Outcome) -> bool {
 type Readings = BTreeMap<(Kind, String), (u64, String)>;
 
 impl Outcome {
+    /// Returns the harm that fails a scenario if it happens once.
+    pub(super) fn certain_harm(&self) -> Vec<(Kind, String)> {
+        let mut harm = Vec::new();
+        for message in &self.blamed {
+            let text = format!("a guest reported a lost connection to `global`: {message}");
+            harm.push((Kind::Blame, text));
+        }
+        for exit in &self.ended {
+            harm.push((Kind::Ended, format!("a guest exited by itself: {exit}")));
+        }
+        if self.flaps > 1 {
+            let text = format!("a guest came or went twice within 10 s: {}", self.flapping);
+            harm.push((Kind::Flaps, text));
+        }
+        for (incident, text) in &self.incidents {
+            harm.extend(incident.harm().map(|kind| (kind, text.clone())));
+        }
+        harm
+    }
+
     fn readings(&self) -> Readings {
         let mut readings = Readings::new();
-        let mut read = |kind, what: &str, value: usize, text: String| {
-            let value = value.try_into().unwrap_or(u64::MAX);
+        let mut read = |kind, what: &str, value: u64, text: String| {
             readings.insert((kind, what.to_owned()), (value, text));
         };
-        let text = format!(
-            "a guest spoke to `global` of lost connections: {:?}",
-            self.blamed
-        );
-        read(Kind::Blame, "", self.blamed.len(), text);
-        let text = format!("a guest ended by itself: {}", self.ended.join(", "));
-        read(Kind::Ended, "", self.ended.len(), short(&text));
-        let text = format!(
-            "a guest came or went more often than once within 10 s at one node ({})",
-            self.flapping
-        );
-        read(Kind::Flaps, "", self.flaps.saturating_sub(1), text);
-        let text = "times that real nodes lost each other";
-        read(Kind::Losses, "", self.losses, text.to_owned());
-        let text = "times that real nodes lost each other without a cause";
-        read(Kind::Unexplained, "", self.unexplained, text.to_owned());
-        read(
-            Kind::Resets,
-            "",
-            self.resets,
-            "stores that were reset".to_owned(),
-        );
         for line in &self.log {
             read(
                 Kind::Log,
@@ -230,11 +219,15 @@ impl Outcome {
         for (what, time) in &self.meanwhile {
             let micros = time.as_micros().try_into().unwrap_or(u64::MAX);
             let text = format!("what a node asked {what}, the longest, in µs");
-            readings.insert((Kind::Meanwhile, (*what).to_owned()), (micros, text));
+            read(Kind::Meanwhile, what, micros, text);
         }
         for (what, micros) in &self.probe {
-            let key = (Kind::of_probe(what), what.clone());
-            readings.insert(key, (*micros, format!("{what}, in µs")));
+            read(
+                Kind::of_probe(what),
+                what,
+                *micros,
+                format!("{what}, in µs"),
+            );
         }
         readings
     }
@@ -243,13 +236,10 @@ impl Outcome {
 /// Returns what is worse with a guest, over all pairs of runs.
 ///
 /// With more than one pair, the best run with a guest and the worst run without are left out. With five pairs, harm is then a lower
-/// quartile with a guest that is above the upper quartile without. What only a guest can cause needs one run.
-pub(super) fn worse(pairs: &[(Outcome, Outcome)]) -> Vec<Harm> {
-    let with: Vec<Readings> = pairs.iter().map(|(with, _)| with.readings()).collect();
-    let without: Vec<Readings> = pairs
-        .iter()
-        .map(|(_, without)| without.readings())
-        .collect();
+/// quartile with a guest that is above the upper quartile without.
+pub(super) fn worse(pairs: &[&[Outcome; 2]]) -> Vec<Harm> {
+    let [with, without]: [Vec<Readings>; 2] =
+        [0, 1].map(|side| pairs.iter().map(|pair| pair[side].readings()).collect());
     let told = with.iter().flatten();
     let told: BTreeMap<&(Kind, String), &String> =
         told.map(|(key, (_, text))| (key, text)).collect();
@@ -261,11 +251,7 @@ pub(super) fn worse(pairs: &[(Outcome, Outcome)]) -> Vec<Harm> {
             all.iter().map(value).collect()
         };
         let (kind, with, without) = (key.0, values(&with), values(&without));
-        let compared = if kind.is_certain() {
-            (highest(&with, 0), Some(0))
-        } else {
-            (lowest(&with, outliers), highest(&without, outliers))
-        };
+        let compared = (lowest(&with, outliers), highest(&without, outliers));
         // Both runs of a pair find the machine equally loaded, those of two pairs may not.
         let mut both = with.iter().zip(&without);
         let in_a_pair = both.any(|(with, without)| is_worse(kind, *with, *without));
@@ -312,7 +298,6 @@ mod tests {
     #[test]
     fn harm_is_what_is_worse_than_without() {
         let without = Outcome {
-            losses: 2,
             log: vec!["[warning] node1 is late".to_owned()],
             probe: [("ping".to_owned(), 1_000)].into(),
             ..Outcome::default()
@@ -320,24 +305,12 @@ mod tests {
         let mut with = without.clone();
         with.log = vec!["[warning] node2 is late".to_owned()];
         with.probe.insert("ping".to_owned(), 6_200);
-        with.flaps = 1;
-        assert!(worse(&[(with.clone(), without.clone())]).is_empty());
+        assert!(worse(&[&[with.clone(), without.clone()]]).is_empty());
         with.log.push("[error] what now".to_owned());
         with.probe.insert("ping".to_owned(), 6_201);
-        (with.losses, with.resets, with.flaps, with.unexplained) = (3, 1, 2, 1);
-        with.blamed = vec!["node1 lost node2".to_owned()];
-        let harm = worse(&[(with, without)]);
+        let harm = worse(&[&[with, without]]);
         let kinds: Vec<Kind> = harm.iter().map(|harm| harm.kind).collect();
-        let expected = [
-            Kind::Blame,
-            Kind::Flaps,
-            Kind::Losses,
-            Kind::Unexplained,
-            Kind::Log,
-            Kind::Probe,
-            Kind::Resets,
-        ];
-        assert_eq!(kinds, expected);
+        assert_eq!(kinds, [Kind::Log, Kind::Probe]);
     }
 
     #[test]
@@ -353,40 +326,29 @@ mod tests {
         assert!(!harm(Kind::Losses, &[1]).is_delay_below(limit));
     }
 
-    fn resets(pairs: &[(usize, usize)]) -> Vec<(Outcome, Outcome)> {
-        let of = |resets| Outcome {
-            resets,
+    /// Returns whether a question is slower with a guest, given its times in tenths of a second.
+    fn is_harm(times: &[[u64; 2]]) -> bool {
+        let run = |tenths: u64| Outcome {
+            probe: [("ping".to_owned(), tenths * 100_000)].into(),
             ..Outcome::default()
         };
-        pairs
-            .iter()
-            .map(|(with, without)| (of(*with), of(*without)))
-            .collect()
+        let pairs: Vec<[Outcome; 2]> = times.iter().map(|pair| pair.map(run)).collect();
+        !worse(&Vec::from_iter(&pairs)).is_empty()
     }
 
     #[test]
     fn of_five_pairs_the_quartiles_decide() {
-        let chance = [(3, 0), (0, 2), (1, 1), (4, 4), (0, 0)];
-        assert!(worse(&resets(&chance)).is_empty());
-        let rare = [(9, 0), (0, 0), (0, 0), (0, 0), (0, 0)];
-        assert!(worse(&resets(&rare)).is_empty());
-        let harm = [(3, 2), (4, 2), (0, 1), (3, 9), (5, 0)];
-        assert_eq!(worse(&resets(&harm)).len(), 1);
+        assert!(!is_harm(&[[3, 0], [0, 2], [1, 1], [4, 4], [0, 0]]));
+        assert!(!is_harm(&[[9, 0], [0, 0], [0, 0], [0, 0], [0, 0]]));
+        assert!(is_harm(&[[3, 2], [4, 2], [0, 1], [3, 9], [5, 0]]));
     }
 
     #[test]
     fn it_is_tried_again_while_it_may_come_to_harm() {
-        assert_eq!(worse(&resets(&[(3, 0)])).len(), 1);
-        assert_eq!(worse(&resets(&[(3, 0), (0, 0)])).len(), 1);
-        assert!(worse(&resets(&[(3, 0), (0, 0), (0, 0)])).is_empty());
-        assert!(worse(&resets(&[(2, 2), (9, 9)])).is_empty());
-        assert!(worse(&resets(&[(3, 0), (2, 4), (2, 4)])).is_empty());
-    }
-
-    #[test]
-    fn what_is_certain_is_harm_in_one_run_of_five() {
-        let mut pairs = resets(&[(0, 0); 5]);
-        pairs[1].0.flaps = 2;
-        assert_eq!(worse(&pairs)[0].kind, Kind::Flaps);
+        assert!(is_harm(&[[3, 0]]));
+        assert!(is_harm(&[[3, 0], [0, 0]]));
+        assert!(!is_harm(&[[3, 0], [0, 0], [0, 0]]));
+        assert!(!is_harm(&[[2, 2], [9, 9]]));
+        assert!(!is_harm(&[[3, 0], [2, 4], [2, 4]]));
     }
 }

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use super::cause::{Event, Record};
 use super::ground::Ground;
-use super::{Figure, HEALED, Who};
+use super::{Figure, HEALED, Incident, Outcome, Who};
 use crate::beam::BeamNode;
+use crate::skip::broken;
 
 /// A guest may cause one nodeup and one nodedown within this time, in ms: ten seconds, less the time that the news takes to arrive.
 const WINDOW: u64 = 9_900;
@@ -78,30 +80,14 @@ impl Ground<'_> {
         }
         let members = self.nodes.iter_mut().zip(&self.peers);
         let members = members.filter(|(_, peer)| !peer.stranger);
-        let lost = members.filter_map(|(node, _)| {
-            let lost = node.as_mut()?.value(
-                "Enum.count(Fixture.Nodes.events(), fn {_, kind, n, _} -> kind == :nodedown and to_string(n) =~ ~r/^zz_maint/ end)",
-            );
-            lost.parse::<usize>().ok()
-        });
-        let lost: usize = lost.sum();
+        let nodes = members.filter_map(|(node, _)| node.as_mut());
+        let events = nodes.flat_map(events);
+        let lost = events.filter(|it| is_of_guest(it) && !it.is_up).count();
         self.outcome.figures.push(Figure {
             what: "losses of the guest".to_owned(),
             shown: lost.to_string(),
             beyond: lost > 0,
         });
-    }
-
-    pub(super) fn counts_anew(&mut self) {
-        for ((node, peer), before) in self
-            .nodes
-            .iter_mut()
-            .zip(&self.peers)
-            .zip(&mut self.resets_before)
-        {
-            let member = node.as_mut().filter(|_| !peer.stranger);
-            *before = member.map_or(0, resets);
-        }
     }
 
     /// Adds the counts and the log of a node to the outcome.
@@ -111,22 +97,26 @@ impl Ground<'_> {
             self.outcome.by_strangers += lines.parse::<usize>().unwrap_or(0);
             return;
         }
-        let members = self.peers.iter().filter(|peer| !peer.stranger);
-        let members: Vec<String> = members.map(|peer| self.scenario.name_of(peer)).collect();
-        let members = members.join(" ");
-        // Returns only if Swarm's tracker is free: it waits without a limit for answers of a new node.
-        node.value("{_, _} = Fixture.ExESDB.Tracker.ring()");
         let own = node.name().to_owned();
-        let lost = entries(
-            node,
-            &format!(
-                "for {{_, :nodedown, n, _}} <- Fixture.Nodes.events(), to_string(n) in String.split({members:?}), do: to_string(n)"
-            ),
-        );
-        self.outcome.losses += lost.len();
-        for other in lost {
-            self.causes.lost(&own, other);
+        let resets = node.ask("elem(Fixture.ExESDB.Store.state(), 1)");
+        let Some(resets) = resets.ok().and_then(|resets| resets.parse().ok()) else {
+            let text = format!("the store of {own} did not answer, so it counts as reset");
+            self.outcome.incidents.push((Incident::UntracedReset, text));
+            return;
+        };
+        let events = events(node);
+        let of_guests: Vec<&Event> = events.iter().filter(|it| is_of_guest(it)).collect();
+        let flaps = flaps(&of_guests);
+        if flaps > self.outcome.flaps {
+            let described = of_guests.iter().map(|event| self.history.describe(event));
+            self.outcome.flaps = flaps;
+            self.outcome.flapping = format!("{own} {}", Vec::from_iter(described).join(", "));
         }
+        self.history.record(Record {
+            node: own,
+            events,
+            resets,
+        });
         let blamed = entries(
             node,
             "for {by, what, nodes} <- Fixture.Partitions.told(), Enum.any?([by, hd(nodes)], &(to_string(&1) =~ ~r/^zz_maint/)), \
@@ -136,7 +126,7 @@ impl Ground<'_> {
         for line in entries(node, "Fixture.Log.entries()") {
             // Links that real nodes lose are counted above.
             if line.contains("prevent overlapping partitions") {
-                self.causes.logged(&line);
+                self.history.logged(&line);
                 continue;
             }
             // Unanswered questions of the probe already show in its times. Where it is chance how often nodes lose each
@@ -152,16 +142,8 @@ impl Ground<'_> {
                 self.outcome.log.push(line);
             }
         }
-        self.outcome.resets += resets(node).saturating_sub(self.resets_before[at]);
-        let events = entries(
-            node,
-            "for {at, kind, n, reason} <- Fixture.Nodes.events(), to_string(n) =~ ~r/^zz_maint/, do: \"#{at} #{kind} #{n} #{inspect(reason)}\"",
-        );
-        let flaps = flaps(&events);
-        if flaps > self.outcome.flaps {
-            self.outcome.flaps = flaps;
-            self.outcome.flapping = format!("{own}: {}", events.join(", "));
-        }
+        // Returns only if Swarm's tracker is free: it waits without a limit for a new node.
+        node.value("{_, _} = Fixture.ExESDB.Tracker.ring()");
     }
 
     /// Returns the questions that the probe leaves out.
@@ -195,26 +177,34 @@ impl Ground<'_> {
         }
     }
 
-    /// Collects the results of all nodes, and returns the outcome.
-    pub(super) fn collects(&mut self) -> super::Outcome {
+    /// Collects the results of all nodes, even if the run was given up, and ends the run.
+    pub(super) fn finish(mut self) -> Outcome {
         for at in 0..self.nodes.len() {
             if let Some(mut node) = self.nodes[at].take() {
-                self.collect(at, &mut node);
+                // A run may have been given up while the node was frozen.
+                node.thaw();
+                self.attempt(|ground| ground.collect(at, &mut node));
                 self.nodes[at] = Some(node);
             }
         }
         for number in 0..self.guests.len() {
             self.note_end(number);
         }
-        self.outcome.unexplained = self.causes.unexplained();
+        self.outcome.incidents.extend(self.history.incidents());
         std::mem::take(&mut self.outcome)
     }
 }
 
-/// Returns how often the store of a node was reset.
-fn resets(node: &mut BeamNode) -> usize {
-    let resets = node.value("elem(Fixture.ExESDB.Store.state(), 1)");
-    resets.parse().unwrap_or(0)
+/// Returns the nodeups and nodedowns that a node has seen.
+fn events(node: &mut BeamNode) -> Vec<Event> {
+    let lines = entries(node, "Fixture.Probe.History.events()");
+    let parse = |line: &String| Event::parse(line).unwrap_or_else(|| broken("an event", line));
+    lines.iter().map(parse).collect()
+}
+
+/// Returns whether a visible guest came or went. A guest that waits as a hidden node harms nobody.
+fn is_of_guest(event: &Event) -> bool {
+    event.is_visible && event.node.starts_with("zz_maint")
 }
 
 /// Evaluates an Elixir expression that returns a list of strings.
@@ -250,15 +240,13 @@ fn names_guest(line: &str) -> bool {
 }
 
 /// Returns the most nodeups, or nodedowns, of one guest within [`WINDOW`].
-fn flaps(events: &[String]) -> usize {
-    let mut times: BTreeMap<(&str, &str), Vec<i64>> = BTreeMap::new();
+fn flaps(events: &[&Event]) -> usize {
+    let mut times: BTreeMap<(bool, &str), Vec<u64>> = BTreeMap::new();
     for event in events {
-        if let [at, kind, node, ..] = event.split(' ').collect::<Vec<&str>>()[..] {
-            let at = at.parse().unwrap_or(0);
-            times.entry((kind, node)).or_default().push(at);
-        }
+        let key = (event.is_up, event.node.as_str());
+        times.entry(key).or_default().push(event.at);
     }
-    let within = |times: &Vec<i64>| {
+    let within = |times: &Vec<u64>| {
         let counts = times.iter().map(|from| {
             let window = times
                 .iter()
@@ -289,25 +277,24 @@ mod tests {
 
     #[test]
     fn comings_and_goings_are_counted_apart_and_within_a_window() {
-        let events = |events: &[&str]| {
-            events
-                .iter()
-                .map(|event| (*event).to_owned())
-                .collect::<Vec<_>>()
+        let flaps = |lines: &[&str]| {
+            let parse = |line| Event::parse(&format!("{line} visible nil")).unwrap();
+            let events: Vec<Event> = lines.iter().map(parse).collect();
+            flaps(&Vec::from_iter(&events))
         };
-        let far = events(&[
-            "-100 nodeup zz",
-            "50 nodedown zz",
+        let far = [
+            "0 nodeup zz",
+            "150 nodedown zz",
             "11000 nodeup zz",
             "11100 nodedown zz",
-        ]);
+        ];
         assert_eq!(flaps(&far), 1);
-        let near = events(&[
-            "-100 nodeup zz",
-            "50 nodedown zz :connection_closed",
+        let near = [
+            "0 nodeup zz",
+            "150 nodedown zz",
             "8000 nodeup zz",
             "8001 nodeup other",
-        ]);
+        ];
         assert_eq!(flaps(&near), 2);
         assert_eq!(flaps(&[]), 0);
     }

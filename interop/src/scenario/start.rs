@@ -14,7 +14,9 @@ const SPARING: &str = "+S 1:1 +SDcpu 1:1 +sbwt none +sbwtdcpu none +sbwtdio none
 
 impl Ground<'_> {
     pub(super) fn start(&mut self, all: &[Who]) -> Result<(), Missing> {
-        let quiet = QUIET.read();
+        // A guest starts without delay, because scenarios choose that moment.
+        let has_nodes = all.iter().any(|who| who.guest().is_none());
+        let quiet = has_nodes.then(|| QUIET.lock());
         if let Some(Guest::Beam(deeds)) = self.guest
             && all.contains(&Who::Guest)
         {
@@ -36,9 +38,9 @@ impl Ground<'_> {
         let numbers: Vec<usize> = all.iter().filter_map(number).collect();
         let options: Result<Vec<_>, Missing> = numbers.iter().map(|at| self.beam(*at)).collect();
         let started = BeamNode::start_all(options?)?;
-        for (at, node) in numbers.into_iter().zip(started) {
+        for (at, mut node) in numbers.into_iter().zip(started) {
+            node.value("Fixture.Probe.History.start()");
             self.nodes[at] = Some(node);
-            self.resets_before[at] = 0;
         }
         drop(quiet);
         Ok(())
@@ -61,6 +63,10 @@ impl Ground<'_> {
             .env("FIXTURE_GOSSIP", "on")
             .env("FIXTURE_BROADCAST_ONLY", "true")
             .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255");
+        let options = match &self.tls {
+            Some(tls) => options.erl(&tls.flags),
+            None => options,
+        };
         match scenario.secret {
             Some(secret) => options.env("EX_ESDB_CLUSTER_SECRET", secret),
             None => options,

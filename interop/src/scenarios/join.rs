@@ -1,7 +1,7 @@
 //! Nodes and guests start in different orders.
 
 use super::{CALM, nodes, seconds};
-use crate::scenario::Step::{CountsAnew, Passes, Starts, Whole};
+use crate::scenario::Step::{Passes, Starts, Whole};
 use crate::scenario::{Kind, Peer, Scenario, Who};
 
 pub(super) fn scenarios() -> Vec<Scenario> {
@@ -55,11 +55,6 @@ pub(super) fn scenarios() -> Vec<Scenario> {
                 Starts([nodes(0..4), vec![Who::Guest]].concat()),
                 Whole("start"),
             ],
-        )
-        .excused(
-            Kind::Resets,
-            "The guest is the fourth nodeup within 6 s, which resets a store. The store is still \
-             empty, and only a guest that stays out for 6 s could avoid it",
         ),
         Scenario::new(
             "two guests start together",
@@ -79,7 +74,6 @@ pub(super) fn scenarios() -> Vec<Scenario> {
                 Starts(nodes(0..3)),
                 Whole("start"),
                 Passes(CALM),
-                CountsAnew,
                 Starts(vec![
                     Who::Guest,
                     Who::Another(1),
@@ -103,12 +97,7 @@ fn seed_topology() -> Scenario {
     for at in 0..6 {
         steps.extend([Starts(vec![Who::Node(at)]), Whole("one more")]);
     }
-    steps.extend([
-        Passes(CALM),
-        CountsAnew,
-        Starts(vec![Who::Guest]),
-        Whole("guest joins"),
-    ]);
+    steps.extend([Passes(CALM), Starts(vec![Who::Guest]), Whole("guest joins")]);
     Scenario::new(
         "five ExESDB nodes, a gateway and the guest, one after the other",
         5,

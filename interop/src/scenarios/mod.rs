@@ -13,17 +13,13 @@ mod tls;
 
 use std::time::Duration;
 
-use crate::scenario::Step::{CountsAnew, Passes, Starts, Whole};
+use crate::scenario::Step::{Passes, Starts, Whole};
 use crate::scenario::{Scenario, Step, Who};
 
 /// After this time, nodes with `net_ticktime` 4 have lost a silent peer.
 const DEAF: Duration = Duration::from_secs(7);
 /// After this time, earlier nodeups and nodedowns no longer count towards the four that reset a store.
 const CALM: Duration = Duration::from_millis(6_500);
-
-/// The excuse if a node loses or finds three others and the guest within six seconds.
-const ONE_MORE: &str = "A visible guest is one more node that is lost and found, which can make \
-    ExESDB [reset its store](SAFETY.md#exesdb-one-visible-guest)";
 
 fn nodes(numbers: std::ops::Range<usize>) -> Vec<Who> {
     numbers.map(Who::Node).collect()
@@ -38,7 +34,7 @@ fn standing(count: usize) -> Vec<Step> {
     let mut steps = vec![Starts(nodes(0..count)), Whole("start")];
     if count > 3 {
         // Otherwise a node would see four nodeups: of three others and of the guest.
-        steps.extend([Passes(CALM), CountsAnew]);
+        steps.push(Passes(CALM));
     }
     steps.extend([Starts(vec![Who::Guest]), Whole("guest joins"), Passes(CALM)]);
     steps

@@ -1,8 +1,8 @@
 //! A cluster whose nodes cannot all reach each other.
 
-use super::{DEAF, ONE_MORE, after, nodes, seconds, standing};
+use super::{DEAF, after, nodes, seconds, standing};
 use crate::scenario::Step::{Deafened, Healed, Kept, Parted, Passes, Whole};
-use crate::scenario::{Kind, Scenario, Step, Who};
+use crate::scenario::{Scenario, Step, Who};
 
 fn with_guest(nodes: Vec<Who>) -> Vec<Who> {
     [nodes, vec![Who::Guest]].concat()
@@ -28,7 +28,6 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             ),
         )
         .losses_are_random()
-        .excused(Kind::Resets, ONE_MORE)
         .mixed(),
         Scenario::new(
             "the cluster breaks into halves, the guest in one of them",
@@ -36,15 +35,13 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             after(standing(4), heals(with_guest(nodes(0..2)), nodes(2..4), 12)),
         )
         .losses_are_random()
-        .excused(Kind::Resets, ONE_MORE)
         .mixed(),
         Scenario::new(
             "the cluster breaks into halves, the guest hears both",
             4,
             after(standing(4), heals(nodes(0..2), nodes(2..4), 12)),
         )
-        .losses_are_random()
-        .excused(Kind::Resets, ONE_MORE),
+        .losses_are_random(),
         Scenario::new(
             "the cluster breaks into halves for five seconds, net_ticktime 16",
             4,
@@ -59,16 +56,14 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             5,
             after(standing(5), heals(nodes(0..2), nodes(3..5), 12)),
         )
-        .losses_are_random()
-        .excused(Kind::Resets, ONE_MORE),
+        .losses_are_random(),
         Scenario::new(
             "halves, prevent_overlapping_partitions false",
             4,
             after(standing(4), heals(with_guest(nodes(0..2)), nodes(2..4), 12)),
         )
         .each(|peer| peer.erl("-kernel prevent_overlapping_partitions false"))
-        .losses_are_random()
-        .excused(Kind::Resets, ONE_MORE),
+        .losses_are_random(),
         Scenario::new(
             "the guest hears one node, and that node does not hear it",
             3,
@@ -108,7 +103,6 @@ pub(super) fn scenarios() -> Vec<Scenario> {
                 ],
             ),
         )
-        .losses_are_random()
-        .excused(Kind::Resets, ONE_MORE),
+        .losses_are_random(),
     ]
 }

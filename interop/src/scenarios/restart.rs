@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::{CALM, DEAF, ONE_MORE, after, nodes, seconds, standing};
+use super::{CALM, DEAF, after, nodes, seconds, standing};
 use crate::scenario::Step::{
-    CountsAnew, Does, Freezes, Kept, Killed, NameTaken, Passes, Sees, Starts, Stops, Thaws, Whole,
+    Does, Freezes, Kept, Killed, NameTaken, Passes, Sees, Starts, Stops, Thaws, Whole,
 };
-use crate::scenario::{Kind, Scenario, Step, Who};
+use crate::scenario::{Scenario, Step, Who};
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     vec![
@@ -38,8 +38,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
                 ],
             ),
         )
-        .losses_are_random()
-        .excused(Kind::Resets, ONE_MORE),
+        .losses_are_random(),
         Scenario::new(
             "all real nodes are restarted, one after the other",
             3,
@@ -120,12 +119,7 @@ fn restart_guest(turn: usize) -> [Step; 4] {
 
 /// A container without a state folder, whose program fails after a second and is started again.
 fn quick_lives() -> Vec<Step> {
-    let mut steps = vec![
-        Starts(nodes(0..3)),
-        Whole("start"),
-        Passes(CALM),
-        CountsAnew,
-    ];
+    let mut steps = vec![Starts(nodes(0..3)), Whole("start"), Passes(CALM)];
     for _ in 0..4 {
         let life = Passes(Duration::from_millis(1_100));
         steps.extend([Starts(vec![Who::Guest]), life, Killed(Who::Guest)]);
