@@ -1,11 +1,14 @@
 //! The proving ground itself is put to the test: guests that are bad on purpose, each in its own way, are found to be harm.
 //! All but one are real nodes in the place of the guest that do what no guest should; one that does nothing bad is harmless.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::process::Command;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use interop::{Guest, Kind, Otp, Scenario, Step, Who};
+use interop::{Guest, Kind, Missing, Otp, Scenario, Step, Who};
 
 /// How a guest is bad, what it does to its two hosts once it has joined them (Elixir), what the hosts are asked, and what
 /// kinds of harm that are; none for one that is good.
@@ -61,7 +64,7 @@ fn story(name: &'static str, then: Vec<Step>, asked: &str, pairs: usize) -> Scen
         Step::Whole("guest joins"),
     ];
     Scenario {
-        pairs,
+        pairs: 1..=pairs,
         spared: Some(spared.join(" ").leak()),
         ..Scenario::new(name, 2, [begin, then].concat())
     }
@@ -137,4 +140,50 @@ fn a_guest_that_starves_is_found_to_be_harm() {
         }
         Err(missing) => interop::skip(name, &missing),
     }
+}
+
+/// Starts `$REAL`. In its runs 2, 5 and 8 it first makes two real nodes lose each other twice,
+/// which resets their stores.
+const UNRELIABLE: &str = r#"#!/bin/sh
+echo >>"$0.runs"
+if [ $(($(wc -l <"$0.runs") % 3)) = 2 ]; then
+    env -u BEAMLINK_NAME "$REAL" rpc ex_esdb@node0 >&2 '
+        for _ <- 1..2, change <- [&Node.disconnect/1, &Node.connect/1] do
+          change.(:ex_esdb@node1)
+          Process.sleep(200)
+        end'
+fi
+exec "$REAL" "$@"
+"#;
+
+#[test]
+#[ignore = "long, alone"]
+fn the_conformance_run_fails_for_a_guest_that_does_harm_in_three_of_ten_runs() {
+    let beamlink = Path::new(env!("CARGO_BIN_EXE_beamlink"));
+    let directory = tempfile::tempdir().unwrap();
+    let guest = directory.path().join("guest");
+    fs::write(&guest, UNRELIABLE).unwrap();
+    fs::set_permissions(&guest, fs::Permissions::from_mode(0o755)).unwrap();
+    let output = Command::new(beamlink.with_file_name("report"))
+        .arg(&guest)
+        .env("REAL", beamlink)
+        .envs([("SCENARIO", "the guest starts last"), ("OTP", "25")])
+        .envs([("RUNS", "10"), ("DELAY_MS", "200")])
+        .output()
+        .expect("no report: run cargo build --package interop --bin report");
+    let report = String::from_utf8(output.stdout).unwrap();
+    if let Some((_, reason)) = report.split_once("not run: ") {
+        let reason = reason.split(" |").next().unwrap().to_owned();
+        return interop::skip("the conformance run", &Missing(reason));
+    }
+    assert_eq!(output.status.code(), Some(1), "{report}");
+    assert!(report.contains("all 10 runs with beamlink"), "{report}");
+    for harm in ["lost ex_esdb@node1", "reset its store"] {
+        let line = |run| format!("run {run} with a guest: ex_esdb@node0 {harm}");
+        let runs: Vec<usize> = (1..=10)
+            .filter(|run| report.contains(&line(*run)))
+            .collect();
+        assert_eq!(runs, [2, 5, 8], "{report}");
+    }
+    assert!(!report.contains("without a guest"), "{report}");
 }
