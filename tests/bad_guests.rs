@@ -8,7 +8,7 @@ use std::process::Command;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use interop::{Guest, Kind, Missing, Otp, Scenario, Step, Who};
+use interop::{Guest, Incident, Kind, Missing, Otp, Scenario, Step, Who};
 
 /// How a guest is bad, what it does to its two hosts once it has joined them (Elixir), what the hosts are asked, and what
 /// kinds of harm that are; none for one that is good.
@@ -186,4 +186,26 @@ fn the_conformance_run_fails_for_a_guest_that_does_harm_in_three_of_ten_runs() {
         assert_eq!(runs, [2, 5, 8], "{report}");
     }
     assert!(!report.contains("without a guest"), "{report}");
+}
+
+#[test]
+#[ignore = "long, alone"]
+fn a_loss_counts_in_a_run_that_is_given_up() {
+    let steps = vec![
+        Step::Starts(vec![Who::Node(0), Who::Node(1)]),
+        Step::Whole("start"),
+        Step::Does(Who::Node(0), "Node.disconnect(:ex_esdb@node1)"),
+        Step::Passes(Duration::from_secs(1)),
+        Step::Freezes(Who::Node(1)),
+        // Only the run with a guest executes this step.
+        Step::Sees(Who::Node(0), "raise \"give up\"", ""),
+    ];
+    let scenario = Scenario::new("a step fails", 2, steps);
+    let found = match Otp::host().and_then(|otp| scenario.compare(&[otp], Guest::Beam(":ok"))) {
+        Ok(found) => found,
+        Err(missing) => return interop::skip("a run that is given up", &missing),
+    };
+    assert!(found.pairs[0][0].given_up.is_some());
+    assert_eq!(found.counts()[&Incident::UntracedLoss], [2, 2]);
+    assert!(found.harm.iter().any(|harm| harm.kind == Kind::Losses));
 }
