@@ -397,7 +397,8 @@ impl Report {
             scale => format!("\n{SCALE}\n\n{SIMULATED}\n{scale}"),
         };
         format!(
-            "{}\n| nodes | scenarios run | passed |\n|---|---:|---:|\n{}\n{}\n{EXCUSED}\n\n{}{scale}",
+            "{}\n| nodes | scenarios run | passed |\n|---|---:|---:|\n{}\n{}\n\
+             {EXCUSED}\n\n{}{scale}",
             wrapped(run, ""),
             columns.collect::<String>(),
             self.counts(),

@@ -31,8 +31,8 @@ const FLOOD_DIALS_A_SECOND: usize = 4;
 
 /// Held while the BEAMs of one run start, and while a pair of runs is measured.
 ///
-/// If many clusters boot at once, their first TLS handshakes take longer than `net_ticktime`, and
-/// real nodes lose each other ([`Incident::SlowHandshake`](super::Incident::SlowHandshake)).
+/// Each BEAM needs a processor for a second to boot. Dozens at once would delay the ticks of the
+/// nodes that already run.
 pub(super) static QUIET: Mutex<()> = Mutex::new(());
 
 pub(super) struct Ground<'a> {

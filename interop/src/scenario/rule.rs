@@ -35,8 +35,8 @@ impl Comparison {
 impl Scenario {
     /// Returns the verdict on these pairs of runs, or `None` if it needs another pair.
     ///
-    /// Harm that is [certain](Outcome::certain_harm) counts in every run, even in one that was given
-    /// up. Only times, log lines and the guest's figures are compared between finished runs.
+    /// Harm that is [certain](Outcome::certain_harm) counts in every run, even in one that was
+    /// given up. Only times, log lines and the guest's figures are compared between finished runs.
     pub(super) fn judge(&self, pairs: &[[Outcome; 2]]) -> Option<Comparison> {
         let mut harm = Vec::new();
         for (side, label) in ["with a guest", "without a guest"].into_iter().enumerate() {

@@ -12,6 +12,14 @@ use crate::skip::Missing;
 /// processors.
 const SPARING: &str = "+S 1:1 +SDcpu 1:1 +sbwt none +sbwtdcpu none +sbwtdio none";
 
+/// Flags with which a BEAM loads the modules of TLS at boot, as a release does.
+///
+/// Otherwise it loads them during its first handshake. On a busy machine that takes longer than
+/// `net_ticktime` ([`Incident::SlowHandshake`](super::Incident::SlowHandshake)).
+const LOAD_TLS: &str = "-eval '[begin application:load(App), \
+    {ok, Modules} = application:get_key(App, modules), code:ensure_modules_loaded(Modules) end \
+    || App <- [crypto, asn1, public_key, ssl]]'";
+
 impl Ground<'_> {
     pub(super) fn start(&mut self, all: &[Who]) -> Result<(), Missing> {
         // A guest starts without delay, because scenarios choose that moment.
@@ -64,7 +72,7 @@ impl Ground<'_> {
             .env("FIXTURE_BROADCAST_ONLY", "true")
             .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255");
         let options = match &self.tls {
-            Some(tls) => options.erl(&tls.flags),
+            Some(tls) => options.erl(&tls.flags).env("ERL_AFLAGS", LOAD_TLS),
             None => options,
         };
         match scenario.secret {
@@ -144,7 +152,7 @@ impl Ground<'_> {
             options = options.rabbitmq(&data)?;
         }
         if let Some(tls) = &self.tls {
-            options = options.erl(&tls.flags);
+            options = options.erl(&tls.flags).env("ERL_AFLAGS", LOAD_TLS);
         }
         let flags = peer.erl.iter();
         Ok(flags.fold(options, |options, flag| options.erl(flag)))
