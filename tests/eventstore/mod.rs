@@ -9,5 +9,8 @@ mod commands;
 mod copies;
 mod faults;
 mod ground;
+mod memory;
 mod search;
+mod sides;
 mod streams;
+mod versions;

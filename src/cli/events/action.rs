@@ -6,8 +6,9 @@ use std::time::Duration;
 use beamlink::eventstore::{Store, StoreError};
 use beamlink::node::Visitor;
 
-use super::search;
+use super::{search, sides};
 use crate::cli::exit::Exit;
+use crate::cli::limits;
 use crate::cli::settings::{Events, Visit};
 use crate::cli::visit::{self, Answer, Failure};
 
@@ -15,6 +16,11 @@ use crate::cli::visit::{self, Answer, Failure};
 pub(super) trait Action {
     fn check(&mut self) -> Result<(), Failure> {
         Ok(())
+    }
+
+    /// Returns whether the command reads or writes the store that the majority of the nodes runs.
+    fn uses_leader(&self) -> bool {
+        true
     }
 
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
@@ -54,7 +60,14 @@ async fn on_store(action: &impl Action, settings: &Events) -> Result<Answer, Fai
         // The store gives up first, because its error names the cause.
         store = store.with_timeout(limit * 3 / 4);
     }
-    action.run(store, &visitor, &visit).await
+    if action.uses_leader() {
+        sides::check(&store, visitor.peer(), settings.search.is_none())?;
+    }
+    let result = action.run(store, &visitor, &visit).await;
+    result.map_err(|failure| match failure.exit {
+        Exit::Lost => visit::with_cause(failure, &visitor),
+        _ => failure,
+    })
 }
 
 async fn only_store(visitor: &Visitor) -> Result<String, Failure> {
@@ -78,6 +91,7 @@ impl From<StoreError> for Failure {
                 "connection lost: the node is down; specify another member with --node",
             ),
             StoreError::Timeout(_) => Failure::new(Exit::Timeout, error),
+            StoreError::TooLarge(_) => Failure::remote(format!("{error}{}", limits::advice())),
             _ => Failure::remote(error),
         }
     }

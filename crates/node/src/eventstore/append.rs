@@ -4,7 +4,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::error::{AppendError, StoreError};
-use super::event::{Event, NewEvent};
+use super::event::NewEvent;
 use super::exesdb::Replica;
 use super::plan::{Expected, Plan, Step};
 use super::records::check_stream;
@@ -120,10 +120,8 @@ impl Append<'_> {
         let outcome = loop {
             let leader = self.store.leader().await?;
             let length = leader.length(stream).await?;
-            let found = leader.events(stream, self.plan.place(length)).await?;
-            let pairs = found.iter().zip(self.events);
-            let own = pairs.take_while(|(found, own)| is_same(found, own));
-            let found: Vec<&str> = own.map(|(_, own)| &*own.id).collect();
+            let place = self.plan.place(length);
+            let found = leader.stored(stream, place, self.events).await?;
             match self.plan.next(length, &found) {
                 Step::Send { at, skip } => {
                     if let Some(version) = self.send(&leader, at, skip).await? {
@@ -138,9 +136,7 @@ impl Append<'_> {
                 }
             }
         };
-        if self.plan.pending().is_some() {
-            shared.turns.set_pending(stream, self.id, None);
-        }
+        shared.turns.set_pending(stream, self.id, None);
         Ok(outcome)
     }
 
@@ -167,18 +163,23 @@ impl Append<'_> {
     /// last one, or `None` if the stream has another length. Even then they may be stored: khepri
     /// repeats a command whose leader went down, and reports the result of the repetition.
     async fn send(
-        &self,
+        &mut self,
         leader: &Replica,
         mut at: u64,
         skip: usize,
     ) -> Result<Option<u64>, StoreError> {
-        // This is noted first, because the future may be dropped while it waits.
-        let turns = &self.store.shared.turns;
-        turns.set_pending(self.stream, self.id, self.plan.pending());
+        self.store.shared.locator.check_writing(&leader.node)?;
         let mut left = self.events.get(skip..).unwrap_or_default();
         while !left.is_empty() {
             let (events, rest) = left.split_at(fitting(left));
-            if !leader.append(self.stream, at, events).await? {
+            let was_sent = self.plan.pending().is_some();
+            // The store remembers it, too, because this future may be dropped while it waits.
+            let note_sent = |is_sent| {
+                self.plan.set_sent(was_sent || is_sent);
+                let turns = &self.store.shared.turns;
+                turns.set_pending(self.stream, self.id, self.plan.pending());
+            };
+            if !leader.append(self.stream, at, events, note_sent).await? {
                 return Ok(None);
             }
             self.store.shared.locator.renew(leader);
@@ -186,12 +187,6 @@ impl Append<'_> {
         }
         Ok(at.checked_sub(1))
     }
-}
-
-/// The store does not keep ids unique, and Elixir code may leave them out. So the id alone could
-/// make an event of another writer pass for ours.
-fn is_same(found: &Event, own: &NewEvent) -> bool {
-    found.id == own.id && found.event_type == own.event_type && found.data.term == own.data.term
 }
 
 /// Returns how many of the first events go into one Ra command. The first one always does.

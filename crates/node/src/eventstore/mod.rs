@@ -21,6 +21,7 @@ mod backup;
 mod error;
 mod event;
 mod exesdb;
+mod fetch;
 mod health;
 mod link;
 mod locator;
@@ -33,10 +34,13 @@ mod store;
 mod streams;
 mod subscription;
 mod turns;
+mod view;
 
+#[doc(inline)]
+pub use crate::cluster::exesdb::store::{Side, StoreFault};
 #[doc(hidden)]
 pub use backup::format::{Encoder, Reader, Record};
-pub use backup::{Backup, BackupError, Counts, FormatError, Imported};
+pub use backup::{Backup, BackupError, Counts, FormatError, Imported, Kept, Saved};
 pub use error::{AppendError, PayloadError, StoreError};
 pub use event::{Event, NewEvent, Payload};
 pub use health::{Health, Member};
