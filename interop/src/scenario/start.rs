@@ -12,9 +12,19 @@ use crate::skip::Missing;
 /// processors.
 const SPARING: &str = "+S 1:1 +SDcpu 1:1 +sbwt none +sbwtdcpu none +sbwtdio none";
 
+/// Flags with which a BEAM loads the modules of TLS at boot, as a release does.
+///
+/// Otherwise it loads them during its first handshake. On a busy machine that takes longer than
+/// `net_ticktime` ([`Incident::SlowHandshake`](super::Incident::SlowHandshake)).
+const LOAD_TLS: &str = "-eval '[begin application:load(App), \
+    {ok, Modules} = application:get_key(App, modules), code:ensure_modules_loaded(Modules) end \
+    || App <- [crypto, asn1, public_key, ssl]]'";
+
 impl Ground<'_> {
     pub(super) fn start(&mut self, all: &[Who]) -> Result<(), Missing> {
-        let quiet = QUIET.read();
+        // A guest starts without delay, because scenarios choose that moment.
+        let has_nodes = all.iter().any(|who| who.guest().is_none());
+        let quiet = has_nodes.then(|| QUIET.lock());
         if let Some(Guest::Beam(deeds)) = self.guest
             && all.contains(&Who::Guest)
         {
@@ -36,9 +46,9 @@ impl Ground<'_> {
         let numbers: Vec<usize> = all.iter().filter_map(number).collect();
         let options: Result<Vec<_>, Missing> = numbers.iter().map(|at| self.beam(*at)).collect();
         let started = BeamNode::start_all(options?)?;
-        for (at, node) in numbers.into_iter().zip(started) {
+        for (at, mut node) in numbers.into_iter().zip(started) {
+            node.value("Fixture.Probe.History.start()");
             self.nodes[at] = Some(node);
-            self.resets_before[at] = 0;
         }
         drop(quiet);
         Ok(())
@@ -61,6 +71,10 @@ impl Ground<'_> {
             .env("FIXTURE_GOSSIP", "on")
             .env("FIXTURE_BROADCAST_ONLY", "true")
             .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255");
+        let options = match &self.tls {
+            Some(tls) => options.erl(&tls.flags).env("ERL_AFLAGS", LOAD_TLS),
+            None => options,
+        };
         match scenario.secret {
             Some(secret) => options.env("EX_ESDB_CLUSTER_SECRET", secret),
             None => options,
@@ -138,7 +152,7 @@ impl Ground<'_> {
             options = options.rabbitmq(&data)?;
         }
         if let Some(tls) = &self.tls {
-            options = options.erl(&tls.flags);
+            options = options.erl(&tls.flags).env("ERL_AFLAGS", LOAD_TLS);
         }
         let flags = peer.erl.iter();
         Ok(flags.fold(options, |options, flag| options.erl(flag)))
