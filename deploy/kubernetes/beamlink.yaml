@@ -78,7 +78,7 @@ spec:
       automountServiceAccountToken: true
       # Else Kubernetes sets variables for each service, such as EX_ESDB_CLUSTER_PORT=tcp://10.96.0.12:45892.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 10
+      terminationGracePeriodSeconds: 15
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -22,7 +22,7 @@ services:
       retries: 3
       start_period: 30s
     restart: unless-stopped
-    stop_grace_period: 10s
+    stop_grace_period: 15s
     mem_limit: 64m
     cpus: 0.5
     # Where it left off, so that a quick restart waits out what ExESDB takes for flapping.

@@ -337,6 +337,10 @@ impl Watch<'_> {
                 guest: guest.map(|guest| guest.to_string()),
                 message: message + ", and --force-visible ignores it",
             },
+            Event::HiddenBySplit { .. } => Notice::Hidden {
+                guest: None,
+                message,
+            },
             Event::Visible => Notice::Visible { message },
             Event::Missed { count } => Notice::Missed { count },
             Event::Stranger {

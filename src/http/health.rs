@@ -5,7 +5,6 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use beamlink::cluster::exesdb::FIX;
 use beamlink::epmd::EpmdState;
 use serde::Serialize;
 
@@ -57,12 +56,8 @@ impl Health {
         if peers < view.wanted {
             reasons.push(format!("{peers} of {} peers are up", view.wanted));
         }
-        let warning = observer.runtime().is_hidden_by_guest_limit().then(|| {
-            format!(
-                "this node is hidden, so it is not in Node.list(): ExESDB's defect allows only one \
-                 visible guest. {FIX} in the environment of its nodes lifts this limit"
-            )
-        });
+        let warning = observer.runtime().why_hidden();
+        let warning = warning.map(|why| format!("not in Node.list() since {why}"));
         let ready = reasons.is_empty();
         Health {
             status: if ready { "ok" } else { "not ready" },

@@ -201,7 +201,7 @@ fn a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault() {
         let _by_choice = with(2, &["--hidden", "--http", "4002"]);
         expect(&mut nodes, 1, 2);
         let ready = run(&["health", "http://127.0.0.1:4001/readyz"], 0);
-        assert!(ready.contains("this node is hidden"), "{ready}");
+        assert!(ready.contains("not in Node.list()"), "{ready}");
         let ready = run(&["health", "http://127.0.0.1:4002/readyz"], 0);
         assert!(ready.contains(r#""warnings":[]"#), "{ready}");
         let said = run(&doctor, 0);
@@ -224,5 +224,33 @@ fn a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault() {
         shell.args(["-c", &script, env!("CARGO_BIN_EXE_beamlink")]);
         assert!(shell.env_remove("HOME").output().unwrap().status.success());
         assert!(!run(&doctor, 0).contains("cluster-monitor-crashes"));
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_guest_stays_hidden_while_its_arrival_would_erase_a_side_of_a_split() {
+    let test = "a_guest_stays_hidden_while_its_arrival_would_erase_a_side_of_a_split";
+    on_ground(test, Network::new(&["node0"]), |ground| {
+        let exesdb = |at: usize| {
+            let options = ground.beam(&format!("ex_esdb{at}"), 0);
+            let options = options.env("FIXTURE_EXESDB", "on");
+            ENCRYPTED.of_beam(options.env("FIXTURE_KHEPRI", "on"))
+        };
+        let mut nodes = BeamNode::start_all((0..2).map(exesdb).collect()).unwrap();
+        for node in &mut nodes {
+            node.wait_until("length(Node.list())", "1", LONG_LIMIT);
+            node.value("Application.put_env(:phoenix_pubsub, :name, :ex_esdb_system)");
+            node.value("Fixture.Khepri.answer([node()], node())");
+        }
+        // The guest waits as long as the nodes may still join each other.
+        let guest = guest(&ground, 0);
+        let event = guest.wait_event(2 * LONG_LIMIT, |event| is_event(event, "hidden"));
+        assert!(event["message"].to_string().contains("is split"), "{event}");
+        expect(&mut nodes, 0, 1);
+        for node in &mut nodes {
+            node.value("Fixture.Khepri.answer([node() | Node.list()], nil)");
+        }
+        expect(&mut nodes, 1, 0);
     });
 }

@@ -95,6 +95,9 @@ fn two_and_one(ground: &mut OpenStore) {
         "{said}"
     );
     let directory = tempfile::tempdir().unwrap();
+    let backup = format!("beamlink events export all --node {larger} --force --fail-on-loss");
+    let said = run(ground, &directory, &backup, 17);
+    assert!(said.contains("exported 3 events"), "{said}");
     follow(ground, &directory, &finding, "export");
     ground.cluster.members.pop().unwrap().kill9();
     for _ in 0..2 {

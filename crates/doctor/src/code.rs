@@ -654,10 +654,11 @@ codes! {
     SplitBrain = "split-brain", ExEsdb, Fault {
         title: "A store is split",
         means: "each side accepts its own writes, and a node deletes its replica when it stops",
-        remedy: "stop the applications that write, and run the export commands that the doctor \
-            prints. Repair the network if nodes are not connected. Stop the nodes that are listed \
-            for a restart, 6 s apart. Start them one by one, and run the wait command after each. \
-            Then run the import commands",
+        remedy: "start and stop no node for now, because a node that is alone on its side also \
+            deletes its replica when any visible node arrives. Stop the applications that write, \
+            and run the export commands that the doctor prints. Stop the listed nodes, 6 s apart, \
+            and repair the network if nodes are not connected. Start them one by one, and run the \
+            wait command after each. Then run the import commands",
         more: "Nodes that name each other as members are one side. The largest side with a leader \
             stays. If two sides have different events in one stream, the import keeps both: see \
             docs/BACKUP.md.",

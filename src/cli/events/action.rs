@@ -23,6 +23,11 @@ pub(super) trait Action {
         true
     }
 
+    /// Returns whether the result depends on the node, so that the user must choose it.
+    fn needs_named_node(&self) -> bool {
+        false
+    }
+
     fn timed_out(&self, limit: Duration) -> Result<Answer, Failure> {
         Err(Failure::timeout(limit))
     }
@@ -51,6 +56,11 @@ pub(super) fn run(mut action: impl Action, settings: &Events) -> Exit {
 }
 
 async fn on_store(action: &impl Action, settings: &Events) -> Result<Answer, Failure> {
+    if action.needs_named_node() && settings.search.is_some() {
+        return Err(Failure::usage(
+            "specify the node of the replica with --node",
+        ));
+    }
     let (visitor, visit) = search::connect(settings).await?;
     let mut store = match &settings.store {
         Some(name) => Store::open(&visitor, name).await?,

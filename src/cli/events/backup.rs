@@ -7,7 +7,7 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use beamlink::eventstore::{BackupError, Counts, FormatError, Kept, Store};
+use beamlink::eventstore::{BackupError, Counts, FormatError, Kept, Store, StoreFault};
 use beamlink::node::Visitor;
 use serde_json::{Value, json};
 
@@ -30,7 +30,8 @@ pub(super) struct Export {
     /// new export lacks, keep it as FILE.kept-N
     #[arg(short, long)]
     force: bool,
-    /// Exit with 17 and leave FILE as it is if it may have events that the new export lacks
+    /// Exit with 17 and leave FILE as it is if it may have events that the new export lacks. Also
+    /// exit with 17, after the export, if the store is split
     #[arg(long, requires = "force")]
     fail_on_loss: bool,
     /// Export exactly the replica on --node, even if the store is split or has no leader
@@ -41,6 +42,10 @@ pub(super) struct Export {
 impl Action for Export {
     fn uses_leader(&self) -> bool {
         !self.replica
+    }
+
+    fn needs_named_node(&self) -> bool {
+        self.replica
     }
 
     fn check(&mut self) -> Result<(), Failure> {
@@ -82,6 +87,16 @@ impl Action for Export {
         if is_dash(&self.file) {
             console::note(text);
             return Ok(Answer::printed());
+        }
+        if self.fail_on_loss && !self.replica {
+            let faults = store.health().await.faults;
+            let is_split = |it: &&_| matches!(it, StoreFault::Split(_) | StoreFault::Outside(_));
+            if let Some(fault) = faults.iter().find(is_split) {
+                return Err(Failure::remote(format!(
+                    "{text}, but {fault}. The file has only the events of the largest side; \
+                     `beamlink doctor` tells how to save the others"
+                )));
+            }
         }
         let mut value = as_json(&store, counts);
         if let Some(Kept { path, reason, .. }) = kept {
@@ -152,8 +167,9 @@ impl Action for Import {
         let mut text = format!("stored {stored}; {name} now contains the whole export: {all}");
         if imported.renamed > 0 {
             text += &format!(
-                "\nthe store has another version of {} of its streams and snapshots, so the \
-                 exported one is in STREAM.conflict-N; `beamlink events streams` lists them",
+                "\nconflicts with the store: {}. Each exported stream or snapshot that differs \
+                 has a new name that ends in .conflict-N; `beamlink events streams` lists the \
+                 streams",
                 imported.renamed
             );
         }

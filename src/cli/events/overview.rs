@@ -53,6 +53,8 @@ impl Action for Health {
         let mut problems = Vec::from_iter(health.faults.iter().map(StoreFault::to_string));
         let starting = health.starting.iter();
         problems.extend(starting.map(|node| format!("{node} has not joined the store yet")));
+        let unknown = |node| format!("{node} does not answer, and may run a store of this name");
+        problems.extend(health.silent.iter().map(unknown));
         let verdict = match (&refusal, problems.is_empty()) {
             (Some(error), _) => format!("{name}: {error}"),
             (None, true) => format!("{name} accepts appends"),
@@ -62,7 +64,7 @@ impl Action for Health {
         for problem in &problems {
             text += &format!("\n- {}", foreign::line(problem));
         }
-        if !health.faults.is_empty() {
+        if !health.faults.is_empty() || !health.silent.is_empty() {
             text += "\nRun `beamlink doctor` for the remedies.";
         }
         if refusal.is_some() || health.faults.iter().any(StoreFault::endangers_events) {

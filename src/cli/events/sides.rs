@@ -1,7 +1,7 @@
 //! Keeps a command from using one side of a split store without saying so.
 
 use beamlink::NodeName;
-use beamlink::eventstore::Store;
+use beamlink::eventstore::{Side, Store};
 
 use crate::cli::visit::Failure;
 use crate::cli::{console, foreign};
@@ -10,22 +10,24 @@ use crate::cli::{console, foreign};
 /// Otherwise it warns of each fault that endangers events.
 pub(super) fn check(store: &Store, peer: &NodeName, is_named: bool) -> Result<(), Failure> {
     let (name, health) = (store.name(), store.last_health());
-    // Without a leader, the command fails with the reason.
-    let (Some(leader), Some((used, others))) = (&health.leader, health.sides.split_first()) else {
+    let has_majority = |side: &&Side| side.nodes.len() * 2 > health.members.len();
+    // Without such a side, the command fails with the reason.
+    let Some(used) = health.sides.iter().find(has_majority) else {
         return Ok(());
     };
-    if let Some(own) = others
-        .iter()
-        .find(|side| is_named && side.nodes.contains(peer))
-    {
+    let mut others = health.sides.iter().filter(|side| *side != used);
+    if let (Some(own), Some(member)) = (
+        others.find(|side| is_named && side.nodes.contains(peer)),
+        used.nodes.first(),
+    ) {
         return Err(Failure::remote(format!(
             "{peer} is outside the store {name} that most nodes run ({used}); it has just started, \
-             or the store is split ({own}). Use --node {leader} for the larger side, or `events \
+             or the store is split ({own}). Use --node {member} for the larger side, or `events \
              export --replica` to save the events of {peer}"
         )));
     }
     for fault in health.faults.iter().filter(|it| it.endangers_events()) {
-        let warning = format!("{name}: {fault}; this command uses the store that {leader} leads");
+        let warning = format!("{name}: {fault}; this command uses the side where {used}");
         console::warning(foreign::line(&warning));
     }
     Ok(())
@@ -36,7 +38,10 @@ pub(super) fn warn_of_follower(store: &Store, node: &NodeName) {
     let sides = store.last_health().sides;
     let own = sides.iter().find(|side| side.nodes.contains(node));
     if let Some(side) = own.filter(|side| side.leader.as_ref() != Some(node)) {
-        let warning = format!("the replica on {node} may lack the newest events, because {side}");
+        let warning = format!(
+            "{node} is not the leader ({side}), so its replica may lack the newest events; export \
+             that of the leader, or without one that of each node"
+        );
         console::warning(foreign::line(&warning));
     }
 }

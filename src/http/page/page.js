@@ -180,7 +180,8 @@ function stores(all) {
   $("stores").replaceChildren(...all.map(store => {
     const item = make("div", undefined, "store");
     item.append(make("b", store.name), make("div", "★ " + (store.leaders.join(", ") || "no leader"), "lead"),
-      make("div", store.members.length + (store.members.length === 1 ? " member: " : " members: ") + store.members.join(", ")));
+      make("div", store.members.length + (store.members.length === 1 ? " member: " : " members: ")
+        + store.members.join(", ")));
     if (Number.isInteger(store.streams)) item.append(make("div", store.streams + (store.streams === 1 ? " stream" : " streams")));
     return item;
   }));

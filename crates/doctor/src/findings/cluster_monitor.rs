@@ -27,7 +27,7 @@ pub(crate) fn finding(
     let hidden: BTreeSet<NodeName> = hidden.flat_map(|it| it.hidden_guests.clone()).collect();
     if !hidden.is_empty() {
         let hidden = listed(&Vec::from_iter(hidden));
-        seen += &format!(". It allows only one visible guest, so it keeps {hidden} hidden");
+        seen += &format!(". It allows only one visible guest, and beamlink keeps {hidden} hidden");
     }
     let nodes = affected.iter().map(|node| node.node.clone()).collect();
     let mut finding = Finding::new(Code::ClusterMonitorCrashes, subject(nodes), seen);

@@ -70,6 +70,9 @@ pub fn findings(survey: &Survey) -> Vec<Finding> {
 pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) -> Vec<Finding> {
     let mut found = all(survey);
     found.retain(|finding| is_wanted(finding.code.section()));
+    if is_wanted(Section::ExEsdb) && !is_wanted(Section::Nodes) {
+        found.extend(stores::unasked(&survey.nodes, &found));
+    }
     let mut found = consequences::without_consequences(found);
     // A partition must not explain these: they are its cause.
     let of_probes = probes::findings(survey, &found).into_iter();

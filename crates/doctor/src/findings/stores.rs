@@ -11,6 +11,7 @@ use crate::cluster::exesdb::store::{Judgement, Replica, STARTING, Side, StoreFau
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
+use crate::is_of_guest;
 use crate::survey::{Examined, Facts, Matrix, Obstacle, Services, Stage, Store};
 
 /// Returns whether a node has started a moment ago, so that its stores and its Swarm cannot be
@@ -87,7 +88,7 @@ fn views(
     views
 }
 
-/// Returns whether the node accepts connections and does not answer. Another finding says so.
+/// Returns whether the node accepts connections and does not answer.
 fn is_frozen(node: &NodeName, all: &[Examined]) -> bool {
     let node = all.iter().find(|one| one.node == *node);
     matches!(
@@ -162,6 +163,23 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     found
 }
 
+/// Returns a finding for each node that others list and that did not answer us, unless `found` has
+/// one about it. It may run another side of a store.
+pub(super) fn unasked(all: &[Examined], found: &[Finding]) -> Vec<Finding> {
+    let stores = answered(all).filter(|(_, facts)| facts.runs_exesdb());
+    let listed: BTreeSet<&NodeName> = stores.flat_map(|(_, facts)| &facts.nodes).collect();
+    let silent = all.iter().filter(|node| {
+        node.facts.is_none() && listed.contains(&node.node) && !is_of_guest(node.node.name())
+    });
+    let subjects = silent.map(|node| Subject::Node(node.node.clone()));
+    let new = subjects.filter(|subject| found.iter().all(|old| old.subject != *subject));
+    let finding = |subject| {
+        Finding::new(Code::StoreUnexamined, subject, "it did not answer")
+            .remedy("run the doctor with the section `nodes`, which tells why")
+    };
+    new.map(finding).collect()
+}
+
 fn finding(
     store: &str,
     fault: &StoreFault,
@@ -211,7 +229,6 @@ fn finding(
         }
         StoreFault::NoLeader(nodes) => new(Code::NoLeader, nodes),
         StoreFault::MembersDiffer(nodes) => new(Code::MembersDiffer, nodes),
-        StoreFault::MemberDown(node) if is_frozen(node, all) => return None,
         StoreFault::MemberDown(node) => new(Code::MemberDown, one(node)),
         StoreFault::Stopped(node) => new(Code::StoreStopped, one(node)),
         StoreFault::WorkerWithoutStore(node) => new(Code::StoreStopped, one(node))
@@ -239,11 +256,14 @@ fn with_rescue(mut finding: Finding, store: &str, sides: &[Side]) -> Finding {
         let export = format!("beamlink events export {file} --store {id} --node {node} --replica");
         finding = finding.evidence("export", export);
     }
-    let mut count = sides[0].nodes.len();
-    for node in sides[1..].iter().flat_map(|side| &side.nodes) {
-        count += 1;
+    // All stop first, because one that still runs would join at the start of another.
+    let others = sides[1..].iter().flat_map(|side| &side.nodes);
+    finding = others
+        .clone()
+        .fold(finding, |it, node| it.evidence("stop", node));
+    for (count, node) in (sides[0].nodes.len() + 1..).zip(others) {
         let wait = format!("beamlink validate {kept} --replicas {count} --wait 120");
-        finding = finding.evidence("restart", node).evidence("wait", wait);
+        finding = finding.evidence("start", node).evidence("wait", wait);
     }
     // The first side is imported too, because a restarted node can take its place.
     for (file, _) in &sources {

@@ -52,9 +52,9 @@ pub use reach::{Obstacle, Reach, Stage};
 pub use services::Services;
 pub use stores::{Store, Stores};
 
-#[cfg(feature = "kubernetes")]
 #[cfg(test)]
 pub(super) use gateway::Gateway;
+#[cfg(feature = "kubernetes")]
 pub(super) use kubernetes::KubernetesAnswers;
 pub(super) use probe::{Probe, ProbeOutcome};
 pub(super) use reckon::{ReckonAnswers, ReckonNode, Says};

@@ -86,6 +86,13 @@ pub enum Event {
         /// The guest that is visible; `None` if this node has waited for its turn in vain.
         guest: Option<NodeName>,
     },
+    /// This node works as a hidden node, because a store of ExESDB is split, and the arrival of a
+    /// visible node would erase one side. [`AtGuestLimit`](super::AtGuestLimit) decides whether it
+    /// becomes visible once the split is repaired.
+    HiddenBySplit {
+        /// The node that would delete its replica.
+        node: NodeName,
+    },
     /// This node was [hidden](Event::Hidden), and now connects again as a visible node.
     Visible,
     /// A connection that ended before the other side gave a name. For each address and kind, the first one is reported at
@@ -154,6 +161,11 @@ impl fmt::Display for Event {
                     exesdb::FIX
                 )
             }
+            Event::HiddenBySplit { node } => write!(
+                f,
+                "joining as a hidden node: a store of ExESDB is split, and {node} would delete its \
+                 replica at the arrival of a visible node; `beamlink doctor` tells how to save it"
+            ),
             Event::Visible => {
                 f.write_str("a visible guest is allowed now: connecting again as a visible node")
             }

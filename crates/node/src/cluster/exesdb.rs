@@ -8,24 +8,29 @@
 //! `beamlink_turn` lives for 7 s after a guest was let in. `beamlink_guest` lives while that guest
 //! is visible, and for 10 s afterwards. The supervisor's own list of restarts tells them about the
 //! events of real nodes.
+//!
+//! There is a second danger, with or without the defect. A node that is the only member of its
+//! store joins another node's store at any `nodeup`, and deletes its own replica for that.
 
 pub mod store;
 
 use std::time::Duration;
 
 use beamlink_wire::shell::quoted;
+use serde::Deserialize;
 
 use crate::NodeName;
 use crate::otp::erpc::{self, Request, RpcError};
 use crate::otp::{GUEST_LIMIT, script};
 use crate::runtime::Runtime;
-use crate::term::{Atom, Term};
+use crate::term::{Atom, Term, from_term};
 
 /// The environment variable that fixes the defect, as a line of an env file.
 pub const FIX: &str = r#"ELIXIR_ERL_OPTIONS="-phoenix_pubsub name ex_esdb_system""#;
 
 const MONITOR: &str = "Elixir.ExESDBGater.ClusterMonitor";
 pub(crate) const BUDGET: &str = include_str!("exesdb/budget.erl");
+const REPLICAS: &str = include_str!("exesdb/replicas.erl");
 
 /// How long a node may take to answer the peer that asks it for us, in milliseconds.
 const SECOND_HAND_MS: i64 = 1_000;
@@ -108,6 +113,16 @@ pub(super) enum Place {
     Taken(NodeName),
 }
 
+/// The stores that a node runs.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub(super) struct Replicas {
+    /// The seconds since the node started.
+    pub(super) uptime: u64,
+    pub(super) stores: Vec<Term>,
+    /// The stores that have no other member.
+    pub(super) alone: Vec<Term>,
+}
+
 /// The nodes that have the code of ExESDB's gateway. They are asked through one peer.
 pub(super) struct Gateways<'a> {
     runtime: &'a Runtime,
@@ -174,22 +189,44 @@ impl<'a> Gateways<'a> {
         };
         let guest = Term::Atom(guest.atom().clone());
         let bindings = script::bindings([("Action", Term::atom(action)), ("Guest", guest)]);
+        let results = self.evaluate(nodes, self.script.clone(), bindings).await?;
+        let results = nodes.iter().cloned().zip(results);
+        let budgets = results.filter_map(|(node, result)| Some((node, budget(&result)?)));
+        Ok(budgets.collect())
+    }
+
+    /// Returns the stores of each node.
+    ///
+    /// # Errors
+    /// Fails if one of the nodes does not answer.
+    pub(super) async fn replicas(&self) -> Result<Vec<(NodeName, Replicas)>, RpcError> {
+        let script = script::parse(self.runtime, self.peer, REPLICAS, LIMIT).await?;
+        let results = self.evaluate(&self.nodes, script, Term::nil()).await?;
+        let read = |(node, result): (&NodeName, Term)| match from_term(&result) {
+            Ok(replicas) => Ok((node.clone(), replicas)),
+            Err(_) => Err(RpcError::Exit(result)),
+        };
+        self.nodes.iter().zip(results).map(read).collect()
+    }
+
+    /// Returns the value of `script` on each of `nodes`, in that order.
+    async fn evaluate(
+        &self,
+        nodes: &[NodeName],
+        script: Term,
+        bindings: Term,
+    ) -> Result<Vec<Term>, RpcError> {
         // Unlike `exprs/2`, `exprs/4` does not lint the script each time.
         let none = Term::atom("none");
-        let arguments = vec![self.script.clone(), bindings, none.clone(), none];
+        let arguments = vec![script, bindings, none.clone(), none];
         let evaluate = ("erl_eval", "exprs");
         let answers = multicall(self.runtime, self.peer, nodes, evaluate, arguments).await?;
-        let mut budgets = Vec::new();
-        for (node, answer) in nodes.iter().zip(answers) {
-            match answer {
-                Answer::Value(answer) => {
-                    budgets.extend(budget(&script::value(&answer)).map(|it| (node.clone(), it)));
-                }
-                Answer::Timeout => return Err(RpcError::Timeout(LIMIT)),
-                Answer::Failure(reason) => return Err(RpcError::Exit(reason)),
-            }
-        }
-        Ok(budgets)
+        let value = |answer| match answer {
+            Answer::Value(answer) => Ok(script::value(&answer)),
+            Answer::Timeout => Err(RpcError::Timeout(LIMIT)),
+            Answer::Failure(reason) => Err(RpcError::Exit(reason)),
+        };
+        answers.into_iter().map(value).collect()
     }
 }
 

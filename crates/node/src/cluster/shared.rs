@@ -144,7 +144,7 @@ impl Shared {
             Event::Down { node, hidden, .. } => {
                 members.up.remove(&(node.clone(), *hidden));
             }
-            Event::Hidden { .. } => members.is_beyond_limit = true,
+            Event::Hidden { .. } | Event::HiddenBySplit { .. } => members.is_beyond_limit = true,
             Event::Visible => members.is_beyond_limit = false,
             _ => {}
         }

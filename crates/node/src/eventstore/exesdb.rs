@@ -222,8 +222,9 @@ impl Replica {
 
     /// Appends events if the stream has exactly `length` events, and returns whether it had.
     ///
-    /// It calls `note_sent(true)` just before the request leaves, and `note_sent(false)` if the node
-    /// refuses it. Between the two, the events may be stored, now or later, whatever is returned.
+    /// It calls `note_sent(true)` just before the request leaves, and `note_sent(false)` if the
+    /// node refuses it. Between the two, the events may be stored, now or later, whatever is
+    /// returned.
     pub(super) async fn append(
         &self,
         stream: &str,

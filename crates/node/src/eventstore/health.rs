@@ -26,10 +26,12 @@ pub struct Health {
     pub leader: Option<NodeName>,
     /// The members of all sides, sorted by name.
     pub members: Vec<Member>,
-    /// The groups of nodes that replicate the same data. If there is a `leader`, it leads the first.
+    /// The groups of nodes that replicate the same data. A `leader` leads the first of them.
     pub sides: Vec<Side>,
     /// The nodes that started less than 30 s ago, and have not joined the store yet.
     pub starting: Vec<NodeName>,
+    /// The other visible nodes that did not answer. Any of them may run another side.
+    pub silent: Vec<NodeName>,
     /// What is wrong. `beamlink doctor` reports the same faults, with their remedies.
     pub faults: Vec<StoreFault>,
     /// Why a write would fail although there is a leader.
@@ -67,6 +69,7 @@ impl Health {
             members: members.collect(),
             sides: judgement.sides,
             starting: judgement.starting,
+            silent: Vec::new(),
             faults: judgement.faults,
             refusal: None,
         }

@@ -151,9 +151,41 @@ impl Locator {
         self.known.lock().unpoisoned().health()
     }
 
-    /// Surveys the store, and also checks the leader as an append does, and the visible guests.
+    /// Asks the other nodes that the members list whether they run the store, as one does that is
+    /// split off and has no worker. The next survey includes those that do. Returns whether there
+    /// are any, and the nodes that do not answer.
+    async fn find_others(&self) -> (bool, Vec<NodeName>) {
+        let others: BTreeSet<NodeName> = {
+            let known = self.known.lock().unpoisoned();
+            let listed = known.answers.values().flat_map(Answer::visible);
+            let is_other =
+                |node: &NodeName| !known.members.contains(node) && !crate::is_of_guest(node.name());
+            listed.filter(is_other).collect()
+        };
+        let replicas = Vec::from_iter(others.iter().map(|node| self.replica(node, AT_ONCE)));
+        let answers = join_all(replicas.iter().map(Replica::is_running)).await;
+        let (mut running, mut silent) = (Vec::new(), Vec::new());
+        for (node, answer) in others.into_iter().zip(answers) {
+            match answer {
+                Ok(true) => running.push(node),
+                Ok(false) => {}
+                Err(_) => silent.push(node),
+            }
+        }
+        let is_found = !running.is_empty();
+        self.known.lock().unpoisoned().members.extend(running);
+        (is_found, silent)
+    }
+
+    /// Surveys the store, and also checks all other nodes, the leader as an append does, and the
+    /// visible guests.
     pub(super) async fn health(&self) -> Health {
         let mut health = self.survey().await;
+        let (is_found, silent) = self.find_others().await;
+        if is_found {
+            health = self.survey().await;
+        }
+        health.silent = silent;
         if let Some(leader) = &health.leader {
             let confirmed = self.replica(leader, AT_ONCE).confirm_leader().await;
             health.refusal = self.check_writing(leader).and(confirmed).err();

@@ -135,7 +135,7 @@ impl Store {
         }
     }
 
-    /// Asks each member for its own view of the store, and lets a majority confirm the leader, as an
+    /// Asks each node for its own view of the store, and lets a majority confirm the leader, as an
     /// append does. A member that is silent for 2 s counts as down.
     pub async fn health(&self) -> Health {
         self.shared.locator.health().await

@@ -18,4 +18,5 @@ Started = erlang:monotonic_time() - erlang:system_info(start_time),
   visible => nodes(),
   missing => Missing,
   versions => [iolist_to_binary([atom_to_list(Name), " ", Version])
-               || Name <- [ex_esdb, khepri, ra], {ok, Version} <- [application:get_key(Name, vsn)]]}.
+               || Name <- [ex_esdb, khepri, ra],
+                  {ok, Version} <- [application:get_key(Name, vsn)]]}.

@@ -62,9 +62,13 @@ impl Answer {
 
     /// Returns the visible nodes whose names are those of guests.
     pub(super) fn guests(&self) -> Vec<NodeName> {
-        let mut visible = NodeName::all_in(&self.visible);
+        let mut visible = self.visible();
         visible.retain(|node| crate::is_of_guest(node.name()));
         visible
+    }
+
+    pub(super) fn visible(&self) -> Vec<NodeName> {
+        NodeName::all_in(&self.visible)
     }
 
     /// Fails if `node`, which gave this answer, lacks a function that every request needs.
@@ -106,6 +110,13 @@ impl Replica {
         let quick = self.within(AT_ONCE);
         let answer = quick.evaluate(include_str!("view.erl"), variables).await?;
         from_term(&answer).map_err(|_| self.unexpected(&answer))
+    }
+
+    /// Returns whether the node, which may be of any kind, runs the store.
+    pub(super) async fn is_running(&self) -> Result<bool, StoreError> {
+        let (function, item) = (("erlang", "system_info"), vec![Term::atom("machine")]);
+        let machine = self.link.rpc(&self.node, function, item, AT_ONCE).await?;
+        Ok(machine == Term::charlist("BEAM") && self.view().await?.is_running)
     }
 
     /// Returns the error for a node on which `function` has raised `reason`.

@@ -44,7 +44,8 @@ impl Node {
     /// 6. It sends what is still queued, and waits until each peer has read it and closed its end.
     ///
     /// Returns false, and logs a warning, if a call or a server was cut off, or if a peer has not
-    /// confirmed everything within `limit`. A frozen peer therefore costs the whole limit.
+    /// confirmed everything within `limit`. A frozen peer therefore costs the whole limit. A peer
+    /// that was lost before does not count; [`Node::events`] reports that.
     ///
     /// ```no_run
     /// # async fn example(node: beamlink::Node) {
@@ -59,7 +60,9 @@ impl Node {
     async fn stop_by(self, limit: Duration, extra: Duration) -> bool {
         let (begin, runtime) = (Instant::now(), self.runtime().clone());
         let is_complete = wind_down(&self, limit).await;
-        let left = limit.saturating_add(extra).saturating_sub(begin.elapsed());
+        // The last steps keep some time of their own.
+        let left = limit.saturating_sub(begin.elapsed());
+        let left = (left - FLUSH.min(left / 4)).saturating_add(extra);
         let waiting = Instant::now();
         let quiet = self.inner().entrance.wait_to_leave(&runtime);
         if timeout(left.min(QUIET), quiet).await.is_err() && left < QUIET {

@@ -51,7 +51,7 @@ pub(super) fn call(
         ("application", "get_env", [application, key])
             if [application, key].map(Term::as_atom) == GUEST_LIMIT.map(Some) =>
         {
-            match runtime.is_hidden_by_guest_limit() {
+            match runtime.why_hidden().is_some() {
                 true => pair("ok", Term::from(true)),
                 false => Term::atom("undefined"),
             }

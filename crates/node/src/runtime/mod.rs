@@ -122,6 +122,7 @@ enum Access {
 struct Core {
     settings: RuntimeSettings,
     is_hidden: AtomicBool,
+    why_hidden: Mutex<Option<String>>,
     processes: RwLock<HashMap<(u32, u32), Arc<Entry>>>,
     names: RwLock<Names>,
     peers: RwLock<HashMap<Atom, Arc<Connection>>>,
@@ -204,6 +205,7 @@ impl Runtime {
         let (events, receiver) = unbounded_channel();
         let core = Arc::new(Core {
             is_hidden: AtomicBool::new(settings.hidden),
+            why_hidden: Mutex::default(),
             processes: RwLock::default(),
             names: RwLock::default(),
             peers: RwLock::default(),
@@ -269,15 +271,16 @@ impl Runtime {
         self.0.is_hidden.load(Ordering::SeqCst)
     }
 
-    /// Returns whether this node was started as a visible one, and is hidden now because it is
-    /// [beyond the limit of guests](crate::cluster::AtGuestLimit).
-    pub fn is_hidden_by_guest_limit(&self) -> bool {
-        self.is_hidden() && !self.settings().hidden
+    /// Returns why this node is hidden, if it was started as a visible one. The text is that of
+    /// the event which reported it, such as [`Hidden`](crate::cluster::Event::Hidden).
+    pub fn why_hidden(&self) -> Option<String> {
+        self.0.why_hidden.lock().unpoisoned().clone()
     }
 
-    /// Sets whether further connections are hidden.
-    pub(crate) fn set_hidden(&self, is_hidden: bool) {
-        self.0.is_hidden.store(is_hidden, Ordering::SeqCst);
+    /// Makes further connections hidden for this reason, or without one visible.
+    pub(crate) fn set_hidden(&self, reason: Option<String>) {
+        self.0.is_hidden.store(reason.is_some(), Ordering::SeqCst);
+        *self.0.why_hidden.lock().unpoisoned() = reason;
     }
 
     /// Returns a handle that does not keep the runtime alive.

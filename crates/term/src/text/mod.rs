@@ -58,7 +58,8 @@ impl Text<'_> {
     ///
     /// The text is read again as the same term, with three exceptions. A fun is written without the
     /// values that it has captured. Nothing reads `#DateTime<…>`, a time in another zone than UTC.
-    /// A `MapSet` comes back as Elixir has it since 1.17, without the field `version` of older releases.
+    /// A `MapSet` comes back as Elixir has it since 1.17, without the field `version` of older
+    /// releases.
     ///
     /// ```
     /// use beamlink::term::Term;

@@ -85,7 +85,11 @@ fn a_member_that_only_we_cannot_reach_is_not_down() {
     }
     assert_eq!(codes(&survey), []);
     survey.nodes[3].reach.stopped = Some((Stage::Ping, Obstacle::Silent));
-    assert_eq!(codes(&survey), [], "another finding says that it is frozen");
+    assert_eq!(codes(&survey), [Code::MemberDown]);
+    let of_exesdb = crate::findings::of_sections(&survey, |it| it == crate::code::Section::ExEsdb);
+    let of_exesdb = Vec::from_iter(of_exesdb.iter().map(|it| (it.code, it.subject.to_string())));
+    assert!(of_exesdb.contains(&(Code::MemberDown, "d@h".to_owned())));
+    assert!(of_exesdb.contains(&(Code::StoreUnexamined, "c@h".to_owned())));
     survey.nodes[2].reach.stopped = Some((Stage::Ping, Obstacle::Silent));
     assert_eq!(codes(&survey), [Code::NoQuorum]);
 }
@@ -129,10 +133,13 @@ fn the_remedy_of_a_split_exports_every_side_before_a_restart() {
     };
     assert_eq!(steps[..3], ["b", "c", "a"].map(export));
     let wait = |count| format!("wait: beamlink validate b@h --replicas {count} --wait 120");
-    let restarts = ["restart: c@h", &wait(2), "restart: a@h", &wait(3)];
-    assert_eq!(steps[3..7], restarts);
-    assert_eq!(steps[7..].len(), 3);
-    assert!(steps[7..].iter().all(|it| it.ends_with("b@h --keep-both")));
+    assert_eq!(steps[3..5], ["stop: c@h", "stop: a@h"]);
+    assert_eq!(
+        steps[5..9],
+        ["start: c@h", &wait(2), "start: a@h", &wait(3)]
+    );
+    assert_eq!(steps[9..].len(), 3);
+    assert!(steps[9..].iter().all(|it| it.ends_with("b@h --keep-both")));
 }
 
 #[test]

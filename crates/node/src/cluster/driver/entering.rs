@@ -141,8 +141,7 @@ impl Driver {
         entering.dismiss_at = standing.is_decided().then(|| Instant::now() + LINGER);
         let before = std::mem::replace(&mut entering.followed, standing);
         if standing == Standing::Hidden && before != standing {
-            let guest = entering.entrance.visible_guest();
-            let event = Event::Hidden { guest };
+            let event = entering.entrance.why_hidden();
             log!(warn, "{event}");
             self.shared.tell(event);
         }

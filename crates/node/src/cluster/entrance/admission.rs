@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::budget::{AtGuestLimit, Verdict, is_quiet, verdict};
+use super::budget::{AtGuestLimit, Verdict, is_quiet, split, verdict};
 use super::listing::ExEsdbNodes;
 use crate::NodeName;
 use crate::cluster::exesdb::{Action, Gateways, LIMIT, call};
@@ -13,8 +13,9 @@ use crate::otp::erpc::{self, RpcError};
 use crate::runtime::Runtime;
 use crate::term::Term;
 
-/// A node with Gossip has met the other nodes of its cluster after this time.
-const SETTLED: Duration = Duration::from_secs(7);
+/// A node has booted, and has met the other nodes of its cluster, after this time even on a busy
+/// host.
+const SETTLED: Duration = Duration::from_secs(60);
 
 /// What a peer says about its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,15 +59,21 @@ pub(super) async fn ask(
         return Ok(Admission::ExEsdb(Verdict::Enter));
     }
     let own = guest.name();
-    let budgets = gateways.ask(&gateways.nodes, Action::Look).await?;
+    let (budgets, replicas) = tokio::try_join!(
+        gateways.ask(&gateways.nodes, Action::Look),
+        gateways.replicas(),
+    )?;
     (known.had_defect).fetch_or(!budgets.is_empty(), Ordering::Relaxed);
-    let mut result = verdict(&budgets, is_steady, own, at_limit);
+    let mut result = match verdict(&budgets, is_steady, own, at_limit) {
+        Verdict::Enter => split(&replicas).unwrap_or(Verdict::Enter),
+        verdict => verdict,
+    };
     // A frozen node handles all events that it has missed within a moment.
     if gateways.is_incomplete && !budgets.is_empty() && result == Verdict::Enter {
         result = Verdict::Wait;
     }
-    // A node that has just started knows nothing of a guest that is visible to the other nodes.
-    if is_alone && !budgets.is_empty() {
+    // A node that has just started is about to meet the others, and a guest that they list.
+    if is_alone && !is_steady && !budgets.is_empty() {
         let uptime = erpc::uptime(runtime, peer, LIMIT).await;
         if uptime.is_none_or(|uptime| uptime < SETTLED) {
             result = Verdict::Wait;

@@ -6,7 +6,8 @@
 //! has come or gone for 6 s. A guest that is killed cannot wait for that.
 
 use crate::NodeName;
-use crate::cluster::exesdb::{Budget, Place};
+use crate::cluster::exesdb::store::STARTING;
+use crate::cluster::exesdb::{Budget, Place, Replicas};
 
 /// What a node does if it would be the second visible guest of a cluster whose ExESDB has the
 /// defect that `docs/SAFETY.md` describes.
@@ -40,6 +41,23 @@ pub(super) enum Verdict {
     Wait,
     /// This other guest is visible.
     Full(NodeName),
+    /// This node would delete its side of a split store at our arrival.
+    Split(NodeName),
+}
+
+/// Returns a verdict if a node is the only member of a store that another node runs, too. A node
+/// that has just started is about to join the others by itself.
+pub(super) fn split(replicas: &[(NodeName, Replicas)]) -> Option<Verdict> {
+    let is_shared = |store| {
+        let hosts = replicas.iter().filter(|(_, it)| it.stores.contains(store));
+        hosts.count() > 1
+    };
+    let alone = (replicas.iter()).filter(|(_, it)| it.alone.iter().any(is_shared));
+    let (node, oldest) = alone.max_by_key(|(_, it)| it.uptime)?;
+    Some(match oldest.uptime < STARTING.as_secs() {
+        true => Verdict::Wait,
+        false => Verdict::Split(node.clone()),
+    })
 }
 
 /// Returns whether no node has had an event for 6 s. `is_steady` says whether the guest itself has

@@ -39,6 +39,7 @@ use self::listing::ExEsdbNodes;
 use self::refusals::{Refusal, Refusals};
 use self::scout::Scout;
 pub(crate) use self::scout::{ScoutAddress, is_scout};
+use super::Event;
 use crate::NodeName;
 use crate::lock::Lock;
 use crate::log;
@@ -92,8 +93,8 @@ pub(crate) struct Entrance {
     exesdb: ExEsdbNodes,
     /// When this node was last let in.
     opened_at: Mutex<Instant>,
-    /// The guest for whose sake this node is hidden.
-    visible_guest: Mutex<Option<NodeName>>,
+    /// The event that tells why this node is hidden.
+    hidden: Mutex<Event>,
     /// Held by the one task that asks for our turn: another would take it for that of another guest.
     turn: tokio::sync::Mutex<()>,
     /// Held by the one task that asks a BEAM which has dialled us.
@@ -129,7 +130,7 @@ impl Entrance {
             is_leaving: AtomicBool::new(false),
             exesdb: ExEsdbNodes::default(),
             opened_at: Mutex::new(Instant::now()),
-            visible_guest: Mutex::default(),
+            hidden: Mutex::new(Event::Hidden { guest: None }),
             turn: tokio::sync::Mutex::default(),
             dialled: tokio::sync::Mutex::default(),
             scout: watch::Sender::new(None),
@@ -397,7 +398,11 @@ impl Entrance {
                 Ok(Admission::NoBeam) => return Ok(()),
                 Ok(Admission::NoExEsdb | Admission::ExEsdb(Verdict::Enter)) => break,
                 Ok(Admission::ExEsdb(Verdict::Full(guest))) => {
-                    self.hide(Some(guest));
+                    self.hide(Event::Hidden { guest: Some(guest) });
+                    return Ok(());
+                }
+                Ok(Admission::ExEsdb(Verdict::Split(node))) => {
+                    self.hide(Event::HiddenBySplit { node });
                     return Ok(());
                 }
                 Ok(Admission::ExEsdb(Verdict::Wait)) => self.tell_wait(),
@@ -416,7 +421,7 @@ impl Entrance {
                 }
             }
             if begun.elapsed() >= PATIENCE {
-                self.hide(None);
+                self.hide(Event::Hidden { guest: None });
                 return Ok(());
             }
             self.moves(Standing::Waits);
@@ -438,7 +443,7 @@ impl Entrance {
             let is_news = !standing.is_decided() && *standing != next;
             if is_news {
                 if let (Standing::Hidden, Some(node)) = (next, self.node.upgrade()) {
-                    node.set_hidden(true);
+                    node.set_hidden(Some(self.why_hidden().to_string()));
                 }
                 *self.opened_at.lock().unpoisoned() = Instant::now();
                 *standing = next;
@@ -447,8 +452,8 @@ impl Entrance {
         });
     }
 
-    fn hide(&self, guest: Option<NodeName>) {
-        *self.visible_guest.lock().unpoisoned() = guest;
+    fn hide(&self, reason: Event) {
+        *self.hidden.lock().unpoisoned() = reason;
         self.moves(Standing::Hidden);
     }
 
@@ -456,15 +461,15 @@ impl Entrance {
         if !self.is_reported.swap(true, Ordering::Relaxed) {
             log!(
                 info,
-                "waiting, so that ExESDB stays within its restart limit: a node joined or left in \
-                 the last 10 s, or does not answer"
+                "waiting, so that ExESDB keeps its store: a node joined or left in the last 10 s, \
+                 has not joined the store yet, or does not answer"
             );
         }
     }
 
-    /// Returns the guest for whose sake this node is hidden, if it is known.
-    pub(super) fn visible_guest(&self) -> Option<NodeName> {
-        self.visible_guest.lock().unpoisoned().clone()
+    /// Returns the event that tells why this node is hidden, if it is.
+    pub(super) fn why_hidden(&self) -> Event {
+        self.hidden.lock().unpoisoned().clone()
     }
 
     /// Notes that `peer` runs ExESDB. A node that has never been able to ask must stay reachable.
@@ -549,7 +554,7 @@ impl Entrance {
                 || admission == Admission::NoExEsdb && self.exesdb.is_empty())
         {
             *self.opened_at.lock().unpoisoned() = Instant::now();
-            node.set_hidden(false);
+            node.set_hidden(None);
             self.standing.send_replace(Standing::Open);
         }
     }

@@ -269,10 +269,9 @@ impl<'a> Views<'a> {
                     self.leader(node) != Some(leader)
                 });
                 let known = |node: &NodeName| self.members(node).filter(|list| !list.is_empty());
-                add(
-                    StoreFault::MembersDiffer,
-                    &|node| matches!((known(node), known(leader)), (Some(own), Some(led)) if own != led),
-                );
+                add(StoreFault::MembersDiffer, &|node| {
+                    (known(node).zip(known(leader))).is_some_and(|(own, led)| own != led)
+                });
             }
             // The majority may be on its way.
             None if side.members.iter().any(|node| starting.contains(node)) => {}
@@ -333,7 +332,8 @@ impl fmt::Display for StoreFault {
             ),
             StoreFault::TooManyGuests(guests) => write!(
                 f,
-                "{} guests are visible ({}), and ExESDB's defect can erase the store when they stop",
+                "{} guests are visible ({}), and ExESDB's defect can erase the store when they \
+                 stop",
                 guests.len(),
                 listed(guests)
             ),

@@ -106,7 +106,11 @@ impl Runtime {
             // A peer closes its end once it has read everything, including our end of the stream.
             let closed = timeout_at(end, io::copy(&mut read, &mut io::sink())).await;
             let is_drained = deadline.and(connection.closing()) == Some(&DownReason::Disconnected);
-            if is_drained && (closed.is_err() || !connection.is_flushed()) {
+            // Over TLS, it may close without `close_notify`. A reset means unread data.
+            let is_closed = closed.is_ok_and(|closed| {
+                (closed.err()).is_none_or(|error| error.kind() == io::ErrorKind::UnexpectedEof)
+            });
+            if is_drained && !(is_closed && connection.is_flushed()) {
                 let peer = &connection.info().name;
                 log!(
                     warn,
@@ -211,8 +215,8 @@ impl Runtime {
         !self.0.drain.is_cut_off.load(Ordering::Relaxed)
     }
 
-    /// Waits until all peers have closed their ends after [`Runtime::stop`], or the connections have
-    /// run out of time.
+    /// Waits until all peers have closed their ends after [`Runtime::stop`], or the connections
+    /// have run out of time.
     #[doc(hidden)]
     pub async fn sockets_closed(&self) {
         self.0.sockets.closed().await;

@@ -181,3 +181,37 @@ fn a_node_that_cannot_tell_of_its_events_is_watched() {
 fn guests_that_stay_visible_can_use_up_the_budget() {
     assert!((0..300).any(|seed| run(seed, AtGuestLimit::StayVisible, false).0 >= 4));
 }
+
+#[test]
+fn a_node_that_is_alone_beside_another_replica_keeps_guests_out() {
+    let name = |number: usize| format!("n{number}@h").parse::<NodeName>().unwrap();
+    // Each node has its uptime, its stores, and those in which it is alone.
+    let split_of = |nodes: &[(u64, &'static str, &'static str)]| {
+        let atoms = |names: &'static str| {
+            names
+                .split_whitespace()
+                .map(crate::term::Term::atom)
+                .collect()
+        };
+        let nodes = nodes.iter().enumerate();
+        split(&Vec::from_iter(nodes.map(
+            |(at, &(uptime, stores, alone))| {
+                let (stores, alone) = (atoms(stores), atoms(alone));
+                (
+                    name(at),
+                    Replicas {
+                        uptime,
+                        stores,
+                        alone,
+                    },
+                )
+            },
+        )))
+    };
+    let (member, gateway) = ((99, "s", ""), (99, "", ""));
+    let (new, old) = ((5, "s", "s"), (99, "s", "s"));
+    assert_eq!(split_of(&[member, member, gateway]), None);
+    assert_eq!(split_of(&[old, gateway, (99, "t", "t")]), None);
+    assert_eq!(split_of(&[member, member, new]), Some(Verdict::Wait));
+    assert_eq!(split_of(&[member, old, new]), Some(Verdict::Split(name(1))));
+}
