@@ -69,6 +69,11 @@ impl SpawnService for Arc<Answers> {
             "whereis" => pid,
             "lib_dir" => Term::nil(),
             "string" | "parse_exprs" => Term::tuple([Term::atom("ok"), Term::nil()]),
+            // Only the script about replicas has no variables.
+            "exprs" if arguments[3].as_list().unwrap()[1] == Term::nil() => {
+                let replicas = "{value, #{uptime => 60, stores => [], alone => []}, []}";
+                Term::parse_erlang(replicas).unwrap()
+            }
             "exprs" => {
                 let is_taken = self.is_taken.load(Ordering::SeqCst);
                 if !is_taken && arguments[3].to_erlang().to_string().contains("claim") {
