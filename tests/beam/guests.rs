@@ -234,13 +234,13 @@ fn a_guest_stays_hidden_while_its_arrival_would_erase_a_side_of_a_split() {
     on_ground(test, Network::new(&["node0"]), |ground| {
         let exesdb = |at: usize| {
             let options = ground.beam(&format!("ex_esdb{at}"), 0);
-            let options = options.env("FIXTURE_EXESDB", "on");
             ENCRYPTED.of_beam(options.env("FIXTURE_KHEPRI", "on"))
         };
         let mut nodes = BeamNode::start_all((0..2).map(exesdb).collect()).unwrap();
         for node in &mut nodes {
             node.wait_until("length(Node.list())", "1", LONG_LIMIT);
             node.value("Application.put_env(:phoenix_pubsub, :name, :ex_esdb_system)");
+            node.value("Agent.start(fn -> nil end, name: ExESDBGater.ClusterMonitor)");
             node.value("Fixture.Khepri.answer([node()], node())");
         }
         // The guest waits as long as the nodes may still join each other.

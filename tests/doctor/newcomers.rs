@@ -110,8 +110,9 @@ fn tls_only(cluster: &Cluster) {
 /// a store, and one that may well be as it is.
 fn silent(cluster: &mut Cluster) {
     let start = |khepri: &str| {
+        // The stand-in for khepri takes each connected `ex_esdb` for a member.
         let options = cluster
-            .options("ex_esdb", SPARE)
+            .options(if khepri == "on" { "ex_esdb" } else { "app" }, SPARE)
             .env("FIXTURE_GOSSIP", "off");
         let options = options
             .env("EX_ESDB_CLUSTER_SECRET", "another")

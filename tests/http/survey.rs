@@ -93,7 +93,7 @@ fn a_node_and_the_doctor_find_the_same() {
         };
         both_find(&[]);
         answer(&mut nodes[2], 2);
-        both_find(&[format!("\"split-brain\" {{\"node\":\"{}\"}}", name(2))]);
+        both_find(&[format!("\"no-leader\" {{\"node\":\"{}\"}}", name(2))]);
         answer(&mut nodes[2], 0);
         cut(&ground, &mut nodes, 1, 3);
         let pair = format!("{{\"nodes\":[\"{}\",\"{}\"]}}", name(1), name(3));

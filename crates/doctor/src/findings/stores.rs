@@ -7,7 +7,7 @@ use beamlink_wire::shell::quoted;
 
 use super::majority::{answered, subject};
 use crate::NodeName;
-use crate::cluster::exesdb::store::{Judgement, Replica, STARTING, Side, StoreFault, View};
+use crate::cluster::exesdb::store::{Judgement, Replica, STARTING, Side, StoreFault, View, listed};
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
@@ -193,7 +193,12 @@ fn finding(
     Some(match fault {
         StoreFault::Split(sides) => {
             let others = sides.iter().skip(1).flat_map(|side| side.nodes.clone());
-            let finding = new(Code::SplitBrain, &Vec::from_iter(others));
+            let mut finding = new(Code::SplitBrain, &Vec::from_iter(others));
+            for side in sides {
+                if let Some(leader) = &side.leader {
+                    finding = finding.evidence(&format!("side of {leader}"), listed(&side.nodes));
+                }
+            }
             with_rescue(finding, store, sides)
         }
         StoreFault::Outside(nodes) => {

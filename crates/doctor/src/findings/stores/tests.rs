@@ -125,7 +125,7 @@ fn a_question_without_an_answer_is_a_finding() {
 #[test]
 fn the_remedy_of_a_split_exports_every_side_before_a_restart() {
     let found = crate::findings(&cluster("a:abc:a b:b:b c:c:c"));
-    let steps = found[0].evidence.iter();
+    let steps = found[0].evidence.iter().skip(2);
     let steps = Vec::from_iter(steps.map(|(step, what)| format!("{step}: {what}")));
     let export = |node| {
         let file = format!("split-s-{node}@h.events");
