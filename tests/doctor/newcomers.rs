@@ -112,7 +112,7 @@ fn silent(cluster: &mut Cluster) {
     let start = |khepri: &str| {
         // The stand-in for khepri takes each connected `ex_esdb` for a member.
         let options = cluster
-            .options(if khepri == "on" { "ex_esdb" } else { "app" }, SPARE)
+            .options(if khepri == "on" { "ex_esdb" } else { "shell" }, SPARE)
             .env("FIXTURE_GOSSIP", "off");
         let options = options
             .env("EX_ESDB_CLUSTER_SECRET", "another")
