@@ -24,7 +24,7 @@ fn the_same_with_other_releases_of_otp() {
             "Fixture.Khepri.answer(nil, :{})",
             Cluster::name(4)
         ));
-        cluster.finds("split-brain", &Cluster::name(4));
+        cluster.finds("no-leader", &Cluster::name(4));
         cluster.nodes[4].value("Fixture.Khepri.answer(nil, nil)");
         cluster.nodes[2].freeze();
         cluster.finds("node-frozen", &Cluster::name(2));
