@@ -1,13 +1,15 @@
 #!/usr/bin/env escript
 %% Runs erl_lint on a file of expressions, such as those that beamlink lets a peer evaluate.
-%% Unbound variables are its arguments. Any other error or warning fails.
+%% Unbound variables are its arguments, and its first comment must name them. Any other error or
+%% warning fails.
 
 -spec main([string()]) -> no_return().
 main([File]) ->
     {ok, Source} = file:read_file(File),
     {ok, Tokens, _} = erl_scan:string(unicode:characters_to_list(Source)),
     {ok, Expressions} = erl_parse:parse_exprs(Tokens),
-    Arguments = [{Name, argument} || {_, _, {unbound_var, Name}} <- problems(Expressions, [])],
+    Arguments = [{Name, argument} || {_, _, {unbound_var, Name}} <- problems(Expressions, []),
+                                     is_named(Name, Source)],
     Problems = problems(Expressions, lists:usort(Arguments)),
     [io:format("~ts:~w: ~ts~n", [File, Line, Module:format_error(Problem)])
      || {Line, Module, Problem} <- Problems],
@@ -15,6 +17,10 @@ main([File]) ->
     [io:format("~ts:~w: OTP 25 can crash in an evaluated receive with a timeout: use a timer~n",
                [File, Line]) || Line <- Timed],
     halt(min(length(Problems) + length(Timed), 1)).
+
+-spec is_named(atom(), binary()) -> boolean().
+is_named(Variable, Source) ->
+    re:run(Source, ["\\A(%.*\\n)*%.*\\b", atom_to_list(Variable), "\\b"]) =/= nomatch.
 
 -spec timed_receives(term()) -> [erl_anno:anno()].
 timed_receives({'receive', _, Clauses, {integer, _, 0}, Body}) -> timed_receives([Clauses, Body]);

@@ -1,12 +1,13 @@
 #!/usr/bin/env escript
-%% Generates each .etf file in crates/ from the .erl file beside it: the parsed expressions in the
-%% External Term Format. beamlink sends them where a peer would otherwise parse them for each call.
-%% With --check it writes nothing, and fails if a file is out of date.
+%% Generates a .etf file beside each .erl file of the sources: its expressions as one block, in the
+%% External Term Format. With --check it writes nothing, and fails if a file is out of date.
 
 -spec main([string()]) -> no_return().
 main(Arguments) when Arguments =:= []; Arguments =:= ["--check"] ->
     ok = file:set_cwd(filename:join(filename:dirname(escript:script_name()), "..")),
-    Files = [_ | _] = filelib:wildcard("crates/*/src/**/*.etf"),
+    Sources = [_ | _] = lists:flatmap(fun filelib:wildcard/1,
+                                      ["src/**/*.erl", "crates/*/src/**/*.erl"]),
+    Files = [filename:rootname(Source) ++ ".etf" || Source <- Sources],
     Stale = [{File, Forms} || File <- Files, Forms <- [parse(File)], Forms =/= stored(File)],
     case Arguments of
         [] ->
@@ -24,14 +25,13 @@ main(_) ->
     halt(2).
 
 %% Locations are dropped, so that a changed comment does not change the result.
--spec parse(file:filename()) -> [erl_parse:abstract_expr()].
+-spec parse(file:filename()) -> erl_parse:abstract_expr().
 parse(File) ->
     {ok, Source} = file:read_file(filename:rootname(File) ++ ".erl"),
     {ok, Tokens, _} = erl_scan:string(unicode:characters_to_list(Source)),
     {ok, Forms} = erl_parse:parse_exprs(Tokens),
-    [erl_parse:map_anno(fun(_) -> 0 end, Form) || Form <- Forms].
+    erl_parse:map_anno(fun(_) -> 0 end, {block, 0, Forms}).
 
 -spec stored(file:filename()) -> term().
 stored(File) ->
-    {ok, Bytes} = file:read_file(File),
-    try binary_to_term(Bytes) catch error:badarg -> none end.
+    try binary_to_term(element(2, file:read_file(File))) catch error:badarg -> none end.

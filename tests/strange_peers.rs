@@ -399,3 +399,33 @@ async fn a_stop_is_complete_only_if_the_peer_has_read_everything() {
     assert!(in_time && bytes > 200_000, "{in_time}, {bytes} bytes");
     assert!(!too_late);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_flush_is_complete_only_if_the_peer_confirms() {
+    let ports = [(); 2].map(|()| interop::tcp());
+    let node = start(ports[0], None).await;
+    let other = Node::builder("other@localhost").cookie(Cookie::new(COOKIE));
+    let other = other.epmd(EpmdMode::None).dist_port(ports[1]);
+    let other = other.peer_at(node.name().clone(), ports[0]);
+    let other = other.start().await.unwrap();
+    let sink = other.spawn(async |_process: Process| std::future::pending::<()>().await);
+    while node.nodes().is_empty() {
+        sleep(Duration::from_millis(5)).await;
+    }
+    for _ in 0..1000 {
+        node.send(sink.pid(), &"x".repeat(1000)).await.unwrap();
+    }
+    assert!(node.flush(LIMIT).await);
+    assert_eq!(other.runtime().mailboxes().messages, 1000);
+
+    let name = node.name().clone();
+    let paused = spawn_blocking(move || Raw::join(ports[0], "paused@localhost", &name));
+    let paused = paused.await.unwrap();
+    while node.nodes().len() < 2 {
+        sleep(Duration::from_millis(5)).await;
+    }
+    assert!(!node.flush(Duration::from_millis(300)).await);
+    let lost = async { drop(paused) };
+    let (is_flushed, ()) = tokio::join!(biased; node.flush(LIMIT * 100), lost);
+    assert!(!is_flushed);
+}

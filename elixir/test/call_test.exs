@@ -126,6 +126,12 @@ defmodule Beamlink.CallTest do
     until(fn -> running() == 0 end)
   end
 
+  test "a stream that panics raises after its items" do
+    consume = fn -> Enum.each(Service.numbers(3, :panic), &send(self(), &1)) end
+    assert_raise Error, ~r/the stream broke/, consume
+    assert Process.info(self(), :messages) == {:messages, [0, 1, 2]}
+  end
+
   test "the wrong kind of declaration is named" do
     assert_raise Error, ~r/defstream/, fn -> call(:numbers, [1, :done], 60_000) end
     stream = Call.stream(Service, {Service, :cores, []}, 60_000)

@@ -112,10 +112,19 @@ defmodule Beamlink.ClusterTest do
     # A broadcast that cannot reach a node is an error.
     on(b, Node, :set_cookie, [program, :another])
     on(b, Node, :disconnect, [program])
+    until(fn -> node_b not in on(a, :rpc, :call, [program, :erlang, :nodes, [:connected]]) end)
+    call(a, R, :publish, ["out", 17])
     publish = fn -> on(a, :rpc, :call, [program, Service, :publish, ["other", 0]]) end
     failure = until(fn -> Process.sleep(200) && publish.() end)
     assert {:badrpc, {:EXIT, {{:rust_error, text}, _}}} = failure
     assert text =~ "reached all nodes except #{node_b}"
+
+    # The one that had returned `Ok` is kept until the node is back.
+    refute call(a, R, :flush, [100])
+    on(b, Node, :set_cookie, [program, on(b, Node, :get_cookie, [])])
+    assert on(b, Node, :connect, [program])
+    assert call(a, R, :flush, [60_000])
+    hears(b, "out", Enum.to_list(11..17))
   end
 
   test "the connection survives servers that block all threads" do

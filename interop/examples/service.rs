@@ -153,6 +153,13 @@ fn long_calls(node: &Node) {
             std::thread::sleep(Duration::from_millis(5));
         }
     });
+    node.export_async(
+        MODULE,
+        "flush",
+        async |process: Process, (millis,): (u64,)| {
+            Ok(process.runtime().flush(Duration::from_millis(millis)).await)
+        },
+    );
     node.export_stream(MODULE, "numbers", |(count, end): (i64, Atom)| {
         let running = Running::new();
         let numbers = stream::iter(0..count).map(|number| {
@@ -161,6 +168,7 @@ fn long_calls(node: &Node) {
         });
         let ending = match end.as_str() {
             "error" => stream::iter(["x".parse::<i64>().map_err(Raised::from)]).boxed(),
+            "panic" => stream::poll_fn(|_| panic!("the stream broke")).boxed(),
             "hang" => stream::pending().boxed(),
             _ => stream::empty().boxed(),
         };

@@ -1,53 +1,22 @@
-//! How large an input may be. The limits follow the memory limit of this process, because a
-//! failed allocation aborts it, and in a container may kill the node beside it.
+//! How large an input may be. The limits are shares of the [`memory`] limit of this process.
 
-use std::collections::BTreeSet;
-use std::fs;
 use std::io::{self, BufRead, Read as _};
-use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 
-use rustix::process::{Resource, getrlimit};
+use beamlink::runtime::memory;
 
 /// The limit of a message if memory has none.
 const LARGEST: usize = 1 << 30;
 
-/// The directory of the control groups and the file with a group's limit: cgroup v2, and v1.
-const CGROUP: [(&str, &str); 2] = [
-    ("/sys/fs/cgroup", "memory.max"),
-    ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
-];
-
-/// Returns the files that can limit the memory of a process, given its `/proc/self/cgroup`. A
-/// container sees its own group as the root. A service of systemd is further down, and each group
-/// above it can have a limit, too.
-fn cgroup_files(memberships: &str) -> Vec<PathBuf> {
-    let groups = memberships.lines().filter_map(|line| {
-        let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
-        matches!(controllers, "" | "memory").then_some(group)
-    });
-    let groups = groups.chain([""]).flat_map(|it| Path::new(it).ancestors());
-    let files = |group| CGROUP.map(|(root, file)| Path::new(root).join(group).join(file));
-    BTreeSet::from_iter(groups)
-        .into_iter()
-        .flat_map(files)
-        .collect()
-}
-
 /// Returns how many bytes a message of a node may have. Its text can be six times as long, and is
 /// copied twice on its way to JSON.
 pub(crate) fn message() -> usize {
-    static BYTES: OnceLock<usize> = OnceLock::new();
-    *BYTES.get_or_init(|| {
-        let limits = [Resource::As, Resource::Data].map(|resource| getrlimit(resource).current);
-        let files = cgroup_files(&fs::read_to_string("/proc/self/cgroup").unwrap_or_default());
-        let cgroup = files
-            .iter()
-            .map(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
-        let memory = limits.into_iter().chain(cgroup).flatten().min();
-        let memory = memory.and_then(|bytes| usize::try_from(bytes).ok());
-        memory.map_or(LARGEST, |bytes| LARGEST.min(bytes / 64))
-    })
+    memory::share(64, LARGEST)
+}
+
+/// Returns how many bytes a message may have while `nodes` nodes answer at once. A message that
+/// waits to be printed takes up to 3.5 times its size.
+pub(crate) fn message_among(nodes: usize) -> usize {
+    memory::share(8 * nodes.max(8), LARGEST)
 }
 
 /// Returns whether this process may use 1 GiB of memory or less.
@@ -106,18 +75,4 @@ fn checked(bytes: Vec<u8>, what: &str) -> io::Result<Vec<u8>> {
         return Err(io::Error::other(format!("{what} has {}", exceeded(text()))));
     }
     Ok(bytes)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_limits_of_the_own_group_and_those_above_it_count() {
-        let files = cgroup_files("3:cpu:/other\n4:memory:/old\n0::/system.slice/backup.service\n");
-        let has = |file: &str| files.contains(&Path::new("/sys/fs/cgroup").join(file));
-        assert!(has("system.slice/backup.service/memory.max") && has("system.slice/memory.max"));
-        assert!(has("memory/old/memory.limit_in_bytes") && !has("other/memory.max"));
-        assert!(cgroup_files("").contains(&"/sys/fs/cgroup/memory.max".into()));
-    }
 }

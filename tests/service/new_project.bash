@@ -23,6 +23,8 @@ depend "{:beamlink, git: \"file://$CHECKOUT\", sparse: \"elixir\"}"
 mix deps.get
 has '    Shop.Pricing' "$(mix beamlink.new pricing)"
 supervise Shop.Pricing
+# Without optimization, the release below builds in a third of the time.
+sed -i 's/^opt-level = 1/opt-level = 0/' native/pricing/Cargo.toml
 has 'sum=3' "$(echo 'IO.puts("sum=#{Shop.Pricing.add(1, 2)}")' | alone iex -S mix)"
 
 step 'the generated files'
@@ -45,6 +47,7 @@ sed -i 's/^  defrust add(a, b)/&\n  defrust publish(message)/' lib/shop/pricing.
 step 'the released version on either side'
 git -C "$CHECKOUT" archive $released elixir | tar -x -C ..
 mix beamlink.new old >/dev/null
+sed -i 's/package = "beamlink-node"/default-features = false/' native/old/Cargo.toml
 sed -i "s/rev = \"[0-9a-f]*\"/rev = \"$released\"/" native/old/Cargo.toml
 sed -i 's/^serde.*/tokio = "1"/' native/old/Cargo.toml
 cp "$files/released.rs.template" native/old/src/main.rs

@@ -3,10 +3,10 @@
 use std::fs::File;
 use std::process::{Command, Stdio};
 
-use crate::visit::ground::{PEER, Said, Target, beamlink, with_one};
+use crate::visit::ground::{LIMIT, PEER, Said, Target, beamlink, with_one};
 
-/// Runs the command with 512 MiB of data, which allows 8 MiB or 524,288 terms.
-fn limited(ground: &Target, words: &[&str], stdin: Stdio) -> Said {
+/// Returns the command with 512 MiB of data, which allows 8 MiB or 524,288 terms.
+fn command(ground: &Target, words: &[&str]) -> Command {
     let inner = beamlink(ground.epmd.port(), words);
     let mut command = Command::new("/bin/sh");
     command.args(["-c", "ulimit -d 524288 && exec \"$@\"", "sh"]);
@@ -19,7 +19,11 @@ fn limited(ground: &Target, words: &[&str], stdin: Stdio) -> Said {
             .get_envs()
             .filter_map(|(name, value)| Some((name, value?))),
     );
-    Said::of(&command.stdin(stdin).output().unwrap())
+    command
+}
+
+fn limited(ground: &Target, words: &[&str], stdin: Stdio) -> Said {
+    Said::of(&command(ground, words).stdin(stdin).output().unwrap())
 }
 
 #[test]
@@ -68,5 +72,57 @@ fn large_messages_and_endless_input_are_refused() {
             2_000_001
         );
         assert_eq!(ground.beam.log(), "[]");
+    });
+}
+
+#[test]
+fn a_node_under_a_memory_limit_survives_a_message_that_exceeds_it() {
+    with_one(
+        "a_node_under_a_memory_limit_survives_a_message_that_exceeds_it",
+        |ground| {
+            // It arrives in 20 MB, and would take 800 MB.
+            let call = "spawn(fn -> :rpc.call(:small@localhost, :erlang, :length, \
+            [List.duplicate([], 20_000_000)]) end)";
+            let listed = ":small@localhost in Node.list(:hidden)";
+            let words = [
+                "join",
+                "--no-gossip",
+                "--hidden",
+                "--name",
+                "small@localhost",
+            ];
+            let words = [&words[..], &["--peer", PEER]].concat();
+            let said = std::thread::scope(|scope| {
+                let mut command = command(ground, &words);
+                let child = command
+                    .stdout(Stdio::piped())
+                    .stderr(Stdio::piped())
+                    .spawn()
+                    .unwrap();
+                let id = rustix::process::Pid::from_child(&child);
+                let output = scope.spawn(|| child.wait_with_output().unwrap());
+                ground.beam.wait_until(listed, "true", LIMIT);
+                let down = "receive do: ({:nodedown, _} -> :ok)";
+                ground.beam.value(&format!(
+                    "Node.monitor(:small@localhost, true); {call}; {down}"
+                ));
+                let _ = rustix::process::kill_process(id, rustix::process::Signal::TERM);
+                Said::of(&output.join().unwrap())
+            });
+            assert_eq!(said.status, Some(0), "{}", said.stderr);
+            assert!(said.stderr.contains("memory limit"), "{}", said.stderr);
+        },
+    );
+}
+
+#[test]
+fn pids_are_printed_as_their_node_prints_them() {
+    with_one("pids_are_printed_as_their_node_prints_them", |ground| {
+        let said = limited(
+            ground,
+            &["apply", PEER, "erlang", "whereis", "[init]"],
+            Stdio::null(),
+        );
+        assert_eq!(said.stdout, "#PID<0.0.0>\n");
     });
 }

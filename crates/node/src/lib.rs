@@ -1,7 +1,18 @@
-//! The node of beamlink: connections, processes, OTP's services, discovery and membership.
+//! An Erlang distribution node: the library `beamlink` without its doctor, its probe and its test
+//! kit. Services and clients build much faster with it.
 //!
-//! Programs depend on the crate `beamlink`, which re-exports these modules. Items that the
-//! documentation hides serve beamlink's other crates, and may change in any release.
+//! It has the same paths as `beamlink`, and they are as stable. Give it that name, and all examples
+//! of the manual apply as they are:
+//!
+//! ```toml
+//! [dependencies]
+//! beamlink = { package = "beamlink-node", path = "../beamlink/crates/node" }
+//! ```
+//!
+//! Begin with [`Node::builder`], or with [`serve`] for a program under an Elixir supervisor. The
+//! features are `tls`, `dns`, `kubernetes` and `eventstore`, and for conversions `chrono`,
+//! `rust_decimal` and `eetf`. Items that the documentation hides serve beamlink's other crates, and
+//! may change in any release.
 
 pub mod cluster;
 pub mod discovery;
@@ -20,10 +31,12 @@ mod stream;
 mod tally;
 mod timer;
 
-use beamlink_term as term;
-use beamlink_wire::{
-    Cookie, GossipSecret, NodeName, NodeNameError, dist, epmd, gossip, is_of_guest, is_of_visitor,
-    lock, log, throttle, tls,
-};
+use beamlink_wire::{is_of_guest, is_of_visitor, lock, log};
 
-pub use node::{Error, Node};
+#[doc(inline)]
+pub use beamlink_term as term;
+#[doc(inline)]
+pub use beamlink_wire::{
+    Cookie, GossipSecret, NodeName, NodeNameError, dist, epmd, gossip, throttle, tls,
+};
+pub use node::{Error, Node, serve};

@@ -9,3 +9,8 @@ pub(crate) async fn until(moment: Option<Instant>) {
         None => std::future::pending().await,
     }
 }
+
+/// Returns the moment `time` from now. A time that is too long for the clock is cut to a year.
+pub(crate) fn after(time: std::time::Duration) -> Instant {
+    Instant::now() + time.min(std::time::Duration::from_secs(365 * 24 * 3600))
+}

@@ -12,7 +12,6 @@ use smallvec::SmallVec;
 use super::{Atom, EncodeError, Pid, Reference, SerializeError, Term, tag};
 
 pub use pieces::Pieces;
-#[doc(hidden)]
 pub use pieces::append;
 
 /// A value that can be written as a term, straight to the wire.
@@ -122,7 +121,6 @@ thread_local! {
 }
 
 /// Whether this thread has written a record since it was last asked.
-#[doc(hidden)]
 pub fn has_written_record() -> bool {
     RECORD.take()
 }
@@ -272,15 +270,20 @@ fn put_pid(pid: &Pid, out: &mut BytesMut) {
 
 /// The parts of a message around its own terms, which are written without building a term.
 #[derive(Debug, Clone, Copy)]
-#[doc(hidden)]
 pub enum Part<'a> {
+    /// An integer.
     Int(i64),
+    /// An integer without a sign.
     Unsigned(u64),
+    /// An atom.
     Atom(&'a Atom),
     /// An atom from a literal.
     Word(&'static str),
+    /// A pid.
     Pid(&'a Pid),
+    /// A reference.
     Reference(&'a Reference),
+    /// Any term.
     Term(&'a Term),
     /// A tuple of this many of the following parts.
     Tuple(u8),
@@ -293,7 +296,6 @@ impl Part<'_> {
     ///
     /// # Errors
     /// When a term among them cannot be expressed.
-    #[doc(hidden)]
     pub fn write(parts: &[Part<'_>], out: &mut BytesMut) -> Result<(), EncodeError> {
         const ONE: [u8; 4] = [0, 0, 0, 1];
         for part in parts {

@@ -5,13 +5,12 @@ use super::{Atom, Pid, Reference, tag};
 
 /// Reads terms in the form that current nodes send. `None` is not an error: the caller then decodes the whole term.
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct Fields<'a> {
     cursor: Cursor<'a>,
 }
 
 impl<'a> Fields<'a> {
-    #[doc(hidden)]
+    /// Begins to read at the start of `bytes`.
     pub fn new(bytes: &'a [u8]) -> Fields<'a> {
         Fields {
             cursor: Cursor::new(bytes, 0),
@@ -19,24 +18,21 @@ impl<'a> Fields<'a> {
     }
 
     /// How many bytes are behind.
-    #[doc(hidden)]
     pub fn position(&self) -> usize {
         self.cursor.position()
     }
 
     /// How many elements the tuple has whose first one is next.
-    #[doc(hidden)]
     pub fn tuple(&mut self) -> Option<u8> {
         self.behind(tag::SMALL_TUPLE)?.u8().ok()
     }
 
     /// An integer of one byte.
-    #[doc(hidden)]
     pub fn integer(&mut self) -> Option<u8> {
         self.behind(tag::SMALL_INTEGER)?.u8().ok()
     }
 
-    #[doc(hidden)]
+    /// Reads an atom.
     pub fn atom(&mut self) -> Option<Atom> {
         let text = self.behind(tag::SMALL_ATOM_UTF8)?;
         match text.atom_behind(tag::SMALL_ATOM_UTF8).ok()? {
@@ -45,7 +41,6 @@ impl<'a> Fields<'a> {
     }
 
     /// Passes an atom of this text.
-    #[doc(hidden)]
     pub fn word(&mut self, text: &str) -> Option<()> {
         let cursor = self.behind(tag::SMALL_ATOM_UTF8)?;
         match cursor.atom_behind(tag::SMALL_ATOM_UTF8).ok()? {
@@ -55,13 +50,12 @@ impl<'a> Fields<'a> {
     }
 
     /// Passes the head of `[Head | Tail]`.
-    #[doc(hidden)]
     pub fn cons(&mut self) -> Option<()> {
         let length = self.behind(tag::LIST)?.u32().ok()?;
         (length == 1).then_some(())
     }
 
-    #[doc(hidden)]
+    /// Reads a pid.
     pub fn pid(&mut self) -> Option<Pid> {
         self.behind(tag::NEW_PID)?;
         let node = self.atom()?;
@@ -74,7 +68,7 @@ impl<'a> Fields<'a> {
         })
     }
 
-    #[doc(hidden)]
+    /// Reads a reference.
     pub fn reference(&mut self) -> Option<Reference> {
         let count = self.behind(tag::NEWER_REFERENCE)?.words().ok()?;
         let node = self.atom()?;

@@ -125,10 +125,8 @@ pub use fields::Fields;
 pub use id::{Pid, Port, Reference};
 pub use num_bigint::BigInt;
 pub use number::Float;
-#[doc(hidden)]
 pub use skip::count;
 pub use skip::skip;
-#[doc(hidden)]
 pub use text::{Exception, ExitReason, StructTexts};
 pub use text::{ParseError, Text, is_hidden};
 pub use typed::{

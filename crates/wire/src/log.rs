@@ -2,7 +2,6 @@
 //! depend on the crate that the module is in.
 
 /// `log!(warn, …)` is `tracing::warn!(…)` with the module's path in `beamlink` as its target.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! log {
     ($level:ident, $($line:tt)+) => {{
@@ -26,10 +25,12 @@ const fn after_crate(path: &str) -> &[u8] {
     rest
 }
 
+/// Returns the length of [`target`].
 pub const fn target_len(path: &str) -> usize {
     ROOT.len() + after_crate(path).len()
 }
 
+/// Returns a module path with `beamlink` in place of its crate.
 pub const fn target<const LEN: usize>(path: &str) -> [u8; LEN] {
     let mut bytes = [0; LEN];
     let (root, rest) = bytes.split_at_mut(ROOT.len());
@@ -38,6 +39,7 @@ pub const fn target<const LEN: usize>(path: &str) -> [u8; LEN] {
     bytes
 }
 
+/// Returns the result of [`target`] as a string.
 pub const fn as_str(bytes: &[u8]) -> &str {
     match str::from_utf8(bytes) {
         Ok(text) => text,

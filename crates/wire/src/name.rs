@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::term::{Atom, Term};
 
@@ -43,7 +43,6 @@ pub struct NodeName(Atom);
 
 impl NodeName {
     /// Returns the node names in a list of atoms, such as `erlang:nodes/0` returns. Leaves out everything else.
-    #[doc(hidden)]
     pub fn all_in(list: &Term) -> Vec<NodeName> {
         let atoms = list.as_list().unwrap_or_default().iter();
         atoms
@@ -104,7 +103,6 @@ impl NodeName {
     }
 
     /// Returns whether the name is neither that of a visitor nor that of a guest.
-    #[doc(hidden)]
     pub fn is_of_member(&self) -> bool {
         !self.is_visitor() && !is_of_guest(self.name())
     }
@@ -121,13 +119,11 @@ impl NodeName {
 }
 
 /// Whether the part before the `@` is that of a guest such as beamlink, which is not a member of a cluster.
-#[doc(hidden)]
 pub fn is_of_guest(name: &str) -> bool {
     name.contains("_maint_")
 }
 
 /// The same as [`NodeName::is_visitor`] for the part before the `@`.
-#[doc(hidden)]
 pub fn is_of_visitor(name: &str) -> bool {
     let prefixes = ["remsh", "rem-", "rpc-"];
     prefixes.iter().any(|prefix| name.starts_with(prefix))
@@ -150,6 +146,24 @@ impl fmt::Display for NodeName {
 impl Serialize for NodeName {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.as_str())
+    }
+}
+
+/// Reads an atom or a string.
+impl<'de> Deserialize<'de> for NodeName {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<NodeName, D::Error> {
+        #[derive(Deserialize)]
+        #[serde(untagged, expecting = "a node name")]
+        enum Name {
+            Atom(Atom),
+            Text(String),
+        }
+
+        let name = match Name::deserialize(deserializer)? {
+            Name::Atom(atom) => NodeName::new(atom.as_str()),
+            Name::Text(text) => NodeName::new(&text),
+        };
+        name.map_err(de::Error::custom)
     }
 }
 

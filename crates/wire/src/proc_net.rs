@@ -12,10 +12,15 @@ pub const LISTEN: u8 = 10;
 /// One line of such a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SocketLine {
+    /// The address on this host.
     pub local: SocketAddr,
+    /// The address of the other end.
     pub remote: SocketAddr,
+    /// The state, numbered as in `tcp_states.h` of Linux.
     pub state: u8,
+    /// The user who owns it.
     pub uid: u32,
+    /// The inode by which `/proc/PID/fd` names it.
     pub inode: u64,
 }
 
@@ -95,6 +100,7 @@ fn groups(igmp: &str) -> Vec<(String, Ipv4Addr)> {
 /// A process that owns a socket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Holder {
+    /// Its process id.
     pub pid: u32,
     /// The name of its program.
     pub program: String,

@@ -49,22 +49,31 @@ pub(super) fn run(mut action: impl Action, settings: &Events) -> Exit {
     }
     let deadline = visit::Deadline::from_now(&settings.visit);
     let answer = async {
-        let answer = deadline.run(on_store(&action, settings)).await;
+        let mut visitor = None;
+        let answer = deadline
+            .run(on_store(&action, settings, &mut visitor))
+            .await;
+        visit::leave(visitor.as_ref(), &settings.visit).await;
         answer.unwrap_or_else(|limit| action.timed_out(limit))
     };
     visit::in_tokio(as_json, pin!(answer))
 }
 
-async fn on_store(action: &impl Action, settings: &Events) -> Result<Answer, Failure> {
+async fn on_store(
+    action: &impl Action,
+    settings: &Events,
+    connected: &mut Option<Visitor>,
+) -> Result<Answer, Failure> {
     if action.needs_named_node() && settings.search.is_some() {
         return Err(Failure::usage(
             "specify the node of the replica with --node",
         ));
     }
     let (visitor, visit) = search::connect(settings).await?;
+    let visitor = &*connected.insert(visitor);
     let mut store = match &settings.store {
-        Some(name) => Store::open(&visitor, name).await?,
-        None => Store::open(&visitor, &only_store(&visitor).await?).await?,
+        Some(name) => Store::open(visitor, name).await?,
+        None => Store::open(visitor, &only_store(visitor).await?).await?,
     };
     if let Some(limit) = visit.timeout {
         // The store gives up first, because its error names the cause.
@@ -73,9 +82,9 @@ async fn on_store(action: &impl Action, settings: &Events) -> Result<Answer, Fai
     if action.uses_leader() {
         sides::check(&store, visitor.peer(), settings.search.is_none())?;
     }
-    let result = action.run(store, &visitor, &visit).await;
+    let result = action.run(store, visitor, &visit).await;
     result.map_err(|failure| match failure.exit {
-        Exit::Lost => visit::with_cause(failure, &visitor),
+        Exit::Lost => visit::with_cause(failure, visitor),
         _ => failure,
     })
 }

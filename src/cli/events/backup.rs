@@ -7,7 +7,7 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use beamlink::eventstore::{BackupError, Counts, FormatError, Kept, Store, StoreFault};
+use beamlink::eventstore::{BackupError, Counts, FormatError, Health, Kept, Store, StoreFault};
 use beamlink::node::Visitor;
 use serde_json::{Value, json};
 
@@ -89,7 +89,12 @@ impl Action for Export {
             return Ok(Answer::printed());
         }
         if self.fail_on_loss && !self.replica {
-            let faults = store.health().await.faults;
+            let Health { faults, silent, .. } = store.health().await;
+            if let Some(node) = silent.first() {
+                return Err(Failure::remote(format!(
+                    "{text}, but {node} does not answer, and may have other events"
+                )));
+            }
             let is_split = |it: &&_| matches!(it, StoreFault::Split(_) | StoreFault::Outside(_));
             if let Some(fault) = faults.iter().find(is_split) {
                 return Err(Failure::remote(format!(

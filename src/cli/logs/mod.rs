@@ -7,8 +7,9 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
-use beamlink::otp::job::Job;
+use beamlink::otp::job::JobBuilder;
 use beamlink::otp::logger::{self, Level};
+use beamlink::otp::script::Script;
 use beamlink::term::{Atom, StructTexts, Term};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use jiff::tz::TimeZone;
@@ -80,8 +81,8 @@ impl Command for LogsArgs {
         let wanted = Level::ALL
             .into_iter()
             .filter(|level| Some(*level) >= self.level);
-        let job = Job::builder(include_str!("watch.erl"))
-            .bind("TextCode", logger::text_code())
+        let job = JobBuilder::from(Script::new(include_bytes!("watch.etf")))
+            .bind("TextCode", logger::text_script())
             .bind(
                 "Wanted",
                 Term::list(wanted.map(|level| Term::atom(level.as_str()))),

@@ -6,6 +6,8 @@
 % many watch. It sends each event to the hub, which passes it on to those that keep up. A handler
 % would not do: logger spawns to change one, which stops a node at its process limit, and it keeps
 % a dead one if two are removed at once.
+%
+% It is a job, so it gets Send, Sender, Receive, Dropped and OnExit (see beamlink::otp::job).
 
 % This runs in the process that logs. Each variable and each call would cost it 40 reductions.
 % It admits 256 KiB until the hub has emptied its mailbox, and counts further events by level.

@@ -1,5 +1,7 @@
 % Starts a shell: IEx if Elixir is true and the node has it. Sends {elixir | erlang, Shell}, and
 % returns the exit reason of the shell. Our group leader is the terminal.
+%
+% It is a job, so it gets Send and OnExit (see beamlink::otp::job).
 Worker = self(),
 Terminal = group_leader(),
 HasElixir = Elixir andalso element(1, code:ensure_loaded('Elixir.IEx')) =:= module,

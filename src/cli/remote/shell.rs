@@ -5,7 +5,8 @@ use std::time::Duration;
 use beamlink::NodeName;
 use beamlink::otp::chardata;
 use beamlink::otp::erpc::{self, Request, RpcError};
-use beamlink::otp::job::{Job, Report};
+use beamlink::otp::job::{Job, JobBuilder, Report};
+use beamlink::otp::script::Script;
 use beamlink::runtime::Runtime;
 use beamlink::term::{Atom, Pid, Term};
 
@@ -45,7 +46,7 @@ pub(super) async fn start(
     elixir: bool,
 ) -> Result<(Shell, Job), RpcError> {
     let starting = async {
-        let job = Job::builder(include_str!("shell.erl")).bind("Elixir", elixir);
+        let job = JobBuilder::from(Script::new(include_bytes!("shell.etf")).bind("Elixir", elixir));
         let mut job = job.group_leader(leader).start(runtime, peer).await?;
         if let Report::Items(items) = job.next().await?
             && let Some([language, Term::Pid(pid)]) = items.first().and_then(Term::as_tuple)

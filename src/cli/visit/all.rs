@@ -15,7 +15,7 @@ use super::answer::tell_of;
 use super::{AT_ONCE, Answer, Command, Deadline, Failure, is_beam, prepare, reach, run_on};
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
-use crate::cli::{console, foreign};
+use crate::cli::{console, foreign, limits};
 
 /// How long a node may still take to connect once the command is over.
 const GRACE: Duration = Duration::from_secs(1);
@@ -78,6 +78,7 @@ async fn run_on_all(command: impl ForAll, settings: &Visit) -> Result<Answer, Fa
         ..settings.clone()
     };
     let (mut status, mut postponed) = (Exit::Done, Vec::new());
+    let largest = limits::message_among(others.len() + 1);
     let others = others
         .into_iter()
         .map(|node| (settings.of_listed(node), None));
@@ -85,7 +86,7 @@ async fn run_on_all(command: impl ForAll, settings: &Visit) -> Result<Answer, Fa
         .into_iter()
         .chain(others)
         .map(async |(settings, visitor)| {
-            let outcome = visit(&command, &settings, deadline, visitor).await;
+            let outcome = visit(&command, &settings, deadline, visitor, largest).await;
             (settings.label, outcome)
         })
         .collect();
@@ -131,12 +132,14 @@ async fn visit(
     settings: &Visit,
     deadline: Deadline,
     visitor: Option<Visitor>,
+    largest_message: usize,
 ) -> Outcome {
     let arriving = async {
         let visitor = match visitor {
             Some(visitor) => visitor,
             None => reach(command, settings).await?,
         };
+        visitor.runtime().limit_messages(largest_message);
         if !is_beam(visitor.runtime()) {
             return Ok(None);
         }

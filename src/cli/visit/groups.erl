@@ -9,5 +9,6 @@ Scopes = [Scope || Scope <- lists:sort(registered()),
                    {'$initial_call', {Module, init, 1}} <- Dictionary,
                    lists:member(Module, [pg, data_publisher])],
 {Scopes,
- [{Scope, [{Group, pg:get_members(Scope, Group)} || Group <- pg:which_groups(Scope)]}
-  || Scope <- Scopes, Wanted =:= all orelse Wanted =:= atom_to_binary(Scope)]}.
+ [{Scope, Group, pg:get_members(Scope, Group)}
+  || Scope <- Scopes, Wanted =:= all orelse Wanted =:= atom_to_binary(Scope),
+     Group <- pg:which_groups(Scope)]}.

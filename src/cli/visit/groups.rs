@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use beamlink::node::Visitor;
-use beamlink::otp::job::Job;
+use beamlink::otp::job::JobBuilder;
+use beamlink::otp::script::Script;
 use beamlink::term::{Atom, Pid, StructTexts, Term};
 use serde_json::{Value, json};
 
@@ -11,7 +12,8 @@ use super::json::json as as_json;
 use super::{AT_ONCE, Answer, Command, Failure, Format, Target, aligned, answer, words};
 use crate::cli::settings::Visit;
 
-const SCOPES: &str = include_str!("groups.erl");
+/// A scope, a group and its members.
+type Entry = (Term, Term, Vec<Pid>);
 
 /// List the process groups of pg, and their members on all nodes
 #[derive(clap::Args)]
@@ -37,25 +39,25 @@ impl Command for GroupsArgs {
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         // As a binary: the node would keep an unknown atom for good.
         let wanted = self.wanted.as_ref().map(|scope| Term::from(scope.as_str()));
-        let job = Job::builder(SCOPES)
+        let job = JobBuilder::from(Script::new(include_bytes!("groups.etf")))
             .bind("Wanted", wanted.unwrap_or_else(|| Term::atom("all")))
             .timeout(settings.timeout.unwrap_or(AT_ONCE));
-        let found = job.run(visitor.runtime(), visitor.peer()).await?;
-        let [scopes, groups] = found.as_tuple().unwrap_or_default() else {
-            return Err(Failure::remote("unexpected answer from the node"));
-        };
-        let structs = if settings.json {
-            StructTexts::default()
-        } else {
-            answer::structs(visitor, std::slice::from_ref(groups)).await?
-        };
-        let groups = rows(groups, &structs);
-        if let Some(wanted) = &self.wanted {
-            let scopes = scopes.as_list().unwrap_or_default();
-            if !scopes.contains(&Term::Atom(wanted.clone())) {
-                return Err(no_scope(visitor, wanted, scopes));
-            }
+        let (scopes, entries): (Vec<Term>, Vec<Entry>) =
+            job.value(visitor.runtime(), visitor.peer()).await?;
+        if let Some(wanted) = &self.wanted
+            && !scopes.contains(&Term::Atom(wanted.clone()))
+        {
+            return Err(no_scope(visitor, wanted, &scopes));
         }
+        let names: Vec<Term> = entries.iter().map(|(_, name, _)| name.clone()).collect();
+        let structs = match settings.json {
+            true => StructTexts::default(),
+            false => answer::structs(visitor, &names).await?,
+        };
+        let shown = names
+            .iter()
+            .map(|it| Format::Elixir.write_with(it, &structs));
+        let groups = rows(entries.into_iter().zip(shown));
         let value = groups.iter().map(Group::json).collect();
         let lines: Vec<Vec<String>> = groups.iter().flat_map(Group::lines).collect();
         Ok(Answer::new(aligned(&lines).trim_end(), value))
@@ -85,36 +87,24 @@ struct Group {
     members: BTreeMap<String, Vec<String>>,
 }
 
-/// Reads `[{Scope, [{Group, Pids}]}]`, and sorts it as it is shown.
-fn rows(scopes: &Term, structs: &StructTexts) -> Vec<Group> {
+/// Returns the entries, each with the text of its name, in the order in which they are shown.
+fn rows(entries: impl Iterator<Item = (Entry, String)>) -> Vec<Group> {
     let mut rows = Vec::new();
-    for (scope, groups) in pairs(scopes) {
-        for (name, pids) in pairs(groups) {
-            let mut members: BTreeMap<String, Vec<String>> = BTreeMap::new();
-            let pids = pids.as_list().unwrap_or_default().iter();
-            for pid in pids.filter_map(Term::as_pid) {
-                let node = members.entry(pid.node.as_str().to_owned());
-                node.or_default().push(on_its_node(pid));
-            }
-            let scope = scope.clone();
-            rows.push(Group {
-                scope,
-                name: name.clone(),
-                shown_name: Format::Elixir.write_with(name, structs),
-                members,
-            });
+    for ((scope, name, pids), shown_name) in entries {
+        let mut members: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for pid in pids {
+            let node = members.entry(pid.node.as_str().to_owned());
+            node.or_default().push(on_its_node(&pid));
         }
+        rows.push(Group {
+            scope,
+            name,
+            shown_name,
+            members,
+        });
     }
     rows.sort_by_cached_key(|row| (shown(&row.scope), row.shown_name.clone()));
     rows
-}
-
-fn pairs(term: &Term) -> impl Iterator<Item = (&Term, &Term)> {
-    let pairs = term.as_list().unwrap_or_default().iter();
-    pairs.filter_map(|pair| match pair.as_tuple()? {
-        [key, value] => Some((key, value)),
-        _ => None,
-    })
 }
 
 /// The pid as its own node shows it, and as `send` and `call` take it.
@@ -153,11 +143,9 @@ mod tests {
     #[test]
     fn members_are_sorted_by_node() {
         let pids = "[#Pid<'b@h',7,0,1>, #Pid<'a@h',8,1,1>, #Pid<'b@h',9,0,1>]";
-        let found = format!("[{{pg, [{{{{room, 1}}, {pids}}}]}}]");
-        let rows = rows(
-            &Term::parse_erlang(&found).unwrap(),
-            &StructTexts::default(),
-        );
+        let found = Term::parse_erlang(&format!("{{pg, {{room, 1}}, {pids}}}")).unwrap();
+        let entry = beamlink::term::from_term(&found).unwrap();
+        let rows = rows([(entry, "{:room, 1}".to_owned())].into_iter());
         let lines: Vec<_> = rows.iter().flat_map(Group::lines).collect();
         assert_eq!(
             aligned(&lines),

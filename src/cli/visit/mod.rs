@@ -3,7 +3,6 @@
 pub(crate) mod all;
 mod answer;
 mod apply;
-mod closing;
 mod failure;
 pub(crate) mod follow;
 mod groups;
@@ -54,6 +53,9 @@ const AS_LONG_AS_IT_TAKES: Duration = Duration::from_secs(31_536_000);
 
 /// The pause between two attempts to reach a node that is not there.
 const RETRY: Duration = Duration::from_millis(500);
+
+/// The longest that a command waits for a node to close its end of the connection.
+const CLOSING: Duration = Duration::from_millis(500);
 
 /// Which node, and how to reach it.
 #[derive(clap::Args)]
@@ -146,16 +148,30 @@ async fn run_on(
     deadline: Deadline,
     visitor: impl Future<Output = Result<Visitor, Failure>>,
 ) -> Result<Answer, Failure> {
+    let mut connected = None;
     let visited = async {
-        let visitor = visitor.await?;
-        let result = command.run(&visitor, settings).await;
-        result.map_err(|failure| with_cause(failure, &visitor))
+        let visitor = connected.insert(visitor.await?);
+        let result = command.run(visitor, settings).await;
+        result.map_err(|failure| with_cause(failure, visitor))
     };
     let visited = deadline.run(visited).await;
+    leave(connected.as_ref(), settings).await;
     let visited = visited.unwrap_or_else(|limit| command.timed_out(settings, limit));
     match command.printed() {
         Some(printed) => answer::with_output(visited, &printed.of(settings)),
         None => visited,
+    }
+}
+
+/// Closes a visit. If the process just exited, a node that is sending over TLS would notice that
+/// five seconds late (docs/PROTOCOL.md, 2.6). A silent node may be frozen, and is not waited for.
+pub(crate) async fn leave(visitor: Option<&Visitor>, settings: &Visit) {
+    let limit = settings.timeout.map_or(CLOSING, |all| CLOSING.min(all / 4));
+    if let Some(visitor) = visitor
+        && (visitor.runtime().peer_usage().iter()).any(|peer| peer.silent < limit)
+    {
+        // Commands that send a message have made sure of its arrival themselves.
+        let _ = visitor.close(limit).await;
     }
 }
 
@@ -164,8 +180,8 @@ pub(crate) fn with_cause(failure: Failure, visitor: &Visitor) -> Failure {
     if visitor.take_down_reason() != Some(DownReason::MessageTooLarge) {
         return failure;
     }
-    let (peer, terms) = (visitor.peer(), limits::text());
-    let bytes = limits::exceeded(limits::message());
+    let (peer, most) = (visitor.peer(), visitor.runtime().largest_message());
+    let (terms, bytes) = (most / 16, limits::exceeded(most));
     let message = format!(
         "a message from {peer} was refused; the remote code may have finished. The message has \
          more than {terms} terms, or {bytes}"
@@ -252,9 +268,6 @@ async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
     let visitor = visit.connect(address).await;
     let visitor = visitor.map_err(|error| Failure::connecting(error, settings))?;
     visitor.runtime().limit_messages(limits::message());
-    if settings.tls.is_some() {
-        closing::register(visitor.runtime());
-    }
     Ok(visitor)
 }
 
@@ -285,7 +298,6 @@ pub(crate) fn in_tokio(
         let told = tokio::task::spawn_blocking(move || tell(result, json));
         told.await.unwrap_or(Exit::NotStarted)
     });
-    runtime.block_on(closing::close_all());
     // Dropping the runtime would wait for a thread that still reads stdin.
     runtime.shutdown_background();
     exit

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use beamlink::NodeName;
 use beamlink::node::Visitor;
-use beamlink::otp::erpc::{self, Request, RpcError};
+use beamlink::otp::erpc::RpcError;
 use beamlink::otp::gen_server::{self, CallError};
-use beamlink::runtime::{Item, Process, Received, Runtime, SpawnOptions};
+use beamlink::runtime::{Item, Process, Received, SpawnOptions};
 use beamlink::term::{Atom, Term};
 use tokio::sync::oneshot;
 
@@ -200,13 +200,6 @@ async fn delivered(
     Ok(Answer::done())
 }
 
-/// Waits until nothing waits to be sent. A node that is not a BEAM reports nothing about a message.
-async fn written(runtime: &Runtime) {
-    while runtime.peer_usage().iter().any(|peer| peer.waiting > 0) {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-    }
-}
-
 /// Sends a message and makes sure that it has arrived, and that somebody is there. Signals keep their order: once the node
 /// has answered what was asked behind the message, the message is there, or we know that nobody is.
 async fn deliver(
@@ -221,13 +214,12 @@ async fn deliver(
         Kind::Cast => gen_server::cast(&process, to.clone(), &message).await?,
         Kind::Bare => process.send(to.clone(), message).await?,
     }
-    if !super::is_beam(process.runtime()) {
-        written(process.runtime()).await;
-        return Ok(());
+    if !process.runtime().flush(limit).await {
+        return Err(match process.runtime().peers().is_empty() {
+            true => CallError::NodeDown(peer.atom().clone()).into(),
+            false => Failure::timeout(limit),
+        });
     }
-    let (module, function) = (Atom::from_static("erlang"), Atom::from_static("node"));
-    let question = Request::new(peer, &module, &function, Vec::new());
-    erpc::call(&process, question.timeout(limit)).await?;
     while let Some(received) = process.try_receive() {
         if let Received::Down {
             reference, reason, ..

@@ -5,13 +5,13 @@
 mod alerts;
 #[cfg(feature = "tls")]
 mod certificates;
-mod cluster_monitor;
 mod connections;
 mod consequences;
 mod cookies;
 mod datagrams;
 #[cfg(feature = "dns")]
 mod dns;
+mod exesdb;
 mod gossip_address;
 mod gossip_settings;
 mod heartbeats;
@@ -31,14 +31,12 @@ mod other_cluster;
 mod probes;
 mod reach;
 mod reckon;
-mod restarts;
 mod secrets;
-mod stores;
-mod swarm;
 mod tls;
 #[cfg(feature = "tls")]
 mod tls_options;
 
+use self::exesdb::{cluster_monitor, restarts, stores, swarm};
 use super::code::Section;
 use super::finding::{Finding, ranked};
 use super::survey::Survey;
@@ -218,7 +216,8 @@ mod tests {
     fn each_code_is_detected_in_one_file() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/findings");
         let mut files = Vec::new();
-        for entry in std::fs::read_dir(folder).unwrap() {
+        let folders = [folder.to_owned(), format!("{folder}/exesdb")];
+        for entry in folders.iter().flat_map(|it| std::fs::read_dir(it).unwrap()) {
             let path = entry.unwrap().path();
             if path.is_dir() {
                 continue;

@@ -112,7 +112,7 @@ impl Facts {
 
     /// Returns whether it runs ExESDB or its gateway.
     pub(crate) fn runs_exesdb(&self) -> bool {
-        self.runs("ex_esdb") || self.runs("ex_esdb_gater")
+        crate::cluster::exesdb::is_among(&self.applications)
     }
 
     /// Returns whether that application runs there.

@@ -4,7 +4,7 @@
 //! - `visits.rs` asks every node over a hidden connection of its own, for `doctor` and `validate`;
 //! - `connected.rs` asks over the connections that a running node has, for its page, `/api/cluster` and `top`.
 //!
-//! Both ask by the same functions: `questions.rs`, `gossip.rs`, `stores.rs` and `services.rs`.
+//! Both ask by the same functions: `questions.rs`, `gossip.rs`, `exesdb/` and `services.rs`.
 
 mod belonging;
 mod cluster;
@@ -13,8 +13,8 @@ mod cookie_source;
 #[cfg(feature = "dns")]
 mod dns;
 mod environment;
+mod exesdb;
 mod facts;
-mod gateway;
 mod gossip;
 pub(super) mod host;
 #[cfg(feature = "kubernetes")]
@@ -30,12 +30,12 @@ mod questions;
 mod reach;
 mod reckon;
 mod services;
-mod stores;
-mod swarm;
 mod terms;
 mod tls;
 mod traffic;
 mod visits;
+
+use exesdb::{gateway, stores, swarm};
 
 pub use cluster::{Refused, Survey};
 pub use connected::{ConnectedPeers, PeerAnswers};

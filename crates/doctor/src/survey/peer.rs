@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
+
 use super::terms::{ok, text};
 use crate::NodeName;
 use crate::node::{Observer, Visitor};
-use crate::otp::erpc::{self, Request, Rpc, RpcError};
-use crate::otp::script;
+use crate::otp::erpc::{self, Request, RpcError};
+use crate::otp::script::Script;
 use crate::runtime::Runtime;
-use crate::term::{Atom, Export, Term};
+use crate::term::{Atom, Export, Term, from_term};
 
 /// A node that is asked, and the runtime that is connected to it. Questions contain only atoms that OTP or the node itself
 /// has, so none is added there.
@@ -65,25 +67,22 @@ impl<'a> Peer<'a> {
         function: &'static str,
         arguments: Vec<Term>,
     ) -> Result<Term, RpcError> {
-        let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-        let request = Request::new(self.node, &module, &function, arguments);
-        Rpc::new(self.runtime, Ok(request))
-            .timeout(self.limit)
-            .await
+        let request = Request::of(self.node, (module, function), arguments);
+        erpc::call(self.runtime, request.timeout(self.limit)).await
     }
 
-    /// Lets the node parse a script, and returns the arguments of `erl_eval:exprs/2` that run it.
-    pub(super) async fn parse(self, source: &str) -> Option<Vec<Term>> {
-        let parsed = script::parse(self.runtime, self.node, source, self.limit).await;
-        Some(vec![parsed.ok()?, Term::nil()])
+    /// Returns the result of the function as a `T`; `None` if it fails or has another type.
+    pub(super) async fn value<T: DeserializeOwned>(
+        self,
+        module: &'static str,
+        function: &'static str,
+        arguments: Vec<Term>,
+    ) -> Option<T> {
+        from_term(&self.get(module, function, arguments).await?).ok()
     }
 
-    /// Returns the value of a script; `None` if the node did not parse it, so that it did not run.
-    pub(super) async fn evaluate(self, source: &str) -> Option<Result<Term, RpcError>> {
-        let answer = self
-            .call("erl_eval", "exprs", self.parse(source).await?)
-            .await;
-        Some(answer.map(|answer| script::value(&answer)))
+    pub(super) async fn run<T: DeserializeOwned>(self, script: Script) -> Result<T, RpcError> {
+        script.run(self.runtime, self.node, self.limit).await
     }
 
     /// Returns the runtime that is connected to it.
@@ -93,8 +92,8 @@ impl<'a> Peer<'a> {
 
     /// Returns a number of `erlang:system_info/1`.
     pub(super) async fn system_info(self, item: &'static str) -> Option<i64> {
-        let info = self.get("erlang", "system_info", vec![Term::atom(item)]);
-        info.await?.as_int()
+        self.value("erlang", "system_info", vec![Term::atom(item)])
+            .await
     }
 
     /// Returns how long the node has been up.

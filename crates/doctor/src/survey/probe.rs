@@ -3,17 +3,18 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use serde::Deserialize;
+
 use super::node::Examined;
 use super::peer::Peer;
 use super::reach::Obstacle;
 use super::terms::{address, text};
 use crate::NodeName;
 use crate::dist::HandshakeError;
-use crate::otp::script;
+use crate::otp::script::Script;
 use crate::term::Term;
 use crate::tls::TlsError;
 
-const PROBE: &str = include_str!("probe/probe.erl");
 /// A little more than the time limit of the script.
 const LIMIT: Duration = Duration::from_secs(7);
 /// How many of the nodes that it is not connected to each node tries.
@@ -51,47 +52,46 @@ pub(crate) enum ProbeOutcome {
 impl Probe {
     /// Lets `peer`, which is `from`, try `to`. Returns `None` if the result says nothing.
     pub(super) async fn run(peer: Peer<'_>, from: &Examined, to: &NodeName) -> Option<Probe> {
-        let mut arguments = peer.parse(PROBE).await?;
-        let host = to.host().trim_matches(['[', ']']);
-        let (name, host) = (Term::charlist(to.name()), Term::charlist(host));
-        *arguments.last_mut()? = script::bindings([("Name", name), ("Host", host)]);
-        let answer = peer
-            .with_limit(LIMIT)
-            .get("erl_eval", "exprs", arguments)
-            .await?;
+        let script = Script::new(include_bytes!("probe/probe.etf"))
+            .bind("Name", Term::charlist(to.name()))
+            .bind("Host", Term::charlist(to.host().trim_matches(['[', ']'])));
+        let outcome = peer.with_limit(LIMIT).run(script).await.ok()?;
         Some(Probe {
             from: from.node.clone(),
             to: to.clone(),
             is_connected: from.lists(to),
-            outcome: ProbeOutcome::read(script::value(&answer).as_list()?.first()?)?,
+            outcome: ProbeOutcome::read(outcome)?,
         })
     }
 }
 
+/// The result of `probe.erl`.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Step {
+    Passed,
+    Unresolved(Vec<Term>),
+    Epmd(Term, u16, Term),
+    Unregistered(Term, u16),
+    Port(Term, u16, Term),
+    Tls(Term, Term),
+}
+
 impl ProbeOutcome {
-    fn read(term: &Term) -> Option<ProbeOutcome> {
-        if term.as_atom() == Some("passed") {
-            return Some(ProbeOutcome::Passed);
-        }
-        let socket = |ip: &Term, port: &Term| {
-            Some(SocketAddr::new(
-                address(ip)?,
-                port.as_int()?.try_into().ok()?,
-            ))
-        };
-        let (step, rest) = term.as_tuple()?.split_first()?;
-        Some(match (step.as_atom()?, rest) {
-            ("unresolved", [families]) => ProbeOutcome::Unresolved {
-                has_other_family: !families.as_list()?.is_empty(),
+    fn read(step: Step) -> Option<ProbeOutcome> {
+        let socket = |ip, port| Some(SocketAddr::new(address(&ip)?, port));
+        Some(match step {
+            Step::Passed => ProbeOutcome::Passed,
+            Step::Unresolved(families) => ProbeOutcome::Unresolved {
+                has_other_family: !families.is_empty(),
             },
-            ("epmd", [ip, port, reason]) => ProbeOutcome::Epmd(socket(ip, port)?, text(reason)?),
-            ("unregistered", [ip, port]) => ProbeOutcome::Unregistered(socket(ip, port)?),
-            ("port", [ip, port, reason]) => ProbeOutcome::Port(socket(ip, port)?, text(reason)?),
-            ("tls", [alert, description]) => ProbeOutcome::Tls {
-                alert: text(alert)?,
-                description: Vec::from_iter(text(description)?.split_whitespace()).join(" "),
+            Step::Epmd(ip, port, why) => ProbeOutcome::Epmd(socket(ip, port)?, text(&why)?),
+            Step::Unregistered(ip, port) => ProbeOutcome::Unregistered(socket(ip, port)?),
+            Step::Port(ip, port, why) => ProbeOutcome::Port(socket(ip, port)?, text(&why)?),
+            Step::Tls(alert, description) => ProbeOutcome::Tls {
+                alert: text(&alert)?,
+                description: Vec::from_iter(text(&description)?.split_whitespace()).join(" "),
             },
-            _ => return None,
         })
     }
 }

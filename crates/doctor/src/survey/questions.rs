@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use futures_util::future::join_all;
+use serde::de::IgnoredAny;
 
 use super::cookie_source::CookieSource;
 use super::environment::Environment;
@@ -13,7 +14,7 @@ use super::peer::Peer;
 use super::terms::{address, cookie, field, ok, text};
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
-use crate::term::Term;
+use crate::term::{Atom, Term};
 
 /// Returns the nodes that it lists: `Node.list()`.
 pub(super) async fn visible_nodes(peer: Peer<'_>) -> Result<Vec<NodeName>, RpcError> {
@@ -48,11 +49,13 @@ pub(super) async fn identity(peer: Peer<'_>) -> Facts {
 }
 
 async fn applications(peer: Peer<'_>) -> Vec<String> {
-    let list = peer.get("application", "which_applications", vec![]).await;
-    let list = list.unwrap_or_else(Term::nil);
-    let name = |entry: &Term| Some(entry.as_tuple()?.first()?.as_atom()?.to_owned());
-    let entries = list.as_list().unwrap_or_default();
-    entries.iter().filter_map(name).collect()
+    let list = peer
+        .value("application", "which_applications", vec![])
+        .await;
+    let list: Vec<(Atom, IgnoredAny, IgnoredAny)> = list.unwrap_or_default();
+    list.iter()
+        .map(|(name, ..)| name.as_str().to_owned())
+        .collect()
 }
 
 /// Asks for everything at the same time.
@@ -184,7 +187,6 @@ async fn cookie_file(peer: Peer<'_>) -> Option<CookieSource> {
 
 impl Limits {
     pub(super) async fn ask(peer: Peer<'_>) -> Limits {
-        let number = |term: Option<Term>| term.and_then(|term| term.as_int());
         let (atoms, atom_limit, processes, process_limit, ports, port_limit, schedulers) = tokio::join!(
             peer.system_info("atom_count"),
             peer.system_info("atom_limit"),
@@ -195,8 +197,8 @@ impl Limits {
             peer.system_info("schedulers_online"),
         );
         let (run_queue, memory) = tokio::join!(
-            peer.get("erlang", "statistics", vec![Term::atom("run_queue")]),
-            peer.get("erlang", "memory", vec![Term::atom("total")]),
+            peer.value("erlang", "statistics", vec![Term::atom("run_queue")]),
+            peer.value("erlang", "memory", vec![Term::atom("total")]),
         );
         Limits {
             atoms,
@@ -205,9 +207,9 @@ impl Limits {
             process_limit,
             ports,
             port_limit,
-            run_queue: number(run_queue),
+            run_queue,
             schedulers,
-            memory: number(memory),
+            memory,
         }
     }
 }

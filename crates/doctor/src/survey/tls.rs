@@ -6,11 +6,19 @@ use super::facts::Facts;
 use super::peer::Peer;
 use super::terms::{field, text};
 use crate::NodeName;
-use crate::term::Term;
+use crate::otp::erpc;
+use crate::otp::script::Script;
+use crate::term::{Term, from_term};
 
-const OPTIONS: &str = include_str!("tls/options.erl");
-/// The time limit for a node that is asked by another one, in milliseconds.
-const LIMIT: i64 = 3_000;
+/// The time limit for a node that is asked by another one.
+const LIMIT: Duration = Duration::from_secs(3);
+
+/// The result of `options.erl`.
+type Answer = (u32, u64, (Term, Term), Vec<(Term, Vec<Term>)>);
+
+fn script() -> Script {
+    Script::new(include_bytes!("tls/options.etf"))
+}
 
 /// How a node uses TLS for distribution.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,72 +68,38 @@ impl TlsUse {
         // `-proto_dist` may name a wrapper, such as `ekka`.
         let supervisor = peer.get("erlang", "whereis", vec![Term::atom("ssl_dist_sup")]);
         supervisor.await?.as_pid()?;
-        let arguments = peer.parse(OPTIONS).await?;
-        let answer = peer.get("erl_eval", "exprs", arguments).await?;
-        TlsUse::read(&answer, release(facts.otp.as_deref()), SystemTime::now())
+        TlsUse::read(peer.run(script()).await.ok()?, SystemTime::now())
     }
 
     /// Lets `peer` ask a node to which it is connected, and which we cannot ask ourselves.
     pub(super) async fn ask_by(peer: Peer<'_>, node: &NodeName) -> Option<TlsUse> {
-        let node = Term::Atom(node.atom().clone());
-        let call = |module, function, arguments| {
-            let call = vec![
-                node.clone(),
-                Term::atom(module),
-                Term::atom(function),
-                Term::list(arguments),
-                Term::from(LIMIT),
-            ];
-            peer.get("erpc", "call", call)
-        };
-        let arguments = peer.parse(OPTIONS).await?;
-        let (release_text, answer) = tokio::join!(
-            call("erlang", "system_info", vec![Term::atom("otp_release")]),
-            call("erl_eval", "exprs", arguments),
-        );
-        let found = release_text.as_ref().and_then(text);
-        TlsUse::read(&answer?, release(found.as_deref()), SystemTime::now())
+        let request = script().request(node).via(peer.node()).timeout(LIMIT);
+        let answer = erpc::call(peer.runtime(), request).await.ok()?;
+        TlsUse::read(from_term(&answer).ok()?, SystemTime::now())
     }
 
-    /// Reads `{value, [{Seconds, [Server, Client], Files}], _}`.
-    fn read(answer: &Term, release: u32, asked: SystemTime) -> Option<TlsUse> {
-        let [_value, only, _bindings] = answer.as_tuple()? else {
-            return None;
-        };
-        let [seconds, roles, files] = only.as_list()?.first()?.as_tuple()? else {
-            return None;
-        };
-        let [server, client] = roles.as_list()? else {
-            return None;
-        };
-        let seconds = u64::try_from(seconds.as_int()?).ok()?;
+    fn read(
+        (release, seconds, (server, client), files): Answer,
+        asked: SystemTime,
+    ) -> Option<TlsUse> {
         Some(TlsUse {
             clock: SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(seconds))?,
             asked,
             release,
-            server: TlsRole::read(server, files, release, false),
-            client: TlsRole::read(client, files, release, true),
+            server: TlsRole::read(&server, &files, release, false),
+            client: TlsRole::read(&client, &files, release, true),
         })
     }
 }
 
 impl TlsRole {
-    fn read(options: &Term, files: &Term, release: u32, is_client: bool) -> TlsRole {
+    fn read(options: &Term, files: &[(Term, Vec<Term>)], release: u32, is_client: bool) -> TlsRole {
         let option = |key| field(options, key);
         let word = |key| option(key).and_then(text);
         let in_file = |key| {
-            let file = option(key);
-            let files = files.as_list().unwrap_or_default().iter();
-            let mut found = files.filter_map(|pair| match pair.as_tuple()? {
-                [name, list] if Some(name) == file => list.as_list(),
-                _ => None,
-            });
-            let list = found.next().unwrap_or_default();
-            let der = |term: &Term| match term {
-                Term::Binary(bytes) => Some(bytes.to_vec()),
-                _ => None,
-            };
-            list.iter().filter_map(der).collect::<Vec<_>>()
+            let found = files.iter().filter(|(name, _)| Some(name) == option(key));
+            let certificates = found.flat_map(|(_, list)| list).filter_map(Term::as_binary);
+            certificates.map(|der| der.to_vec()).collect()
         };
         let versions = match option("versions") {
             // As a flag it is one word.
@@ -158,26 +132,17 @@ impl TlsRole {
     }
 }
 
-/// Returns the number of an OTP release, or a high one.
-fn release(otp: Option<&str>) -> u32 {
-    otp.and_then(|otp| otp.parse().ok()).unwrap_or(u32::MAX)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn the_options_of_both_roles() {
-        let answer = "{value,[{1797892856,[[{certfile,\"/a.pem\"},{cacertfile,\"/ca.pem\"},{verify,verify_peer},\
-            {versions,['tlsv1.3']}],[{verify,\"verify_none\"},{server_name_indication,disable}]],\
-            [{\"/a.pem\",[<<1>>,<<2>>]},{\"/ca.pem\",[<<3>>]}]}],[]}";
-        let found = TlsUse::read(
-            &Term::parse_erlang(answer).unwrap(),
-            25,
-            SystemTime::UNIX_EPOCH,
-        )
-        .unwrap();
+        let answer = "{25,1797892856,{[{certfile,\"/a.pem\"},{cacertfile,\"/ca.pem\"},{verify,verify_peer},\
+            {versions,['tlsv1.3']}],[{verify,\"verify_none\"},{server_name_indication,disable}]},\
+            [{\"/a.pem\",[<<1>>,<<2>>]},{\"/ca.pem\",[<<3>>]}]}";
+        let answer = from_term(&Term::parse_erlang(answer).unwrap()).unwrap();
+        let found = TlsUse::read(answer, SystemTime::UNIX_EPOCH).unwrap();
         let server = &found.server;
         assert_eq!(server.certfile.as_deref(), Some("/a.pem"));
         assert_eq!(server.chain, [[1], [2]]);

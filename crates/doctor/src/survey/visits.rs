@@ -37,6 +37,8 @@ const NODE_LIMIT: Duration = Duration::from_secs(10);
 const MOST_PAIRED: usize = 32;
 /// The highest number of nodes in a survey.
 const MOST_NODES: usize = 256;
+/// How long a node may take to close its end of a visit.
+const CLOSING: Duration = Duration::from_millis(500);
 
 /// What the survey covers, and what it needs for that.
 #[derive(Debug, Clone)]
@@ -140,6 +142,7 @@ impl Visits {
             survey.not_listening = recording.take_errors();
             survey.settings = Some(visits.scope.gossip.clone());
         }
+        visits.close().await;
         let named: Vec<NodeName> = visits
             .scope
             .nodes
@@ -162,6 +165,13 @@ impl Visits {
         survey.host_name = host_name();
         survey.own_addresses = own_addresses;
         (survey, recording, secrets)
+    }
+
+    /// Closes the visits of the nodes that have answered. The others may be frozen.
+    async fn close(&self) {
+        let answered = self.done.values().filter(|it| it.examined.facts.is_some());
+        let visitors = answered.filter_map(|visit| visit.visitor.as_ref());
+        join_all(visitors.map(|visitor| visitor.close(CLOSING))).await;
     }
 
     /// Starts to visit a node, unless that has been done or is under way.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
-use super::{Entrance, Refusal, Shared};
+use super::{Refusal, Shared, Visibility};
 use crate::NodeName;
 use crate::lock::Lock;
 use crate::runtime::{Connector, DialError, Runtime};
@@ -24,7 +24,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(24 * 3600);
 /// The connector of a node.
 pub(crate) struct Demand {
     shared: Arc<Shared>,
-    entrance: Arc<Entrance>,
+    visibility: Arc<Visibility>,
     /// Its sender is dropped when the node stops.
     ended: watch::Receiver<()>,
     is_on_demand: bool,
@@ -44,14 +44,14 @@ impl Demand {
     /// Makes the connector, which dials `dials` nodes at a time. If `is_on_demand` is true, calls, messages, links and monitors use it.
     pub(crate) fn new(
         shared: &Arc<Shared>,
-        entrance: &Arc<Entrance>,
+        visibility: &Arc<Visibility>,
         ended: &watch::Receiver<()>,
         is_on_demand: bool,
         dials: usize,
     ) -> Arc<Demand> {
         Arc::new(Demand {
             shared: shared.clone(),
-            entrance: entrance.clone(),
+            visibility: visibility.clone(),
             ended: ended.clone(),
             is_on_demand,
             dials: Semaphore::new(dials.clamp(1, Semaphore::MAX_PERMITS)),
@@ -101,7 +101,7 @@ impl Demand {
         let address = self.shared.may_dial(peer).await?;
         let mut ended = self.ended.clone();
         let connected = async {
-            if let Err(error) = self.entrance.permit(peer, address).await {
+            if let Err(error) = self.visibility.permit(peer, address).await {
                 return Ok(Err(error));
             }
             // The peer may have connected to us, and be lost again.

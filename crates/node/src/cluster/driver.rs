@@ -1,8 +1,8 @@
 //! Drives the [`Membership`]: reports to it what strategies find and which connections exist, and carries out the dials and
 //! look-ups that it orders.
 
+mod appearing;
 mod discovering;
-mod entering;
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
@@ -16,13 +16,11 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
 use self::discovering::Discovering;
-use self::entering::Entering;
-use super::entrance::{Entrance, is_scout};
-use super::exesdb;
 use super::libraries::{self, LibrariesInUse, LibrariesOfPeers, Library};
+use super::visibility::{Visibility, is_hidden_node};
 use super::{
-    Action, Direction, Event, Membership, MembershipConfig, Overview, Refusal, RefusalKind,
-    Request, Shared, SourceView, mesh,
+    Action, Direction, DownReason, Event, Membership, MembershipConfig, Overview, Refusal,
+    RefusalKind, Request, Shared, SourceView, mesh,
 };
 use crate::NodeName;
 use crate::discovery::Prepared;
@@ -45,9 +43,9 @@ pub(crate) struct DriverSettings {
     pub(crate) peer_port: Option<u16>,
     pub(crate) epmd: watch::Receiver<EpmdState>,
     pub(crate) peers: Vec<(NodeName, Option<u16>)>,
-    pub(crate) entrance: Arc<Entrance>,
-    /// What happens to the connections of its scout.
-    pub(crate) scouted: Option<UnboundedReceiver<PeerEvent>>,
+    pub(crate) visibility: Arc<Visibility>,
+    /// What happens to the connections of its hidden node.
+    pub(crate) hidden_events: Option<UnboundedReceiver<PeerEvent>>,
 }
 
 /// How long a caller waits before it asks again whether it may dial, while another node has our name.
@@ -58,12 +56,11 @@ enum Outcome {
     Dialled(NodeName, Result<(), Refusal>),
     Looked(NodeName, Result<(), Refusal>),
     Mesh(NodeName, Vec<NodeName>),
-    /// What a peer runs, and whether it has the defect of ExESDB.
-    Surveyed(NodeName, Option<LibrariesInUse>, bool),
-    /// What happens to the connections of a new scout.
-    Scouted(UnboundedReceiver<PeerEvent>),
-    /// A step of the entrance, which has its result.
-    Entrance,
+    /// What a peer runs, and what users should hear of it.
+    Surveyed(NodeName, LibrariesInUse, Option<Event>),
+    /// What happens to the connections of a new hidden node.
+    HiddenNode(UnboundedReceiver<PeerEvent>),
+    Done,
 }
 
 pub(crate) struct Driver {
@@ -85,11 +82,12 @@ pub(crate) struct Driver {
     strangers: Tally<RefusalKind>,
     /// What the peers run.
     surveys: LibrariesOfPeers,
-    /// The peers whose defect was reported.
-    defective: HashSet<NodeName>,
     /// How many more peers may be asked for their libraries now.
     questions: Arc<Semaphore>,
-    entering: Entering,
+    visibility: Arc<Visibility>,
+    hidden_events: Option<UnboundedReceiver<PeerEvent>>,
+    /// The peers whose hidden connections were closed so that they become visible ones.
+    reconnecting: HashSet<NodeName>,
     /// Whether another node has our name at EPMD. Until we have it back we dial nobody: a peer that is connected to that
     /// node would drop its connection for ours (docs/PROTOCOL.md, 2.2).
     displaced: bool,
@@ -99,7 +97,6 @@ impl Driver {
     pub(crate) fn new(settings: DriverSettings) -> Driver {
         let own = settings.runtime.name().clone();
         let started = Instant::now();
-        let entering = Entering::new(settings.entrance, settings.scouted);
         Driver {
             membership: Membership::new(settings.config, own, rand::random()),
             runtime: settings.runtime,
@@ -124,9 +121,10 @@ impl Driver {
             dials: HashMap::new(),
             strangers: Tally::new(),
             surveys: LibrariesOfPeers::default(),
-            defective: HashSet::new(),
             questions: Arc::new(Semaphore::new(libraries::AT_ONCE)),
-            entering,
+            visibility: settings.visibility,
+            hidden_events: settings.hidden_events,
+            reconnecting: HashSet::new(),
             displaced: false,
         }
     }
@@ -152,7 +150,7 @@ impl Driver {
         }
         self.discovering.abort();
         self.runtime.stop();
-        self.entering.end();
+        self.visibility.stop_hidden_node();
         self.shared.end();
         self.discovering.ended().await;
     }
@@ -164,6 +162,8 @@ impl Driver {
         self.start_strategies();
         let mut mesh = tokio::time::interval(mesh::INTERVAL);
         loop {
+            let visibility_changed = self.visibility.changed();
+            self.follow_visibility();
             self.carry_out_actions();
             let wakeup = self.membership.next_wakeup();
             let wakeup = wakeup.filter(|_| !self.displaced);
@@ -186,7 +186,10 @@ impl Driver {
                 }
                 Some(request) = self.requests.recv() => self.answer(request),
                 Ok(()) = self.epmd.changed() => self.registration(),
-                step = self.entering.next() => self.enter(step),
+                () = visibility_changed => {}
+                Some(event) = async { self.hidden_events.as_mut()?.recv().await } => {
+                    self.hidden_node_event(event);
+                }
             }
         }
     }
@@ -203,9 +206,9 @@ impl Driver {
                 Action::Dial(node) => {
                     let address = self.address(&node);
                     let peer = node.clone();
-                    let entrance = self.entering.entrance().clone();
+                    let visibility = self.visibility.clone();
                     let dial = self.work.spawn(async move {
-                        let result = match entrance.permit(&peer, address).await {
+                        let result = match visibility.permit(&peer, address).await {
                             Ok(()) => runtime.dial(&peer, address).await,
                             Err(error) => Err(error),
                         };
@@ -243,9 +246,10 @@ impl Driver {
         let now = self.now();
         match event {
             PeerEvent::Up(info) | PeerEvent::Down { info, .. }
-                if info.hidden && is_scout(&info.name) => {}
+                if info.hidden && is_hidden_node(&info.name) => {}
             PeerEvent::Up(info) => {
-                self.catch_up_with_entrance();
+                // Users must hear that this node is hidden before they hear of its connections.
+                self.follow_visibility();
                 let direction = if info.dialled {
                     Direction::Outbound
                 } else {
@@ -265,17 +269,19 @@ impl Driver {
                 }
             }
             PeerEvent::Down { info, reason } => {
-                let ours = self.entering.down_reason(&info.name);
-                let reason = ours.unwrap_or_else(|| (&reason).into());
+                let reason = match self.reconnecting.remove(&info.name) {
+                    true => DownReason::BecomesVisible,
+                    false => (&reason).into(),
+                };
                 self.membership.disconnected(now, &info.name, reason);
                 if !info.hidden {
-                    self.entering.entrance().lose_connection(&self.runtime);
+                    self.visibility.connection_lost(&self.runtime);
                 }
             }
-            // The scout of a guest is called off as soon as that may be seen.
+            // The hidden node of a guest stops as soon as that may be seen.
             PeerEvent::Refused(failure)
                 if matches!(failure.error, HandshakeError::Closed(_))
-                    && failure.peer.as_ref().is_some_and(is_scout) => {}
+                    && failure.peer.as_ref().is_some_and(is_hidden_node) => {}
             PeerEvent::Refused(failure) => {
                 let refusal = Refusal::from(&failure);
                 self.shared.count_refused(refusal.kind);
@@ -313,53 +319,44 @@ impl Driver {
             }
             Outcome::Looked(node, Ok(())) => self.membership.found(now, &node),
             Outcome::Looked(node, Err(refusal)) => self.membership.dial_failed(now, &node, refusal),
-            Outcome::Entrance => {}
+            Outcome::Done => {}
             Outcome::Mesh(by, nodes) => {
                 for node in nodes {
                     self.membership.known(now, &node, &by);
                 }
             }
-            Outcome::Scouted(events) => self.entering.set_scouted(events),
-            Outcome::Surveyed(_, None, _) => {}
-            Outcome::Surveyed(node, Some(survey), has_defect) => {
+            Outcome::HiddenNode(events) => self.hidden_events = Some(events),
+            Outcome::Surveyed(node, survey, news) => {
                 self.surveyed(&node, survey);
-                if has_defect && self.defective.insert(node.clone()) {
-                    self.entering.entrance().meet_defect();
-                    self.shared.tell(Event::ExEsdbDefect { node });
-                }
+                news.into_iter().for_each(|event| self.shared.tell(event));
             }
         }
     }
 
     fn survey(&mut self, peer: &PeerInfo) {
-        let is_hidden = peer.hidden;
         for moment in libraries::moments(peer) {
-            let (runtime, peer) = (self.runtime.clone(), peer.name.clone());
-            let questions = self.questions.clone();
+            let (runtime, peer) = (self.runtime.clone(), peer.clone());
+            let (questions, visibility) = (self.questions.clone(), self.visibility.clone());
             self.work.spawn(async move {
                 sleep(*moment).await;
                 let _question = questions.acquire_owned().await;
                 // In a box: otherwise each of a thousand peers would take 12 KiB while the task waits.
-                let survey = Box::pin(libraries::ask(&runtime, &peer)).await;
-                // A node that has started after us does not know yet that this guest is visible.
-                let action = match is_hidden {
-                    true => exesdb::Action::Look,
-                    false => exesdb::Action::Hold(runtime.name()),
+                let Some(survey) = Box::pin(libraries::ask(&runtime, &peer.name)).await else {
+                    return Outcome::Done;
                 };
-                let has_defect = survey.as_ref().is_some_and(|survey| survey.exesdb)
-                    && Box::pin(exesdb::ask_one(&runtime, &peer, action)).await == Ok(true);
-                Outcome::Surveyed(peer, survey, has_defect)
+                let news = match survey.restricts_guests {
+                    true => visibility.meet(&runtime, &peer).await,
+                    false => None,
+                };
+                Outcome::Surveyed(peer.name, survey, news)
             });
         }
     }
 
     /// Warns of each library that would count this node as one of its own.
     fn surveyed(&mut self, node: &NodeName, survey: LibrariesInUse) {
-        if survey.exesdb {
-            self.entering.entrance().meet_exesdb(&self.runtime, node);
-        }
         // Swarm must not meet a guest while it starts.
-        let robust = !survey.exesdb && !survey.libraries.contains(&Library::Swarm);
+        let robust = !survey.restricts_guests && !survey.libraries.contains(&Library::Swarm);
         self.membership.surveyed(self.now(), node, robust);
         let (own, hidden) = (self.runtime.name(), self.runtime.is_hidden());
         for library in self.surveys.note(node, survey) {
@@ -368,7 +365,7 @@ impl Driver {
                 self.shared.tell(Event::CountsGuests { node, library });
             }
         }
-        log!(debug, %node, exesdb = ?self.surveys.runs_exesdb(node), "surveyed");
+        log!(debug, %node, robust, "surveyed");
     }
 
     /// Reports a connection that anybody can cause: the first one at once, the others by their number.
@@ -399,7 +396,7 @@ impl Driver {
         let state = self.epmd.borrow().clone();
         match &state {
             EpmdState::Lost(error) => {
-                self.entering.entrance().lose_door();
+                self.visibility.unregistered();
                 log!(
                     warn,
                     "our name is no longer registered: {error}; trying again"
@@ -413,7 +410,8 @@ impl Driver {
             state => {
                 log!(info, ?state, "registered again");
                 self.displaced = false;
-                self.regain_door();
+                let visibility = self.visibility.clone();
+                self.spawn(async move { visibility.register_again().await });
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Finds the defect of ExESDB 0.11 by which guests can erase a store.
+//! All that a node knows about ExESDB 0.11, and the defect by which guests can erase a store.
 //!
 //! The `ClusterMonitor` of its gateway broadcasts each `nodeup` and `nodedown` on a PubSub that
 //! does not exist, and crashes. Its supervisor allows three restarts in 5 s, counted in whole
@@ -12,16 +12,22 @@
 //! There is a second danger, with or without the defect. A node that is the only member of its
 //! store joins another node's store at any `nodeup`, and deletes its own replica for that.
 
+mod admission;
 pub mod store;
+pub(super) mod verdict;
 
+use std::iter::repeat_with;
 use std::time::Duration;
 
 use beamlink_wire::shell::quoted;
 use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
+pub(crate) use self::admission::ExEsdb;
 use crate::NodeName;
-use crate::otp::erpc::{self, Request, RpcError};
-use crate::otp::{GUEST_LIMIT, script};
+use crate::otp::GUEST_LIMIT;
+use crate::otp::erpc::{Request, Rpc, RpcError};
+use crate::otp::script::Script;
 use crate::runtime::Runtime;
 use crate::term::{Atom, Term, from_term};
 
@@ -29,13 +35,17 @@ use crate::term::{Atom, Term, from_term};
 pub const FIX: &str = r#"ELIXIR_ERL_OPTIONS="-phoenix_pubsub name ex_esdb_system""#;
 
 const MONITOR: &str = "Elixir.ExESDBGater.ClusterMonitor";
-pub(crate) const BUDGET: &str = include_str!("exesdb/budget.erl");
-const REPLICAS: &str = include_str!("exesdb/replicas.erl");
 
 /// How long a node may take to answer the peer that asks it for us, in milliseconds.
 const SECOND_HAND_MS: i64 = 1_000;
 /// How long a peer may take to answer.
-pub(super) const LIMIT: Duration = Duration::from_secs(2);
+const LIMIT: Duration = Duration::from_secs(2);
+
+/// Returns whether one of these applications is ExESDB or its gateway.
+pub fn is_among(applications: &[impl AsRef<str>]) -> bool {
+    let mut names = applications.iter().map(AsRef::as_ref);
+    names.any(|name| matches!(name, "ex_esdb" | "ex_esdb_gater"))
+}
 
 /// Returns the shell command that has the effect of [`FIX`] on `node` and on all nodes that it
 /// lists, until they restart.
@@ -46,14 +56,8 @@ pub fn fix_command(node: &NodeName) -> String {
 
 /// Returns the guests that are connected to `peer` as hidden nodes because of the defect.
 pub async fn hidden_guests(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
-    let hidden = call(
-        runtime,
-        peer,
-        ("erlang", "nodes"),
-        vec![Term::atom("hidden")],
-    )
-    .await?;
-    let mut hidden = NodeName::all_in(&hidden);
+    let nodes = ("erlang", "nodes");
+    let mut hidden: Vec<NodeName> = call(runtime, peer, nodes, vec![Term::atom("hidden")]).await?;
     hidden.retain(|node| !node.is_visitor());
     let key = GUEST_LIMIT.map(Term::atom).to_vec();
     let answers = multicall(runtime, peer, &hidden, ("application", "get_env"), key).await?;
@@ -68,11 +72,7 @@ pub async fn has_defect(runtime: &Runtime, peer: &NodeName) -> Result<bool, RpcE
 }
 
 /// Does `action` on `peer` alone, and returns what [`has_defect`] does.
-pub(super) async fn ask_one(
-    runtime: &Runtime,
-    peer: &NodeName,
-    action: Action<'_>,
-) -> Result<bool, RpcError> {
+async fn ask_one(runtime: &Runtime, peer: &NodeName, action: Action<'_>) -> Result<bool, RpcError> {
     let Some(gateways) = Gateways::find(runtime, peer, vec![peer.clone()]).await? else {
         return Ok(false);
     };
@@ -82,7 +82,7 @@ pub(super) async fn ask_one(
 
 /// What a request does on a node with the defect.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Action<'a> {
+pub(crate) enum Action<'a> {
     /// Changes nothing.
     Look,
     /// Takes the turn for this guest if it is free, and with it the place if that is free.
@@ -91,46 +91,61 @@ pub(super) enum Action<'a> {
     Hold(&'a NodeName),
 }
 
+impl Action<'_> {
+    /// Returns the script that does this. Its value is an `Option<Budget>`.
+    pub(crate) fn script(self) -> Script {
+        let (action, guest) = match self {
+            Action::Look => ("look", Term::nil()),
+            Action::Claim(guest) => ("claim", guest.atom().clone().into()),
+            Action::Hold(guest) => ("hold", guest.atom().clone().into()),
+        };
+        let script = Script::new(include_bytes!("exesdb/budget.etf"));
+        script
+            .bind("Action", Term::atom(action))
+            .bind("Guest", guest)
+    }
+}
+
 /// The restart budget of a node that has the defect, or may get it while it boots.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(crate) struct Budget {
     /// False while the node boots, and for a moment after each crash.
     pub(crate) is_monitor_running: bool,
     /// Whether a guest was let in within the last 7 s.
-    pub(super) is_turn_taken: bool,
-    pub(super) place: Place,
+    is_turn_taken: bool,
+    place: Place,
     /// Whether no node has come or gone for 6 s; `None` if the node cannot tell, as while it boots.
-    pub(super) is_quiet: Option<bool>,
+    is_quiet: Option<bool>,
 }
 
 /// The place of the one guest that may be visible.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Place {
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Place {
     Free,
     /// Its guest is about to connect, or has left a moment ago.
     Reserved,
     /// This guest is visible.
-    Taken(NodeName),
+    Visible(NodeName),
 }
 
 /// The stores that a node runs.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub(super) struct Replicas {
+struct Replicas {
     /// The seconds since the node started.
-    pub(super) uptime: u64,
-    pub(super) stores: Vec<Term>,
+    uptime: u64,
+    stores: Vec<Term>,
     /// The stores that have no other member.
-    pub(super) alone: Vec<Term>,
+    alone: Vec<Term>,
 }
 
 /// The nodes that have the code of ExESDB's gateway. They are asked through one peer.
-pub(super) struct Gateways<'a> {
+struct Gateways<'a> {
     runtime: &'a Runtime,
     peer: &'a NodeName,
-    script: Term,
-    pub(super) nodes: Vec<NodeName>,
-    /// Whether another node did not answer, and may be one of them.
-    pub(super) is_incomplete: bool,
+    nodes: Vec<NodeName>,
+    /// Whether another node did not answer that may be one of them.
+    is_incomplete: bool,
 }
 
 impl<'a> Gateways<'a> {
@@ -138,7 +153,7 @@ impl<'a> Gateways<'a> {
     ///
     /// # Errors
     /// Fails if `peer` does not answer. Any other node that does not answer is left out.
-    pub(super) async fn find(
+    async fn find(
         runtime: &'a Runtime,
         peer: &'a NodeName,
         nodes: Vec<NodeName>,
@@ -152,7 +167,7 @@ impl<'a> Gateways<'a> {
         for ((node, monitor), directory) in nodes.into_iter().zip(monitors).zip(directories) {
             match (monitor, directory) {
                 (Answer::Timeout, _) if node == *peer => return Err(RpcError::Timeout(LIMIT)),
-                (Answer::Timeout, _) => is_incomplete = true,
+                (Answer::Timeout, _) => is_incomplete |= !crate::is_of_guest(node.name()),
                 (Answer::Value(Term::Pid(_)), _) => found.push(node),
                 // The code server of a booting node may be busy.
                 (Answer::Value(_), Answer::Timeout) => found.push(node),
@@ -166,7 +181,6 @@ impl<'a> Gateways<'a> {
         Ok(Some(Gateways {
             runtime,
             peer,
-            script: script::parse(runtime, peer, BUDGET, LIMIT).await?,
             nodes: found,
             is_incomplete,
         }))
@@ -177,75 +191,44 @@ impl<'a> Gateways<'a> {
     ///
     /// # Errors
     /// Fails if one of the nodes does not answer.
-    pub(super) async fn ask(
+    async fn ask(
         &self,
         nodes: &[NodeName],
         action: Action<'_>,
     ) -> Result<Vec<(NodeName, Budget)>, RpcError> {
-        let (action, guest) = match action {
-            Action::Look => ("look", self.runtime.name()),
-            Action::Claim(guest) => ("claim", guest),
-            Action::Hold(guest) => ("hold", guest),
-        };
-        let guest = Term::Atom(guest.atom().clone());
-        let bindings = script::bindings([("Action", Term::atom(action)), ("Guest", guest)]);
-        let results = self.evaluate(nodes, self.script.clone(), bindings).await?;
-        let results = nodes.iter().cloned().zip(results);
-        let budgets = results.filter_map(|(node, result)| Some((node, budget(&result)?)));
-        Ok(budgets.collect())
+        let budgets = self
+            .evaluate::<Option<Budget>>(nodes, action.script())
+            .await?
+            .into_iter();
+        Ok(budgets
+            .filter_map(|(node, budget)| Some((node, budget?)))
+            .collect())
     }
 
     /// Returns the stores of each node.
     ///
     /// # Errors
     /// Fails if one of the nodes does not answer.
-    pub(super) async fn replicas(&self) -> Result<Vec<(NodeName, Replicas)>, RpcError> {
-        let script = script::parse(self.runtime, self.peer, REPLICAS, LIMIT).await?;
-        let results = self.evaluate(&self.nodes, script, Term::nil()).await?;
-        let read = |(node, result): (&NodeName, Term)| match from_term(&result) {
-            Ok(replicas) => Ok((node.clone(), replicas)),
-            Err(_) => Err(RpcError::Exit(result)),
-        };
-        self.nodes.iter().zip(results).map(read).collect()
+    async fn replicas(&self) -> Result<Vec<(NodeName, Replicas)>, RpcError> {
+        let script = Script::new(include_bytes!("exesdb/replicas.etf"));
+        self.evaluate(&self.nodes, script).await
     }
 
     /// Returns the value of `script` on each of `nodes`, in that order.
-    async fn evaluate(
+    async fn evaluate<T: DeserializeOwned>(
         &self,
         nodes: &[NodeName],
-        script: Term,
-        bindings: Term,
-    ) -> Result<Vec<Term>, RpcError> {
-        // Unlike `exprs/2`, `exprs/4` does not lint the script each time.
-        let none = Term::atom("none");
-        let arguments = vec![script, bindings, none.clone(), none];
-        let evaluate = ("erl_eval", "exprs");
-        let answers = multicall(self.runtime, self.peer, nodes, evaluate, arguments).await?;
-        let value = |answer| match answer {
-            Answer::Value(answer) => Ok(script::value(&answer)),
+        script: Script,
+    ) -> Result<Vec<(NodeName, T)>, RpcError> {
+        let (function, arguments) = (Script::FUNCTION, script.arguments());
+        let answers = multicall(self.runtime, self.peer, nodes, function, arguments).await?;
+        let value = |(node, answer): (&NodeName, Answer)| match answer {
+            Answer::Value(it) => Ok((node.clone(), from_term(&it).map_err(RpcError::Answer)?)),
             Answer::Timeout => Err(RpcError::Timeout(LIMIT)),
             Answer::Failure(reason) => Err(RpcError::Exit(reason)),
         };
-        answers.into_iter().map(value).collect()
+        nodes.iter().zip(answers).map(value).collect()
     }
-}
-
-/// Reads the result of the script; `None` if the node is free of the defect.
-pub(crate) fn budget(result: &Term) -> Option<Budget> {
-    let [is_monitor_running, is_turn_taken, place, is_quiet] = result.as_tuple()? else {
-        return None;
-    };
-    let guest = place.as_tuple().and_then(|parts| parts.get(1)?.as_atom());
-    Some(Budget {
-        is_monitor_running: *is_monitor_running == Term::from(true),
-        is_turn_taken: *is_turn_taken == Term::from(true),
-        place: match guest.and_then(|guest| guest.parse().ok()) {
-            Some(guest) => Place::Taken(guest),
-            None if place.as_atom() == Some("free") => Place::Free,
-            None => Place::Reserved,
-        },
-        is_quiet: is_quiet.as_atom().and_then(|atom| atom.parse().ok()),
-    })
 }
 
 /// The result of a call on one node.
@@ -271,32 +254,29 @@ async fn multicall(
         Term::list(arguments),
         Term::from(SECOND_HAND_MS),
     ];
-    let answers = call(runtime, peer, ("erpc", "multicall"), arguments).await?;
-    let is_of_erpc = |reason: &Term| {
-        let tag = reason.as_tuple().and_then(|parts| parts.first()?.as_atom());
-        tag == Some("erpc")
+    let answers: Vec<(Atom, Term)> = call(runtime, peer, ("erpc", "multicall"), arguments).await?;
+    let answer = |(class, value): (Atom, Term)| match from_term::<(Atom, IgnoredAny)>(&value) {
+        _ if class.as_str() == "ok" => Answer::Value(value),
+        Ok((source, _)) if source.as_str() == "erpc" => Answer::Timeout,
+        _ => Answer::Failure(value),
     };
-    let answer = |answer: &Term| match answer.as_tuple() {
-        Some([tag, value]) if tag.as_atom() == Some("ok") => Answer::Value(value.clone()),
-        Some([_, reason]) if is_of_erpc(reason) => Answer::Timeout,
-        _ => Answer::Failure(answer.clone()),
-    };
-    match answers.as_list() {
-        Some(list) if list.len() == nodes.len() => Ok(list.iter().map(answer).collect()),
-        _ => Err(RpcError::Exit(answers)),
-    }
+    // A node without an answer has not answered in time.
+    let answers = answers
+        .into_iter()
+        .map(answer)
+        .chain(repeat_with(|| Answer::Timeout));
+    Ok(answers.take(nodes.len()).collect())
 }
 
 /// Calls a function on `peer`, within [`LIMIT`].
-pub(super) async fn call(
+async fn call<T: DeserializeOwned>(
     runtime: &Runtime,
     peer: &NodeName,
-    (module, function): (&'static str, &'static str),
+    function: (&'static str, &'static str),
     arguments: Vec<Term>,
-) -> Result<Term, RpcError> {
-    let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-    let request = Request::new(peer, &module, &function, arguments).timeout(LIMIT);
-    erpc::call(runtime, request).await
+) -> Result<T, RpcError> {
+    let request = Request::of(peer, function, arguments).timeout(LIMIT);
+    Rpc::new(runtime, Ok(request)).value().await
 }
 
 #[cfg(test)]

@@ -2,20 +2,20 @@
 //!
 //! Each peer is asked twice which applications it has loaded and which names are registered there: when it connects, and
 //! [again](AGAIN) when its applications have started. [`LibrariesInUse::of`] tells from the answers which libraries are in use.
-//!
-//! [`LibrariesOfPeers::runs_exesdb`] tells whether a peer runs ExESDB, also after the peer was lost: `Some(true)` or `Some(false)`
-//! according to its last answer, and `None` if it never answered. ExESDB must then be assumed.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::fmt;
 use std::time::Duration;
 
+use serde::de::{DeserializeOwned, IgnoredAny};
+
+use super::exesdb;
 use crate::NodeName;
 use crate::dist::Flags;
 use crate::log;
-use crate::otp::erpc::{self, Request};
+use crate::otp::erpc::{Request, Rpc};
 use crate::runtime::{PeerInfo, Runtime};
-use crate::term::{Atom, Term};
+use crate::term::Atom;
 
 /// How long after its nodeup a peer is asked again. libcluster may connect a node before its applications have started.
 const AGAIN: Duration = Duration::from_secs(5);
@@ -79,7 +79,6 @@ impl Library {
     }
 
     /// Whether the library, with its default settings, leaves out a node of this name.
-    #[doc(hidden)]
     pub fn ignores(self, own: &NodeName, hidden: bool) -> bool {
         let name = own.as_str();
         match self {
@@ -99,7 +98,6 @@ impl Library {
     }
 
     /// What it does with a guest.
-    #[doc(hidden)]
     pub fn effect(self) -> &'static str {
         match self {
             Library::Horde => {
@@ -116,7 +114,6 @@ impl Library {
     }
 
     /// How a guest prevents it.
-    #[doc(hidden)]
     pub fn remedy(self) -> &'static str {
         match self {
             Library::Horde | Library::Quantum => "join as a hidden node (--hidden)",
@@ -148,17 +145,15 @@ pub(super) fn warn(f: &mut fmt::Formatter<'_>, library: Library, node: &NodeName
 
 /// What a peer runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct LibrariesInUse {
-    /// ExESDB or its gateway.
-    pub(super) exesdb: bool,
+    /// Whether it may be harmed by guests that come and go.
+    pub(super) restricts_guests: bool,
     /// The libraries in use, each once.
     pub libraries: Vec<Library>,
 }
 
 impl LibrariesInUse {
     /// Judges by the applications that a node has loaded and the names that are registered there.
-    #[doc(hidden)]
     pub fn of(applications: &[&str], registered: &[&str]) -> LibrariesInUse {
         let is_used = |library: &Library| {
             applications.contains(&library.application())
@@ -167,37 +162,34 @@ impl LibrariesInUse {
                     .any(|name| library.is_used_by(name, registered))
         };
         LibrariesInUse {
-            exesdb: applications
-                .iter()
-                .any(|name| matches!(*name, "ex_esdb" | "ex_esdb_gater")),
+            restricts_guests: exesdb::is_among(applications),
             libraries: Library::ALL.into_iter().filter(is_used).collect(),
         }
     }
 }
 
-/// The last survey of each peer, and the libraries that users were warned of.
+/// The peers that have answered, and the libraries that users were warned of.
 #[derive(Debug, Default)]
 pub(super) struct LibrariesOfPeers {
-    peers: HashMap<NodeName, LibrariesInUse>,
+    peers: HashSet<NodeName>,
     told: Vec<Library>,
 }
 
 impl LibrariesOfPeers {
     /// Notes what `peer` runs, and returns the libraries that no peer was known to run before.
     pub(super) fn note(&mut self, peer: &NodeName, survey: LibrariesInUse) -> Vec<Library> {
-        let is_new = |library: &Library| !self.told.contains(library);
-        let new: Vec<Library> = survey.libraries.iter().copied().filter(is_new).collect();
+        let mut new = survey.libraries;
+        new.retain(|library| !self.told.contains(library));
         self.told.extend(&new);
-        if self.peers.len() >= KEPT && !self.peers.contains_key(peer) {
+        if self.peers.len() >= KEPT && !self.peers.contains(peer) {
             self.peers.clear();
         }
-        self.peers.insert(peer.clone(), survey);
+        self.peers.insert(peer.clone());
         new
     }
 
-    /// Whether `peer` runs ExESDB or its gateway, by its last answer; `None` if that is not known.
-    pub(super) fn runs_exesdb(&self, peer: &NodeName) -> Option<bool> {
-        self.peers.get(peer).map(|survey| survey.exesdb)
+    pub(super) fn has_answered(&self, peer: &NodeName) -> bool {
+        self.peers.contains(peer)
     }
 }
 
@@ -215,31 +207,29 @@ pub(super) fn moments(peer: &PeerInfo) -> &'static [Duration] {
 /// Both functions read tables of the peer. No process there has to answer, and nothing is logged if a function is missing.
 pub(super) async fn ask(runtime: &Runtime, peer: &NodeName) -> Option<LibrariesInUse> {
     let (applications, registered) = tokio::join!(
-        list(runtime, peer, "application", "loaded_applications"),
-        list(runtime, peer, "erlang", "registered"),
+        list::<(Atom, IgnoredAny, IgnoredAny)>(
+            runtime,
+            peer,
+            ("application", "loaded_applications")
+        ),
+        list::<Atom>(runtime, peer, ("erlang", "registered")),
     );
     let (applications, registered) = (applications?, registered?);
-    let applications: Vec<&str> = applications
-        .iter()
-        .filter_map(|application| application.as_tuple()?.first()?.as_atom())
-        .collect();
-    let registered: Vec<&str> = registered.iter().filter_map(Term::as_atom).collect();
+    let applications: Vec<&str> = applications.iter().map(|it| it.0.as_str()).collect();
+    let registered: Vec<&str> = registered.iter().map(Atom::as_str).collect();
     Some(LibrariesInUse::of(&applications, &registered))
 }
 
-async fn list(
+async fn list<T: DeserializeOwned>(
     runtime: &Runtime,
     peer: &NodeName,
-    module: &'static str,
-    function: &'static str,
-) -> Option<Vec<Term>> {
-    let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-    let answer = erpc::call(runtime, Request::new(peer, &module, &function, Vec::new())).await;
-    let list = answer.as_ref().ok().and_then(Term::as_list);
-    if list.is_none() {
-        log!(debug, %peer, ?answer, "the peer did not report what it runs");
-    }
-    list.map(<[Term]>::to_vec)
+    function: (&'static str, &'static str),
+) -> Option<Vec<T>> {
+    let list = Rpc::new(runtime, Ok(Request::of(peer, function, Vec::new())))
+        .value()
+        .await;
+    list.inspect_err(|error| log!(debug, %peer, %error, "the peer did not report what it runs"))
+        .ok()
 }
 
 #[cfg(test)]
@@ -258,7 +248,10 @@ mod tests {
             "my_router",
         ];
         let survey = LibrariesInUse::of(&applications, &idle);
-        assert_eq!((survey.exesdb, survey.libraries), (true, Vec::new()));
+        assert_eq!(
+            (survey.restricts_guests, survey.libraries),
+            (true, Vec::new())
+        );
 
         let busy = [
             "Elixir.App.Horde.NodeListener",
@@ -280,19 +273,19 @@ mod tests {
     }
 
     #[test]
-    fn each_library_is_told_once_and_exesdb_is_remembered() {
+    fn each_library_is_told_once() {
         let (a, b) = ("a@h".parse().unwrap(), "b@h".parse().unwrap());
         let mut surveys = LibrariesOfPeers::default();
         let horde = LibrariesInUse {
-            exesdb: true,
+            restricts_guests: true,
             libraries: vec![Library::Horde],
         };
-        assert_eq!(surveys.runs_exesdb(&a), None);
+        assert!(!surveys.has_answered(&a));
         assert_eq!(surveys.note(&a, horde.clone()), [Library::Horde]);
         assert_eq!(surveys.note(&b, horde), []);
         assert_eq!(surveys.note(&b, LibrariesInUse::default()), []);
-        assert_eq!(surveys.runs_exesdb(&a), Some(true));
-        assert_eq!(surveys.runs_exesdb(&b), Some(false));
+        assert!(surveys.has_answered(&a));
+        assert!(surveys.has_answered(&b));
     }
 
     #[test]

@@ -61,7 +61,6 @@ mod candidates;
 mod config;
 mod demand;
 mod driver;
-mod entrance;
 mod event;
 #[doc(hidden)]
 pub mod exesdb;
@@ -77,11 +76,12 @@ mod shared;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod visibility;
 
 pub use backoff::Backoff;
 pub use config::MembershipConfig;
-pub use entrance::AtGuestLimit;
 pub use event::{Action, Direction, DownReason, Event, Refusal, RefusalKind};
+pub use exesdb::verdict::AtGuestLimit;
 #[doc(hidden)]
 pub use libraries::LibrariesInUse;
 pub use libraries::Library;
@@ -93,6 +93,6 @@ pub use snapshot::{NodeState, NodeView};
 
 pub(crate) use demand::Demand;
 pub(crate) use driver::{Driver, DriverSettings};
-pub(crate) use entrance::{Entrance, EntranceSettings, ScoutAddress};
 pub(crate) use overview::Request;
 pub(crate) use shared::Shared;
+pub(crate) use visibility::{Config as VisibilityConfig, ListenAt, Visibility};

@@ -15,7 +15,6 @@ const LIMIT: Duration = Duration::from_secs(2);
 
 /// How the nodes of a cluster are reached.
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct Access {
     pub epmd_port: u16,
     /// The port of all nodes, if the cluster uses no EPMD.
@@ -28,7 +27,6 @@ impl Access {
     ///
     /// # Errors
     /// See [`DialError`].
-    #[doc(hidden)]
     pub async fn ask_name(&self, guess: &NodeName) -> Result<(NodeName, SocketAddr), DialError> {
         let address = self
             .peer_port
@@ -40,7 +38,6 @@ impl Access {
     ///
     /// # Errors
     /// Returns a message for the user.
-    #[doc(hidden)]
     pub async fn ask_port(&self, host: &str) -> Result<(NodeName, SocketAddr), String> {
         let guess = NodeName::new(&format!("unknown@{host}")).map_err(|error| error.to_string())?;
         let answer = self.ask_name(&guess).await;
@@ -51,7 +48,6 @@ impl Access {
     ///
     /// # Errors
     /// Returns a message for the user.
-    #[doc(hidden)]
     pub async fn names_at(&self, host: &str) -> Result<(IpAddr, Vec<String>), String> {
         if self.peer_port.is_some() {
             let (node, address) = self.ask_port(host).await?;
@@ -75,7 +71,6 @@ impl Access {
 
 /// Returns whether the name before an `@` is that of a remote shell or a guest, which are not
 /// members of a cluster.
-#[doc(hidden)]
 pub fn is_tool(name: &str) -> bool {
     is_of_visitor(name) || is_of_guest(name)
 }

@@ -147,12 +147,12 @@ impl Dns {
         Ok(answered.collect())
     }
 
-    #[doc(hidden)]
+    /// Returns the name that is looked up.
     pub fn query(&self) -> &str {
         &self.0.query
     }
 
-    #[doc(hidden)]
+    /// Returns the part before the `@` that the nodes must have, if one was set.
     pub fn expected_basename(&self) -> Option<&str> {
         self.0.basename.as_deref()
     }

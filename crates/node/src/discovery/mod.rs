@@ -54,6 +54,7 @@
 //! # }
 //! ```
 
+#[doc(hidden)]
 mod access;
 #[cfg(feature = "dns")]
 mod dns;

@@ -15,7 +15,6 @@ use crate::NodeName;
 const LIMIT: Duration = Duration::from_secs(4);
 
 /// Returns the nodes that these strategies list first. `own` is left out.
-#[doc(hidden)]
 pub async fn first_lists(
     strategies: &[Wanted],
     own: &NodeName,

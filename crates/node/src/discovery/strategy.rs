@@ -23,7 +23,6 @@ pub trait Strategy: Send + 'static {
 pub(crate) type Running = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A strategy that is ready to be started, whatever its type.
-#[doc(hidden)]
 pub struct Prepared {
     pub(crate) name: String,
     start: Box<dyn FnOnce(Reporter) -> Running + Send>,
@@ -48,7 +47,6 @@ impl Prepared {
 pub struct Wanted(Arc<dyn Fn() -> Prepared + Send + Sync>);
 
 impl Wanted {
-    #[doc(hidden)]
     pub fn new(strategy: impl Strategy + Clone + Sync) -> Wanted {
         Wanted(Arc::new(move || Prepared::new(strategy.clone())))
     }

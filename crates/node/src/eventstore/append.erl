@@ -1,10 +1,13 @@
 %% Appends `Events`, a list of `{Version, Key, NewEvent}`. The first one goes to `Path`, whose
-%% conditions check the version. Returns `ok` or the first error, and the number of members. If
-%% ExESDB does not convert the events, it writes nothing and returns `{refused, Reason}`.
+%% conditions check the version. Returns `{written, ok | FirstError, NumberOfMembers}`. If ExESDB
+%% does not convert the events, it writes nothing and returns `{refused, Reason}`.
 %%
 %% The check and all writes are one Ra command, so they are atomic, and no event is overwritten.
 %% The transaction consists of exported functions: khepri would compile any other fun, and would
 %% put its code into the log of each member.
+%%
+%% `Stream` is the name of the stream. `Store` is the id of the store, and `Timeout` is in
+%% milliseconds.
 Convert = fun({Version, Key, Event}) ->
     Now = 'Elixir.DateTime':utc_now(),
     Micros = 'Elixir.DateTime':to_unix(Now, microsecond),
@@ -32,7 +35,7 @@ try lists:map(Convert, Events) of
                 {ok, Results} -> hd([Failed || Failed <- Results, Failed =/= ok] ++ [ok]);
                 Error -> Error
             end,
-        {Result, length(ra_leaderboard:lookup_members(Store))}
+        {written, Result, length(ra_leaderboard:lookup_members(Store))}
 catch
     error:Reason -> {refused, Reason}
 end.

@@ -8,26 +8,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
 use super::error::StoreError;
 use super::event::NewEvent;
-use super::link::{Link, Prepared, Variables, millis, tagged};
+use super::link::{Link, Route, millis, tagged};
 use super::records::{as_map, event, map, new_event, utf8};
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
-use crate::term::{Atom, Pid, Term};
+use crate::otp::script::Script;
+use crate::term::{Atom, Pid, Term, from_term};
 
 /// The time limit for an answer that a healthy node gives at once.
 pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
 
-const APPEND: &str = include_str!("append.erl");
-const APPEND_ONE: &str = include_str!("append_one.erl");
-const CONFIRM: &str = include_str!("confirm.erl");
-const IDS: &str = include_str!("ids.erl");
-const STORES: &str = include_str!("stores.erl");
-const WORKERS: &str = include_str!("workers.erl");
-const PUSH: &str = include_str!("push.erl");
-
 /// A node that seems to run a store.
+#[derive(Deserialize)]
 pub(super) struct Host {
     pub(super) store: Atom,
     pub(super) node: NodeName,
@@ -38,22 +35,21 @@ pub(super) struct Host {
 /// Returns the stores that `peer` knows, each with the nodes that seem to run it. The request contains no name of a store, because
 /// the node would keep the atom of a misspelt one forever.
 pub(super) async fn stores(link: &Link, peer: &NodeName) -> Result<Vec<Host>, StoreError> {
-    let answer = match link.evaluate_direct(peer, STORES, AT_ONCE).await {
-        Ok(answer) => answer,
+    let script = Script::new(include_bytes!("stores.etf"));
+    match script.run(link.runtime(), peer, AT_ONCE).await {
         // The peer is not a BEAM.
-        Err(RpcError::Undefined { .. } | RpcError::Error { .. }) => Term::nil(),
-        Err(error) => return Err(StoreError::failed(peer, error)),
-    };
-    let stores = answer.as_list().unwrap_or_default().iter();
-    let stores = stores.filter_map(|store| match store.as_tuple()? {
-        [Term::Atom(id), node, product] => Some(Host {
-            store: id.clone(),
-            node: node.as_atom()?.parse().ok()?,
-            is_exesdb: product.as_atom() == Some("ex_esdb"),
-        }),
-        _ => None,
-    });
-    Ok(stores.collect())
+        Err(RpcError::Undefined { .. } | RpcError::Error { .. }) => Ok(Vec::new()),
+        hosts => hosts.map_err(|error| StoreError::failed(peer, error)),
+    }
+}
+
+/// The result of `append.erl` and `append_one.erl`.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Appended {
+    /// What khepri has answered, and the number of members.
+    Written(Term, usize),
+    Refused(Term),
 }
 
 /// A store on one of its nodes.
@@ -80,28 +76,32 @@ impl Replica {
         )
     }
 
-    /// Lets the node evaluate Erlang expressions within the time limit, and returns the value of
-    /// the last one. The script also gets the variables `Store` and `Timeout` (in milliseconds).
-    pub(super) async fn evaluate(
+    /// Runs a script on the node within the time limit. The script also gets the variables `Store`
+    /// and `Timeout` (in milliseconds).
+    pub(super) async fn evaluate<T: DeserializeOwned>(
         &self,
-        script: &'static str,
-        variables: Variables,
-    ) -> Result<Term, StoreError> {
-        self.run(self.prepare(script).await?, variables).await
+        script: Script,
+    ) -> Result<T, StoreError> {
+        self.run(&self.route().await?, script).await
     }
 
-    async fn prepare(&self, script: &'static str) -> Result<Prepared<'_>, StoreError> {
-        // Without the boxes, the futures of callers nest deeper than the compiler allows.
-        Box::pin(self.link.prepare(&self.node, script, self.limit)).await
+    async fn route(&self) -> Result<Route<'_>, StoreError> {
+        Box::pin(self.link.route(&self.node, self.limit)).await
     }
 
-    async fn run(
+    async fn run<T: DeserializeOwned>(
         &self,
-        script: Prepared<'_>,
-        mut variables: Variables,
-    ) -> Result<Term, StoreError> {
-        variables.extend([("Store", self.id()), ("Timeout", millis(self.limit))]);
-        Box::pin(script.run(variables)).await
+        route: &Route<'_>,
+        script: Script,
+    ) -> Result<T, StoreError> {
+        let script = script
+            .bind("Store", self.id())
+            .bind("Timeout", millis(self.limit));
+        let answer = route.call(script.request(&self.node)).await?;
+        from_term(&answer).map_err(|error| {
+            let reason = format_args!("it does not answer as ExESDB 0.11 does: {error}");
+            StoreError::failed(&self.node, reason)
+        })
     }
 
     /// Returns a clone with another time limit.
@@ -114,33 +114,28 @@ impl Replica {
 
     /// Returns the gateway worker of this node.
     async fn worker(&self) -> Result<Pid, StoreError> {
-        let answer = self.within(AT_ONCE).evaluate(WORKERS, vec![]).await?;
-        let workers = answer.as_list().unwrap_or_default().iter();
-        let workers = workers.filter_map(|worker| match worker {
-            Term::Pid(pid) => Some(pid),
-            _ => None,
-        });
-        let worker = workers.max().cloned();
+        let script = Script::new(include_bytes!("workers.etf"));
+        let workers: Vec<Pid> = self.within(AT_ONCE).evaluate(script).await?;
+        let worker = workers.into_iter().max();
         worker.ok_or_else(|| StoreError::NoWorker(self.node.clone()))
     }
 
     /// Checks that a majority follows this node now, and that the node has applied all acknowledged
     /// writes.
     pub(super) async fn confirm_leader(&self) -> Result<(), StoreError> {
-        let answer = self.within(AT_ONCE).evaluate(CONFIRM, vec![]).await?;
-        match tagged(&answer, "refused") {
-            Some([reason]) => Err(self.refused("ra:consistent_query/3", reason).await),
-            _ => self.check_members(&answer),
+        let script = Script::new(include_bytes!("confirm.etf"));
+        match self.within(AT_ONCE).evaluate(script).await? {
+            Ok(members) => self.check_members(members),
+            Err(reason) => Err(self.refused("ra:consistent_query/3", &reason).await),
         }
     }
 
     /// Checks that the store on this node has most of the known members. A node that was restarted
     /// leads a store of its own, and deletes that store when it joins the others.
-    fn check_members(&self, count: &Term) -> Result<(), StoreError> {
-        match count.as_int().map(usize::try_from) {
-            Some(Ok(count)) if count > self.members / 2 => Ok(()),
-            _ => Err(StoreError::NoLeader),
-        }
+    fn check_members(&self, count: usize) -> Result<(), StoreError> {
+        (count > self.members / 2)
+            .then_some(())
+            .ok_or(StoreError::NoLeader)
     }
 
     /// Returns a property of each entry that matches `path`, by the last part of its path.
@@ -211,11 +206,9 @@ impl Replica {
             return Ok(Vec::new());
         }
         let paths = places.iter().map(|&(stream, at)| event_path(stream, at));
-        let variables = vec![("Paths", Term::list(paths))];
-        let answer = self.evaluate(IDS, variables).await?;
-        let records = answer.as_list().filter(|list| list.len() == places.len());
-        let records = records.ok_or_else(|| self.unexpected(&answer))?;
-        let ids = places.iter().zip(records);
+        let script = Script::new(include_bytes!("ids.etf")).bind("Paths", Term::list(paths));
+        let records: Vec<Term> = self.evaluate(script).await?;
+        let ids = places.iter().zip(&records);
         let ids = ids.map(|(&(stream, at), record)| Some(event(stream, at, record)?.id));
         Ok(ids.collect())
     }
@@ -232,46 +225,45 @@ impl Replica {
         events: &[NewEvent],
         mut note_sent: impl FnMut(bool),
     ) -> Result<bool, StoreError> {
-        let mut variables = vec![
-            ("Stream", stream.into()),
-            ("Path", next_event_path(stream, length)),
-        ];
         let script = if let [event] = events {
-            let version = Term::integer(length.into());
-            variables.extend([("Event", new_event(event)), ("Version", version)]);
-            APPEND_ONE
+            Script::new(include_bytes!("append_one.etf"))
+                .bind("Event", new_event(event))
+                .bind("Version", Term::integer(length.into()))
         } else {
             let events = events.iter().zip(length..).map(|(event, at)| {
                 Term::tuple([Term::integer(at.into()), event_key(at), new_event(event)])
             });
-            variables.push(("Events", Term::list(events)));
-            APPEND
+            Script::new(include_bytes!("append.etf")).bind("Events", Term::list(events))
         };
-        let script = self.prepare(script).await?;
+        let script = script
+            .bind("Stream", stream)
+            .bind("Path", next_event_path(stream, length));
+        let route = self.route().await?;
         note_sent(true);
-        let answer = self.run(script, variables).await?;
         let stream = Term::list([Term::atom("streams"), stream.into()]);
-        match answer.as_tuple() {
-            Some([result, members]) if result.as_atom() == Some("ok") => {
+        match self.run(&route, script).await? {
+            Appended::Written(result, members) if result.as_atom() == Some("ok") => {
                 self.check_members(members).map(|()| true)
             }
-            Some([result, reason]) if result.as_atom() == Some("refused") => {
+            Appended::Written(result, _) if failed_at(&result) == Some(&stream) => Ok(false),
+            Appended::Written(result, _) => Err(self.unexpected(&result)),
+            Appended::Refused(reason) => {
                 note_sent(false);
                 let function = "ExESDB.StreamsHelper.to_event_record/5";
-                Err(self.refused(function, reason).await)
+                Err(self.refused(function, &reason).await)
             }
-            Some([result, _]) if failed_at(result) == Some(&stream) => Ok(false),
-            Some([result, _]) => Err(self.unexpected(result)),
-            _ => Err(self.unexpected(&answer)),
         }
     }
 
     /// Waits until the store pushes any event, but no longer than `time`.
     pub(super) async fn wait_for_push(&self, time: Duration) -> Result<(), StoreError> {
         let topic = format!("{}:$all", self.store.as_str());
-        let variables = vec![("Topic", topic.into()), ("Wait", millis(time))];
-        let patient = self.within(time + AT_ONCE);
-        patient.evaluate(PUSH, variables).await.map(drop)
+        let script = Script::new(include_bytes!("push.etf"));
+        let script = script.bind("Topic", topic).bind("Wait", millis(time));
+        self.within(time + AT_ONCE)
+            .evaluate::<Atom>(script)
+            .await
+            .map(drop)
     }
 
     /// Returns the versions for which snapshots exist.

@@ -3,6 +3,8 @@
 %% result is its size. One query for each path lets the writes of others pass between them.
 %%
 %% Interpreted code is slow, so each step takes several paths: as many as are likely to fit.
+%%
+%% `Store` is the id of the store, and `Timeout` is in milliseconds.
 Fetch = fun
     Fetch(Left, Count, Used) when Count > 0, Left =/= [] ->
         {Now, Later} = lists:split(min(Count, length(Left)), Left),

@@ -11,6 +11,7 @@ use super::event::{Event, NewEvent};
 use super::exesdb::{Replica, event_path};
 use super::link::Link;
 use super::records::{event, map};
+use crate::otp::script::Script;
 use crate::term::{Term, count, decode};
 
 /// The most bytes of a page that has more than one record.
@@ -68,12 +69,11 @@ impl Replica {
         }
         let too_large = |size, most, unit| StoreError::TooLarge(excess(&first(), size, most, unit));
         let integer = |bytes: usize| Term::integer(bytes.into());
-        let variables = vec![
-            ("Paths", Term::list(paths)),
-            ("Page", integer(PAGE_BYTES.min(limit.bytes))),
-            ("Largest", integer(limit.bytes)),
-        ];
-        let answer = self.evaluate(include_str!("fetch.erl"), variables).await?;
+        let script = Script::new(include_bytes!("fetch.etf"))
+            .bind("Paths", Term::list(paths))
+            .bind("Page", integer(PAGE_BYTES.min(limit.bytes)))
+            .bind("Largest", integer(limit.bytes));
+        let answer: Term = self.evaluate(script).await?;
         if let Some(Ok(size)) = answer.as_int().map(usize::try_from) {
             return Err(too_large(size, limit.bytes, "bytes"));
         }
@@ -140,11 +140,8 @@ impl Replica {
             ]);
             Term::tuple([event_path(stream, version), fields])
         });
-        let variables = vec![("Events", Term::list(expected))];
-        let answer = self.evaluate(include_str!("stored.erl"), variables).await?;
-        let count = answer.as_int().and_then(|it| usize::try_from(it).ok());
-        let stored = count.and_then(|count| events.get(..count));
-        let stored = stored.ok_or_else(|| self.unexpected(&answer))?;
-        Ok(stored.iter().map(|event| &*event.id).collect())
+        let script = Script::new(include_bytes!("stored.etf")).bind("Events", Term::list(expected));
+        let stored = events.iter().take(self.evaluate(script).await?);
+        Ok(stored.map(|event| &*event.id).collect())
     }
 }

@@ -1,5 +1,7 @@
 %% Returns the records at `Paths` without their data and metadata, or `none` where there is no
 %% record. One query for each lets the writes of others pass between them.
+%%
+%% `Store` is the id of the store, and `Timeout` is in milliseconds.
 [case khepri:get(Store, Path, #{timeout => Timeout}) of
      {ok, #{} = Record} -> {ok, Record#{data => nil, metadata => nil}};
      {ok, _} -> none;

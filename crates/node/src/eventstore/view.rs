@@ -1,5 +1,6 @@
 //! Asks one node about a store, and whether it has the functions that the client calls.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -7,8 +8,9 @@ use serde::Deserialize;
 use super::error::StoreError;
 use super::exesdb::{AT_ONCE, Replica};
 use crate::NodeName;
-use crate::cluster::exesdb::{self, store};
-use crate::term::{Term, from_term};
+use crate::cluster::exesdb::{Action, Budget, store};
+use crate::otp::script::Script;
+use crate::term::Term;
 
 /// A module, a function and its arity.
 type Mfa = (&'static str, &'static str, i64);
@@ -37,12 +39,12 @@ const WRITING: &[Mfa] = &[
 pub(super) struct Answer {
     is_running: bool,
     /// At most one node.
-    leader: Term,
-    members: Term,
+    leader: Vec<NodeName>,
+    members: BTreeSet<NodeName>,
     has_worker: bool,
     /// In seconds.
     uptime: u64,
-    visible: Term,
+    visible: Vec<NodeName>,
     missing: Vec<String>,
     versions: Vec<String>,
 }
@@ -50,8 +52,8 @@ pub(super) struct Answer {
 impl Answer {
     pub(super) fn view(&self) -> store::View {
         let running = || store::Replica::Running {
-            leader: NodeName::all_in(&self.leader).pop(),
-            members: NodeName::all_in(&self.members).into_iter().collect(),
+            leader: self.leader.last().cloned(),
+            members: self.members.clone(),
         };
         store::View {
             replica: (self.is_running.then(running)).unwrap_or(store::Replica::Stopped),
@@ -68,7 +70,7 @@ impl Answer {
     }
 
     pub(super) fn visible(&self) -> Vec<NodeName> {
-        NodeName::all_in(&self.visible)
+        self.visible.clone()
     }
 
     /// Fails if `node`, which gave this answer, lacks a function that every request needs.
@@ -106,10 +108,9 @@ impl Replica {
         let functions = functions.map(|&(module, function, arity)| {
             Term::tuple([Term::atom(module), Term::atom(function), arity.into()])
         });
-        let variables = vec![("Functions", Term::list(functions))];
-        let quick = self.within(AT_ONCE);
-        let answer = quick.evaluate(include_str!("view.erl"), variables).await?;
-        from_term(&answer).map_err(|_| self.unexpected(&answer))
+        let script = Script::new(include_bytes!("view.etf"));
+        let script = script.bind("Functions", Term::list(functions));
+        self.within(AT_ONCE).evaluate(script).await
     }
 
     /// Returns whether the node, which may be of any kind, runs the store.
@@ -131,9 +132,8 @@ impl Replica {
 
     /// Returns whether the node has the defect that limits the number of visible guests.
     pub(super) async fn has_defect(&self) -> Result<bool, StoreError> {
-        let variables = vec![("Action", Term::atom("look")), ("Guest", Term::nil())];
-        let quick = self.within(AT_ONCE);
-        let budget = exesdb::budget(&quick.evaluate(exesdb::BUDGET, variables).await?);
+        let script = Action::Look.script();
+        let budget: Option<Budget> = self.within(AT_ONCE).evaluate(script).await?;
         Ok(budget.is_some_and(|budget| budget.is_monitor_running))
     }
 }

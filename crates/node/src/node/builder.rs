@@ -5,15 +5,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::last_life::{LastLife, RENEWAL};
 use super::parent::Parent;
 use super::start_error::StartError;
 use super::{Node, NodeHandle};
 use crate::cluster::{
-    self, AtGuestLimit, Demand, Entrance, EntranceSettings, ScoutAddress, Shared,
+    self, AtGuestLimit, Demand, ListenAt, Shared, Visibility, VisibilityConfig, exesdb::ExEsdb,
 };
 use crate::discovery::{Heartbeats, Prepared, Strategy, Wanted, is_here};
 use crate::dist::HandshakeError;
@@ -22,14 +23,12 @@ use crate::gossip::{Gossip, GossipSocket};
 use crate::runtime::{
     DialError, Listener, PeerAddress, Phase, Runtime, RuntimeSettings, VisitSettings,
 };
+use crate::timer::after;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName, otp};
 
 /// How long a resolver may take to say where our own name leads.
 const ELSEWHERE: Duration = Duration::from_secs(1);
-
-/// For a guard that is too long for a clock.
-const FOREVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// What a node will be.
 #[derive(Debug, Clone)]
@@ -294,32 +293,27 @@ impl NodeBuilder {
     }
 
     /// Creates what keeps a visible node out of sight at first.
-    fn entrance(&self, runtime: &Runtime, last_life: Option<&LastLife>) -> Arc<Entrance> {
+    fn visibility(&self, runtime: &Runtime, last_life: Option<&LastLife>) -> Arc<Visibility> {
         let guard = self.cluster.guard;
         let restart = last_life.map(|life| life.wait(guard));
         let restart = restart.filter(|wait| !wait.is_zero());
         let looks = self.gossip.is_some() || !self.strategies.is_empty();
         let dials = !self.peers.is_empty() || self.parent.is_some();
-        let settings = EntranceSettings {
-            free_at: Instant::now() + restart.unwrap_or(guard).min(FOREVER),
-            is_open: self.hidden || guard.is_zero(),
+        let config = VisibilityConfig {
+            free_at: after(restart.unwrap_or(guard)),
+            is_exempt: self.hidden || guard.is_zero(),
             // A node that is only dialled accepts BEAMs at once, unless it has just restarted.
             seeks: looks || dials || restart.is_some(),
-            at_limit: self.at_guest_limit,
-            door: self.door(),
+            reappears: self.at_guest_limit != AtGuestLimit::Hide,
         };
-        Arc::new(Entrance::new(runtime, settings))
-    }
-
-    /// Where BEAMs that hear our heartbeats may dial the scout of this node.
-    fn door(&self) -> Option<ScoutAddress> {
-        // Where the port is fixed, a firewall may keep BEAMs from any other, and each dial would hold them up for seconds.
+        // Where the port is fixed, a firewall may keep BEAMs from any other, and each dial of the
+        // hidden node would hold them up for seconds.
         let is_reached = self.dist_port == 0 && self.epmd_mode != EpmdMode::None;
-        let door = ScoutAddress {
+        let listen_at = (is_reached && self.gossip.is_some()).then_some(ListenAt {
             epmd_port: self.epmd_port,
             address: self.dist_address,
-        };
-        (is_reached && self.gossip.is_some()).then_some(door)
+        });
+        Visibility::new(runtime, ExEsdb::new(self.at_guest_limit), config, listen_at)
     }
 
     /// Starts it: listens, registers the name, and only then lets others know of it. It must be called inside a tokio
@@ -329,6 +323,15 @@ impl NodeBuilder {
     /// # Errors
     /// See [`StartError`].
     pub async fn start(self) -> Result<Node, StartError> {
+        self.starting().await
+    }
+
+    /// In a box, so that the code is not compiled again in the caller's crate.
+    fn starting(self) -> BoxFuture<'static, Result<Node, StartError>> {
+        Box::pin(self.start_parts())
+    }
+
+    async fn start_parts(self) -> Result<Node, StartError> {
         let name = NodeName::new(&self.name)?;
         let cookie = self.cookie.clone().ok_or(StartError::NoCookie)?;
         // A supervised node dials its parent, so nobody has to know its port.
@@ -373,8 +376,8 @@ impl NodeBuilder {
             // A new runtime does not have this name yet.
             let _ = otp::direct::start(&runtime, &functions);
         }
-        let entrance = self.entrance(&runtime, last_life.as_ref());
-        let gate = entrance.clone();
+        let visibility = self.visibility(&runtime, last_life.as_ref());
+        let gate = visibility.clone();
         let epmd_address = PeerAddress::Epmd(self.epmd_port);
         let address = self.peer_port.map_or(epmd_address, PeerAddress::Port);
         let named = self.peers.clone();
@@ -382,14 +385,14 @@ impl NodeBuilder {
             let port = named.iter().find(|(node, _)| *node == peer);
             let port = port.and_then(|(_, port)| port.map(PeerAddress::Port));
             let gate = gate.clone();
-            Box::pin(async move { gate.admits(&peer, port.unwrap_or(address)).await })
+            Box::pin(async move { gate.accepts(&peer, port.unwrap_or(address)).await })
         });
         let (alive, ended) = watch::channel(());
         listener.serve(runtime.clone(), ended.clone());
         let public = self.make_public(&runtime, dist_port).await;
         // A peer that has connected meanwhile must not keep a node alive that does not start.
         let (epmd, gossip) = public.inspect_err(|_| runtime.stop())?;
-        let scouted = entrance.send_scout(&runtime).await;
+        let hidden_events = visibility.start_hidden_node(&runtime).await;
         let (shared, requests) = Shared::new(self.hidden);
         let heartbeats = gossip
             .zip(self.gossip)
@@ -412,18 +415,18 @@ impl NodeBuilder {
             peer_port: self.peer_port,
             epmd: epmd.state(),
             peers: self.peers,
-            entrance: entrance.clone(),
-            scouted,
+            visibility: visibility.clone(),
+            hidden_events,
         });
         if let Some(last_life) = last_life {
             tokio::spawn(keep_noted(last_life, shared.count(), ended.clone()));
         }
         let on_demand = self.connects_on_demand;
-        runtime.connect_by(Demand::new(&shared, &entrance, &ended, on_demand, dials));
+        runtime.connect_by(Demand::new(&shared, &visibility, &ended, on_demand, dials));
         let handle = NodeHandle {
             runtime,
             shared,
-            entrance,
+            visibility,
             address,
             ended: ended.clone(),
         };

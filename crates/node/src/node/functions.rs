@@ -2,6 +2,7 @@
 
 use std::any::type_name_of_val;
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -161,12 +162,17 @@ impl Node {
         function: &str,
         body: impl Fn(A) -> Result<R, Raised> + Send + Sync + 'static,
     ) {
-        let key = [module, function].map(Atom::named);
         let rust = type_name_of_val(&body);
         let pooled = Pooled::new(move |given| returned(&body(taken::<A>(&given)?)?));
+        self.export_pooled([module, function], A::ARITY, rust, pooled);
+    }
+
+    /// Has no type parameters, so that it is not compiled again in the caller's crate.
+    #[track_caller]
+    fn export_pooled(&self, key: [&str; 2], arity: usize, rust: &'static str, pooled: Arc<Pooled>) {
         self.runtime().tick_while_blocked();
         self.functions()
-            .export_as(key, A::ARITY, rust, move |_, given| {
+            .export_as(key.map(Atom::named), arity, rust, move |_, given| {
                 pooled.clone().call(given)
             });
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-use crate::cluster::{Entrance, Shared};
+use crate::cluster::{Shared, Visibility};
 use crate::runtime::{PeerAddress, Runtime};
 
 /// Uses a [`Node`](super::Node) from elsewhere: from a web handler, a task, or a [`GenServer`](crate::otp::gen_server::GenServer). Clones use the
@@ -32,7 +32,7 @@ use crate::runtime::{PeerAddress, Runtime};
 pub struct NodeHandle {
     pub(super) runtime: Runtime,
     pub(super) shared: Arc<Shared>,
-    pub(super) entrance: Arc<Entrance>,
+    pub(super) visibility: Arc<Visibility>,
     /// Where the port of a peer is asked for, or the port itself.
     pub(super) address: PeerAddress,
     /// Its sender is dropped when the node stops.

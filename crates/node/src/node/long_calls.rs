@@ -56,8 +56,8 @@ impl Node {
     /// program declares it with `defstream`, and consumes it as an `Enumerable`.
     ///
     /// The stream is polled for at most 64 items ahead of the consumer, and must not block. It is
-    /// dropped when the consumer halts, exits or times out. An error ends it, and is raised after
-    /// the items before it.
+    /// dropped when the consumer halts, exits or times out. An error or a panic ends it, and is
+    /// raised after the items before it.
     ///
     /// ```no_run
     /// # fn example(node: &beamlink::Node) {

@@ -1,5 +1,7 @@
 //! Methods that are the same for the owner of a node, its handles and its observers.
 
+use futures_util::future::BoxFuture;
+
 use super::{Node, NodeHandle, Observer};
 use crate::NodeName;
 use crate::cluster::Events;
@@ -48,16 +50,24 @@ methods_of! { Node, NodeHandle => {
     /// # Errors
     /// See [`DialError`].
     pub async fn connect(&self, peer: &NodeName) -> Result<(), DialError> {
-        let node = self.inner();
-        let mut ended = node.ended.clone();
-        let connected = async {
-            node.entrance.permit(peer, node.address).await?;
-            node.runtime.connect(peer, node.address).await
-        };
-        tokio::select! {
-            biased;
-            _ = ended.changed() => Err(DialError::Stopped { peer: peer.clone() }),
-            connected = connected => connected,
-        }
+        self.inner().connecting(peer).await
     }
 } }
+
+impl NodeHandle {
+    /// In a box, so that the code is not compiled again in the caller's crate.
+    fn connecting<'a>(&'a self, peer: &'a NodeName) -> BoxFuture<'a, Result<(), DialError>> {
+        let mut ended = self.ended.clone();
+        let connected = async {
+            self.visibility.permit(peer, self.address).await?;
+            self.runtime.connect(peer, self.address).await
+        };
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                _ = ended.changed() => Err(DialError::Stopped { peer: peer.clone() }),
+                connected = connected => connected,
+            }
+        })
+    }
+}

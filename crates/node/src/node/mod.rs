@@ -12,6 +12,7 @@ mod methods;
 mod observer;
 mod parent;
 mod parent_error;
+mod retry;
 mod serve;
 mod servers;
 mod start_error;

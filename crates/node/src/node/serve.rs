@@ -3,6 +3,8 @@
 use std::error::Error;
 use std::process::ExitCode;
 
+use tokio::runtime::{Handle, Runtime};
+
 use super::{Node, NodeBuilder};
 use crate::stderr_log;
 
@@ -12,8 +14,8 @@ use crate::stderr_log;
 /// Then it [serves the parent](Node::serve_parent) and [stops the node](Node::stop). The value
 /// that `setup` returns is kept until then, so return handles that must not be dropped.
 ///
-/// Each error is written to stderr and gives the status 1. Do not call this inside a tokio runtime:
-/// use [`NodeBuilder::from_stdin`] there.
+/// Each error is written to stderr and gives the status 1, and so does a stop that cuts off work.
+/// Do not call this inside a tokio runtime: use [`NodeBuilder::from_stdin`] there.
 ///
 /// ```no_run
 /// fn main() -> std::process::ExitCode {
@@ -25,6 +27,20 @@ use crate::stderr_log;
 /// ```
 #[must_use = "return it from `main`"]
 pub fn serve<T>(setup: impl AsyncFnOnce(&Node) -> Result<T, Box<dyn Error>>) -> ExitCode {
+    // Only this closure is compiled in the caller's crate.
+    exit_code(Box::new(|tokio, node| {
+        Ok(Box::new(tokio.block_on(setup(node))?))
+    }))
+}
+
+/// A value that is only kept, and dropped at the end.
+trait Kept {}
+impl<T> Kept for T {}
+
+type Setup<'a> = Box<dyn FnOnce(&Runtime, &Node) -> Result<Box<dyn Kept + 'a>, Failure> + 'a>;
+type Failure = Box<dyn Error>;
+
+fn exit_code(setup: Setup<'_>) -> ExitCode {
     match run(setup) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -34,25 +50,32 @@ pub fn serve<T>(setup: impl AsyncFnOnce(&Node) -> Result<T, Box<dyn Error>>) -> 
     }
 }
 
-fn run<T>(
-    setup: impl AsyncFnOnce(&Node) -> Result<T, Box<dyn Error>>,
-) -> Result<(), Box<dyn Error>> {
-    if tokio::runtime::Handle::try_current().is_ok() {
+fn run(setup: Setup<'_>) -> Result<(), Failure> {
+    if Handle::try_current().is_ok() {
         return Err("beamlink::serve starts tokio itself: remove #[tokio::main]".into());
     }
-    let tokio = tokio::runtime::Runtime::new()?;
-    let served = tokio.block_on(async {
-        let node = NodeBuilder::from_stdin().await?.start().await?;
-        let kept = setup(&node).await;
+    let tokio = Runtime::new()?;
+    let served = run_in(&tokio, setup);
+    // A blocking function that ignores its cancellation must not keep the program alive.
+    tokio.shutdown_background();
+    served
+}
+
+fn run_in(tokio: &Runtime, setup: Setup<'_>) -> Result<(), Failure> {
+    let node = tokio
+        .block_on(async { Ok::<_, Failure>(NodeBuilder::from_stdin().await?.start().await?) })?;
+    let kept = setup(tokio, &node);
+    tokio.block_on(async {
         let served = match &kept {
             Ok(_) => node.serve_parent().await,
             Err(_) => Ok(()),
         };
-        node.stop().await;
+        let is_complete = node.stop_by(None).await;
         kept?;
-        Ok(served?)
-    });
-    // A blocking function that ignores its cancellation must not keep the program alive.
-    tokio.shutdown_background();
-    served
+        served?;
+        match is_complete {
+            true => Ok(()),
+            false => Err("stopping has cut off calls or messages: raise :shutdown".into()),
+        }
+    })
 }

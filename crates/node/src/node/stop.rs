@@ -2,34 +2,30 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::Node;
+use super::methods::methods_of;
+use super::{Node, NodeHandle};
 use crate::log;
 use crate::runtime::{CallEnd, Phase, Runtime};
 use crate::term::{Pid, Term};
 
 /// The time limit of a node whose parent has given none.
 const LIMIT: Duration = Duration::from_secs(4);
-/// How long the last answers may take to be written. A peer that does not read costs this time.
-const FLUSH: Duration = Duration::from_secs(1);
-/// How long a visible node waits for a quiet moment to leave ExESDB. By then its own arrival is
-/// forgotten, so its departure and the restart of a real node are within ExESDB's limit.
+/// The part of the time limit that the wait for a quiet moment leaves to the connections, at most.
+const RESERVE: Duration = Duration::from_secs(1);
+/// How long a visible node waits for a quiet moment to leave. By then its own arrival is
+/// forgotten, so its departure and the restart of a real node are within what peers can bear.
 const QUIET: Duration = Duration::from_secs(7);
-/// The time in which connections notice that their deadline has passed.
-const LATE: Duration = Duration::from_millis(10);
-/// A longer limit is cut to this one, so that no deadline is past the end of the clock.
-const LONGEST: Duration = Duration::from_secs(365 * 24 * 3600);
 const POLL: Duration = Duration::from_millis(2);
 
 impl Node {
     /// Stops the node in order and leaves the cluster, as [`Node::stop_within`] does. The time
     /// limit is 4 s, plus up to 7 s for step 4. A supervised program has 80% of its `:shutdown`
-    /// for all steps.
+    /// for all steps. Work that was cut off is only logged; `stop_within` also returns that.
     pub async fn stop(self) {
-        let extra = self.parent.as_ref().map_or(QUIET, |_| Duration::ZERO);
-        let limit = self.stop_limit();
-        self.stop_by(limit, extra).await;
+        self.stop_by(None).await;
     }
 
     /// Stops the node in order, and leaves the cluster after `limit` at the latest:
@@ -53,41 +49,40 @@ impl Node {
     /// # }
     /// ```
     pub async fn stop_within(self, limit: Duration) -> bool {
-        self.stop_by(limit, Duration::ZERO).await
+        self.stop_by(Some(limit)).await
     }
 
-    /// Only the wait for ExESDB may use the `extra` time.
-    async fn stop_by(self, limit: Duration, extra: Duration) -> bool {
-        let (begin, runtime) = (Instant::now(), self.runtime().clone());
-        let is_complete = wind_down(&self, limit).await;
-        // The last steps keep some time of their own.
-        let left = limit.saturating_sub(begin.elapsed());
-        let left = (left - FLUSH.min(left / 4)).saturating_add(extra);
-        let waiting = Instant::now();
-        let quiet = self.inner().entrance.wait_to_leave(&runtime);
-        if timeout(left.min(QUIET), quiet).await.is_err() && left < QUIET {
-            log!(
-                warn,
-                "leaving without knowing that ExESDB is within its restart limit"
-            );
-        }
-        let limit = limit.saturating_add(waiting.elapsed().min(extra));
-        let left = limit.saturating_sub(begin.elapsed()).min(LONGEST);
-        runtime.drain_until(Instant::now() + left);
-        let Node {
-            epmd,
-            _alive: alive,
-            driver,
-            ..
-        } = self;
-        drop(alive);
-        // The driver closes all connections now. If it has panicked, there is nothing left to do.
-        let _ = driver.await;
-        epmd.stop().await;
-        // A connection that was closed earlier may have a later deadline of its own.
-        let left = limit.saturating_sub(begin.elapsed()).saturating_add(LATE);
-        let is_closed = timeout(left, runtime.sockets_closed()).await.is_ok();
-        is_complete && is_closed && runtime.is_drained()
+    /// In a box, so that the code is not compiled again in the caller's crate.
+    pub(super) fn stop_by(self, limit: Option<Duration>) -> BoxFuture<'static, bool> {
+        // Only the wait for a quiet moment may use this time.
+        let extra = match (limit, &self.parent) {
+            (None, None) => QUIET,
+            _ => Duration::ZERO,
+        };
+        let limit = limit.unwrap_or_else(|| self.stop_limit());
+        Box::pin(async move {
+            let begin = Instant::now();
+            let is_complete = wind_down(&self, limit).await;
+            let left = limit.saturating_sub(begin.elapsed());
+            let left = (left - RESERVE.min(left / 4)).saturating_add(extra);
+            let waiting = Instant::now();
+            let quiet = self.handle.visibility.wait_to_leave(self.runtime());
+            if timeout(left.min(QUIET), quiet).await.is_err() && left < QUIET {
+                log!(
+                    warn,
+                    "leaving without knowing that the cluster is quiet enough for that"
+                );
+            }
+            let limit = limit.saturating_add(waiting.elapsed().min(extra));
+            let drained = self
+                .runtime()
+                .drained(limit.saturating_sub(begin.elapsed()));
+            drop(self._alive);
+            // The driver stops the runtime now. If it has panicked, the connections time out.
+            let _ = self.driver.await;
+            self.epmd.stop().await;
+            drained.await && is_complete
+        })
     }
 
     pub(super) fn stop_limit(&self) -> Duration {
@@ -95,6 +90,23 @@ impl Node {
         shutdown.map_or(LIMIT, |shutdown| shutdown / 5 * 4)
     }
 }
+
+methods_of! { Node, NodeHandle => {
+    /// Waits until all connected nodes have received the messages, casts and broadcasts that this
+    /// node has sent so far. Returns false, and logs the name of the node, if one is lost meanwhile
+    /// or takes longer than `limit`. [`Runtime::flush`] has the details.
+    ///
+    /// ```no_run
+    /// # async fn example(node: beamlink::Node, app: beamlink::NodeName) {
+    /// node.send(("sink", &app), &"hello").await.unwrap();
+    /// assert!(node.flush(std::time::Duration::from_secs(5)).await);
+    /// # }
+    /// ```
+    #[must_use = "false means that messages may not have arrived"]
+    pub async fn flush(&self, limit: Duration) -> bool {
+        self.runtime().flush(limit).await
+    }
+} }
 
 /// Carries out the first three steps of [`Node::stop_within`]. Returns false if time ran out.
 pub(super) async fn wind_down(node: &Node, limit: Duration) -> bool {
@@ -106,7 +118,6 @@ pub(super) async fn wind_down(node: &Node, limit: Duration) -> bool {
     let begin = Instant::now();
     let left = || limit.saturating_sub(begin.elapsed());
     runtime.set_phase(Phase::Stopping);
-    let has_work = runtime.running_calls() > 0 || !runtime.roots().is_empty();
     let mut is_complete = poll(limit / 4 * 3, || runtime.running_calls() == 0).await;
     for (pid, name) in runtime.roots().into_iter().rev() {
         if timeout(left(), terminate(runtime, pid)).await.is_err() {
@@ -124,10 +135,7 @@ pub(super) async fn wind_down(node: &Node, limit: Duration) -> bool {
             log!(warn, "stopping the node interrupted {calls} running calls");
         }
     }
-    if has_work {
-        poll(left().min(FLUSH), || runtime.is_flushed()).await;
-    }
-    is_complete
+    runtime.flush_queued(left() / 2).await && is_complete
 }
 
 /// Waits until `holds`. Returns false if that takes longer than `limit`.

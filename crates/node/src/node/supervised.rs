@@ -1,6 +1,8 @@
 //! The methods for a program that runs under an Elixir supervisor.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+use futures_util::future::BoxFuture;
 
 use super::Node;
 use super::builder::NodeBuilder;
@@ -111,15 +113,22 @@ impl Node {
     /// [stopped in order](Node::stop_within). [`ParentError::NotSupervised`] if there is no parent,
     /// and [`ParentError::Io`] if SIGTERM cannot be caught.
     pub async fn serve_parent(&self) -> Result<(), ParentError> {
-        let parent = self.parent.as_ref().ok_or(ParentError::NotSupervised)?;
-        let served = parent.serve(&self.handle).await;
-        // A program that returns the error by `?` never calls `stop`.
-        if matches!(
-            served,
-            Err(ParentError::Lost(_) | ParentError::Crashed { .. })
-        ) {
-            wind_down(self, self.stop_limit()).await;
-        }
-        served
+        self.serve_until_stopped().await
+    }
+
+    /// In a box, so that the code is not compiled again in the caller's crate.
+    fn serve_until_stopped(&self) -> BoxFuture<'_, Result<(), ParentError>> {
+        Box::pin(async {
+            let parent = self.parent.as_ref().ok_or(ParentError::NotSupervised)?;
+            let served = parent.serve(&self.handle).await;
+            // A program that returns the error by `?` never calls `stop`.
+            if let Err(ParentError::Lost(_) | ParentError::Crashed { .. }) = served {
+                let (begin, limit) = (Instant::now(), self.stop_limit());
+                wind_down(self, limit).await;
+                // The result is an error already.
+                let _ = self.flush(limit.saturating_sub(begin.elapsed())).await;
+            }
+            served
+        })
     }
 }

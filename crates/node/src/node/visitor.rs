@@ -25,7 +25,8 @@ use crate::{Cookie, NodeName, otp};
 /// A hidden node that is connected to one peer, and called `remsh` and a number, as remote
 /// shells are. Monitors of visible nodes do not hear of it, and libraries that watch hidden nodes
 /// too exclude such names. It has no listener and no entry in EPMD, and adopts a longer
-/// `net_ticktime` of the peer. Dropping it closes the connection.
+/// `net_ticktime` of the peer. [`Visitor::close`] waits for the last messages, and
+/// dropping it does not.
 ///
 /// ```no_run
 /// use beamlink::{Cookie, node::Visitor, runtime::PeerAddress};
@@ -89,8 +90,7 @@ impl VisitBuilder {
         self
     }
 
-    /// Does the same if there is `tls`.
-    #[doc(hidden)]
+    /// Connects over TLS if there is `tls`, and otherwise without it.
     pub fn maybe_tls(mut self, tls: Option<&Tls>) -> VisitBuilder {
         self.tls = tls.cloned();
         self
@@ -185,8 +185,14 @@ impl Visitor {
         &self.functions
     }
 
-    /// Returns why the connection was closed, once.
-    #[doc(hidden)]
+    /// Closes the connection. Returns whether the peer has read everything within `limit`, as
+    /// [`Runtime::close`] does.
+    #[must_use = "false means that messages may not have arrived"]
+    pub async fn close(&self, limit: Duration) -> bool {
+        self.runtime.close(limit).await
+    }
+
+    /// Returns why the connection has ended, if it has. Only the first such call returns it.
     pub fn take_down_reason(&self) -> Option<DownReason> {
         let mut events = self.events.lock().unpoisoned();
         std::iter::from_fn(|| events.try_recv().ok()).find_map(|event| match event {

@@ -9,10 +9,12 @@ use tokio::time::Instant;
 
 use super::erpc::parts;
 use super::functions::{Functions, Outcome};
-use super::gen_server::{Asked, next_sized, sent};
+use super::gen_server::{answer_system, sent};
 use super::kept;
-use crate::runtime::{Destination, NameError, Overflow, Process, Received, Runtime, SendError};
-use crate::term::{Atom, Pid, Reference, Term};
+use crate::runtime::{
+    Body, Destination, NameError, Overflow, Process, Received, Runtime, SendError,
+};
+use crate::term::{Atom, Fields, Pid, Reference, Term};
 
 /// The name of the process that receives the calls.
 pub(crate) const NAME: &str = "beamlink_calls";
@@ -70,21 +72,35 @@ impl Invocation {
 pub(crate) fn start(runtime: &Runtime, functions: &Functions) -> Result<(), NameError> {
     let functions = functions.clone();
     let body = move |process| run(process, functions.clone());
-    kept::start(
-        runtime,
-        &Atom::from_static(NAME),
-        Overflow::DropNewest,
-        body,
-    )
-    .map(drop)
+    let name = Atom::from_static(NAME);
+    runtime.on_refusal(name.clone(), |runtime, pid, call| {
+        refuse(runtime, pid, call, "system_limit");
+    });
+    kept::start(runtime, &name, Overflow::DropNewest, body).map(drop)
+}
+
+/// Answers a call with an exit. It reads only the head, because the rest may be huge or invalid.
+fn refuse(runtime: &Runtime, from: &Pid, call: &Body, reason: &'static str) {
+    let Body::Encoded(call) = call else {
+        return;
+    };
+    let bytes = call.bytes();
+    let mut fields = Fields::new(&bytes);
+    if let (Some(6), Some(_), Some(alias)) = (fields.tuple(), fields.pid(), fields.reference()) {
+        exit(runtime, from, alias, reason);
+    }
 }
 
 async fn run(mut process: Process, functions: Functions) {
     loop {
-        let (Asked::Info(message), size) = next_sized(&mut process).await else {
+        let Received::Message(call) = process.receive().await else {
             continue;
         };
-        let Some((invocation, function)) = Invocation::parse(message) else {
+        let size = call.size();
+        let Some((invocation, function)) = call.clone().term().ok().and_then(Invocation::parse)
+        else {
+            refuse(process.runtime(), process.pid(), &call, "badarg");
+            answer_system(&process, call);
             continue;
         };
         let (node, alias) = (invocation.caller.node.clone(), invocation.alias.clone());
@@ -131,5 +147,46 @@ impl Drop for Owed {
         if let Some(alias) = self.alias.take() {
             exit(&self.runtime, &self.pid, alias, "killed");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runtime::{AliasMode, SpawnOptions, When};
+
+    #[tokio::test]
+    async fn a_call_that_does_not_fit_into_the_mailbox_is_answered() {
+        let runtime = crate::otp::tests::runtime();
+        start(&runtime, &Functions::default()).unwrap();
+        let (tell, told) = tokio::sync::oneshot::channel();
+        runtime.spawn(SpawnOptions::default(), async |mut process: Process| {
+            let (own, to) = (
+                process.pid().clone(),
+                Destination::Name(Atom::from_static(NAME)),
+            );
+            let large = Term::list([Term::Binary(vec![0; 40 << 20].into())]);
+            for _ in 0..2 {
+                let alias = process.alias(AliasMode::Reply).into();
+                let [limit, name] = ["infinity", "missing"].map(Term::atom);
+                let call = [
+                    own.clone().into(),
+                    alias,
+                    limit,
+                    name.clone(),
+                    name,
+                    large.clone(),
+                ];
+                let call = Term::tuple(call);
+                let sent = process.runtime().send_encoded(&own, &to, &call, When::Now);
+                sent.await.unwrap();
+            }
+            tell.send(process.receive().await).unwrap();
+        });
+        let Ok(Received::Message(first)) = told.await else {
+            panic!("no answer");
+        };
+        let first = first.term().unwrap().to_erlang().to_string();
+        assert!(first.ends_with(",exit,system_limit}"), "{first:.200}");
     }
 }

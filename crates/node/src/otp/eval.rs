@@ -7,20 +7,14 @@ mod shown;
 use std::fmt;
 use std::time::Duration;
 
-use super::erpc::{Request, Rpc, RpcError, forms, guarded, is_brief, parts, raised};
+use super::erpc::{Request, Rpc, RpcError, is_brief, parts, raised};
 use super::inspect::Inspector;
 use super::logger::LogEvent;
-use super::script;
+use super::script::Script;
 use super::user::{self, Streams};
 use crate::NodeName;
 use crate::runtime::Runtime;
 use crate::term::{Atom, Map, Pid, Term, from_term};
-
-/// `eval/elixir.erl` as the peer's parser returns it, in the External Term Format. Parsing it would
-/// add two round trips to each evaluation. `scripts/parse-erlang.escript` generates it.
-const ELIXIR: &[u8] = include_bytes!("eval/elixir.etf");
-/// `eval/value.erl`, in the same way.
-const VALUE: &[u8] = include_bytes!("eval/value.etf");
 
 /// A value, and how the peer shows it.
 #[derive(Debug, Clone, PartialEq)]
@@ -183,22 +177,10 @@ impl Code<'_> {
             let arguments = Term::list(arguments);
             Term::tuple([Term::Atom(module), Term::Atom(function), arguments])
         });
-        let pair = |name, value| Term::tuple([Term::atom(name), value]);
-        // In the order of their names, as `erl_eval` wants them.
-        let variables = Term::list([
-            pair("Call", call.unwrap_or_else(|| Term::atom("none"))),
-            pair("File", Term::list([pair("file", Term::from("rpc"))])),
-            pair("Quiet", Term::list([pair("log", Term::atom("false"))])),
-            pair("Sources", Term::list(sources.into_iter().map(Term::from))),
-        ]);
-        let answer = self.evaluate(forms(ELIXIR), variables).await?;
-        let only = match answer {
-            Term::List(only) => only.into_vec().pop(),
-            _ => None,
-        };
-        let [how, result, said] = only
-            .map_or_else(|| Err(Term::nil()), parts)
-            .map_err(RpcError::Signal)?;
+        let script = Script::new(include_bytes!("eval/elixir.etf"))
+            .bind("Call", call.unwrap_or_else(|| Term::atom("none")))
+            .bind("Sources", Term::list(sources.into_iter().map(Term::from)));
+        let [how, result, said] = parts(self.evaluate(script).await?).map_err(RpcError::Signal)?;
         if how.as_atom() != Some("ok") {
             let [kind, reason, stack] = parts(result).map_err(RpcError::Signal)?;
             return Err(failed(&kind, reason, stack, &messages(&said, "error")).into());
@@ -231,7 +213,10 @@ impl Code<'_> {
             Ok(error) => return Err(self.syntax(&Term::tuple(error)).await),
             Err(error) => return Err(self.syntax(&error).await),
         };
-        let value = self.evaluate(expressions, Term::nil()).await?;
+        let script = Script::new(include_bytes!("eval/value.etf"));
+        let value = self
+            .evaluate(script.bind("Expressions", expressions))
+            .await?;
         Ok(Evaluated {
             shown: self.shown(&value).await?,
             value,
@@ -239,11 +224,8 @@ impl Code<'_> {
         })
     }
 
-    /// The value of `expressions`, which are parsed, under these variables.
-    async fn evaluate(&self, expressions: Term, variables: Term) -> Result<Term, RpcError> {
-        let bindings = script::bindings([("Expressions", expressions), ("Variables", variables)]);
-        let request = guarded::evaluation(&self.peer, guarded::expression(VALUE), bindings);
-        let request = self.with_settings(request);
+    async fn evaluate(&self, script: Script) -> Result<Term, RpcError> {
+        let request = self.with_settings(script.request(&self.peer));
         let request = if self.is_attended {
             request.attended()
         } else {

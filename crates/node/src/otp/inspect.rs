@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use super::chardata;
 use super::erpc::RpcError;
-use super::job::{Job, JobBuilder};
+use super::job::JobBuilder;
+use super::script::Script;
 use crate::NodeName;
 use crate::dist::Flags;
 use crate::runtime::Runtime;
-use crate::term::{Atom, StructTexts, Term, from_term};
+use crate::term::{Atom, StructTexts, Term};
 
 /// How many structs one job inspects.
 const BATCH: usize = 2000;
@@ -48,21 +49,21 @@ impl Inspector {
         if !unknown.is_empty() {
             let modules: Vec<Atom> = unknown.into_iter().collect();
             let asked = Term::list(modules.iter().cloned().map(Term::Atom));
-            let job = job(include_str!("inspect/custom.erl")).bind("Modules", asked);
-            let answers: Vec<bool> = match job.run(runtime, peer).await {
+            let job = job(include_bytes!("inspect/custom.etf")).bind("Modules", asked);
+            let answers: Vec<bool> = match job.value(runtime, peer).await {
                 // Another beamlink evaluates no code.
                 Err(RpcError::Undefined { .. }) => vec![false; modules.len()],
-                answers => from_term(&answers?).map_err(RpcError::Answer)?,
+                answers => answers?,
             };
             self.is_custom.extend(modules.into_iter().zip(answers));
         }
         let structs = StructTexts::find(terms, |module| self.is_custom.get(module) != Some(&false));
-        let mut texts = StructTexts::default();
+        let creation = runtime.peers().into_iter().find(|it| it.name == *peer);
+        let mut texts = StructTexts::of_node(peer.atom(), creation.map_or(0, |it| it.creation));
         for batch in structs.chunks(BATCH) {
             let asked = Term::list(batch.iter().map(|map| Term::Map((*map).clone())));
-            let job = job(include_str!("inspect/texts.erl")).bind("Structs", asked);
-            let answers = job.run(runtime, peer).await?;
-            let answers = answers.as_list().unwrap_or_default();
+            let job = job(include_bytes!("inspect/texts.etf")).bind("Structs", asked);
+            let answers: Vec<Term> = job.value(runtime, peer).await?;
             for (at, map) in batch.iter().enumerate() {
                 match answers.get(at).and_then(chardata::unicode) {
                     Some(text) => texts.insert(map, text),
@@ -74,6 +75,6 @@ impl Inspector {
     }
 }
 
-fn job(source: &'static str) -> JobBuilder {
-    Job::builder(source).timeout(LIMIT)
+fn job(parsed: &'static [u8]) -> JobBuilder {
+    JobBuilder::from(Script::new(parsed)).timeout(LIMIT)
 }

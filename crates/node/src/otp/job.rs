@@ -41,16 +41,14 @@
 use std::pin::pin;
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
 use tokio::sync::{mpsc, oneshot};
 
-use super::erpc::{RpcError, guarded, parts};
-use super::script;
+use super::erpc::{self, Request, RpcError, guarded, parts};
+use super::script::Script;
 use crate::NodeName;
 use crate::runtime::{Destination, Process, ProcessHandle, Received, Runtime, SpawnOptions};
-use crate::term::{Pid, Term};
-
-/// `job/script.erl`, parsed.
-const SCRIPT: &[u8] = include_bytes!("job/script.etf");
+use crate::term::{Pid, Term, from_term};
 
 /// How long a peer may take to parse the code, and again to start it.
 const START_LIMIT: Duration = Duration::from_secs(30);
@@ -98,8 +96,9 @@ pub enum Report {
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct JobBuilder {
-    source: &'static str,
-    variables: Vec<(Term, Term)>,
+    /// The text of the script, if the peer has yet to parse it.
+    source: Option<&'static str>,
+    script: Script,
     timeout: Duration,
     max_heap_size: u64,
     group_leader: Option<Pid>,
@@ -108,7 +107,7 @@ pub struct JobBuilder {
 impl JobBuilder {
     /// Binds a variable. The value travels as a term, so it is never parsed as code.
     pub fn bind(mut self, name: &'static str, value: impl Into<Term>) -> JobBuilder {
-        self.variables.push((Term::atom(name), value.into()));
+        self.script = self.script.bind(name, value);
         self
     }
 
@@ -141,21 +140,18 @@ impl JobBuilder {
     /// nine processes, and if it does not answer for 30 s or the time limit of the job.
     pub async fn start(&self, runtime: &Runtime, peer: &NodeName) -> Result<Job, RpcError> {
         let limit = self.timeout.min(START_LIMIT);
-        let script = script::block(script::parse(runtime, peer, self.source, limit).await?);
-        let number = |number: u64| Term::Int(i64::try_from(number).unwrap_or(i64::MAX));
+        let mut script = self.script.clone();
+        if let Some(source) = self.source {
+            script = script.with_code(parse(runtime, peer, source, limit).await?);
+        }
+        let (code, variables) = script.into_parts();
         let largest = LARGEST_ITEM.min(runtime.most_terms());
-        let variables = [
-            ("HeapBytes", number(self.max_heap_size)),
-            ("LargestItem", number(largest as u64)),
-            ("Script", script),
-            (
-                "Variables",
-                Term::Map(self.variables.iter().cloned().collect()),
-            ),
-        ];
-        let variables = variables.map(|(name, value)| (Term::atom(name), value));
-        let variables = Term::Map(variables.into_iter().collect());
-        let work = Term::tuple([guarded::expression(SCRIPT), variables]);
+        let work = Script::new(include_bytes!("job/script.etf"))
+            .bind("HeapBytes", Term::integer(self.max_heap_size.into()))
+            .bind("LargestItem", Term::integer(largest.into()))
+            .bind("Script", code)
+            .bind("Variables", variables);
+        let work = Term::tuple(<[Term; 2]>::from(work.into_parts()));
 
         let (report, mut reports) = mpsc::channel(1);
         let (start, started) = oneshot::channel();
@@ -189,6 +185,18 @@ impl JobBuilder {
         }
     }
 
+    /// Does the same as [`JobBuilder::run`], and converts the value.
+    ///
+    /// # Errors
+    /// Also fails with [`RpcError::Answer`] if the value has another type.
+    pub async fn value<T: DeserializeOwned>(
+        &self,
+        runtime: &Runtime,
+        peer: &NodeName,
+    ) -> Result<T, RpcError> {
+        from_term(&self.run(runtime, peer).await?).map_err(RpcError::Answer)
+    }
+
     /// Runs the code on `peer`, and returns the value of its last expression. Items are discarded.
     ///
     /// # Errors
@@ -203,15 +211,43 @@ impl JobBuilder {
     }
 }
 
+impl From<Script> for JobBuilder {
+    fn from(script: Script) -> JobBuilder {
+        JobBuilder {
+            source: None,
+            script,
+            timeout: Duration::MAX,
+            max_heap_size: 256 << 20,
+            group_leader: None,
+        }
+    }
+}
+
+/// Lets `peer` parse expressions, and returns them as one.
+async fn parse(
+    runtime: &Runtime,
+    peer: &NodeName,
+    source: &str,
+    limit: Duration,
+) -> Result<Term, RpcError> {
+    let mut term = Term::charlist(source);
+    for (module, function) in [("erl_scan", "string"), ("erl_parse", "parse_exprs")] {
+        let request = Request::of(peer, (module, function), vec![term]).timeout(limit);
+        let answer = erpc::call(runtime, request).await?;
+        term = match answer.as_tuple() {
+            Some([tag, result, ..]) if tag.as_atom() == Some("ok") => result.clone(),
+            _ => return Err(RpcError::Exit(answer)),
+        };
+    }
+    Ok(Term::tuple([Term::atom("block"), Term::Int(0), term]))
+}
+
 impl Job {
     /// Describes a job. `source` is one or more Erlang expressions, with a dot after the last.
     pub fn builder(source: &'static str) -> JobBuilder {
         JobBuilder {
-            source,
-            variables: Vec::new(),
-            timeout: Duration::MAX,
-            max_heap_size: 256 << 20,
-            group_leader: None,
+            source: Some(source),
+            ..Script::of(Term::nil()).into()
         }
     }
 
@@ -220,7 +256,7 @@ impl Job {
     /// # Errors
     /// Fails if the code raises, its time is over, or the connection is lost. A worker that exceeds
     /// its heap limit gives [`RpcError::Signal`] with `killed`, and a job that has finished gives
-    /// it with `noproc`.
+    /// it with `noproc`. Items that cannot be decoded give [`RpcError::Answer`], and stop the job.
     pub async fn next(&mut self) -> Result<Report, RpcError> {
         self.reports.recv().await.unwrap_or_else(|| Err(gone()))
     }
@@ -280,7 +316,14 @@ impl Reader {
 
     async fn handle(&mut self, received: Received) {
         let message = match received {
-            Received::Message(body) => body.term().unwrap_or_else(|_| Term::nil()),
+            Received::Message(body) => match body.term() {
+                Ok(message) => message,
+                Err(error) => {
+                    // The items cannot be counted or acknowledged, so the job cannot go on.
+                    self.tell(Err(RpcError::Answer(error.into()))).await;
+                    return self.stop();
+                }
+            },
             Received::Down { .. } => return self.guard = None,
             _ => return,
         };
@@ -309,6 +352,13 @@ impl Reader {
                 }
             }
             _ => {}
+        }
+    }
+
+    fn stop(&self) {
+        if let Some(guard) = self.guard.clone() {
+            let (runtime, own) = (self.process.runtime(), self.process.pid());
+            runtime.answer(own, &guard.into(), Term::atom("stop"));
         }
     }
 

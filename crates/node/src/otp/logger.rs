@@ -7,8 +7,8 @@ use std::fmt;
 use std::time::Duration;
 
 use super::chardata;
-use super::erpc::{self, guarded};
 use super::gen_server::{Asked, next};
+use super::script::Script;
 use super::user::flush;
 use crate::NodeName;
 use crate::runtime::{Destination, Process};
@@ -20,9 +20,6 @@ pub(super) const NAME: &str = "logger_proxy";
 
 /// The target of what is logged here for remote code (crate `tracing`).
 pub const TARGET: &str = "beamlink::remote";
-
-/// `logger/text.erl`, parsed.
-const TEXT: &[u8] = include_bytes!("logger/text.etf");
 
 /// How long a peer may take to format an event.
 const FORMAT_LIMIT: Duration = Duration::from_secs(5);
@@ -181,10 +178,10 @@ fn unformatted(said: &[Term]) -> String {
     said[0].to_erlang().with(&structs).to_string()
 }
 
-/// Returns a parsed expression whose value is the message of the log event `Event`.
+/// Returns the script whose value is the message of the log event `Event`.
 #[doc(hidden)]
-pub fn text_code() -> Term {
-    guarded::expression(TEXT)
+pub fn text_script() -> Script {
+    Script::new(include_bytes!("logger/text.etf"))
 }
 
 /// Whether the event says that a supervisor has started something. Nodes do not show these unless they are set to.
@@ -220,10 +217,10 @@ async fn formatted(
         pair("meta", Term::Map(meta.clone())),
     ];
     let peer = NodeName::new(node.as_str()).ok()?;
-    let event = Term::tuple([Term::atom("Event"), Term::Map(event.into_iter().collect())]);
-    let request = guarded::evaluation(&peer, text_code(), Term::list([event]));
-    let text = erpc::call(process, request.timeout(FORMAT_LIMIT))
+    let script = text_script().bind("Event", Term::Map(event.into_iter().collect()));
+    script
+        .run(process, &peer, FORMAT_LIMIT)
         .await
-        .ok()?;
-    chardata::unicode(&text)
+        .ok()
+        .and_then(|text| chardata::unicode(&text))
 }

@@ -1,51 +1,90 @@
-//! Erlang expressions that a peer parses and evaluates, so that no module has to be loaded there.
+//! The one way to run our own code on a peer: Erlang expressions that it evaluates, so that no
+//! module has to be loaded there.
+//!
+//! A script is a `.erl` file whose first comment names the variables that it is given. Beside it
+//! lies its parsed form, a `.etf` file that `scripts/parse-erlang.escript` generates, so a call
+//! takes one round trip. A brief script [runs](Script::run) as one call. One that may take long or
+//! must clean up becomes a [job](super::job::JobBuilder), by `From`.
 
 use std::time::Duration;
 
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+
 use super::erpc::{self, Request, RpcError};
 use crate::NodeName;
-use crate::runtime::Runtime;
-use crate::term::{Atom, Term};
+use crate::runtime::Caller;
+use crate::term::{Term, decode, from_term};
 
-/// Lets `peer` parse `source`, and returns the first argument of `erl_eval:exprs/2`.
-///
-/// # Errors
-/// Fails for a syntax error, and if one of the two calls fails or takes longer than `limit`.
-pub async fn parse(
-    runtime: &Runtime,
-    peer: &NodeName,
-    source: &str,
-    limit: Duration,
-) -> Result<Term, RpcError> {
-    let mut term = Term::charlist(source);
-    for (module, function) in [("erl_scan", "string"), ("erl_parse", "parse_exprs")] {
-        let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-        let request = Request::new(peer, &module, &function, vec![term]).timeout(limit);
-        let answer = erpc::call(runtime, request).await?;
-        term = match answer.as_tuple() {
-            Some([tag, result, ..]) if tag.as_atom() == Some("ok") => result.clone(),
-            _ => return Err(RpcError::Exit(answer)),
-        };
+/// Parsed Erlang expressions with the values of their variables.
+#[derive(Debug, Clone)]
+#[must_use]
+pub struct Script {
+    code: Term,
+    bindings: Vec<(Term, Term)>,
+}
+
+impl Script {
+    /// The function that evaluates a script. Unlike `exprs/2`, it neither runs the linter nor
+    /// returns the variables, which may be large or secret.
+    pub(crate) const FUNCTION: (&str, &str) = ("erl_eval", "expr");
+
+    /// Reads a `.etf` file: one abstract expression in the External Term Format.
+    pub fn new(parsed: &'static [u8]) -> Script {
+        // A test compares each of these files with its source.
+        Script::of(decode(Bytes::from_static(parsed)).unwrap_or_else(|_| Term::nil()))
     }
-    Ok(term)
+
+    pub(super) fn of(code: Term) -> Script {
+        let bindings = Vec::new();
+        Script { code, bindings }
+    }
+
+    /// Binds a variable. The value travels as a term, so it is never parsed as code.
+    pub fn bind(mut self, name: &'static str, value: impl Into<Term>) -> Script {
+        self.bindings.push((Term::atom(name), value.into()));
+        self
+    }
+
+    /// Runs the script on `node` within `limit`, and returns the value of its last expression.
+    ///
+    /// # Errors
+    /// Fails if the script raises, has no such value, or does not answer in time.
+    pub async fn run<T: DeserializeOwned>(
+        self,
+        caller: &impl Caller,
+        node: &NodeName,
+        limit: Duration,
+    ) -> Result<T, RpcError> {
+        let value = erpc::call(caller, self.request(node).timeout(limit)).await?;
+        from_term(&value).map_err(RpcError::Answer)
+    }
+
+    /// Returns the call that runs the script on `node`.
+    pub fn request(self, node: &NodeName) -> Request {
+        Request::of(node, Script::FUNCTION, self.arguments())
+    }
+
+    /// Returns the arguments of [`Script::FUNCTION`].
+    pub(crate) fn arguments(self) -> Vec<Term> {
+        let (code, bindings) = self.into_parts();
+        let options = ["none", "none", "value"].map(Term::atom);
+        [code, bindings].into_iter().chain(options).collect()
+    }
+
+    /// Returns the expression, and the map of its variables.
+    pub(super) fn into_parts(self) -> (Term, Term) {
+        (self.code, Term::Map(self.bindings.into_iter().collect()))
+    }
+
+    pub(super) fn with_code(self, code: Term) -> Script {
+        Script { code, ..self }
+    }
 }
 
-/// Joins parsed expressions into the one that `erl_eval:expr/5` takes.
-pub(crate) fn block(expressions: Term) -> Term {
-    Term::tuple([Term::atom("block"), Term::Int(0), expressions])
-}
-
-/// Returns the second argument of `erl_eval:exprs/2`. The values are never parsed as code.
-pub fn bindings(variables: impl IntoIterator<Item = (&'static str, Term)>) -> Term {
-    let mut variables: Vec<_> = variables.into_iter().collect();
-    // `erl_eval` takes an `orddict`.
-    variables.sort_by_key(|(name, _)| *name);
-    let binding = |(name, value)| Term::tuple([Term::atom(name), value]);
-    Term::list(variables.into_iter().map(binding))
-}
-
-/// Returns the value in the result of `erl_eval:exprs/2`, `{value, Value, Bindings}`.
-pub fn value(answer: &Term) -> Term {
-    let second = answer.as_tuple().and_then(|parts| parts.get(1));
-    second.cloned().unwrap_or_else(Term::nil)
+/// A script that is bound to a variable of another script arrives as its abstract expression.
+impl From<Script> for Term {
+    fn from(script: Script) -> Term {
+        script.code
+    }
 }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::direct::Invocation;
 use super::functions::Raised;
-use crate::runtime::{Process, Received};
+use crate::runtime::{Process, Received, catch_panic};
 use crate::term::Term;
 use crate::timer::until;
 
@@ -84,7 +84,13 @@ fn fill(
             None => return (batch, Some(Ok(()))),
         }
         let has_room = batch.len() < BATCH && begin.elapsed() < BATCH_TIME;
-        next = has_room.then(|| items.next().now_or_never()).flatten();
+        // A panic ends the stream as an error does, so that the items before it are not lost.
+        let ready = || catch_panic(items.next()).now_or_never();
+        let raised = |panic| Some(Err(Raised::Error(panic)));
+        next = has_room
+            .then(ready)
+            .flatten()
+            .map(|it| it.unwrap_or_else(raised));
     }
     (batch, None)
 }

@@ -4,7 +4,6 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 /// Whether `address` is one of this host.
-#[doc(hidden)]
 pub fn is_here(address: IpAddr) -> bool {
     let bound = UdpSocket::bind((address, 0));
     // Other errors, such as too many open files, say nothing of the address.

@@ -5,6 +5,7 @@
 
 mod cookies;
 mod counters;
+pub mod memory;
 mod peers;
 mod processes;
 mod shared;
@@ -19,7 +20,6 @@ use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::sync::watch;
 
 pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
 pub(crate) use peers::ask_name;
@@ -126,15 +126,13 @@ struct Core {
     processes: RwLock<HashMap<(u32, u32), Arc<Entry>>>,
     names: RwLock<Names>,
     peers: RwLock<HashMap<Atom, Arc<Connection>>>,
-    /// Has a receiver for each socket to a peer, also after its connection has ended.
-    sockets: watch::Sender<()>,
-    drain: Arc<peers::Drain>,
     table: Mutex<ConnectionTable>,
     /// Locked while a connection begins or ends, so that all processes notice these changes in the same order.
     changes: Mutex<Stopped>,
     common: Arc<Common>,
     spawner: OnceLock<Arc<dyn SpawnService>>,
     admits: OnceLock<Box<Admits>>,
+    on_refusal: OnceLock<(Atom, signals::Refuse)>,
     handles: Handles,
     /// For requests whose sender is not known, such as casts to `rex`.
     budget: Budget,
@@ -209,13 +207,12 @@ impl Runtime {
             processes: RwLock::default(),
             names: RwLock::default(),
             peers: RwLock::default(),
-            sockets: watch::Sender::default(),
-            drain: Arc::default(),
             table: Mutex::new(ConnectionTable::new(settings.name.clone())),
             changes: Mutex::default(),
             common,
             spawner: OnceLock::new(),
             admits: OnceLock::new(),
+            on_refusal: OnceLock::new(),
             handles: Handles::default(),
             budget: Budget::default(),
             demand: Demand::default(),
@@ -230,7 +227,7 @@ impl Runtime {
             ticked: AtomicU64::new(0),
             claim: OnceLock::new(),
             busy: AtomicBool::new(false),
-            largest_message: AtomicUsize::new(usize::MAX),
+            largest_message: AtomicUsize::new(memory::share(8, usize::MAX)),
             next_pid: AtomicU64::new(1),
             next_reference: AtomicU64::new(1),
             next_unlink: AtomicU64::new(1),
@@ -311,13 +308,16 @@ impl Runtime {
     }
 
     /// Closes a connection on which a message has more bytes, or more than a sixteenth as many
-    /// terms. A decoded term takes 40 bytes, even if it arrives in one.
-    #[doc(hidden)]
+    /// terms. A decoded term takes 40 bytes, even if it arrives in one. The default is an
+    /// eighth of the [`memory`] limit.
     pub fn limit_messages(&self, bytes: usize) {
-        self.0.largest_message.store(bytes, Ordering::Relaxed);
+        if !self.refuses("limit_messages") {
+            self.0.largest_message.store(bytes, Ordering::Relaxed);
+        }
     }
 
-    pub(crate) fn largest_message(&self) -> usize {
+    /// Returns the number of bytes that [`Runtime::limit_messages`] has set.
+    pub fn largest_message(&self) -> usize {
         self.0.largest_message.load(Ordering::Relaxed)
     }
 

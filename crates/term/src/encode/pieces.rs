@@ -14,7 +14,6 @@ const LARGE: usize = 16 * 1024;
 const STRIDE: usize = 2 * 1024 - 1;
 
 /// Adds `bytes`, of any number.
-#[doc(hidden)]
 pub fn append(out: &mut BytesMut, bytes: &[u8]) {
     if bytes.len() <= STRIDE {
         return out.extend_from_slice(bytes);

@@ -9,7 +9,6 @@ use super::{elixir_alias, is_elixir_function, is_hidden};
 use crate::{Atom, Map, Term};
 
 /// An exit reason that is displayed as `Exception.format_exit/1` does: `no process: …`, `an exception was raised: ** (KeyError) …`.
-#[doc(hidden)]
 pub struct ExitReason<'a>(pub &'a Term);
 
 impl fmt::Display for ExitReason<'_> {
@@ -95,7 +94,6 @@ fn next<'a>(reason: &'a Term, f: &mut fmt::Formatter<'_>) -> Result<Option<&'a T
 }
 
 /// An error and its stack, displayed as `** (RuntimeError) …`.
-#[doc(hidden)]
 pub struct Exception<'a>(pub &'a Term, pub &'a Term);
 
 impl fmt::Display for Exception<'_> {

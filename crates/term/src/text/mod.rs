@@ -13,7 +13,6 @@ mod print;
 mod special;
 mod structs;
 
-#[doc(hidden)]
 pub use exception::{Exception, ExitReason};
 pub use hidden::is_hidden;
 pub use parse::ParseError;
@@ -41,7 +40,6 @@ pub struct Text<'a> {
 
 impl<'a> Text<'a> {
     /// Writes these strings in place of their structs.
-    #[doc(hidden)]
     #[must_use]
     pub fn with(self, structs: &'a StructTexts) -> Self {
         let structs = Some(structs);

@@ -61,6 +61,12 @@ pub(super) fn print<'a>(text: &Text<'a>, f: &mut Formatter<'_>) -> fmt::Result {
         {
             return f.write_str(text);
         }
+        if let (Term::Pid(pid), Some(structs)) = (term, text.structs)
+            && structs.is_local(pid)
+        {
+            let tag = if syntax == Syntax::Elixir { "#PID" } else { "" };
+            return write!(f, "{tag}<0.{}.{}>", pid.id, pid.serial);
+        }
         begin(term, syntax, style, levels, f)
     };
     begin(text.term, style, &mut levels, f)?;

@@ -4,14 +4,31 @@
 use std::collections::HashMap;
 
 use super::{calendar, special};
-use crate::{Atom, Map, Term};
+use crate::{Atom, Map, Pid, Term};
 
 /// The strings for some structs of a term. They are found by address, so the term must neither
 /// move nor change.
 #[derive(Debug, Default)]
-pub struct StructTexts(HashMap<usize, String>);
+pub struct StructTexts {
+    texts: HashMap<usize, String>,
+    /// The name and the creation of the node that has the term.
+    node: Option<(Atom, u32)>,
+}
 
 impl StructTexts {
+    /// Returns no strings for structs yet. The pids of this node are written as it writes them:
+    /// `#PID<0.85.0>` or `<0.85.0>`.
+    pub fn of_node(name: &Atom, creation: u32) -> StructTexts {
+        let (texts, node) = (HashMap::new(), Some((name.clone(), creation)));
+        StructTexts { texts, node }
+    }
+
+    pub(super) fn is_local(&self, pid: &Pid) -> bool {
+        let is_its =
+            |(name, creation): &(Atom, u32)| (name, *creation) == (&pid.node, pid.creation);
+        self.node.as_ref().is_some_and(is_its)
+    }
+
     /// Returns the outermost structs in `terms` whose module `is_wanted` accepts. Dates, times,
     /// ranges and sets hide nothing, and are passed over.
     pub fn find(terms: &[Term], mut is_wanted: impl FnMut(&Atom) -> bool) -> Vec<&Map> {
@@ -45,12 +62,12 @@ impl StructTexts {
 
     /// Sets the string for a struct.
     pub fn insert(&mut self, map: &Map, text: String) {
-        self.0.insert(std::ptr::from_ref(map).addr(), text);
+        self.texts.insert(std::ptr::from_ref(map).addr(), text);
     }
 
     /// Returns the string for a struct.
     pub fn get(&self, map: &Map) -> Option<&str> {
-        self.0
+        self.texts
             .get(&std::ptr::from_ref(map).addr())
             .map(String::as_str)
     }

@@ -244,7 +244,6 @@ impl Control {
     }
 
     /// Returns the process that sent the signal, or `None` if the message does not name it.
-    #[doc(hidden)]
     pub fn sender(&self) -> Option<&Pid> {
         match self {
             Control::Link { from, .. }

@@ -195,7 +195,6 @@ impl FrameDecoder {
     }
 
     /// Returns the bytes of all signals of which fragments are missing.
-    #[doc(hidden)]
     pub fn held(&self) -> usize {
         self.assembly.held()
     }
@@ -375,7 +374,6 @@ pub fn fragments(
 }
 
 /// Does the same with fragments of `size` bytes, which must not be 0.
-#[doc(hidden)]
 pub fn fragments_of(
     size: usize,
     frame: impl IntoIterator<Item = Bytes>,

@@ -22,7 +22,6 @@ const MONITORS: Flags = Flags(Flags::DIST_MONITOR.0 | Flags::DIST_MONITOR_NAME.0
 
 /// What is sent to a peer for a signal.
 #[derive(Debug, Clone, PartialEq)]
-#[doc(hidden)]
 pub enum Outgoing {
     /// The signal itself.
     Same,
@@ -37,7 +36,6 @@ impl Control {
     ///
     /// # Errors
     /// When the payload, which becomes a part of the control message, cannot be expressed.
-    #[doc(hidden)]
     pub fn towards(
         &self,
         flags: Flags,

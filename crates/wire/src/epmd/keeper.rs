@@ -272,7 +272,6 @@ impl EpmdKeeper {
     }
 
     /// Begins to unregister, without waiting.
-    #[doc(hidden)]
     pub fn unregister(&self) {
         if let Some(task) = &self.task {
             task.abort();

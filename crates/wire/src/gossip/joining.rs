@@ -9,7 +9,6 @@ use crate::proc_net::{self, SocketLine};
 
 /// What happens to the nodes of this host if we listen to a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Joining {
     /// Nothing: there are none, or it is not a multicast group.
     Free,
@@ -21,7 +20,6 @@ pub enum Joining {
 
 /// The groups that are joined on this host, and whether a socket hears them all.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Groups {
     joined: Vec<(String, Ipv4Addr)>,
     is_shared: bool,
@@ -30,7 +28,6 @@ pub struct Groups {
 impl Groups {
     /// Reads the current groups, for nodes that gossip on one of these ports. The sockets of a guest that hears several groups
     /// are bound to the groups themselves, and join none if a socket hears them all. So these groups were joined by others.
-    #[doc(hidden)]
     pub fn look(ports: &[u16]) -> Groups {
         Groups {
             joined: proc_net::memberships(),
@@ -38,7 +35,7 @@ impl Groups {
         }
     }
 
-    #[doc(hidden)]
+    /// Returns what joining `group` would do to the other sockets of this host.
     pub fn joining(&self, group: Ipv4Addr) -> Joining {
         let is_joined = || self.joined.iter().any(|(_, joined)| *joined == group);
         match group.is_multicast() && self.is_shared {
@@ -49,7 +46,6 @@ impl Groups {
     }
 
     /// Returns whether the group is joined on that interface.
-    #[doc(hidden)]
     pub fn is_joined_on(&self, interface: &str, group: Ipv4Addr) -> bool {
         let mut joined = self.joined.iter();
         joined.any(|(name, joined)| name == interface && *joined == group)

@@ -194,15 +194,13 @@ impl Codec {
         self
     }
 
-    /// From now on, our heartbeats name `door` or nobody, so that BEAMs do not dial this node yet. Other beamlink nodes
+    /// From now on, our heartbeats name `substitute` or nobody, so that BEAMs do not dial this node yet. Other beamlink nodes
     /// still read our name in them.
-    #[doc(hidden)]
-    pub fn hide(&mut self, door: Option<&NodeName>) {
-        self.plain = guest_heartbeat(&self.own, door);
+    pub fn hide(&mut self, substitute: Option<&NodeName>) {
+        self.plain = guest_heartbeat(&self.own, substitute);
     }
 
     /// From now on our heartbeats name us, as those of a [new](Codec::new) codec do.
-    #[doc(hidden)]
     pub fn show(&mut self) {
         self.plain = plain_heartbeat(&self.own);
     }
@@ -345,10 +343,10 @@ fn plain_heartbeat(node: &NodeName) -> Vec<u8> {
     packet
 }
 
-fn guest_heartbeat(guest: &NodeName, door: Option<&NodeName>) -> Vec<u8> {
-    let mut packet = map_of(1 + u8::from(door.is_some()));
-    if let Some(door) = door {
-        put_node(&mut packet, door);
+fn guest_heartbeat(guest: &NodeName, substitute: Option<&NodeName>) -> Vec<u8> {
+    let mut packet = map_of(1 + u8::from(substitute.is_some()));
+    if let Some(substitute) = substitute {
+        put_node(&mut packet, substitute);
     }
     put_key(&mut packet, GUEST);
     let name = guest.as_str().as_bytes();

@@ -7,7 +7,6 @@ const SMALL_TUPLE_EXT: u8 = 104;
 const ATOM_EXT: u8 = 100;
 
 /// Whether a datagram begins as those of ReckonDB do: `{gossip_v2, …}`, or `{gossip, …}` up to reckon-db 5.0.
-#[doc(hidden)]
 pub fn is_of_reckon_db(packet: &[u8]) -> bool {
     let text = match packet {
         [

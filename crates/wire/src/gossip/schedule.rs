@@ -50,7 +50,6 @@ impl Schedule {
     }
 
     /// Makes the next heartbeat due at `now`.
-    #[doc(hidden)]
     pub fn hurry(&mut self, now: Instant) {
         self.due = now;
     }

@@ -141,7 +141,6 @@ fn is_broadcast_of(to: Ipv4Addr, interface: &Ifv4Addr) -> bool {
 
 /// What kind of address heartbeats are sent to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Destination {
     /// A multicast group, 224.0.0.0 to 239.255.255.255.
     Multicast,

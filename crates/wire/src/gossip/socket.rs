@@ -77,7 +77,6 @@ impl GossipSocket {
 
     /// The same as [`GossipSocket::open`], but it joins the group on every interface. Use it only if no BEAM of this host uses the
     /// port, because the BEAM would receive the same heartbeats.
-    #[doc(hidden)]
     pub fn open_everywhere(settings: &Gossip) -> Result<GossipSocket, GossipError> {
         let socket = GroupSocket::open(settings, Reach::Everywhere)?;
         Ok(GossipSocket::of(socket, Vec::new()))

@@ -444,10 +444,10 @@ proptest! {
 
 #[test]
 fn a_guest_that_is_not_to_be_dialled_is_known_to_guests_only() {
-    let (guest, door) = (node("zz@host"), node("remsh16@host"));
-    for (door, expected) in [(Some(&door), Some("remsh16@host")), (None, None)] {
+    let (guest, substitute) = (node("zz@host"), node("remsh16@host"));
+    for (substitute, expected) in [(Some(&substitute), Some("remsh16@host")), (None, None)] {
         let mut codec = Codec::new(&guest, None);
-        codec.hide(door);
+        codec.hide(substitute);
         let packet = codec.encode(IV);
         assert_eq!(
             plain_codec().decode(&packet),

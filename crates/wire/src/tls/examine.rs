@@ -14,11 +14,12 @@ use super::trust::{Role, Trust};
 
 /// What the certificate of a node says.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Summary {
     /// The hosts in `subjectAltName`. `None` without this extension.
     pub alternative_names: Option<Vec<String>>,
+    /// The common names of its subject.
     pub common_names: Vec<String>,
+    /// Whether it is its own issuer.
     pub is_self_signed: bool,
     /// The time from which it and all its issuers are valid.
     pub not_before: SystemTime,
@@ -28,7 +29,6 @@ pub struct Summary {
 
 impl Summary {
     /// Reads the first certificate of `chain`. Its issuers are looked up in both lists.
-    #[doc(hidden)]
     pub fn of(chain: &[Vec<u8>], authorities: &[Vec<u8>]) -> Option<Summary> {
         let all = chain.iter().chain(authorities);
         let all: Vec<_> = all.map(|der| CertificateDer::from(&der[..])).collect();
@@ -48,7 +48,6 @@ impl Summary {
 
 /// Returns a reason for which OTP refuses this certificate from a client, whatever it trusts. Its
 /// alerts do not tell these reasons apart.
-#[doc(hidden)]
 pub fn client_fault(certificate: &[u8], at: SystemTime) -> Option<CertificateFault> {
     let at = UnixTime::since_unix_epoch(at.duration_since(SystemTime::UNIX_EPOCH).ok()?);
     let checked = Trust::default().check((&certificate.into(), &[]), Role::Client, None, at);
@@ -62,7 +61,6 @@ pub fn client_fault(certificate: &[u8], at: SystemTime) -> Option<CertificateFau
 }
 
 /// Parses `bytes` as each kind of file that TLS reads, and returns the certificates. For fuzzing.
-#[doc(hidden)]
 pub fn parse_file(bytes: &[u8]) -> Vec<Vec<u8>> {
     let file = || Zeroizing::new(bytes.to_vec());
     // PKCS #8 lets the file choose how long the derivation of its key takes.

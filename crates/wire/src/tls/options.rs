@@ -190,7 +190,6 @@ impl TlsOptions {
     }
 
     /// Turns verification on, and leaves the other options as they are.
-    #[doc(hidden)]
     pub fn verify_peer(self) -> TlsOptions {
         self.both(&["verify"], |role| {
             (role.verify, role.verifies_by_default) = (Verify::Full, false)
@@ -237,7 +236,6 @@ impl TlsOptions {
     }
 
     /// Replaces each path by what `locate` returns for it.
-    #[doc(hidden)]
     pub fn map_paths(self, locate: impl Fn(&Path) -> PathBuf) -> TlsOptions {
         self.both(&[], |role| {
             for path in [&mut role.certfile, &mut role.keyfile, &mut role.cacertfile] {

@@ -70,8 +70,9 @@ defmodule Mix.Tasks.Beamlink.New do
         "git = #{toml(git_url(url))}, rev = #{toml(revision)}"
 
       {Mix.SCM.Path, _} ->
-        crate? = File.exists?(Path.join(checkout, "Cargo.toml"))
-        if crate?, do: "path = #{toml(from_crate(checkout))}", else: version()
+        crate = Path.join(checkout, "crates/node")
+        crate? = File.exists?(Path.join(crate, "Cargo.toml"))
+        if crate?, do: "path = #{toml(from_crate(crate))}", else: version()
 
       _ ->
         version()

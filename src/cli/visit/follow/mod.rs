@@ -18,7 +18,7 @@ use futures_util::FutureExt as _;
 use tokio::sync::SetOnce;
 
 use super::rpc::explained;
-use super::{Answer, Failure, wait_for};
+use super::{Answer, Failure, leave, wait_for};
 use crate::cli::exit::Exit;
 use crate::cli::settings::Visit;
 use crate::cli::signals::Signals;
@@ -123,6 +123,7 @@ impl Follow {
         }
         // Another node may have set it.
         let _ = self.ended.set(());
+        leave(later.as_ref(), settings).await;
         Ok(Answer::printed())
     }
 

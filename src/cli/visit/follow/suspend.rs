@@ -2,17 +2,14 @@
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use beamlink::node::Visitor;
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::signal::unix::{self, SignalKind};
+use tokio::sync::RwLock;
 
 use crate::cli::settings::Visit;
-use crate::cli::visit::{Failure, connect};
-
-/// The time in which the connection is closed before the process stops.
-const CLOSING: Duration = Duration::from_millis(20);
+use crate::cli::visit::{CLOSING, Failure, connect};
 
 /// Returns the stream of SIGTSTP, which no longer stops the process.
 pub(crate) fn requests() -> io::Result<unix::Signal> {
@@ -24,14 +21,18 @@ pub(crate) async fn until_continued(
     visitor: &Visitor,
     settings: &Visit,
 ) -> Result<Visitor, Failure> {
-    // With `--all`, each visit gets the signal, and only the first one stops the process.
+    // With `--all`, each visit gets the signal, and the process stops once, after all have left.
     static STOPS: AtomicU64 = AtomicU64::new(0);
-    let stops = STOPS.load(Ordering::Relaxed);
-    visitor.runtime().stop();
-    tokio::time::sleep(CLOSING).await;
+    static LEAVING: RwLock<()> = RwLock::const_new(());
+    let (stops, turn) = (STOPS.load(Ordering::Relaxed), LEAVING.read().await);
+    // The node must have noticed before this process stops, even if it has been silent.
+    let _ = visitor.close(CLOSING).await;
+    drop(turn);
+    let all_have_left = LEAVING.write().await;
     if STOPS.fetch_max(stops + 1, Ordering::Relaxed) == stops {
         // If this fails, the command just goes on.
         let _ = kill_process(getpid(), Signal::STOP);
     }
+    drop(all_have_left);
     connect(settings).await
 }

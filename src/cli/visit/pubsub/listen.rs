@@ -7,7 +7,8 @@
 use std::time::Duration;
 
 use beamlink::node::Visitor;
-use beamlink::otp::job::Job;
+use beamlink::otp::job::JobBuilder;
+use beamlink::otp::script::Script;
 use beamlink::term::{Atom, StructTexts, Term};
 use serde_json::{Value, json};
 
@@ -55,7 +56,7 @@ impl Command for PubsubArgs {
             return Err(Failure::usage("specify a PubSub and a topic"));
         };
         check_name(visitor, name, settings.timeout.unwrap_or(AT_ONCE)).await?;
-        let job = Job::builder(include_str!("subscribe.erl"))
+        let job = JobBuilder::from(Script::new(include_bytes!("subscribe.etf")))
             .bind("PubSub", Term::Atom(name.clone()))
             .bind("Topic", self.topic.as_str());
         let show = |message: &Term, structs: &StructTexts| {

@@ -2,6 +2,8 @@
 %
 % Nothing limits a mailbox, so this process empties its own every millisecond, before other work.
 % It can afford that priority because only compiled functions run for each message.
+%
+% It is a job, so it gets Send, Receive, Discard and Dropped (see beamlink::otp::job).
 process_flag(priority, high),
 process_flag(message_queue_data, off_heap),
 {ok, _} = 'Elixir.Registry':register(PubSub, Topic, nil),

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::Driver;
 use crate::NodeName;
-use crate::cluster::entrance::is_scout;
+use crate::cluster::visibility::is_hidden_node;
 use crate::cluster::{Event, RefusalKind};
 use crate::discovery::{
     Access, Change, Lists, Prepared, Presence, Rejection, Report, Reporter, StrategyView,
@@ -150,12 +150,7 @@ impl Driver {
 
     /// Tells the strategies what others may know of this node now.
     pub(super) fn update_presence(&mut self) {
-        let entrance = self.entering.entrance();
-        let name = if entrance.is_named() {
-            Some(self.runtime.name().clone())
-        } else {
-            entrance.door()
-        };
+        let name = self.visibility.announced(self.runtime.name());
         // Nobody can find our port: those who hear of us would dial us in vain.
         let is_lost = matches!(*self.epmd.borrow(), EpmdState::Lost(_));
         let quiet_until = self.membership.quiet_until();
@@ -171,11 +166,11 @@ impl Driver {
     pub(super) fn discovered(&mut self, reports: Vec<(usize, Report)>) {
         for (strategy, report) in reports {
             match report {
-                // Another guest that may not be seen yet announces its scout.
-                Report::Heard(node, _) if is_scout(&node) => {}
+                // Another guest that may not be seen yet announces its hidden node.
+                Report::Heard(node, _) if is_hidden_node(&node) => {}
                 Report::Heard(node, from) => {
                     self.membership.heard(self.now(), &node, from);
-                    self.visit_heard(node);
+                    self.ask_heard(node);
                 }
                 Report::Listed(nodes) => self.listed(strategy, nodes),
                 Report::Failed(problem) => self.discovering.failed(strategy, problem),

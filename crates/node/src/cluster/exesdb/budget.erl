@@ -5,7 +5,7 @@
 %%           place of the visible guest. `hold' takes only that place.
 %%   Guest   the name of the guest that asks
 %%
-%% Returns `cured', or `{IsRunning, IsTurnTaken, Place, IsQuiet}' as it was before the action.
+%% Returns `nil' without the defect, and otherwise the map at the end, as it was before the action.
 
 %% Spawns a process under a name. Returns false if the name is taken.
 Start = fun(Name, Run) ->
@@ -43,7 +43,7 @@ end,
 Monitor = whereis('Elixir.ExESDBGater.ClusterMonitor'),
 
 %% Each event crashes the monitor, and its supervisor notes the second of each restart. Returns
-%% whether the supervisor has forgotten all of them, with a second to spare, or `unknown'.
+%% whether the supervisor has forgotten all of them, with a second to spare, or else `nil'.
 IsQuiet = fun() ->
     %% The monitor can take 2 s to reach its crash.
     IsIdle = is_pid(Monitor) andalso
@@ -56,9 +56,9 @@ IsQuiet = fun() ->
             Oldest = erlang:monotonic_time(second) - Period - 1,
             IsIdle andalso lists:all(fun(Restart) -> Restart < Oldest end, Restarts);
         _ ->
-            unknown
+            nil
     catch
-        _:_ -> unknown
+        _:_ -> nil
     end
 end,
 
@@ -82,8 +82,10 @@ end,
 %% ExESDB starts `ex_esdb_system' itself, so that name is right even while the node boots.
 case PubSub =:= ex_esdb_system orelse is_atom(PubSub) andalso is_pid(whereis(PubSub)) of
     true ->
-        cured;
+        nil;
     false ->
         Before = Place(),
-        {is_pid(Monitor), Act(Action), Before, IsQuiet()}
+        IsTurnTaken = Act(Action),
+        #{is_monitor_running => is_pid(Monitor), is_turn_taken => IsTurnTaken, place => Before,
+          is_quiet => IsQuiet()}
 end.

@@ -9,7 +9,6 @@ use serde::{Deserialize, Deserializer};
 
 /// A kind of object that has addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[doc(hidden)]
 pub enum Resource {
     EndpointSlices,
     Endpoints,
@@ -18,7 +17,6 @@ pub enum Resource {
 
 impl Resource {
     /// The group of the API that has it. The core group has no name.
-    #[doc(hidden)]
     pub fn group(self) -> &'static str {
         match self {
             Resource::EndpointSlices => "discovery.k8s.io",
@@ -27,7 +25,6 @@ impl Resource {
     }
 
     /// Its name in paths and roles.
-    #[doc(hidden)]
     pub fn name(self) -> &'static str {
         match self {
             Resource::EndpointSlices => "endpointslices",
@@ -56,7 +53,6 @@ pub(super) struct Page {
 
 /// An object with its labels and addresses.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Object {
     pub name: String,
     pub labels: BTreeMap<String, String>,
@@ -65,7 +61,6 @@ pub struct Object {
 
 /// An address at which a node may run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Endpoint {
     pub address: IpAddr,
     pub state: State,
@@ -79,7 +74,6 @@ pub struct Endpoint {
 
 /// What Kubernetes says about the pod at an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum State {
     Ready,
     NotReady,

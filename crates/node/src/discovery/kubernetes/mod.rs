@@ -1,6 +1,7 @@
 //! Kubernetes as a source of nodes: the API says which addresses are behind a service, as it does for libcluster's
 //! `Cluster.Strategy.Kubernetes`.
 
+#[doc(hidden)]
 mod answers;
 mod api;
 mod names;
@@ -15,12 +16,9 @@ use super::guesses::Guesses;
 use super::hosts::{EVERY, SHORTEST};
 use super::{Reporter, Strategy};
 
-#[doc(hidden)]
 pub use answers::{Endpoint, Object, Resource, State};
 use api::Api;
-#[doc(hidden)]
 pub use api::ApiError;
-#[doc(hidden)]
 pub use names::{Hosts, usable};
 pub use names::{KubernetesMode, UnknownKubernetesMode};
 pub(crate) use source::Source;
@@ -133,12 +131,12 @@ impl Kubernetes {
         self
     }
 
-    #[doc(hidden)]
+    /// Returns the label selector.
     pub fn selector(&self) -> &str {
         &self.selector
     }
 
-    #[doc(hidden)]
+    /// Returns the part before the `@` that the nodes must have, if one was set.
     pub fn wanted_basename(&self) -> Option<&str> {
         self.basename.as_deref()
     }

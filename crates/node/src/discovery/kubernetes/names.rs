@@ -72,7 +72,6 @@ pub struct Hosts {
 
 impl Hosts {
     /// Returns the host of the node at `endpoint`. `None`: the pod has no host name.
-    #[doc(hidden)]
     pub fn host(&self, endpoint: &Endpoint) -> Option<String> {
         let domain = &self.domain;
         match self.mode {
@@ -93,7 +92,6 @@ impl Hosts {
 }
 
 /// Returns the endpoints at which nodes can be dialled, each address once.
-#[doc(hidden)]
 pub fn usable(objects: Vec<Object>, mode: KubernetesMode) -> Vec<Endpoint> {
     let is_up = |endpoint: &Endpoint| match endpoint.state {
         State::Ready => true,

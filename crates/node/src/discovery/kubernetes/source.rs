@@ -4,7 +4,6 @@ use super::answers::{Object, Resource};
 use super::api::{Api, ApiError};
 
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct Source {
     pub(super) api: Api,
     /// That of this pod if there is none.
@@ -16,7 +15,6 @@ pub struct Source {
 
 impl Source {
     /// Lists the objects. Endpoints are asked for where there are no EndpointSlices, or where the role does not allow these.
-    #[doc(hidden)]
     pub async fn objects(&mut self) -> Result<Vec<Object>, ApiError> {
         if self.resource != Resource::EndpointSlices {
             let answer = self.list(self.resource).await;
@@ -43,14 +41,12 @@ impl Source {
     }
 
     /// Lists all objects of the namespace, whatever their labels are, of the kind that was returned last.
-    #[doc(hidden)]
     pub async fn all(&self) -> Result<Vec<Object>, ApiError> {
         self.api.list(self.resource, &self.namespace()?, "").await
     }
 
     /// Returns the refusal if the role allows EndpointSlices and not Endpoints, which are what
     /// libcluster lists.
-    #[doc(hidden)]
     pub async fn refusal_of_endpoints(&self) -> Option<ApiError> {
         if self.resource != Resource::EndpointSlices {
             return None;
@@ -62,7 +58,6 @@ impl Source {
     }
 
     /// The address of the API server, with its port.
-    #[doc(hidden)]
     pub fn server(&self) -> String {
         self.api.server()
     }

@@ -10,7 +10,6 @@ use super::datagram::{Datagram, Millis, Signed, millis};
 use crate::{GossipSecret, NodeName};
 
 /// How far a timestamp may be from the clock of the receiver.
-#[doc(hidden)]
 pub const TOLERANCE: Millis = 60_000;
 
 /// The most datagrams that are remembered: those of a minute from 1,024 nodes, of which each sends one every five seconds. Only

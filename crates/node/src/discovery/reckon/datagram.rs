@@ -19,7 +19,6 @@ pub(crate) type Millis = i64;
 
 /// A datagram that ReckonDB, or somebody who imitates it, has sent.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum Datagram {
     Signed(Signed),
     /// That of reckon-db 5.0 and before.
@@ -31,7 +30,6 @@ pub enum Datagram {
 
 /// The name and time of a node, with their signature.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct Signed {
     pub time: Millis,
     pub node: NodeName,
@@ -40,7 +38,6 @@ pub struct Signed {
 
 impl Datagram {
     /// Returns `None` if it is not ReckonDB's, or names no node.
-    #[doc(hidden)]
     pub fn read(packet: &[u8]) -> Option<Datagram> {
         if !is_of_reckon_db(packet) {
             return None;
@@ -61,7 +58,6 @@ impl Datagram {
     }
 
     /// Returns the node that it announces, if it was made with this secret.
-    #[doc(hidden)]
     pub fn node_with(&self, secret: &GossipSecret) -> Option<&NodeName> {
         match self {
             Datagram::Signed(signed) => signed.fits(secret).then_some(&signed.node),
@@ -85,7 +81,6 @@ impl Signed {
     }
 
     /// Whether it was signed with this secret.
-    #[doc(hidden)]
     pub fn fits(&self, secret: &GossipSecret) -> bool {
         // This compares in constant time.
         let verified = hmac(&self.node, self.time, secret).verify_slice(&self.mac);
@@ -116,7 +111,6 @@ fn hmac(node: &NodeName, time: Millis, secret: &GossipSecret) -> Hmac<Sha256> {
     hmac
 }
 
-#[doc(hidden)]
 pub fn millis(time: SystemTime) -> Millis {
     let limited = |millis: u128| Millis::try_from(millis).unwrap_or(Millis::MAX);
     match time.duration_since(UNIX_EPOCH) {

@@ -2,6 +2,7 @@
 //! secret, and sends nothing.
 
 mod codec;
+#[doc(hidden)]
 mod datagram;
 #[cfg(test)]
 mod tests;
@@ -18,10 +19,8 @@ use crate::log;
 use crate::tally::Tally;
 use crate::timer::until;
 use crate::{GossipSecret, NodeName};
-#[doc(hidden)]
 pub use codec::TOLERANCE as RECKON_TOLERANCE;
 pub use codec::{ReckonCodec, ReckonVerdict};
-#[doc(hidden)]
 pub use datagram::{Datagram as ReckonDatagram, millis};
 
 /// The pause before another attempt to open the socket.
@@ -93,13 +92,12 @@ impl Reckon {
         self
     }
 
-    #[doc(hidden)]
+    /// Returns the secret with which the datagrams are signed.
     pub fn secret(&self) -> &GossipSecret {
         &self.secret
     }
 
     /// The settings of a socket that shares the port with those of libcluster.
-    #[doc(hidden)]
     pub fn group(&self) -> Gossip {
         let mut group = Gossip::default()
             .port(self.port)

@@ -2,12 +2,15 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use serde::Deserialize;
+
 use super::error::BackupError;
 use super::format::{Key, Record, integer};
 use crate::eventstore::error::StoreError;
 use crate::eventstore::link::tagged;
 use crate::eventstore::records::utf8;
 use crate::eventstore::store::Store;
+use crate::otp::script::Script;
 use crate::term::Term;
 
 /// What a store holds at one moment, in the order of an export.
@@ -29,10 +32,6 @@ pub(super) struct Restored {
 }
 
 pub(super) async fn list(store: &Store) -> Result<Listing, StoreError> {
-    let stream = |entry: &Term| match entry.as_tuple()? {
-        [name, length] => Some((name.clone(), length.as_int()?.try_into().ok()?)),
-        _ => None,
-    };
     let snapshot = |entry: &Term| {
         let [_, source, stream, version] = entry.as_list()? else {
             return None;
@@ -44,19 +43,18 @@ pub(super) async fn list(store: &Store) -> Result<Listing, StoreError> {
         };
         (path(&key, stream.clone()) == *entry).then_some(key)
     };
-    let read = |answer: &Term, _| {
-        let [Term::List(snapshots), Term::List(streams)] = answer.as_tuple()? else {
-            return None;
-        };
-        Some(Listing {
-            streams: streams.iter().map(stream).collect::<Option<_>>()?,
-            snapshots: snapshots.iter().map(snapshot).collect::<Option<_>>()?,
-        })
-    };
-    let mut listing = run(store, include_str!("list.erl"), None, read).await?;
-    listing.streams.sort_unstable();
-    listing.snapshots.sort_unstable();
-    Ok(listing)
+    let request = store.on_leader(|leader| async move {
+        let script = Script::new(include_bytes!("list.etf"));
+        let (paths, mut streams): (Vec<Term>, Vec<(Term, u64)>) = leader.evaluate(script).await?;
+        let snapshots = paths
+            .iter()
+            .map(|it| snapshot(it).ok_or_else(|| leader.unexpected(it)));
+        let mut snapshots = snapshots.collect::<Result<Vec<_>, _>>()?;
+        streams.sort_unstable();
+        snapshots.sort_unstable();
+        Ok(Listing { streams, snapshots })
+    });
+    request.await
 }
 
 /// Returns the values of the first keys: at least one, and as many as fit into a page.
@@ -97,28 +95,36 @@ pub(super) async fn restore(store: &Store, records: &[Record]) -> Result<Restore
         let plain = path(key, key.stream.clone());
         Term::tuple([plain, path(key, without_gap(key)), value.clone()])
     });
-    let read = |answer: &Term, is_repeated: bool| {
-        let [outcome, Term::Int(done), Term::Int(created), raced] = answer.as_tuple()? else {
-            return None;
-        };
-        let next = records.get(usize::try_from(*done).ok()?);
-        let differs = match outcome.as_atom()? {
-            "ok" => None,
-            "differs" => Some(next?.key.clone()),
-            "refused" => {
-                let previous = format!("the event before {}", next?.key);
-                return Some(Err(BackupError::Reset(previous)));
-            }
-            _ => return None,
-        };
-        Some(Ok(Restored {
-            created: (*created).try_into().ok()?,
-            is_lower_bound: raced.as_atom() == Some("true") || is_repeated && created < done,
-            differs,
-        }))
+    let script = Script::new(include_bytes!("restore.etf")).bind("Records", Term::list(entries));
+    let (script, is_sent) = (&script, &AtomicBool::new(false));
+    let request = store.on_leader(|leader| async move {
+        let is_repeated = is_sent.swap(true, Ordering::Relaxed);
+        Ok((leader.evaluate(script.clone()).await?, is_repeated))
+    });
+    let ((outcome, done, created, raced), is_repeated): ((_, usize, u64, bool), _) =
+        request.await?;
+    let differs = match (outcome, records.get(done)) {
+        (Outcome::Differs, Some(next)) => Some(next.key.clone()),
+        (Outcome::Refused, Some(next)) => {
+            return Err(BackupError::Reset(format!("the event before {}", next.key)));
+        }
+        (Outcome::Ok, _) | (_, None) => None,
     };
-    let variable = Some(("Records", Term::list(entries)));
-    run(store, include_str!("restore.erl"), variable, read).await?
+    let is_lower_bound = raced || is_repeated && created < done as u64;
+    Ok(Restored {
+        created,
+        is_lower_bound,
+        differs,
+    })
+}
+
+/// Why `restore.erl` has stopped.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Outcome {
+    Ok,
+    Differs,
+    Refused,
 }
 
 /// Returns the name of the stream, with the condition that it ends directly before this event.
@@ -145,25 +151,4 @@ fn path(key: &Key, stream: Term) -> Term {
             Term::list([Term::atom("snapshots"), source, stream, version])
         }
     }
-}
-
-/// Evaluates `script` on the leader's node, and converts its value with `read`, which also learns
-/// whether the script was sent before.
-async fn run<T>(
-    store: &Store,
-    script: &'static str,
-    variable: Option<(&'static str, Term)>,
-    read: impl Fn(&Term, bool) -> Option<T>,
-) -> Result<T, StoreError> {
-    let (variable, read, is_sent) = (&variable, &read, &AtomicBool::new(false));
-    let request = store.on_leader(|leader| async move {
-        let variables = variable.iter().cloned().collect();
-        let is_repeated = is_sent.swap(true, Ordering::Relaxed);
-        let answer = leader.evaluate(script, variables).await?;
-        read(&answer, is_repeated).ok_or_else(|| {
-            let reason = "it does not store its data in the format of ExESDB 0.11";
-            StoreError::failed(&leader.node, reason)
-        })
-    });
-    request.await
 }

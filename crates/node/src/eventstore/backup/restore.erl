@@ -3,6 +3,8 @@
 % Returns {Outcome, Done, Created, Raced}. Outcome is ok, or says why the next record was not
 % stored: differs if it exists with another value, refused if its condition does not hold. Raced
 % says whether a record appeared while it was being created.
+%
+% `Store` is the id of the store, and `Timeout` is in milliseconds.
 Options = #{timeout => Timeout},
 Compare = fun(Path, Value) ->
     case khepri:get(Store, Path, Options) of

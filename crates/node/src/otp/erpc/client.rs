@@ -30,7 +30,7 @@ pub struct Rpc<'a> {
 }
 
 impl<'a> Rpc<'a> {
-    #[doc(hidden)]
+    /// Returns the call of `request`, which fails with [`RpcError::Arguments`] if that is an error.
     pub fn new(runtime: &'a Runtime, request: Result<Request, SerializeError>) -> Rpc<'a> {
         Rpc {
             runtime,
@@ -143,6 +143,9 @@ pub async fn call(caller: &impl Caller, request: Request) -> Result<Term, RpcErr
 }
 
 async fn execute(caller: &impl Caller, request: Request) -> Result<Term, RpcError> {
+    if let Some(relay) = request.relay.clone() {
+        return rex::relay(caller, &relay, request).await;
+    }
     if rex::is_needed(caller, &request) {
         let leader = leader(caller, request.group_leader.clone());
         return rex::call(caller, request, &leader).await;

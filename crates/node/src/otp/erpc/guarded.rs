@@ -3,18 +3,12 @@
 
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
-
 use super::execute::{execute_plainly, leader, raised};
 use super::request::{Request, RpcError};
 use crate::NodeName;
+use crate::otp::script::Script;
 use crate::runtime::Caller;
-use crate::term::{Atom, Pid, Term, decode};
-
-/// The two files as the peer's parser returns them, in the External Term Format. To parse them
-/// would take longer than anything else. `scripts/parse-erlang.escript` generates them.
-const WORKER: &[u8] = include_bytes!("guarded/worker.etf");
-const GUARD: &[u8] = include_bytes!("guarded/guard.etf");
+use crate::term::{Atom, Pid, Term};
 
 /// Ten years. The timers of a BEAM do not take every duration.
 const LONGEST: Duration = Duration::from_secs(315_360_000);
@@ -90,19 +84,19 @@ pub(in crate::otp) async fn run(
     work: Term,
 ) -> Result<Term, RpcError> {
     let millis = i64::try_from(limit.min(LONGEST).as_millis()).unwrap_or(0);
-    // In the order of their names, as `erl_eval` wants them.
-    let variables = [
-        ("GuardCode", expression(GUARD)),
-        (
+    let mut request = Script::new(include_bytes!("guarded/worker.etf"))
+        .bind(
+            "GuardCode",
+            Script::new(include_bytes!("guarded/guard.etf")),
+        )
+        .bind(
             "Leader",
             leader.cloned().map_or(Term::atom("none"), Term::Pid),
-        ),
-        ("Owner", Term::Pid(owner.clone())),
-        ("Timeout", Term::Int(millis + 1)),
-        ("Work", work),
-    ];
-    let variables = variables.map(|(name, value)| Term::tuple([Term::atom(name), value]));
-    let mut request = evaluation(peer, expression(WORKER), Term::list(variables));
+        )
+        .bind("Owner", owner.clone())
+        .bind("Timeout", millis + 1)
+        .bind("Work", work)
+        .request(peer);
     request.group_leader = leader.cloned();
     let begin = Instant::now();
     let answer = match tokio::time::timeout(limit, execute_plainly(caller, request)).await {
@@ -123,28 +117,6 @@ pub(in crate::otp) async fn run(
         }),
         Err(Err(answer)) => Err(RpcError::Signal(answer)),
     }
-}
-
-/// Returns the call that evaluates a parsed expression, and returns nothing but its value.
-pub(in crate::otp) fn evaluation(peer: &NodeName, expression: Term, variables: Term) -> Request {
-    let [module, function] = ["erl_eval", "expr"].map(Atom::from_static);
-    let options = ["none", "none", "value"].map(Term::atom);
-    let arguments = [expression, variables].into_iter().chain(options).collect();
-    Request::new(peer, &module, &function, arguments)
-}
-
-/// Reads constant forms, and returns the last expression.
-pub(in crate::otp) fn expression(encoded: &'static [u8]) -> Term {
-    match forms(encoded) {
-        Term::List(forms) => forms.into_vec().pop().unwrap_or_else(Term::nil),
-        other => other,
-    }
-}
-
-/// Reads constant forms.
-pub(in crate::otp) fn forms(encoded: &'static [u8]) -> Term {
-    // The tests read them all.
-    decode(Bytes::from_static(encoded)).unwrap_or_else(|_| Term::nil())
 }
 
 /// The elements of a tuple of `N`, or the term itself if it is something else. The terms are

@@ -12,8 +12,7 @@ mod uptime;
 
 pub use client::{Rpc, call, cast, multicall};
 pub(in crate::otp) use execute::raised;
-pub(in crate::otp) use guarded::{forms, is_brief, parts};
+pub(in crate::otp) use guarded::{is_brief, parts};
 pub use request::{Request, RpcError};
 pub(crate) use server::Erpc;
-#[doc(hidden)]
 pub use uptime::uptime;

@@ -1,14 +1,11 @@
 //! Learns at once when the connections of a BEAM change, without polling it.
 
 use super::execute::execute_plainly;
-use super::guarded::{evaluation, expression};
 use super::request::RpcError;
 use crate::NodeName;
+use crate::otp::script::Script;
 use crate::runtime::Runtime;
 use crate::term::Term;
-
-/// `nodes/changed.erl`, parsed.
-const CHANGED: &[u8] = include_bytes!("nodes/changed.etf");
 
 /// The nodes to which a BEAM is connected. The default equals no answer of a BEAM.
 #[derive(Debug, Clone, Default)]
@@ -30,8 +27,8 @@ pub(crate) async fn changed(
     peer: &NodeName,
     known: Nodes,
 ) -> Result<Nodes, RpcError> {
-    let known = Term::tuple([Term::atom("Known"), Term::tuple(known.0)]);
-    let request = evaluation(peer, expression(CHANGED), Term::list([known]));
+    let script = Script::new(include_bytes!("nodes/changed.etf"));
+    let request = script.bind("Known", Term::tuple(known.0)).request(peer);
     let answer = execute_plainly(runtime, request).await?;
     Ok(Nodes(answer.as_tuple().unwrap_or_default().to_vec()))
 }

@@ -106,6 +106,7 @@ pub struct Request {
     pub(super) limit: Duration,
     pub(super) group_leader: Option<Pid>,
     pub(super) is_attended: bool,
+    pub(super) relay: Option<NodeName>,
 }
 
 impl Request {
@@ -119,7 +120,29 @@ impl Request {
             limit: Duration::from_secs(5),
             group_leader: None,
             is_attended: false,
+            relay: None,
         }
+    }
+
+    /// Does the same as [`Request::new`] for a function whose name is known at compile time.
+    ///
+    /// # Panics
+    /// Panics if a name has more than 255 characters.
+    pub fn of(
+        peer: &NodeName,
+        (module, function): (&'static str, &'static str),
+        arguments: Vec<Term>,
+    ) -> Request {
+        let [module, function] = [module, function].map(Atom::from_static);
+        Request::new(peer, &module, &function, arguments)
+    }
+
+    /// Lets the connected node `relay` pass a [call](super::call) on, for a peer that is not
+    /// connected to this node. The function prints and logs on its own node. The relay dials the
+    /// peer if it has to.
+    pub fn via(mut self, relay: &NodeName) -> Request {
+        self.relay = Some(relay.clone());
+        self
     }
 
     /// How long the answer may take.

@@ -4,11 +4,16 @@
 use std::time::Duration;
 
 use super::execute::raised;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use super::execute::execute_plainly;
 use super::request::{Request, RpcError};
+use crate::NodeName;
 use crate::dist::Flags;
 use crate::otp::gen_server::{self, CallError};
 use crate::runtime::{Caller, Item, SendError};
-use crate::term::{Pid, Term};
+use crate::term::{Pid, Term, from_term};
 
 /// How long `rex` may take to show that it is there. Such a peer has no monitors that would say it is not.
 const THERE: Duration = Duration::from_secs(5);
@@ -119,4 +124,47 @@ fn value_or_error(answer: Term) -> Result<Term, RpcError> {
         },
         _ => RpcError::Signal(reason.clone()),
     })
+}
+
+/// Lets `relay` call the `rex` of the request's peer. Unlike `erpc`, `rex` lets the caller name the
+/// group leader. With ours, the peer would dial us when the function logs.
+pub(super) async fn relay(
+    caller: &impl Caller,
+    relay: &NodeName,
+    request: Request,
+) -> Result<Term, RpcError> {
+    let (peer, limit) = (request.peer, request.limit);
+    let [rex, call, user] = ["rex", "call", "user"].map(Term::atom);
+    let (module, function) = (Term::Atom(request.module), Term::Atom(request.function));
+    let arguments = vec![
+        Term::tuple([rex, Term::Atom(peer.atom().clone())]),
+        Term::tuple([call, module, function, Term::list(request.arguments), user]),
+        Term::from(u32::try_from(limit.as_millis()).unwrap_or(u32::MAX)),
+    ];
+    let answer = execute_plainly(
+        caller,
+        Request::of(relay, ("gen_server", "call"), arguments),
+    );
+    let answer = answer.await.map_err(|error| match &error {
+        RpcError::Exit(reason) => match from_term(reason) {
+            Ok((Lost::Timeout, IgnoredAny)) => RpcError::Timeout(limit),
+            Ok((Lost::Nodedown(IgnoredAny), _)) => RpcError::NoConnection(peer),
+            Err(_) => error,
+        },
+        _ => error,
+    })?;
+    match answer.as_tuple() {
+        Some([tag, reason]) if tag.as_atom() == Some("badrpc") => {
+            Err(RpcError::Exit(reason.clone()))
+        }
+        _ => Ok(answer),
+    }
+}
+
+/// Why `gen_server:call/3` got no answer.
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Lost {
+    Timeout,
+    Nodedown(IgnoredAny),
 }

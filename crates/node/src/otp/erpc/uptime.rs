@@ -9,7 +9,6 @@ use crate::term::{Atom, Term};
 
 /// Reads the monotonic clock of `peer`, which only BEAMs have. `erlang:statistics(wall_clock)` would also reset the time since
 /// its last call, which a program on the peer may rely on. `None`: it does not answer within `limit`, or is not a BEAM.
-#[doc(hidden)]
 pub async fn uptime(runtime: &Runtime, peer: &NodeName, limit: Duration) -> Option<Duration> {
     let erlang = Atom::from_static("erlang");
     let ask = |function, arguments| {

@@ -1,2 +1,2 @@
-% Returns the value of Expressions without their variables, which may be large.
-element(2, erl_eval:exprs(Expressions, Variables)).
+% Returns the value of a user's Expressions without their variables, which may be large.
+element(2, erl_eval:exprs(Expressions, [])).

@@ -19,6 +19,6 @@ pub use serve::start;
 /// Another name of [`ReplyTo`]. It hides the trait `From` of the prelude where it is imported.
 pub use server::ReplyTo as From;
 pub use server::{Answer, Context, GenServer, Info, ReplyTo, ServerOptions, StartError};
-pub(crate) use service::{Asked, next, next_sized};
+pub(crate) use service::{Asked, answer_system, next, next_sized};
 pub(crate) use sys::{Effect, System, asks_for_state, tell_state};
 pub(crate) use typed::call_typed;

@@ -2,8 +2,8 @@
 
 use super::message::{Call, Message};
 use super::sys::{System, tell_state, unknown};
-use crate::runtime::{Process, Received};
-use crate::term::Term;
+use crate::runtime::{Body, Process, Received};
+use crate::term::{DecodeError, Term};
 use crate::throttle::log_throttled;
 
 /// What a service of this node is asked, decoded.
@@ -26,32 +26,40 @@ pub(crate) async fn next_sized(process: &mut Process) -> (Asked, usize) {
             continue;
         };
         let size = body.size();
-        let asked = match Message::of(body) {
-            Message::Call(call, request) => {
-                request.term().map(|request| Asked::Call(call, request))
+        match asked(process, body) {
+            Some(Ok(asked)) => return (asked, size),
+            Some(Err(error)) => {
+                log_throttled!(warn, %error, "a message that is not a term was dropped");
             }
-            Message::Cast(request) => request.term().map(Asked::Cast),
-            Message::Info(message) => message.term().map(Asked::Info),
-            Message::System(call, request) => {
-                let undefined = Term::atom("undefined");
-                let Ok(request) = request.term() else {
-                    continue;
-                };
-                // It can be looked at, but not suspended, traced or ended from outside.
-                match request.as_atom() {
-                    Some("get_state") => tell_state(process, call, undefined),
-                    Some("get_status") => {
-                        let system = System::new("a beamlink service", None);
-                        call.answer(process, &system.status(process, &undefined));
-                    }
-                    _ => call.answer(process, &unknown(&request)),
-                }
-                continue;
-            }
-        };
-        match asked {
-            Ok(asked) => return (asked, size),
-            Err(error) => log_throttled!(warn, %error, "a message that is not a term was dropped"),
+            None => {}
         }
     }
+}
+
+/// Answers `body` if it is a system message, and otherwise drops it.
+pub(crate) fn answer_system(process: &Process, body: Body) {
+    asked(process, body);
+}
+
+/// Decodes a message. Returns `None` for a system message, which is answered here.
+fn asked(process: &Process, body: Body) -> Option<Result<Asked, DecodeError>> {
+    let (call, request) = match Message::of(body) {
+        Message::Call(call, request) => {
+            return Some(request.term().map(|it| Asked::Call(call, it)));
+        }
+        Message::Cast(request) => return Some(request.term().map(Asked::Cast)),
+        Message::Info(message) => return Some(message.term().map(Asked::Info)),
+        Message::System(call, request) => (call, request.term().ok()?),
+    };
+    let undefined = Term::atom("undefined");
+    // It can be looked at, but not suspended, traced or ended from outside.
+    match request.as_atom() {
+        Some("get_state") => tell_state(process, call, undefined),
+        Some("get_status") => {
+            let system = System::new("a beamlink service", None);
+            call.answer(process, &system.status(process, &undefined));
+        }
+        _ => call.answer(process, &unknown(&request)),
+    }
+    None
 }

@@ -1,4 +1,7 @@
 % Evaluates Script with Variables, and with the functions that job.rs describes.
+%
+% The heap may have HeapBytes, and an item LargestItem bytes. worker.erl binds Guard, Owner and
+% Counters.
 begin
     Words = HeapBytes div erlang:system_info(wordsize),
     process_flag(max_heap_size, #{size => Words, kill => true, error_logger => false}),

@@ -55,7 +55,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::NodeName;
 use crate::dist::Payload;
-use crate::runtime::{Caller as _, Destination, NameError, Runtime, SendError, When};
+use crate::runtime::{Caller as _, Destination, NameError, Runtime, SendError, When, memory};
 use crate::term::{Atom, SerializeError, Term, to_term};
 use forward::{CHANNELS, Content, Forward, PLAIN};
 pub(crate) use listener::all_ready;
@@ -66,9 +66,6 @@ use payload::{Keys, checked};
 pub use payload::{PayloadError, PayloadFault};
 pub use payload_check::checked_payload;
 pub use subscription::{Subscription, SubscriptionError};
-
-/// How many bytes may wait for one subscription, unless [`PubSub::queue`] says otherwise.
-const QUEUE: usize = 16 * 1024 * 1024;
 
 /// Why a broadcast was not sent, or a topic not subscribed to.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
@@ -157,7 +154,7 @@ impl PubSub {
             runtime: runtime.clone(),
             group,
             keys: Keys::AsTheyAre,
-            queue: QUEUE,
+            queue: memory::share(32, 16 << 20),
         })
     }
 
@@ -169,7 +166,8 @@ impl PubSub {
         self
     }
 
-    /// Sets how many bytes of messages may wait for each new subscription. The default is 16 MiB.
+    /// Sets how many bytes of messages may wait for each new subscription. The default is 16 MiB,
+    /// or 1/32 of the [`memory`] limit.
     #[must_use]
     pub fn queue(mut self, bytes: usize) -> PubSub {
         self.queue = bytes;
@@ -205,6 +203,9 @@ impl PubSub {
 
     /// Sends a message to the subscribers of a topic on all nodes (`Phoenix.PubSub.broadcast/3`). Waits while 256 KiB are
     /// queued for one of the nodes.
+    ///
+    /// If a supervised program is still connecting to a node of its parent, the message is kept
+    /// until that succeeds or the node leaves. [`Node::flush`](crate::Node::flush) waits for it.
     ///
     /// # Errors
     /// [`PubSubError::SocketMessage`], [`PubSubError::Unreachable`], or [`PubSubError::Send`] if
@@ -327,9 +328,13 @@ impl PubSub {
         }
         let sending = receivers.iter().map(async |to| {
             match self.send(to, &forward).await {
+                // Its queue was full, and it has not been connected in time.
+                Err(SendError::NotConnected(node)) if self.runtime.is_unreachable(&node) => {
+                    Err(PubSubError::Unreachable(node))
+                }
                 // A node that has gone needs no broadcast.
                 Err(SendError::NotConnected(_)) => Ok(()),
-                sent => sent,
+                sent => Ok(sent?),
             }
         });
         // A node that does not read must not delay the others.

@@ -10,6 +10,7 @@ use bytes::{Buf, Bytes};
 use tokio::sync::SetOnce;
 
 use super::batch::Batch;
+use super::closing::Drain;
 use super::leftovers::Leftovers;
 use super::outbox::{Limits, Outbox, Refused, When};
 use super::stream::{Wear, WriteHalf};
@@ -52,7 +53,7 @@ pub enum DownReason {
     /// This node ended it.
     #[error("disconnect: this node closed the connection")]
     Disconnected,
-    /// TLS 1.2 has no new keys for a long connection. Its end comes before that of the keys, and in a quiet moment.
+    /// TLS 1.2 cannot renew its keys, so this node closed the connection before they wore out.
     #[error(
         "keys_used_up: TLS 1.2 must reconnect after a certain number of messages; TLS 1.3 has no \
          such limit"
@@ -67,8 +68,8 @@ pub enum DownReason {
     /// The peer does not read: more than 64 MiB waited for it.
     #[error("outbox overflow: the peer is not reading the data that it requested")]
     OutboxOverflow,
-    /// The peer sent a message that the memory limit of the command does not allow.
-    #[error("the peer sent a message that is too large")]
+    /// The peer sent a message that the memory limit of this process does not allow.
+    #[error("the peer sent a message that is too large for the memory limit of this process")]
     MessageTooLarge,
 }
 
@@ -99,6 +100,7 @@ pub(crate) struct Connection {
     down: AtomicBool,
     /// Why the connection ends, once it does.
     closing: SetOnce<DownReason>,
+    pub(super) drain: Drain,
     stream: Box<dyn WriteHalf>,
 }
 
@@ -130,6 +132,7 @@ impl Connection {
             down: AtomicBool::new(false),
             started,
             closing: SetOnce::new(),
+            drain: Drain::default(),
             stream,
             info,
         }

@@ -276,7 +276,6 @@ impl Runtime {
 }
 
 /// Finds `peer` at `host` and connects to it, over TLS if there is `tls`. `limit` is the time limit of each step.
-#[doc(hidden)]
 pub async fn reach(
     peer: &NodeName,
     host: &str,
@@ -335,7 +334,6 @@ async fn look_up(
 }
 
 /// Returns the addresses of the host of `peer`, IPv4 first, each with `port`.
-#[doc(hidden)]
 pub async fn resolve(
     peer: &NodeName,
     port: u16,

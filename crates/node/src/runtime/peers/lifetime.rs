@@ -1,13 +1,9 @@
 //! The beginning and the end of connections, and what the processes of this node notice of them.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, MutexGuard, OnceLock};
-use std::time::Duration;
+use std::sync::{Arc, MutexGuard};
 
 use bytes::BytesMut;
-use tokio::io;
-use tokio::time::{Instant, timeout_at};
 
 use super::connection::{Connection, DownReason, PeerInfo};
 use super::reader;
@@ -16,26 +12,10 @@ use super::table::{AttemptId, UpVerdict};
 use crate::NodeName;
 use crate::dist::Connected;
 use crate::lock::Lock;
-use crate::log;
 use crate::runtime::processes::Caller;
 use crate::runtime::{PeerEvent, Runtime, Stopped};
 use crate::term::Term;
 use crate::throttle::log_throttled;
-
-/// How long a closed connection sends its rest, discards what arrives, and waits for the peer to
-/// close its end, unless the runtime [drains](Runtime::drain_until) its connections.
-///
-/// A socket that is dropped while the peer writes resets the connection. That loses what we have
-/// not sent yet, and delays a BEAM's `nodedown` over TLS (docs/PROTOCOL.md, 2.6).
-const LINGER: Duration = Duration::from_secs(1);
-
-/// The last phase of a runtime's connections.
-#[derive(Debug, Default)]
-pub(in crate::runtime) struct Drain {
-    deadline: OnceLock<Instant>,
-    /// Whether a peer may have missed something that was sent to it.
-    is_cut_off: AtomicBool,
-}
 
 impl Runtime {
     /// Makes an authenticated stream the connection to its peer, and starts the tasks that read and write it. `rest` are the
@@ -83,7 +63,6 @@ impl Runtime {
             self.pid().clone(),
         ));
         self.peer_up(&connection);
-        let open = self.0.sockets.subscribe();
         drop(stopped);
         let writer = connection.clone();
         let writer = tokio::spawn(async move {
@@ -99,28 +78,11 @@ impl Runtime {
                 reason = connection.closed() => reason,
             };
             runtime.reader_ended(&connection, reason);
-            let drain = runtime.0.drain.clone();
+            let limit = runtime.settings().setup_time;
             drop(runtime);
-            let deadline = drain.deadline.get().copied();
-            let end = deadline.unwrap_or_else(|| Instant::now() + LINGER);
-            // A peer closes its end once it has read everything, including our end of the stream.
-            let closed = timeout_at(end, io::copy(&mut read, &mut io::sink())).await;
-            let is_drained = deadline.and(connection.closing()) == Some(&DownReason::Disconnected);
-            // Over TLS, it may close without `close_notify`. A reset means unread data.
-            let is_closed = closed.is_ok_and(|closed| {
-                (closed.err()).is_none_or(|error| error.kind() == io::ErrorKind::UnexpectedEof)
-            });
-            if is_drained && !(is_closed && connection.is_flushed()) {
-                let peer = &connection.info().name;
-                log!(
-                    warn,
-                    "{peer} has not confirmed that it received the last messages"
-                );
-                drain.is_cut_off.store(true, Ordering::Relaxed);
-            }
+            connection.drain(&mut *read, limit).await;
             // The writer may be waiting for a peer that no longer reads.
             writer.abort();
-            drop(open);
         });
         true
     }
@@ -174,7 +136,10 @@ impl Runtime {
     fn reader_ended(&self, connection: &Arc<Connection>, reason: DownReason) {
         connection.close(reason.clone());
         let reason = connection.closing().cloned().unwrap_or(reason);
-        if matches!(reason, DownReason::Protocol(_)) {
+        if matches!(
+            reason,
+            DownReason::Protocol(_) | DownReason::MessageTooLarge
+        ) {
             let info = connection.info();
             log_throttled!(warn, peer = %info.name, address = %info.address, %reason, "connection dropped");
         }
@@ -200,29 +165,8 @@ impl Runtime {
         true
     }
 
-    /// Returns whether the sockets have taken all that was sent.
-    pub(crate) fn is_flushed(&self) -> bool {
-        self.connections().iter().all(|peer| peer.is_flushed())
-    }
-
-    /// Gives the connections that are closed from now on time until `deadline`.
-    pub(crate) fn drain_until(&self, deadline: Instant) {
-        let _ = self.0.drain.deadline.set(deadline);
-    }
-
-    /// Returns whether each connection that was drained has delivered everything.
-    pub(crate) fn is_drained(&self) -> bool {
-        !self.0.drain.is_cut_off.load(Ordering::Relaxed)
-    }
-
-    /// Waits until all peers have closed their ends after [`Runtime::stop`], or the connections
-    /// have run out of time.
-    #[doc(hidden)]
-    pub async fn sockets_closed(&self) {
-        self.0.sockets.closed().await;
-    }
-
     /// Ends all connections, and all processes with the reason `shutdown`. No new connection is made afterwards.
+    /// Unlike [`Runtime::close`], it does not wait for messages that are on their way.
     pub fn stop(&self) {
         if self.refuses("stop") {
             return;

@@ -5,6 +5,7 @@ mod ask_name;
 mod batch;
 mod begin;
 mod challenges;
+mod closing;
 mod connection;
 mod cores;
 mod dial;
@@ -29,16 +30,11 @@ pub(super) use challenges::Challenges;
 pub(super) use connection::Connection;
 pub use connection::{DownReason, PeerInfo};
 pub use dial::{DialError, PeerAddress};
-#[doc(hidden)]
 pub use dial::{reach, resolve};
 pub use handshake_io::HandshakeFailure;
-pub(super) use lifetime::Drain;
 pub(super) use outbox::Refused;
-#[doc(hidden)]
 pub use outbox::When;
-#[doc(hidden)]
 pub use stream::Stream;
-#[doc(hidden)]
 pub use table::ConnectionTable;
 #[cfg(test)]
 pub(crate) use table::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};

@@ -32,6 +32,7 @@ use tokio::sync::Notify;
 
 use super::batch::{Batch, Piece};
 use crate::lock::Lock;
+use crate::runtime::memory;
 
 /// How many bytes may be queued for one peer.
 #[derive(Debug, Clone, Copy)]
@@ -47,7 +48,7 @@ impl Default for Limits {
         Limits {
             // Four fragments: a small signal never waits behind more than this much of a large one.
             soft: 256 * 1024,
-            hard: 64 * 1024 * 1024,
+            hard: memory::share(8, 64 << 20),
         }
     }
 }
@@ -65,7 +66,6 @@ pub(crate) enum Refused {
 
 /// When frames are to be written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum When {
     /// Together with the next frames, or within a second.
     Later,

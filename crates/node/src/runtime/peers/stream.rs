@@ -68,7 +68,6 @@ pub(super) enum Wear {
 
 /// Both halves of an open stream.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Stream {
     pub(super) read: Box<dyn ReadHalf>,
     pub(super) write: Box<dyn WriteHalf>,

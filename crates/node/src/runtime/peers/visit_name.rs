@@ -11,7 +11,7 @@ use crate::NodeName;
 /// The number of preferred names.
 const NAMES: u16 = 16;
 
-/// The numbers of the other names. Those in between belong to scouts.
+/// The numbers of the other names. Those in between belong to the hidden nodes of guests.
 const OTHERS: Range<u16> = 32..256;
 
 /// Returns the numbers of all names in the order in which a connection from the local port `port` tries them.

@@ -6,9 +6,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use crate::runtime::memory;
+
 /// How many bytes the running functions of one peer may take together, with their processes and arguments. Further calls are
 /// refused with `system_limit`. This is enough for some 130,000 functions at once.
-pub(super) const PEER_LIMIT: usize = 256 * 1024 * 1024;
+pub(super) fn peer_limit() -> usize {
+    memory::share(4, 256 << 20)
+}
 
 /// The size of a process, without the arguments of its function.
 const PROCESS: usize = 2 * 1024;
@@ -27,7 +31,7 @@ impl Budget {
             budget: self.0.clone(),
             size,
         };
-        (before == 0 || before.saturating_add(size) <= PEER_LIMIT).then_some(share)
+        (before == 0 || before.saturating_add(size) <= peer_limit()).then_some(share)
     }
 }
 
@@ -55,12 +59,12 @@ mod tests {
     #[test]
     fn a_share_that_is_given_back_can_be_taken_again() {
         let budget = Budget::default();
-        let large = budget.share(PEER_LIMIT);
+        let large = budget.share(peer_limit());
         assert!(large.is_some() && budget.share(0).is_none());
         drop(large);
-        let half = budget.share(PEER_LIMIT / 2);
-        assert!(half.is_some() && budget.share(PEER_LIMIT / 2).is_none());
-        assert!(budget.share(PEER_LIMIT / 4).is_some());
+        let half = budget.share(peer_limit() / 2);
+        assert!(half.is_some() && budget.share(peer_limit() / 2).is_none());
+        assert!(budget.share(peer_limit() / 4).is_some());
         drop(half);
         assert_eq!(budget.0.load(Ordering::Relaxed), 0);
     }

@@ -15,6 +15,7 @@ use tokio::task::coop::poll_proceed;
 use super::message::Received;
 use super::shrink;
 use crate::lock::Lock;
+use crate::runtime::memory;
 
 /// What a mailbox does with a message that does not fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -32,7 +33,8 @@ pub enum Overflow {
 pub struct MailboxLimit {
     /// How many bytes of encoded messages may wait. Each message counts for at least 64 bytes. An empty mailbox accepts a message
     /// of any size. Messages from links and monitors count, too, but are never dropped: they may exceed the limit up to twice its
-    /// size, and then the process ends, whatever `overflow` says.
+    /// size, and then the process ends, whatever `overflow` says. The default is 64 MiB, or an
+    /// eighth of the [`memory`] limit.
     pub bytes: usize,
     /// What happens to a message that does not fit.
     pub overflow: Overflow,
@@ -41,7 +43,7 @@ pub struct MailboxLimit {
 impl Default for MailboxLimit {
     fn default() -> MailboxLimit {
         MailboxLimit {
-            bytes: 64 * 1024 * 1024,
+            bytes: memory::share(8, 64 << 20),
             overflow: Overflow::End,
         }
     }

@@ -3,15 +3,18 @@
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 
 use foldhash::HashMap;
+use tokio::time::{Instant, sleep};
 
 use super::expected::Expected;
-use crate::NodeName;
 use crate::lock::Lock;
 use crate::runtime::peers::Connection;
 use crate::runtime::{Caller as _, Destination, Runtime, SendError};
 use crate::term::{Atom, Term};
+use crate::timer::after;
+use crate::{NodeName, log};
 
 /// Connects to nodes that somebody wants to reach now.
 pub(crate) trait Connector: Send + Sync {
@@ -26,7 +29,12 @@ pub(crate) trait Connector: Send + Sync {
     fn is_on_demand(&self) -> bool;
 }
 
-type Signal = Box<dyn FnOnce(&Runtime) + Send>;
+struct Signal {
+    send: Box<dyn FnOnce(&Runtime) + Send>,
+    /// Whether its sender was told that it is on its way. It then waits for as long as its node
+    /// is in the cluster.
+    is_promised: bool,
+}
 
 /// How nodes are connected on demand, and what waits for that.
 #[derive(Default)]
@@ -97,12 +105,16 @@ impl Runtime {
         }
     }
 
-    fn send_waiting(&self, node: &Atom) {
+    pub(super) fn send_waiting(&self, node: &Atom) {
         let demand = &self.0.demand;
         // The lock is held until they are sent, so that no message overtakes them.
         let mut waiting = demand.waiting.lock().unpoisoned();
+        let is_unreachable = self.connection(node).is_none() && self.is_unreachable(node);
         for signal in waiting.remove(node).unwrap_or_default() {
-            signal(self);
+            match signal.is_promised && is_unreachable {
+                true => waiting.entry(node.clone()).or_default().push(signal),
+                false => (signal.send)(self),
+            }
         }
         demand
             .has_waiting
@@ -120,10 +132,18 @@ impl Runtime {
             self.send_waiting_if_any(node);
             return signal(self);
         }
+        let (send, is_promised) = (Box::new(signal), false);
+        self.hold(node, Signal { send, is_promised });
+    }
+
+    fn hold(&self, node: &Atom, signal: Signal) {
         let mut waiting = self.0.demand.waiting.lock().unpoisoned();
         let signals = waiting.entry(node.clone()).or_default();
-        signals.push(Box::new(signal));
-        let is_first = signals.len() == 1;
+        // The task that waited for the node has left only promised signals behind.
+        let is_first = signals
+            .last()
+            .is_none_or(|last| last.is_promised && !signal.is_promised);
+        signals.push(signal);
         self.0.demand.has_waiting.store(true, Ordering::Release);
         drop(waiting);
         if is_first {
@@ -138,10 +158,33 @@ impl Runtime {
         let fits = self.0.demand.expected.reserve(node, size);
         if fits {
             let to = Destination::Remote(name.clone(), node.clone());
-            self.signal_on_demand(node, move |runtime| {
-                runtime.answer(runtime.pid(), &to, message);
-            });
+            let send =
+                Box::new(move |runtime: &Runtime| runtime.answer(runtime.pid(), &to, message));
+            let is_promised = true;
+            self.hold(node, Signal { send, is_promised });
         }
         fits
+    }
+
+    /// Waits until no message of [`Runtime::queue_for`] is left. Returns false, and logs the names
+    /// of their nodes, if that takes longer than `limit`.
+    pub(crate) async fn flush_queued(&self, limit: Duration) -> bool {
+        let deadline = after(limit);
+        loop {
+            let nodes: Vec<Atom> = {
+                let waiting = self.0.demand.waiting.lock().unpoisoned();
+                let has_queue = |signals: &[Signal]| signals.iter().any(|it| it.is_promised);
+                let waiting = waiting.iter().filter(|(_, signals)| has_queue(signals));
+                waiting.map(|(node, _)| node.clone()).collect()
+            };
+            if nodes.is_empty() {
+                return true;
+            }
+            if Instant::now() >= deadline {
+                log!(warn, "broadcasts still wait for a connection to {nodes:?}");
+                return false;
+            }
+            sleep(Duration::from_millis(5)).await;
+        }
     }
 }

@@ -4,11 +4,8 @@
 use foldhash::HashMap;
 use tokio::sync::watch;
 
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, memory};
 use crate::term::Atom;
-
-/// How many bytes may be queued for one such node.
-const QUEUE: usize = 16 * 1024 * 1024;
 
 /// The state of a node that should be connected, and is not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,6 +27,14 @@ impl Expected {
         nodes.get(node).is_some_and(|(state, _)| !state.is_overdue)
     }
 
+    /// Returns whether `node` is a member of the cluster, and has been missing for long.
+    pub(super) fn is_unreachable(&self, node: &Atom) -> bool {
+        let nodes = self.0.borrow();
+        nodes
+            .get(node)
+            .is_some_and(|(state, _)| state.is_member && state.is_overdue)
+    }
+
     /// Waits while signals to `node` do.
     pub(super) async fn resolved(&self, node: &Atom) {
         let mut changes = self.0.subscribe();
@@ -42,7 +47,7 @@ impl Expected {
         self.0.send_if_modified(|nodes| {
             if let Some((state, bytes)) = nodes.get_mut(node) {
                 *bytes = bytes.saturating_add(size);
-                fits = !state.is_overdue && *bytes <= QUEUE;
+                fits = !state.is_overdue && *bytes <= memory::share(32, 16 << 20);
             }
             false
         });
@@ -53,11 +58,22 @@ impl Expected {
 impl Runtime {
     /// Replaces the expected nodes.
     pub(crate) fn expect(&self, nodes: impl Iterator<Item = (Atom, Expectation)>) {
+        let mut before = HashMap::default();
         self.0.demand.expected.0.send_modify(|known| {
             let queued = |node: &Atom| known.get(node).map_or(0, |(_, bytes)| *bytes);
             let nodes = nodes.map(|(node, state)| (node.clone(), (state, queued(&node))));
-            *known = nodes.collect();
+            let nodes = nodes.collect();
+            before = std::mem::replace(known, nodes);
         });
+        // No task waits for an overdue node.
+        for (node, _) in before.iter().filter(|(_, (state, _))| state.is_overdue) {
+            self.send_waiting(node);
+        }
+    }
+
+    /// Returns whether `node` is in the parent's cluster, and has not been reachable for long.
+    pub(crate) fn is_unreachable(&self, node: &Atom) -> bool {
+        self.0.demand.expected.is_unreachable(node)
     }
 
     /// Returns the expected nodes. Some may have been connected a moment ago.

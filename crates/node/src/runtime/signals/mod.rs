@@ -16,6 +16,7 @@ pub use calls::OpenCall;
 pub(crate) use demand::Connector;
 pub(super) use demand::Demand;
 pub(crate) use expected::Expectation;
+pub(super) use refusals::Refuse;
 pub(crate) use send::Line;
 pub use spawn_opt::{SpawnError, SpawnOpt, SpawnedProcess};
 pub use spawned::{Running, SpawnRequest, SpawnService};

@@ -72,13 +72,11 @@ impl Acceptor {
 
     /// Sets the name before the `@` and the creation for an initiator that asks for a name
     /// (NAME_ME). No other node may have this name. Without it such an initiator is refused.
-    #[doc(hidden)]
     pub fn assign(&mut self, name: String, creation: u32) {
         self.assigned = Some((name, creation));
     }
 
     /// Returns whether the initiator has asked for a name.
-    #[doc(hidden)]
     pub fn is_nameless(&self) -> bool {
         self.local.flags.contains(Flags::NAME_ME)
     }

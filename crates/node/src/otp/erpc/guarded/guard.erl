@@ -1,5 +1,8 @@
 % Waits until Worker is done. Kills it if Owner, a process on another node, exits or sends `stop`,
 % or after Timeout ms. Then cleans up. This process never waits for Owner, and spawns nothing.
+%
+% Counters has the bytes that Owner has not read, and the number of dropped items. Leader is the
+% group leader on Owner's node, or `none'. Home is the group leader of this node.
 begin
     group_leader(Home, self()),
     process_flag(priority, high),

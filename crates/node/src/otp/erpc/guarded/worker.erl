@@ -1,5 +1,7 @@
 % Starts the guard, runs Work, and returns {ok, Value} or {Class, Reason, Stack} once the guard has
 % cleaned up. Work is {Module, Function, Arguments}, or script.erl with its variables.
+%
+% GuardCode is guard.erl, which explains Owner, Leader and Timeout.
 begin
     % The last free slots belong to the application, and to the next connection.
     erlang:system_info(process_limit) - erlang:system_info(process_count) < 8

@@ -1,0 +1,107 @@
+//! ExESDB nodes whose `ClusterMonitor` crashes at each `nodeup` and `nodedown`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::NodeName;
+use crate::cluster::exesdb::fix_command;
+use crate::cluster::exesdb::store::{listed, too_many_guests};
+use crate::code::Code;
+use crate::finding::Finding;
+use crate::findings::majority::{answered, subject};
+use crate::is_of_guest;
+use crate::severity::Severity;
+use crate::survey::{Examined, Services};
+
+/// Returns one finding for all nodes with the defect. It is a fault if they list more guests than
+/// the defect allows.
+pub(crate) fn finding(
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> Option<Finding> {
+    let gateway = |node: &Examined| services.get(&node.node)?.gateway.as_ref();
+    let has_defect = |node: &&Examined| gateway(node).is_some_and(|it| it.has_defect);
+    let affected: Vec<&Examined> = all.iter().filter(has_defect).collect();
+    let command = fix_command(&affected.first()?.node);
+    let mut seen = "ExESDB's ClusterMonitor crashes at each nodeup and nodedown".to_owned();
+    let hidden = affected.iter().filter_map(|node| gateway(node));
+    let hidden: BTreeSet<NodeName> = hidden.flat_map(|it| it.hidden_guests.clone()).collect();
+    if !hidden.is_empty() {
+        let hidden = listed(&Vec::from_iter(hidden));
+        seen += &format!(". It allows only one visible guest, and beamlink keeps {hidden} hidden");
+    }
+    let nodes = affected.iter().map(|node| node.node.clone()).collect();
+    let mut finding = Finding::new(Code::ClusterMonitorCrashes, subject(nodes), seen);
+    let is_guest = |name: &&NodeName| {
+        let mut others =
+            answered(all).filter(|(_, facts)| facts.machine.as_deref() == Some("beamlink"));
+        is_of_guest(name.name()) || others.any(|(other, _)| other == *name)
+    };
+    let visible = affected.iter().filter_map(|node| node.listed()).flatten();
+    if let Some(fault) = too_many_guests(visible.filter(is_guest)) {
+        finding.severity = Severity::Fault;
+        finding.seen = format!("THE STORE IS AT RISK: {fault}. {}", finding.seen);
+        finding.remedy += ". Run that command now, before you stop any guest or node";
+    }
+    Some(finding.evidence("command", command))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::exesdb::FIX;
+    use crate::survey::{Facts, Gateway, Reach};
+
+    /// The BEAMs a, b and c list the `visible` ones of the guests x and y.
+    fn found(affected: &str, visible: &str) -> Option<Finding> {
+        let name = |letter: char| format!("{letter}@h").parse::<NodeName>().unwrap();
+        let node = |letter: char| Examined {
+            node: name(letter),
+            reach: Reach::default(),
+            facts: Some(Facts {
+                machine: Some(if letter < 'x' { "BEAM" } else { "beamlink" }.to_owned()),
+                nodes: "abc".chars().chain(visible.chars()).map(name).collect(),
+                ..Facts::default()
+            }),
+            stores: None,
+            others: Vec::new(),
+        };
+        let defect = Services {
+            gateway: Some(Gateway {
+                has_defect: true,
+                hidden_guests: vec![name('z')],
+                workers: Vec::new(),
+            }),
+            ..Services::default()
+        };
+        let services = affected
+            .chars()
+            .map(|letter| (name(letter), defect.clone()));
+        finding(
+            &"abcxy".chars().map(node).collect::<Vec<_>>(),
+            &services.collect(),
+        )
+    }
+
+    #[test]
+    fn the_defect_is_one_hint_and_a_fault_with_two_guests() {
+        assert_eq!(found("", "xy"), None);
+        let one = found("bc", "x").unwrap();
+        assert_eq!(one.subject.to_string(), "b@h, c@h");
+        assert_eq!(one.severity, Severity::Hint);
+        assert!(one.seen.ends_with("keeps z@h hidden"), "{one}");
+        let command = fix_command(&"b@h".parse().unwrap());
+        assert_eq!(one.evidence, [("command".to_owned(), command)]);
+        let two = found("bc", "xy").unwrap();
+        assert!(
+            two.seen.contains("RISK") && two.seen.contains("(x@h, y@h)"),
+            "{two}"
+        );
+        assert_eq!(two.severity, Severity::Fault);
+    }
+
+    #[test]
+    fn the_table_has_the_same_fix() {
+        let remedy = Code::ClusterMonitorCrashes.remedy();
+        assert!(remedy.starts_with(&format!("set `{FIX}`")), "{remedy}");
+    }
+}

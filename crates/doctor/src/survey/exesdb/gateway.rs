@@ -1,0 +1,42 @@
+//! What a node says about the gateway of ExESDB, which each of its nodes runs.
+
+use crate::NodeName;
+use crate::cluster::exesdb;
+use crate::otp::script::Script;
+use crate::survey::facts::Facts;
+use crate::survey::peer::Peer;
+use crate::term::Atom;
+
+/// What a node says about the gateway of ExESDB.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Gateway {
+    /// The stores for which it has a gateway worker.
+    pub(crate) workers: Vec<String>,
+    /// Whether its `ClusterMonitor` crashes at each `nodeup` and `nodedown`.
+    pub(crate) has_defect: bool,
+    /// The guests that are connected to it as hidden nodes because of that defect.
+    pub(crate) hidden_guests: Vec<NodeName>,
+}
+
+impl Gateway {
+    /// Asks a node. Returns `None` if it does not run ExESDB, or does not answer.
+    pub(in crate::survey) async fn ask(peer: Peer<'_>, facts: &Facts) -> Option<Gateway> {
+        if !facts.runs_exesdb() {
+            return None;
+        }
+        let (runtime, node) = (peer.runtime(), peer.node());
+        let (workers, has_defect) = tokio::join!(
+            peer.run::<Vec<Atom>>(Script::new(include_bytes!("gateway_workers.etf"))),
+            exesdb::has_defect(runtime, node),
+        );
+        let (workers, has_defect) = (workers.ok()?, has_defect.ok()?);
+        Some(Gateway {
+            workers: workers.iter().map(|id| id.as_str().to_owned()).collect(),
+            has_defect,
+            hidden_guests: match has_defect {
+                true => exesdb::hidden_guests(runtime, node).await.ok()?,
+                false => Vec::new(),
+            },
+        })
+    }
+}

@@ -1,0 +1,5 @@
+//! All that a node is asked about ExESDB.
+
+pub(super) mod gateway;
+pub(super) mod stores;
+pub(super) mod swarm;

@@ -1,0 +1,108 @@
+//! What a node says about the stores of ExESDB, which khepri and ra keep.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+use serde::Serialize;
+
+use crate::NodeName;
+use crate::survey::facts::Facts;
+use crate::survey::peer::Peer;
+use crate::survey::terms::ok;
+use crate::term::{Atom, Term};
+
+/// What a node says about the stores.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct Stores {
+    /// Each store that runs there.
+    pub stores: Vec<Store>,
+    /// Whether Swarm's tracker answered, if Swarm runs there.
+    pub swarm: Option<bool>,
+}
+
+/// What a node says about one store.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Store {
+    /// Its id.
+    pub id: String,
+    /// Its members, sorted.
+    pub members: Option<Vec<NodeName>>,
+    /// Its leader.
+    pub leader: Option<NodeName>,
+}
+
+impl Stores {
+    /// Puts the answers of a node together. Returns `None` if it runs neither khepri nor Swarm, or did not return its `stores`.
+    pub(in crate::survey) fn of(
+        facts: &Facts,
+        stores: Option<Vec<Store>>,
+        swarm: Option<bool>,
+    ) -> Option<Stores> {
+        match stores {
+            Some(stores) => Some(Stores { stores, swarm }),
+            None if facts.runs("khepri") || !facts.runs("swarm") => None,
+            None => Some(Stores {
+                stores: Vec::new(),
+                swarm,
+            }),
+        }
+    }
+}
+
+/// Asks a node that runs khepri for the stores that run there; `None` if it does not answer. The leader and the members are those
+/// that ra has noted on that node: unlike `khepri_cluster:members/1`, this disturbs no other node, and logs nothing there if the
+/// store has no majority. ra forgets neither, so both may be down.
+pub(in crate::survey) async fn stores(peer: Peer<'_>) -> Option<Vec<Store>> {
+    let ids = peer.get("khepri_cluster", "get_store_ids", vec![]).await?;
+    let ids = ids.as_list()?;
+    if ids.is_empty() {
+        return Some(Vec::new());
+    }
+    let (leaders, members) = tokio::join!(
+        peer.map(("ra_leaderboard", "lookup_leader"), ids.to_vec()),
+        peer.map(("ra_leaderboard", "lookup_members"), ids.to_vec()),
+    );
+    let (leaders, members) = (leaders?, members?);
+    let store = |(at, id): (usize, &Term)| {
+        let members = members.get(at).and_then(Term::as_list).map(|servers| {
+            let mut members: Vec<NodeName> = servers.iter().filter_map(node_of).collect();
+            members.sort();
+            members
+        });
+        Some(Store {
+            id: id.as_atom()?.to_owned(),
+            members,
+            leader: leaders.get(at).and_then(node_of),
+        })
+    };
+    Some(ids.iter().enumerate().filter_map(store).collect())
+}
+
+/// Asks a node of ExESDB for the number of streams in each of its stores. khepri reads it from one entry of its local copy.
+pub(in crate::survey) async fn streams(peer: Peer<'_>, stores: &Stores) -> BTreeMap<String, u64> {
+    let counts = stores.stores.iter().map(|store| async {
+        let options = "#{props_to_return => [child_list_length], timeout => 1000}";
+        let arguments = vec![
+            Term::Atom(Atom::new(&store.id).ok()?),
+            Term::list([Term::atom("streams")]),
+            Term::parse_erlang(options).ok()?,
+        ];
+        let Term::Map(entries) = ok(peer.get("khepri_adv", "get_many", arguments).await?)? else {
+            return None;
+        };
+        let count = match entries.iter().next() {
+            Some((_, Term::Map(entry))) => entry.get_atom("child_list_length")?.as_int()?,
+            _ => 0,
+        };
+        Some((store.id.clone(), u64::try_from(count).ok()?))
+    });
+    join_all(counts).await.into_iter().flatten().collect()
+}
+
+/// Returns the node of a server of ra, `{Name, Node}`.
+fn node_of(server: &Term) -> Option<NodeName> {
+    match server.as_tuple()? {
+        [_, node] => NodeName::new(node.as_atom()?).ok(),
+        _ => None,
+    }
+}

@@ -1,0 +1,86 @@
+//! Carries out the orders of the [visibility](crate::cluster::visibility), and chooses the peers
+//! that it asks.
+
+use futures_util::FutureExt as _;
+use rand::seq::IndexedRandom;
+
+use super::{Driver, Outcome};
+use crate::cluster::Event;
+use crate::cluster::visibility::Action;
+use crate::runtime::PeerEvent;
+use crate::{NodeName, log};
+
+impl Driver {
+    /// Starts a task whose result the driver does not need.
+    pub(super) fn spawn(&mut self, work: impl Future<Output = ()> + Send + 'static) {
+        self.work.spawn(work.map(|()| Outcome::Done));
+    }
+
+    pub(super) fn follow_visibility(&mut self) {
+        while let Some(action) = self.visibility.poll() {
+            match action {
+                Action::StartHiddenNode => {
+                    let (visibility, runtime) = (self.visibility.clone(), self.runtime.clone());
+                    self.work.spawn(async move {
+                        let events = visibility.start_hidden_node(&runtime).await;
+                        events.map_or(Outcome::Done, Outcome::HiddenNode)
+                    });
+                }
+                Action::StopHiddenNode => {
+                    self.hidden_events = None;
+                    self.visibility.stop_hidden_node();
+                }
+                Action::Explain(reason) => log!(info, "{reason}"),
+                Action::Hide(event) => {
+                    log!(warn, "{event}");
+                    self.shared.tell(event);
+                }
+                Action::Reconnect => {
+                    self.shared.tell(Event::Visible);
+                    for peer in self.runtime.peers() {
+                        let is_member = peer.hidden && !peer.name.is_visitor();
+                        if is_member && self.runtime.disconnect(&peer.name) {
+                            self.reconnecting.insert(peer.name);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    pub(super) fn hidden_node_event(&mut self, event: PeerEvent) {
+        match event {
+            PeerEvent::Up(info) if !info.dialled => {
+                let visibility = self.visibility.clone();
+                self.spawn(async move { visibility.ask_caller(&info.name).await });
+            }
+            // Anybody can dial it without the cookie. That says nothing of the cluster.
+            PeerEvent::Refused(_) => self.peer_event(event),
+            _ => {}
+        }
+    }
+
+    /// Lets a node that had to hide ask one BEAM which nodes it lists, as a visible node does, and
+    /// whether it may be seen now.
+    pub(super) fn ask_while_hidden(&mut self) {
+        if !self.visibility.is_hiding() {
+            return;
+        }
+        let (visibility, runtime) = (self.visibility.clone(), self.runtime.clone());
+        let mut peers = runtime.peers();
+        peers.retain(|peer| self.surveys.has_answered(&peer.name));
+        if let Some(peer) = peers.choose(&mut rand::rng()).cloned() {
+            self.ask(peer.name.clone());
+            self.spawn(async move { visibility.ask_again(&runtime, &peer.name).await });
+        }
+    }
+
+    /// Asks a node that was heard, if it cannot dial our hidden node.
+    pub(super) fn ask_heard(&mut self, node: NodeName) {
+        if self.visibility.heard(&node) {
+            let (visibility, address) = (self.visibility.clone(), self.address(&node));
+            // The membership dials it, too, and tells why it cannot be reached.
+            self.spawn(async move { drop(visibility.dial_and_ask(&node, address).await) });
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! Asks a peer whether a guest may become visible or leave, and claims its turn where that is
+//! needed.
+
+use std::collections::HashSet;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use rand::seq::IndexedRandom as _;
+use tokio::time::Instant;
+
+use super::verdict::{AtGuestLimit, Verdict, is_quiet, split, verdict};
+use super::{Action, Gateways, ask_one, call};
+use crate::NodeName;
+use crate::cluster::Event;
+use crate::cluster::visibility::{self, Admission, Visibility};
+use crate::dist::Flags;
+use crate::lock::Lock;
+use crate::otp::erpc::RpcError;
+use crate::runtime::{PeerInfo, Runtime};
+use crate::term::Term;
+
+/// After so many seconds, a node has booted and met the others of its cluster even on a busy host.
+const SETTLED: u64 = 60;
+/// The supervisor of ExESDB's monitor remembers an event for up to this time.
+const REMEMBERED: Duration = Duration::from_secs(6);
+
+const WAITING: &str = "waiting, so that ExESDB keeps its store: a node joined or left in the last \
+    10 s, has not joined the store yet, or does not answer";
+const STAYING: &str = "staying for a few seconds, so that ExESDB stays within its restart limit: a \
+    node joined or left in the last 6 s, or does not answer";
+
+/// The rules for guests in a cluster with ExESDB.
+pub(crate) struct ExEsdb {
+    at_limit: AtGuestLimit,
+    seen: Mutex<Seen>,
+}
+
+#[derive(Default)]
+struct Seen {
+    /// Whether a node was ever found to have the defect.
+    had_defect: bool,
+    /// The nodes whose defect was reported.
+    reported: HashSet<NodeName>,
+    /// The visible nodes of the cluster, and since when every answer has named exactly these.
+    cluster: Option<(Vec<NodeName>, Instant)>,
+}
+
+impl Admission for ExEsdb {
+    fn ask<'a>(
+        &'a self,
+        visibility: &'a Visibility,
+        node: &'a Runtime,
+        over: &'a Runtime,
+        peer: &'a NodeName,
+    ) -> BoxFuture<'a, Result<visibility::Verdict, RpcError>> {
+        use visibility::Verdict::{Admitted, Hide, NoBeam, Unrestricted, Wait};
+
+        Box::pin(async move {
+            // Every BEAM runs functions for others.
+            if !over.peer_can(peer.atom(), Flags::SPAWN) {
+                return Ok(NoBeam);
+            }
+            let machine = vec![Term::atom("machine")];
+            let (machine, nodes) = tokio::try_join!(
+                call::<Term>(over, peer, ("erlang", "system_info"), machine),
+                cluster(over, peer),
+            )?;
+            if machine == Term::charlist("beamlink") {
+                return Ok(NoBeam);
+            }
+            let (is_alone, is_steady) = (nodes.len() == 1, self.is_steady(&nodes));
+            let Some(gateways) = Gateways::find(over, peer, nodes).await? else {
+                return Ok(Unrestricted);
+            };
+            visibility.restrict(node, &gateways.nodes);
+            // A BEAM may have dialled the guest while nobody could be asked. It is too late to hide.
+            if visibility.is_listed(node).await {
+                return Ok(Admitted);
+            }
+            Ok(
+                match self
+                    .claim(&gateways, node.name(), is_alone, is_steady)
+                    .await?
+                {
+                    Verdict::Enter => Admitted,
+                    Verdict::Wait => Wait(WAITING),
+                    Verdict::Full(guest) => Hide(Event::Hidden { guest: Some(guest) }),
+                    Verdict::Split(node) => Hide(Event::HiddenBySplit { node }),
+                },
+            )
+        })
+    }
+
+    fn meet<'a>(&'a self, node: &'a Runtime, peer: &'a PeerInfo) -> BoxFuture<'a, Option<Event>> {
+        // A node that has started after us does not know yet that this guest is visible.
+        let action = match peer.hidden {
+            true => Action::Look,
+            false => Action::Hold(node.name()),
+        };
+        Box::pin(async move {
+            let has_defect = ask_one(node, &peer.name, action).await == Ok(true);
+            let (mut seen, node) = (self.seen.lock().unpoisoned(), peer.name.clone());
+            seen.had_defect |= has_defect;
+            let is_news = has_defect && seen.reported.insert(node.clone());
+            is_news.then_some(Event::ExEsdbDefect { node })
+        })
+    }
+
+    /// A guest stays until no node with the defect has had an event for 6 s.
+    fn objection_to_leaving<'a>(
+        &'a self,
+        node: &'a Runtime,
+        peers: &'a [NodeName],
+    ) -> BoxFuture<'a, Option<&'static str>> {
+        let had_defect = self.seen.lock().unpoisoned().had_defect;
+        let peer = peers.choose(&mut rand::rng()).filter(|_| had_defect);
+        // A question also fails if a node goes down at that moment.
+        Box::pin(async move { (self.is_quiet(node, peer?).await != Ok(true)).then_some(STAYING) })
+    }
+}
+
+impl ExEsdb {
+    pub(crate) fn new(at_limit: AtGuestLimit) -> ExEsdb {
+        let seen = Mutex::default();
+        ExEsdb { at_limit, seen }
+    }
+
+    /// Returns the verdict of the `gateways`. With [`Verdict::Enter`], the turn is that of `guest`.
+    async fn claim(
+        &self,
+        gateways: &Gateways<'_>,
+        guest: &NodeName,
+        is_alone: bool,
+        is_steady: bool,
+    ) -> Result<Verdict, RpcError> {
+        let (budgets, replicas) = tokio::try_join!(
+            gateways.ask(&gateways.nodes, Action::Look),
+            gateways.replicas(),
+        )?;
+        self.seen.lock().unpoisoned().had_defect |= !budgets.is_empty();
+        // A node that has just started is about to meet the others, and a guest that they list.
+        let is_new = is_alone && !is_steady && replicas.iter().any(|(_, it)| it.uptime < SETTLED);
+        let mut result = match verdict(&budgets, is_steady, guest, self.at_limit) {
+            _ if is_new && !budgets.is_empty() => Verdict::Wait,
+            // A frozen node handles all events that it has missed within a moment, and it may be
+            // one side of a split store.
+            Verdict::Enter if gateways.is_incomplete => split(&replicas).unwrap_or(Verdict::Wait),
+            Verdict::Enter => split(&replicas).unwrap_or(Verdict::Enter),
+            verdict => verdict,
+        };
+        // All guests ask the same node first, so that only one of them goes on to the others.
+        let defective: Vec<NodeName> = budgets.into_iter().map(|(node, _)| node).collect();
+        let (first, rest) = defective.split_at(defective.len().min(1));
+        for nodes in [first, rest] {
+            if result == Verdict::Enter && !nodes.is_empty() {
+                let budgets = gateways.ask(nodes, Action::Claim(guest)).await?;
+                result = verdict(&budgets, is_steady, guest, self.at_limit);
+            }
+        }
+        Ok(result)
+    }
+
+    async fn is_quiet(&self, node: &Runtime, peer: &NodeName) -> Result<bool, RpcError> {
+        let nodes = cluster(node, peer).await?;
+        let is_steady = self.is_steady(&nodes);
+        let Some(gateways) = Gateways::find(node, peer, nodes).await? else {
+            return Ok(true);
+        };
+        let budgets = gateways.ask(&gateways.nodes, Action::Look).await?;
+        Ok(is_quiet(&budgets, is_steady))
+    }
+
+    /// Notes the visible nodes of the cluster, and returns whether they were the same for 6 s.
+    fn is_steady(&self, nodes: &[NodeName]) -> bool {
+        let cluster = &mut self.seen.lock().unpoisoned().cluster;
+        cluster.take_if(|(known, _)| known != nodes);
+        let (_, since) = cluster.get_or_insert_with(|| (nodes.to_vec(), Instant::now()));
+        since.elapsed() >= REMEMBERED
+    }
+}
+
+/// Returns `peer` and the nodes that it lists, sorted.
+async fn cluster(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
+    let mut nodes: Vec<NodeName> = call(runtime, peer, ("erlang", "nodes"), vec![]).await?;
+    nodes.push(peer.clone());
+    nodes.sort();
+    Ok(nodes)
+}

@@ -1,0 +1,98 @@
+//! Decides from the restart budgets of all nodes whether a guest may become visible. It does no
+//! I/O.
+//!
+//! A node with ExESDB's defect survives three events within 6 s, and the restart of a real node
+//! takes two of them. So only one guest may be visible, and it arrives and leaves only if no node
+//! has come or gone for 6 s. A guest that is killed cannot wait for that.
+
+use super::store::STARTING;
+use super::{Budget, Place, Replicas};
+use crate::NodeName;
+
+/// What a node does if it would be the second visible guest of a cluster whose ExESDB has the
+/// defect that `docs/SAFETY.md` describes.
+///
+/// ```
+/// use beamlink::cluster::AtGuestLimit;
+///
+/// let builder = beamlink::Node::builder("zz_maint_app@host");
+/// let builder = builder.at_guest_limit(AtGuestLimit::HideUntilFree);
+/// ```
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AtGuestLimit {
+    /// Works as a hidden node until it stops.
+    #[default]
+    Hide,
+    /// Works as a hidden node until the other guest has left or the defect is fixed. Then it closes
+    /// its connections and connects again as a visible node, which breaks links and running calls.
+    HideUntilFree,
+    /// Becomes visible anyway, 7 s after the guest before it. Guests that stop together can then
+    /// erase the store.
+    StayVisible,
+}
+
+/// What the budgets allow.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// The guest may become visible, once it has claimed its turn on all nodes with the defect.
+    Enter,
+    /// A node came or went a moment ago.
+    Wait,
+    /// This other guest is visible.
+    Full(NodeName),
+    /// This node would delete its side of a split store at our arrival.
+    Split(NodeName),
+}
+
+/// Returns a verdict if a node is the only member of a store that another node runs, too. A node
+/// that has just started is about to join the others by itself.
+pub(super) fn split(replicas: &[(NodeName, Replicas)]) -> Option<Verdict> {
+    let is_shared = |store| {
+        let hosts = replicas.iter().filter(|(_, it)| it.stores.contains(store));
+        hosts.count() > 1
+    };
+    let alone = (replicas.iter()).filter(|(_, it)| it.alone.iter().any(is_shared));
+    let (node, oldest) = alone.max_by_key(|(_, it)| it.uptime)?;
+    Some(match oldest.uptime < STARTING.as_secs() {
+        true => Verdict::Wait,
+        false => Verdict::Split(node.clone()),
+    })
+}
+
+/// Returns whether no node has had an event for 6 s. `is_steady` says whether the guest itself has
+/// seen the same nodes for that long, which decides for a node that cannot tell.
+pub(super) fn is_quiet(budgets: &[(NodeName, Budget)], is_steady: bool) -> bool {
+    let mut budgets = budgets.iter();
+    budgets.all(|(_, budget)| budget.is_quiet.unwrap_or(is_steady))
+}
+
+/// Decides for the guest `own`. `is_steady` is as for [`is_quiet`].
+pub(super) fn verdict(
+    budgets: &[(NodeName, Budget)],
+    is_steady: bool,
+    own: &NodeName,
+    at_limit: AtGuestLimit,
+) -> Verdict {
+    let mut verdict = match is_quiet(budgets, is_steady) {
+        true => Verdict::Enter,
+        false => Verdict::Wait,
+    };
+    for (_, budget) in budgets {
+        let must_wait = match &budget.place {
+            Place::Free => false,
+            Place::Reserved => true,
+            // The node has not noticed yet that our last connection is gone.
+            Place::Visible(guest) if guest == own => true,
+            Place::Visible(_) if at_limit == AtGuestLimit::StayVisible => false,
+            Place::Visible(guest) => return Verdict::Full(guest.clone()),
+        };
+        if must_wait || budget.is_turn_taken {
+            verdict = Verdict::Wait;
+        }
+    }
+    verdict
+}
+
+#[cfg(test)]
+mod tests;

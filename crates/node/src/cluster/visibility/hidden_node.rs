@@ -1,0 +1,143 @@
+//! A hidden node beside a visible one, which asks peers while the visible one is not to be seen.
+//!
+//! No monitor of visible nodes hears of a hidden node, and libraries that watch hidden nodes too ignore names that begin
+//! with `remsh`. Where the hidden node is registered with EPMD, it is also the node that our heartbeats name, so that libcluster
+//! nodes dial it.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::watch;
+
+use crate::NodeName;
+use crate::epmd::{NodeEntry, NodeType, RegisterError, Registration, register};
+use crate::lock::Lock;
+use crate::log;
+use crate::otp;
+use crate::runtime::{Listener, PeerEvent, Runtime, RuntimeSettings};
+
+/// Its names: `remsh16` to `remsh31`. One-shot commands use those below.
+const NUMBERS: std::ops::Range<u32> = 16..32;
+/// How long EPMD may take to register it.
+const LIMIT: Duration = Duration::from_secs(1);
+
+/// Where the hidden node can be dialled.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ListenAt {
+    /// The port of the EPMD of this host.
+    pub(crate) epmd_port: u16,
+    /// The address on which connections are taken; all addresses unless set.
+    pub(crate) address: Option<IpAddr>,
+}
+
+pub(super) struct HiddenNode {
+    runtime: Runtime,
+    opened: Option<Opened>,
+}
+
+/// What lets BEAMs dial the hidden node.
+struct Opened {
+    epmd: SocketAddr,
+    port: u16,
+    registration: Mutex<Option<Registration>>,
+    /// Ends the listener.
+    _alive: watch::Sender<()>,
+}
+
+impl HiddenNode {
+    /// Starts the hidden node of `node`. Returns what happens to its connections, too.
+    pub(super) async fn start(
+        node: &Runtime,
+        listen_at: Option<ListenAt>,
+    ) -> (HiddenNode, UnboundedReceiver<PeerEvent>) {
+        let opened = match listen_at {
+            Some(listen_at) => open(listen_at).await,
+            None => None,
+        };
+        let number = opened.as_ref().map(|(number, ..)| *number);
+        let number = number.unwrap_or_else(|| rand::random_range(NUMBERS));
+        let settings = node.settings();
+        let (runtime, events) = node.start_beside(RuntimeSettings {
+            name: name(number, node.name()),
+            creation: rand::random_range(4..=u32::MAX),
+            hidden: true,
+            ..settings.clone()
+        });
+        if let Err(error) = otp::install(&runtime, &otp::Functions::default()) {
+            unreachable!("a new runtime has no names yet: {error}");
+        }
+        let opened = opened.map(|(_, listener, registration)| {
+            let (alive, ended) = watch::channel(());
+            let port = listener.port();
+            listener.serve(runtime.clone(), ended);
+            Opened {
+                epmd: registration.epmd(),
+                port,
+                registration: Mutex::new(Some(registration)),
+                _alive: alive,
+            }
+        });
+        (HiddenNode { runtime, opened }, events)
+    }
+
+    /// Returns its name if EPMD has it, so that BEAMs can dial it.
+    pub(super) fn registered_name(&self) -> Option<NodeName> {
+        let registration = self.opened.as_ref()?.registration.lock().unpoisoned();
+        registration.as_ref().map(|_| self.runtime.name().clone())
+    }
+
+    /// Registers its name with the EPMD that has taken the place of the one which had it.
+    pub(super) async fn register_again(&self) {
+        let Some(opened) = &self.opened else {
+            return;
+        };
+        *opened.registration.lock().unpoisoned() = None;
+        let entry = NodeEntry::new(self.runtime.name().name(), opened.port, NodeType::Hidden);
+        match register(opened.epmd, entry, LIMIT).await {
+            Ok(registration) => *opened.registration.lock().unpoisoned() = Some(registration),
+            Err(error) => log!(debug, %error, "BEAMs can no longer dial the hidden node"),
+        }
+    }
+
+    pub(super) fn runtime(&self) -> &Runtime {
+        &self.runtime
+    }
+}
+
+impl Drop for HiddenNode {
+    fn drop(&mut self) {
+        self.runtime.stop();
+    }
+}
+
+/// Returns whether this is the name of such a node, which comes to ask and goes.
+pub(crate) fn is_hidden_node(node: &NodeName) -> bool {
+    let number = node.name().strip_prefix("remsh");
+    number.is_some_and(|number| number.parse().is_ok_and(|number| NUMBERS.contains(&number)))
+}
+
+fn name(number: u32, beside: &NodeName) -> NodeName {
+    let name = format!("remsh{number}@{}", beside.host());
+    // Only a name that is too long already becomes too long by this.
+    NodeName::new(&name).unwrap_or_else(|_| beside.clone())
+}
+
+/// A listener, and the first name that is free at EPMD.
+async fn open(listen_at: ListenAt) -> Option<(u32, Listener, Registration)> {
+    let listener = Listener::bind(listen_at.address, 0).ok()?;
+    let epmd = SocketAddr::from((Ipv4Addr::LOCALHOST, listen_at.epmd_port));
+    for number in NUMBERS {
+        let entry = NodeEntry::new(&format!("remsh{number}"), listener.port(), NodeType::Hidden);
+        match register(epmd, entry, LIMIT).await {
+            Ok(registration) => return Some((number, listener, registration)),
+            Err(RegisterError::NameTaken { .. }) => {}
+            Err(error) => {
+                log!(debug, %error, "BEAMs cannot dial the hidden node");
+                return None;
+            }
+        }
+    }
+    None
+}

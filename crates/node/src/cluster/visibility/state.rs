@@ -1,0 +1,378 @@
+//! Decides when a visible node may be seen. It is a pure state machine: it is told the time and
+//! what has happened, answers questions, and orders [`Action`]s.
+
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::NodeName;
+use crate::cluster::Event;
+use crate::dist::HandshakeError;
+use crate::runtime::DialError;
+
+/// How long a node that BEAMs cannot reach waits for a heartbeat of one. By then it has missed a
+/// dozen of each, if there are any, and must let them find it.
+const UNHEARD: Duration = Duration::from_secs(60);
+/// How long a node waits for its turn before it joins as a hidden node. Some forty can be before it.
+const PATIENCE: Duration = Duration::from_secs(300);
+/// How long this node may take to connect after it was admitted. Peers keep its place for 10 s.
+const ARRIVAL: Duration = Duration::from_secs(7);
+/// How long the hidden node stays after the decision, for BEAMs that dial it late.
+const LATE_DIALS: Duration = Duration::from_secs(3);
+/// How many senders of heartbeats are asked. Heartbeats are easily forged.
+const MOST_HEARD: usize = 8;
+/// How many refusals are remembered. The hidden node dials the other peers again.
+const MOST_REFUSALS: usize = 256;
+/// With more restricting nodes than this, those that are not connected are forgotten.
+const MOST_RESTRICTING: usize = 4096;
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Config {
+    /// From then on our last run is so long ago that nobody takes our arrival for a flap.
+    pub(crate) free_at: Instant,
+    /// Whether nobody is asked, as for a node that was started as a hidden one.
+    pub(crate) is_exempt: bool,
+    /// Whether this node looks for peers, so that there will be somebody to ask.
+    pub(crate) seeks: bool,
+    /// Whether this node becomes visible when it may, after it has had to hide.
+    pub(crate) reappears: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Phase {
+    /// No peer has answered so far.
+    Undecided,
+    /// A peer has answered, and this node waits because of that.
+    Waiting,
+    /// No peer could be asked, so BEAMs may find this node. Those that it finds are asked first.
+    Unasked,
+    Visible,
+    /// This node connects as a hidden node, for the reason that the event gives.
+    Hidden(Event),
+}
+
+/// What a peer says about this node becoming visible.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// The peer is a guest, or is made of `ei` or JInterface. It knows nothing about the cluster.
+    NoBeam,
+    /// No node of its cluster restricts guests.
+    Unrestricted,
+    /// The nodes that restrict guests expect this one now.
+    Admitted,
+    /// Not now, for this reason.
+    Wait(&'static str),
+    /// Not for a long time, for the reason that the event gives.
+    Hide(Event),
+    /// The peer has not answered in time.
+    Timeout,
+    /// The peer does not run our question.
+    Refused,
+}
+
+/// What the task that has asked a peer does next.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Next {
+    Finish,
+    Repeat,
+    /// Wait until then, and report [`Verdict::Unrestricted`].
+    AssumeUnrestrictedAt(Instant),
+}
+
+/// An order for the driver.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::cluster) enum Action {
+    StartHiddenNode,
+    StopHiddenNode,
+    /// Tell the user why this node waits.
+    Explain(&'static str),
+    /// Tell the user that this node is hidden now, or is so for another reason.
+    Hide(Event),
+    /// Replace the hidden connections with visible ones.
+    Reconnect,
+}
+
+/// What follows if a peer refuses the hidden node. It may yet accept this node: `net_kernel:allow/1`
+/// and `erlang:set_cookie/2` can make an exception for its name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Refusal {
+    /// Report that the cookies differ. Each attempt costs the peer a line in its log.
+    Report(DialError),
+    /// This node dials the peer itself.
+    DialDirectly,
+}
+
+#[derive(Debug)]
+pub(super) struct State {
+    config: Config,
+    phase: Phase,
+    /// When the phase began.
+    since: Instant,
+    /// The name under which BEAMs can dial the hidden node, or since when they cannot.
+    registered: Result<NodeName, Instant>,
+    stop_hidden_node_at: Option<Instant>,
+    /// The number of peers that are being asked, or whose answer makes us wait.
+    asking: usize,
+    /// Whether a peer was found that the hidden node cannot connect to.
+    has_failed: bool,
+    is_explained: bool,
+    is_leaving: bool,
+    /// The nodes that restrict guests. Once there is one, no time replaces an answer.
+    restricting: HashSet<NodeName>,
+    heard: HashSet<NodeName>,
+    refusals: HashMap<NodeName, Refusal>,
+    actions: VecDeque<Action>,
+}
+
+/// The questions.
+impl State {
+    /// Returns whether this node may connect to BEAMs, as a visible or as a hidden node.
+    pub(super) fn is_decided(&self) -> bool {
+        matches!(self.phase, Phase::Visible | Phase::Hidden(_))
+    }
+
+    pub(super) fn has_answer(&self) -> bool {
+        self.phase != Phase::Undecided
+    }
+
+    pub(super) fn why_hidden(&self) -> Option<&Event> {
+        match &self.phase {
+            Phase::Hidden(reason) => Some(reason),
+            _ => None,
+        }
+    }
+
+    pub(super) fn wants_to_reappear(&self) -> bool {
+        self.config.reappears && self.why_hidden().is_some()
+    }
+
+    pub(super) fn is_leaving(&self) -> bool {
+        self.is_leaving
+    }
+
+    pub(super) fn restricts(&self, node: &NodeName) -> bool {
+        self.restricting.contains(node)
+    }
+
+    pub(super) fn has_refused(&self, peer: &NodeName) -> bool {
+        self.refusals.contains_key(peer)
+    }
+
+    /// Returns whether a BEAM that dials this node may connect.
+    pub(super) fn accepts(&self, now: Instant) -> bool {
+        let (is_free, is_idle) = (now >= self.config.free_at, self.asking == 0);
+        !self.is_leaving
+            && match self.phase {
+                Phase::Visible | Phase::Hidden(_) => true,
+                _ if !self.restricting.is_empty() => false,
+                // A BEAM that remembers us would have dialled the hidden node by now, if it can.
+                Phase::Undecided => {
+                    is_free || self.registered.is_ok() && is_idle || !self.config.seeks
+                }
+                Phase::Waiting | Phase::Unasked => is_free && is_idle,
+            }
+    }
+
+    /// Returns the name that our heartbeats may contain.
+    pub(super) fn announced<'a>(&'a self, own: &'a NodeName) -> Option<&'a NodeName> {
+        match (&self.phase, &self.registered) {
+            (Phase::Visible | Phase::Hidden(_), _) | (Phase::Unasked, Err(_)) => Some(own),
+            (_, registered) => registered.as_ref().ok(),
+        }
+    }
+
+    /// Returns when this node was admitted, if it must prove that it is still listed before it
+    /// makes another connection. Another guest gets its place once all peers have dropped it.
+    pub(super) fn doubtful_admission(&self, now: Instant) -> Option<Instant> {
+        (self.is_admitted() && now > self.since + ARRIVAL).then_some(self.since)
+    }
+
+    fn is_admitted(&self) -> bool {
+        self.phase == Phase::Visible && !self.restricting.is_empty()
+    }
+
+    /// Returns when [`State::poll`] has something to do, if nothing happens before.
+    pub(super) fn next_wakeup(&self) -> Option<Instant> {
+        self.unasked_at().or(self.stop_hidden_node_at)
+    }
+
+    /// Returns when BEAMs may find this node although no peer was asked.
+    fn unasked_at(&self) -> Option<Instant> {
+        let unreachable_since = *self.registered.as_ref().err()?;
+        let is_unseen = matches!(self.phase, Phase::Undecided | Phase::Waiting);
+        let is_alone = self.config.seeks && self.asking == 0 && self.restricting.is_empty();
+        (is_unseen && is_alone).then(|| match self.has_failed {
+            true => self.config.free_at,
+            false => self.config.free_at.max(unreachable_since + UNHEARD),
+        })
+    }
+}
+
+/// The events.
+impl State {
+    pub(super) fn new(now: Instant, config: Config) -> State {
+        State {
+            config,
+            phase: if config.is_exempt {
+                Phase::Visible
+            } else {
+                Phase::Undecided
+            },
+            since: now,
+            registered: Err(now),
+            stop_hidden_node_at: None,
+            asking: 0,
+            has_failed: false,
+            is_explained: false,
+            is_leaving: false,
+            restricting: HashSet::new(),
+            heard: HashSet::new(),
+            refusals: HashMap::new(),
+            actions: VecDeque::new(),
+        }
+    }
+
+    /// Lets the time pass, and returns the next order.
+    pub(super) fn poll(&mut self, now: Instant) -> Option<Action> {
+        if self.unasked_at().is_some_and(|at| at <= now) {
+            self.heard.clear();
+            self.enter(now, Phase::Unasked);
+        }
+        if self.stop_hidden_node_at.take_if(|at| *at <= now).is_some() {
+            self.registered(now, None);
+            self.actions.push_back(Action::StopHiddenNode);
+        }
+        self.actions.pop_front()
+    }
+
+    /// Notes under which name EPMD knows the hidden node, if it does.
+    pub(super) fn registered(&mut self, now: Instant, name: Option<NodeName>) {
+        let since = self.registered.as_ref().err().copied();
+        self.registered = name.ok_or(since.unwrap_or(now));
+    }
+
+    /// Notes a heartbeat. Returns whether its sender must be asked, because it cannot dial us.
+    pub(super) fn heard(&mut self, node: &NodeName) -> bool {
+        let is_wanted = !self.is_decided() && self.registered.is_err();
+        is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
+    }
+
+    pub(super) fn begin_asking(&mut self) {
+        self.asking += 1;
+    }
+
+    pub(super) fn end_asking(&mut self) {
+        self.asking = self.asking.saturating_sub(1);
+    }
+
+    /// Notes that the hidden node could not connect to `peer`. Returns whether this node might.
+    pub(super) fn dial_failed(&mut self, peer: &NodeName, error: &DialError) -> bool {
+        self.has_failed = true;
+        let DialError::Handshake(failure) = error else {
+            return false;
+        };
+        let refusal = match failure.error {
+            HandshakeError::NotAllowed => Refusal::DialDirectly,
+            HandshakeError::CookieDiffers | HandshakeError::CookieRefused => {
+                Refusal::Report(error.clone())
+            }
+            _ => return false,
+        };
+        if self.refusals.len() < MOST_REFUSALS {
+            self.refusals.insert(peer.clone(), refusal);
+        }
+        true
+    }
+
+    /// Returns what the next attempt to dial `peer` does, if that has refused the hidden node.
+    pub(super) fn take_refusal(&mut self, peer: &NodeName) -> Option<Refusal> {
+        let refusal = self.refusals.remove(peer)?;
+        if let Refusal::Report(_) = refusal {
+            self.refusals.insert(peer.clone(), Refusal::DialDirectly);
+        }
+        Some(refusal)
+    }
+
+    /// Notes nodes that restrict guests.
+    pub(super) fn restrict(
+        &mut self,
+        nodes: &[NodeName],
+        is_connected: impl Fn(&NodeName) -> bool,
+    ) {
+        if self.restricting.len() > MOST_RESTRICTING {
+            self.restricting.retain(is_connected);
+        }
+        if !self.config.is_exempt {
+            self.restricting.extend(nodes.iter().cloned());
+        }
+    }
+
+    /// Notes the verdict of a peer that was first asked at `begun`.
+    pub(super) fn answered(&mut self, now: Instant, begun: Instant, verdict: Verdict) -> Next {
+        let is_restricted = !self.restricting.is_empty();
+        if self.is_decided() {
+            match verdict {
+                _ if !self.wants_to_reappear() => {}
+                Verdict::Admitted => self.enter(now, Phase::Visible),
+                // A peer may only have lost the nodes that restrict guests.
+                Verdict::Unrestricted if !is_restricted => self.enter(now, Phase::Visible),
+                Verdict::Hide(reason) => self.enter(now, Phase::Hidden(reason)),
+                _ => {}
+            }
+            return Next::Finish;
+        }
+        let (phase, next) = match verdict {
+            Verdict::NoBeam => return Next::Finish,
+            Verdict::Unrestricted | Verdict::Admitted => (Phase::Visible, Next::Finish),
+            Verdict::Hide(reason) => (Phase::Hidden(reason), Next::Finish),
+            Verdict::Refused if !is_restricted => (
+                Phase::Waiting,
+                Next::AssumeUnrestrictedAt(self.config.free_at),
+            ),
+            _ if now >= begun + PATIENCE => {
+                (Phase::Hidden(Event::Hidden { guest: None }), Next::Finish)
+            }
+            Verdict::Wait(reason) if !self.is_explained => {
+                self.is_explained = true;
+                self.actions.push_back(Action::Explain(reason));
+                (Phase::Waiting, Next::Repeat)
+            }
+            Verdict::Wait(_) | Verdict::Timeout | Verdict::Refused => {
+                (Phase::Waiting, Next::Repeat)
+            }
+        };
+        self.enter(now, phase);
+        next
+    }
+
+    /// Notes that no restricting node lists this one, which ends its admission. If that was found
+    /// out about an earlier admission than the present one, it does not count.
+    pub(super) fn unlisted(&mut self, now: Instant, admission: Option<Instant>) {
+        if self.is_admitted() && admission.is_none_or(|at| at == self.since) {
+            self.is_explained = false;
+            self.heard.clear();
+            self.enter(now, Phase::Undecided);
+            self.actions.push_back(Action::StartHiddenNode);
+        }
+    }
+
+    /// Notes that this node stops. It makes and accepts no new connections.
+    pub(super) fn leave(&mut self) {
+        self.is_leaving = true;
+    }
+
+    fn enter(&mut self, now: Instant, phase: Phase) {
+        match (&self.phase, &phase) {
+            (before, next) if before == next => return,
+            (_, Phase::Hidden(reason)) => self.actions.push_back(Action::Hide(reason.clone())),
+            (Phase::Hidden(_), _) => self.actions.push_back(Action::Reconnect),
+            _ => {}
+        }
+        (self.phase, self.since) = (phase, now);
+        self.stop_hidden_node_at = self.is_decided().then(|| now + LATE_DIALS);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,196 @@
+use proptest::prelude::*;
+
+use super::*;
+
+const GUARD: Duration = Duration::from_secs(10);
+
+fn name(text: &str) -> NodeName {
+    format!("{text}@host").parse().unwrap()
+}
+
+fn hidden_by(guest: &str) -> Event {
+    let guest = Some(name(guest));
+    Event::Hidden { guest }
+}
+
+/// Returns a node that looks for peers, and whose hidden node BEAMs cannot dial.
+fn restarted() -> (State, Instant) {
+    let now = Instant::now();
+    let config = Config {
+        free_at: now + GUARD,
+        is_exempt: false,
+        seeks: true,
+        reappears: true,
+    };
+    (State::new(now, config), now)
+}
+
+#[derive(Debug, Clone)]
+enum Input {
+    Pass(u64),
+    Registered(bool),
+    BeginAsking,
+    EndAsking,
+    DialFailed,
+    Restrict,
+    Answered(Verdict),
+    Unlisted,
+    Leave,
+}
+
+fn inputs() -> impl Strategy<Value = Vec<Input>> {
+    let verdicts = vec![
+        Verdict::NoBeam,
+        Verdict::Unrestricted,
+        Verdict::Admitted,
+        Verdict::Wait("busy"),
+        Verdict::Hide(hidden_by("a")),
+        Verdict::Hide(hidden_by("b")),
+        Verdict::Timeout,
+        Verdict::Refused,
+    ];
+    let input = prop_oneof![
+        12 => (0..40_000_u64).prop_map(Input::Pass),
+        4 => any::<bool>().prop_map(Input::Registered),
+        2 => Just(Input::BeginAsking),
+        4 => Just(Input::EndAsking),
+        2 => Just(Input::DialFailed),
+        2 => Just(Input::Restrict),
+        8 => prop::sample::select(verdicts).prop_map(Input::Answered),
+        4 => Just(Input::Unlisted),
+        1 => Just(Input::Leave),
+    ];
+    prop::collection::vec(input, 0..60)
+}
+
+/// Applies the inputs, and calls `check` after each with the state, the time and the new orders.
+fn run(inputs: &[Input], mut check: impl FnMut(&Input, &State, Instant, &[Action])) {
+    let (mut state, begun) = restarted();
+    let mut now = begun;
+    for input in inputs {
+        match input.clone() {
+            Input::Pass(millis) => now += Duration::from_millis(millis),
+            Input::Registered(is) => state.registered(now, is.then(|| name("remsh16"))),
+            Input::BeginAsking => state.begin_asking(),
+            Input::EndAsking => state.end_asking(),
+            Input::DialFailed => {
+                state.dial_failed(&name("p"), &DialError::Stopped { peer: name("p") });
+            }
+            Input::Restrict => state.restrict(&[name("store")], |_| true),
+            Input::Answered(verdict) => drop(state.answered(now, begun, verdict)),
+            Input::Unlisted => state.unlisted(now, None),
+            Input::Leave => state.leave(),
+        }
+        let actions: Vec<Action> = std::iter::from_fn(|| state.poll(now)).collect();
+        check(input, &state, now, &actions);
+    }
+}
+
+proptest! {
+    #[test]
+    fn a_restricted_node_is_seen_only_after_a_verdict_that_allows_it(inputs in inputs()) {
+        let (mut is_restricted, mut is_allowed) = (false, false);
+        run(&inputs, |input, state, now, _| {
+            match input {
+                Input::Restrict => is_restricted = true,
+                Input::Answered(Verdict::Admitted | Verdict::Unrestricted) => is_allowed = true,
+                Input::Unlisted if is_restricted => is_allowed = false,
+                _ => {}
+            }
+            if !is_allowed && state.why_hidden().is_none() {
+                assert!(!state.is_decided(), "{state:?}");
+                assert!(!is_restricted || !state.accepts(now), "{state:?}");
+            }
+        });
+    }
+
+    #[test]
+    fn without_an_answer_the_name_is_announced_only_after_the_guard(inputs in inputs()) {
+        run(&inputs, |_, state, now, _| {
+            if state.announced(&name("own")) == Some(&name("own")) && !state.is_decided() {
+                assert!(now >= state.config.free_at, "{state:?}");
+            }
+        });
+    }
+
+    #[test]
+    fn a_driver_that_follows_the_orders_knows_the_state(inputs in inputs()) {
+        let (mut has_hidden_node, mut reason) = (true, None);
+        run(&inputs, |_, state, now, actions| {
+            for action in actions {
+                match action {
+                    Action::StartHiddenNode => has_hidden_node = true,
+                    Action::StopHiddenNode => has_hidden_node = false,
+                    Action::Hide(event) => assert!(reason.replace(event.clone()).as_ref() != Some(event)),
+                    Action::Reconnect => assert!(reason.take().is_some()),
+                    Action::Explain(_) => {}
+                }
+            }
+            assert_eq!(state.why_hidden(), reason.as_ref());
+            assert!(has_hidden_node || state.is_decided(), "nobody can ask: {state:?}");
+            assert!(state.next_wakeup().is_none_or(|at| at > now), "the driver would spin");
+            let is_left_over = has_hidden_node && state.is_decided();
+            assert!(!is_left_over || state.next_wakeup().is_some(), "{state:?}");
+        });
+    }
+
+    #[test]
+    fn a_node_that_leaves_accepts_nobody(inputs in inputs()) {
+        let mut is_leaving = false;
+        run(&inputs, |input, state, now, _| {
+            is_leaving |= matches!(input, Input::Leave);
+            assert!(!is_leaving || !state.accepts(now));
+        });
+    }
+}
+
+#[test]
+fn a_beam_is_refused_until_a_quick_restart_is_ruled_out() {
+    let (mut state, now) = restarted();
+    assert!(!state.accepts(now) && state.accepts(now + GUARD));
+    state.registered(now, Some(name("remsh16")));
+    assert!(state.accepts(now));
+    state.begin_asking();
+    assert!(!state.accepts(now));
+    assert_eq!(state.answered(now, now, Verdict::Timeout), Next::Repeat);
+    assert!(!state.accepts(now + GUARD));
+    state.end_asking();
+    assert!(state.accepts(now + GUARD));
+}
+
+#[test]
+fn a_node_that_can_ask_nobody_is_announced_in_time() {
+    let ((mut state, now), own) = (restarted(), name("own"));
+    assert_eq!(state.next_wakeup(), Some(now + UNHEARD));
+    state.dial_failed(&name("p"), &DialError::Stopped { peer: name("p") });
+    assert_eq!(state.next_wakeup(), Some(now + GUARD));
+    assert_eq!(state.announced(&own), None);
+    state.poll(now + GUARD);
+    assert_eq!(state.announced(&own), Some(&own));
+    state.registered(now + GUARD, Some(name("remsh16")));
+    assert_eq!(state.announced(&own), Some(&name("remsh16")));
+}
+
+#[test]
+fn a_hidden_node_reports_each_new_reason() {
+    let (mut state, now) = restarted();
+    for guest in ["a", "a", "b"] {
+        state.answered(now, now, Verdict::Hide(hidden_by(guest)));
+    }
+    let actions: Vec<Action> = std::iter::from_fn(|| state.poll(now)).collect();
+    assert_eq!(actions, ["a", "b"].map(|it| Action::Hide(hidden_by(it))));
+}
+
+#[test]
+fn a_doubt_about_an_earlier_admission_does_not_count() {
+    let (mut state, now) = restarted();
+    state.restrict(&[name("store")], |_| true);
+    state.answered(now, now, Verdict::Admitted);
+    assert_eq!(state.doubtful_admission(now + ARRIVAL), None);
+    let (later, doubt) = (now + GUARD, state.doubtful_admission(now + GUARD));
+    state.unlisted(later, doubt);
+    assert!(!state.is_decided());
+    state.answered(later, later, Verdict::Admitted);
+    state.unlisted(later, doubt);
+    assert!(state.is_decided());
+}

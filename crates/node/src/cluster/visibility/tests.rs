@@ -1,0 +1,299 @@
+//! The visibility before peers that answer what a BEAM would, lose connections, or refuse the hidden node.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use interop::{Epmd, ForeignNode, Missing};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use super::{Config, ListenAt, Visibility};
+use crate::cluster::AtGuestLimit;
+use crate::cluster::exesdb::ExEsdb;
+use crate::dist::HandshakeError;
+use crate::epmd::lookup;
+use crate::runtime::{
+    DialError, Exit, Listener, PeerAddress, Process, Running, Runtime, RuntimeSettings,
+    SpawnRequest, SpawnService,
+};
+use crate::term::{Atom, Term};
+use crate::{Cookie, NodeName};
+
+const COOKIE: &str = "visibility";
+/// Ten times what is expected, or more.
+const LIMIT: Duration = Duration::from_secs(10);
+
+/// What a node with the defect of ExESDB says, which has been up for long.
+#[derive(Default)]
+struct Answers {
+    /// How many more questions end the connection.
+    ends: AtomicUsize,
+    /// Whether another guest has the turn.
+    is_taken: AtomicBool,
+    /// Turns that were taken.
+    turns: AtomicUsize,
+}
+
+impl SpawnService for Arc<Answers> {
+    fn accepts(&self, _: &Atom, _: &Atom, _: u8) -> Result<(), Atom> {
+        Ok(())
+    }
+
+    fn run(&self, process: Process, request: SpawnRequest) -> Running {
+        let ends = self
+            .ends
+            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| {
+                left.checked_sub(1)
+            });
+        if ends.is_ok() {
+            let caller = request.from.node.as_str().parse().unwrap();
+            process.runtime().disconnect(&caller);
+        }
+        let [tag, _module, function, arguments] = &request.arguments[..] else {
+            panic!("erpc:execute_call/4: {request:?}");
+        };
+        let arguments = arguments.as_list().unwrap();
+        // `erpc:multicall/5` asks other nodes, here always this one.
+        let is_multicall = function.as_atom() == Some("multicall");
+        let function = if is_multicall {
+            &arguments[2]
+        } else {
+            function
+        };
+        let pid = Term::Pid(process.pid().clone());
+        let value = match function.as_atom().unwrap() {
+            "nodes" => Term::nil(),
+            "system_info" => Term::charlist("BEAM"),
+            "whereis" => pid,
+            "lib_dir" => Term::nil(),
+            // Only the script about replicas has no variables.
+            "expr" if arguments[3].as_list().unwrap()[1] == Term::Map([].into_iter().collect()) => {
+                Term::parse_erlang("#{uptime => 60, stores => [], alone => []}").unwrap()
+            }
+            "expr" => {
+                let bindings = arguments[3].as_list().unwrap()[1].to_erlang().to_string();
+                let is_taken = self.is_taken.load(Ordering::SeqCst);
+                if !is_taken && bindings.contains("claim") {
+                    self.turns.fetch_add(1, Ordering::SeqCst);
+                }
+                let rest = "is_monitor_running => true, place => free, is_quiet => true";
+                Term::parse_erlang(&format!("#{{is_turn_taken => {is_taken}, {rest}}}")).unwrap()
+            }
+            other => panic!("{other}"),
+        };
+        let value = match is_multicall {
+            true => Term::list([Term::tuple([Term::atom("ok"), value])]),
+            false => value,
+        };
+        let exit = Exit::with(Term::tuple([tag.clone(), Term::atom("return"), value]));
+        Box::pin(async move { exit })
+    }
+}
+
+fn runtime(name: &str, cookie: &str) -> Runtime {
+    let (runtime, _events) = Runtime::start(RuntimeSettings {
+        name: name.parse().unwrap(),
+        cookie: Cookie::new(cookie),
+        creation: 7,
+        hidden: false,
+        net_ticktime: Duration::from_secs(60),
+        setup_time: Duration::from_secs(7),
+    });
+    runtime
+}
+
+fn config() -> Config {
+    Config {
+        free_at: Instant::now(),
+        is_exempt: false,
+        seeks: true,
+        reappears: false,
+    }
+}
+
+fn visibility_of(own: &Runtime, config: Config, listen_at: Option<ListenAt>) -> Arc<Visibility> {
+    Visibility::new(own, ExEsdb::new(AtGuestLimit::Hide), config, listen_at)
+}
+
+struct Ground {
+    own: Runtime,
+    visibility: Arc<Visibility>,
+    beam: Runtime,
+    answers: Arc<Answers>,
+    at: PeerAddress,
+    _alive: watch::Sender<()>,
+}
+
+impl Ground {
+    /// A node whose last life was long ago, and a peer with that cookie, which listens at 127.0.0.`at`.
+    async fn new(cookie: &str, at: u8) -> Ground {
+        let own = runtime("guest@localhost", COOKIE);
+        let beam = runtime("beam@localhost", cookie);
+        let answers = Arc::new(Answers::default());
+        beam.serve_spawns(Arc::new(answers.clone()));
+        let listener = Listener::bind(Some([127, 0, 0, at].into()), 0).unwrap();
+        let at = PeerAddress::Port(listener.port());
+        let (alive, ended) = watch::channel(());
+        listener.serve(beam.clone(), ended);
+        let visibility = visibility_of(&own, config(), None);
+        visibility.start_hidden_node(&own).await;
+        Ground {
+            own,
+            visibility,
+            beam,
+            answers,
+            at,
+            _alive: alive,
+        }
+    }
+
+    async fn permit(&self) -> Result<(), DialError> {
+        let permitted = self.visibility.permit(self.beam.name(), self.at);
+        timeout(LIMIT, permitted).await.expect("it ends in time")
+    }
+}
+
+#[tokio::test]
+async fn a_lost_connection_is_no_answer() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.answers.ends.store(2, Ordering::SeqCst);
+    ground.permit().await.unwrap();
+    assert!(ground.visibility.state.borrow().is_decided());
+    assert_eq!(ground.answers.turns.load(Ordering::SeqCst), 1);
+}
+
+#[tokio::test]
+async fn a_future_that_nobody_polls_keeps_the_turn_from_nobody() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.answers.is_taken.store(true, Ordering::SeqCst);
+    let mut forgotten = Box::pin(ground.permit());
+    let waits = timeout(Duration::from_secs(1), &mut forgotten).await;
+    assert!(waits.is_err());
+    ground.answers.is_taken.store(false, Ordering::SeqCst);
+    ground.permit().await.unwrap();
+    assert!(ground.visibility.state.borrow().is_decided());
+}
+
+#[tokio::test]
+async fn the_hidden_node_knows_what_its_node_learns_later() {
+    let ground = Ground::new("new", 2).await;
+    ground.own.look_at(ground.beam.name(), "127.0.0.2");
+    ground.own.set_cookie(Cookie::new("new"));
+    ground.permit().await.unwrap();
+    assert!(ground.visibility.state.borrow().is_decided());
+}
+
+/// The refusal is reported once, whether the hidden node was sent or came for a heartbeat. Then the node tries itself.
+#[tokio::test]
+async fn a_peer_that_refuses_the_hidden_node_for_its_cookie_may_take_the_node() {
+    let ground = Ground::new("other", 1).await;
+    for was_heard in [false, true] {
+        if was_heard {
+            let heard = ground
+                .visibility
+                .dial_and_ask(ground.beam.name(), ground.at);
+            heard.await.unwrap_err();
+        }
+        match ground.permit().await {
+            Err(DialError::Handshake(failure)) => {
+                assert_eq!(failure.error, HandshakeError::CookieRefused);
+            }
+            other => panic!("{other:?}"),
+        }
+        ground.permit().await.unwrap();
+        assert!(!ground.visibility.state.borrow().is_decided());
+    }
+}
+
+type Start = fn(&str, &str, u16) -> Result<ForeignNode, Missing>;
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "system"]
+async fn nodes_of_c_and_java_are_not_asked() {
+    let name = "nodes_of_c_and_java_are_not_asked";
+    for start in [ForeignNode::in_c as Start, ForeignNode::in_java as Start] {
+        let foreign = Epmd::start(interop::tcp(), None)
+            .and_then(|epmd| Ok((start("asked", COOKIE, epmd.port())?, epmd)));
+        let (foreign, epmd) = match foreign {
+            Ok(foreign) => foreign,
+            Err(missing) => {
+                interop::skip(name, &missing);
+                continue;
+            }
+        };
+        let own = runtime("guest@localhost", COOKIE);
+        let visibility = visibility_of(&own, config(), None);
+        visibility.start_hidden_node(&own).await;
+        let peer: NodeName = foreign.name().parse().unwrap();
+        // A single question that is not answered takes two seconds.
+        let permitted = visibility.permit(&peer, PeerAddress::Epmd(epmd.port()));
+        let permitted = timeout(Duration::from_secs(2), permitted).await;
+        permitted.expect("it is not asked").unwrap();
+        assert!(!visibility.state.borrow().is_decided());
+    }
+}
+
+#[tokio::test]
+async fn the_hidden_node_is_registered_with_the_next_epmd_too() {
+    let name = "the_hidden_node_is_registered_with_the_next_epmd_too";
+    let port = interop::tcp();
+    let epmd = match Epmd::start(port, None) {
+        Ok(epmd) => epmd,
+        Err(missing) => return interop::skip(name, &missing),
+    };
+    let own = runtime("guest@localhost", COOKIE);
+    let listen_at = Some(ListenAt {
+        epmd_port: port,
+        address: Some([127, 0, 0, 1].into()),
+    });
+    let visibility = visibility_of(&own, config(), listen_at);
+    visibility.start_hidden_node(&own).await;
+    let hidden_node = visibility.announced(own.name()).unwrap();
+    epmd.kill9();
+    visibility.unregistered();
+    assert_eq!(visibility.announced(own.name()), None);
+    let _epmd = Epmd::start(port, None).unwrap();
+    visibility.register_again().await;
+    assert_eq!(visibility.announced(own.name()), Some(hidden_node.clone()));
+    let epmd = ([127, 0, 0, 1], port).into();
+    lookup(epmd, hidden_node.name(), LIMIT).await.unwrap();
+}
+
+/// As after a quick restart of a node with a fixed port: a BEAM dials it by its name before any was heard.
+#[tokio::test(start_paused = true)]
+async fn a_beam_that_comes_first_is_refused_while_it_may_remember_us() {
+    let own = runtime("guest@localhost", COOKIE);
+    let free_at = Instant::now() + Duration::from_secs(10);
+    let restarted = Config {
+        free_at,
+        ..config()
+    };
+    let visibility = visibility_of(&own, restarted, None);
+    let beam = "beam@localhost".parse().unwrap();
+    let accepts =
+        async |visibility: &Arc<Visibility>| visibility.accepts(&beam, PeerAddress::Unknown).await;
+    assert!(!accepts(&visibility).await);
+    tokio::time::sleep_until(free_at).await;
+    assert!(accepts(&visibility).await);
+    let seeks_nobody = Config {
+        free_at: free_at + Duration::from_secs(10),
+        seeks: false,
+        ..config()
+    };
+    assert!(accepts(&visibility_of(&own, seeks_nobody, None)).await);
+}
+
+/// As when the network comes back for guests with a fixed port, whose heartbeats name them by now.
+#[tokio::test]
+async fn a_beam_that_dials_a_node_which_could_ask_nobody_is_asked_first() {
+    let ground = Ground::new(COOKIE, 1).await;
+    let later = Instant::now() + Duration::from_secs(60);
+    ground.visibility.update(|state, _| state.poll(later));
+    let accepts = || ground.visibility.accepts(ground.beam.name(), ground.at);
+    ground.answers.is_taken.store(true, Ordering::SeqCst);
+    assert!(!accepts().await);
+    ground.answers.is_taken.store(false, Ordering::SeqCst);
+    ground.permit().await.unwrap();
+    assert!(accepts().await);
+}

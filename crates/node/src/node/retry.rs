@@ -1,0 +1,167 @@
+//! Says of each error whether a retry can help, and whether the other side may have acted.
+
+use super::{Error, ParentError, StartError};
+use crate::cluster::Refusal;
+#[cfg(feature = "eventstore")]
+use crate::eventstore::{AppendError, BackupError, StoreError};
+use crate::otp::erpc::RpcError;
+use crate::otp::eval::EvalError;
+use crate::otp::gen_server::{self, CallError};
+use crate::otp::pg::JoinError;
+use crate::otp::pubsub::PubSubError;
+use crate::otp::registry::RegistryError;
+use crate::otp::supervisor::SupervisorError;
+use crate::runtime::{DialError, SendError, SpawnError};
+use crate::term::Term;
+
+impl Error {
+    /// Returns whether the same request may succeed later, as after a timeout or a lost
+    /// connection. It is false if the program or a setting must change first, and for what the
+    /// called code has raised.
+    ///
+    /// Repeat such a request only if it [has had no effect](Error::may_have_acted), or if doing it
+    /// twice does no harm.
+    ///
+    /// ```
+    /// use beamlink::{Error, otp::erpc::RpcError};
+    ///
+    /// let error = Error::from(RpcError::Timeout(std::time::Duration::from_secs(5)));
+    /// assert!(error.is_transient() && error.may_have_acted());
+    /// ```
+    pub fn is_transient(&self) -> bool {
+        self.class().0
+    }
+
+    /// Returns whether the request may have had an effect, or may still have one. False is
+    /// certain, and true is not: a call to a node that is not connected fails in the same way as
+    /// one whose answer was lost.
+    pub fn may_have_acted(&self) -> bool {
+        self.class().1
+    }
+
+    fn class(&self) -> Class {
+        match self {
+            Error::Name(_) | Error::Register(_) | Error::Serialize(_) | Error::Parse(_) => INVALID,
+            Error::Eval(EvalError::Syntax(_)) => INVALID,
+            Error::Start(StartError::Listen { .. } | StartError::Epmd(_)) => UNAVAILABLE,
+            Error::Start(StartError::NameElsewhere { .. }) => UNAVAILABLE,
+            Error::Parent(ParentError::Lost(_) | ParentError::Crashed { .. }) => FAILED,
+            Error::Start(_) | Error::Parent(_) => INVALID,
+            Error::Dial(DialError::Stopped { .. }) => INVALID,
+            Error::Dial(error) if Refusal::from(error).kind.wants_quiet() => INVALID,
+            Error::Dial(_) => UNAVAILABLE,
+            Error::Call(error) | Error::Registry(RegistryError::Call(error)) => of_call(error),
+            Error::Rpc(error)
+            | Error::Eval(EvalError::Rpc(error))
+            | Error::Registry(RegistryError::Rpc(error)) => of_rpc(error),
+            Error::Send(error)
+            | Error::PubSub(PubSubError::Send(error))
+            | Error::Registry(RegistryError::Send(error)) => match error {
+                SendError::NotConnected(_) => UNAVAILABLE,
+                SendError::Encode(_) => INVALID,
+            },
+            Error::Registry(RegistryError::Refused(_)) => INVALID,
+            Error::Registry(_) | Error::Supervisor(SupervisorError::Restarting) => UNAVAILABLE,
+            Error::PubSub(PubSubError::Unreachable(_) | PubSubError::Unconfirmed(_)) => UNKNOWN,
+            Error::Join(JoinError::Unconfirmed(_)) => UNKNOWN,
+            Error::PubSub(_) | Error::Join(_) => INVALID,
+            Error::Spawn(SpawnError::NoConnection(_)) => UNKNOWN,
+            Error::Spawn(SpawnError::NotStarted(why)) if why.as_str() == BUSY => UNAVAILABLE,
+            Error::Spawn(_) => INVALID,
+            Error::Server(gen_server::StartError::Init(_)) | Error::Child(_) => FAILED,
+            Error::Supervisor(SupervisorError::NotStarted(_)) => FAILED,
+            Error::Server(_) | Error::Supervisor(_) => INVALID,
+            Error::Subscription(_) | Error::Deserialize(_) | Error::Other(_) => FAILED,
+            #[cfg(feature = "eventstore")]
+            // A snapshot or a part of an import may have been stored.
+            Error::Store(error) | Error::Backup(BackupError::Store(error)) => {
+                (is_transient(error), true)
+            }
+            #[cfg(feature = "eventstore")]
+            Error::Append(error) => match error {
+                AppendError::NotStored(error) => (is_transient(error), false),
+                AppendError::WrongVersion { .. } | AppendError::Count(_) => INVALID,
+                AppendError::Unknown { .. } => UNKNOWN,
+                AppendError::Partial { .. } => FAILED,
+            },
+            #[cfg(feature = "eventstore")]
+            Error::Backup(BackupError::Exists(_)) | Error::Payload(_) => INVALID,
+            #[cfg(feature = "eventstore")]
+            Error::Backup(_) => FAILED,
+        }
+    }
+}
+
+/// Whether an error is transient, and whether the other side may have acted.
+type Class = (bool, bool);
+
+const INVALID: Class = (false, false);
+const UNAVAILABLE: Class = (true, false);
+const UNKNOWN: Class = (true, true);
+const FAILED: Class = (false, true);
+
+const BUSY: &str = "system_limit";
+
+fn of_call(error: &CallError) -> Class {
+    match error {
+        CallError::NoProcess(_) => UNAVAILABLE,
+        // A server that has exited is usually restarted.
+        CallError::NodeDown(_) | CallError::Timeout(_) | CallError::Exit(_) => UNKNOWN,
+        CallError::Request(_) => INVALID,
+        CallError::Answer(_) => FAILED,
+    }
+}
+
+fn of_rpc(error: &RpcError) -> Class {
+    let stopping = Term::tuple(["shutdown", "not_started"].map(Term::atom));
+    match error {
+        RpcError::Undefined { .. } | RpcError::Arguments(_) | RpcError::RunsNoCode(_) => INVALID,
+        RpcError::NotStarted(why) if why.as_str() == BUSY => UNAVAILABLE,
+        RpcError::NotStarted(_) => INVALID,
+        RpcError::Exit(reason) if *reason == stopping => UNAVAILABLE,
+        RpcError::Timeout(_) | RpcError::NoConnection(_) | RpcError::Signal(_) => UNKNOWN,
+        RpcError::Throw(_) | RpcError::Exit(_) | RpcError::Error { .. } => FAILED,
+        RpcError::Answer(_) => FAILED,
+    }
+}
+
+#[cfg(feature = "eventstore")]
+fn is_transient(error: &StoreError) -> bool {
+    use StoreError::{Failed, NoLeader, NoQuorum, NoWorker, NotConnected, Timeout};
+
+    matches!(
+        error,
+        NotConnected | NoQuorum { .. } | NoLeader | NoWorker(_) | Timeout(_) | Failed { .. }
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::term::Atom;
+
+    #[test]
+    fn only_a_request_that_has_not_run_is_safe_to_repeat() {
+        let (node, busy) = (Atom::from_static("a@b"), Atom::from_static(BUSY));
+        let peer = node.as_str().parse().unwrap();
+        let cases: [(Error, bool, bool); 7] = [
+            (SendError::NotConnected(node.clone()).into(), true, false),
+            (RpcError::NotStarted(busy).into(), true, false),
+            (CallError::NodeDown(node).into(), true, true),
+            (CallError::Timeout(Duration::ZERO).into(), true, true),
+            (
+                EvalError::Rpc(RpcError::Throw(Term::nil())).into(),
+                false,
+                true,
+            ),
+            (DialError::Stopped { peer }.into(), false, false),
+            (std::io::Error::other("unknown").into(), false, true),
+        ];
+        for (error, is_transient, may_have_acted) in cases {
+            let found = (error.is_transient(), error.may_have_acted());
+            assert_eq!(found, (is_transient, may_have_acted), "{error}");
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Finds out whether peers have received what was sent to them, and closes their connections.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, join_all};
+use tokio::io;
+use tokio::sync::SetOnce;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::connection::{Connection, DownReason};
+use super::stream::ReadHalf;
+use crate::dist::Flags;
+use crate::log;
+use crate::runtime::{CallEnd, Item, Runtime};
+use crate::term::{Atom, Term};
+use crate::timer::after;
+
+/// The last phase of a connection, in which it sends its rest.
+#[derive(Debug, Default)]
+pub(super) struct Drain {
+    /// The time until which somebody waits for the result.
+    deadline: OnceLock<Instant>,
+    is_complete: SetOnce<bool>,
+}
+
+impl Connection {
+    /// Discards what arrives on a closed connection until the peer has closed its end, too. It
+    /// does so once it has read everything. `limit` applies if nobody waits for that.
+    ///
+    /// A socket that is dropped while the peer writes resets the connection. That loses what we
+    /// have not sent yet, and delays a BEAM's `nodedown` over TLS (docs/PROTOCOL.md, 2.6).
+    pub(super) async fn drain(&self, mut read: &mut dyn ReadHalf, limit: Duration) {
+        use DownReason::{NetTickTimeout, OutboxOverflow, Replaced};
+
+        let mut is_complete = false;
+        if !matches!(
+            self.closing(),
+            Some(NetTickTimeout | OutboxOverflow | Replaced)
+        ) {
+            let deadline = self.drain.deadline.get().copied();
+            let deadline = deadline.unwrap_or_else(|| after(limit));
+            is_complete = match timeout_at(deadline, io::copy(&mut read, &mut io::sink())).await {
+                Ok(Ok(_)) => true,
+                // Over TLS, a peer may close without `close_notify`. A reset means unread data.
+                Ok(Err(error)) => error.kind() == io::ErrorKind::UnexpectedEof,
+                Err(_) => false,
+            };
+        }
+        let _ = self.drain.is_complete.set(is_complete && self.is_flushed());
+    }
+
+    fn warn_unless(&self, is_confirmed: bool) -> bool {
+        if !is_confirmed {
+            let peer = &self.info().name;
+            log!(
+                warn,
+                "{peer} has not confirmed that it received the last messages"
+            );
+        }
+        is_confirmed
+    }
+}
+
+impl Runtime {
+    /// Waits until all connected peers have received what was sent to them so far. Returns false,
+    /// and logs the name of the peer, if one is lost meanwhile or takes longer than `limit`.
+    ///
+    /// Nodes in C and Java confirm nothing while they are connected. For them, this only waits
+    /// until the operating system has taken the bytes.
+    #[must_use = "false means that messages may not have arrived"]
+    pub async fn flush(&self, limit: Duration) -> bool {
+        let (deadline, is_queue_empty) = (after(limit), self.flush_queued(limit).await);
+        let flushes = self.connections().into_iter().map(async |connection| {
+            let is_confirmed = timeout_at(deadline, self.confirm(&connection)).await;
+            connection.warn_unless(is_confirmed == Ok(true))
+        });
+        !join_all(flushes).await.contains(&false) && is_queue_empty
+    }
+
+    async fn confirm(&self, connection: &Connection) -> bool {
+        if !connection.has(Flags::SPAWN) {
+            while !connection.is_flushed() && !connection.is_down() {
+                sleep(Duration::from_millis(1)).await;
+            }
+            return !connection.is_down();
+        }
+        // Nobody can have this name, so the peer answers the monitor as soon as it has read it.
+        let node = connection.info().name.atom().clone();
+        let nobody = Item::Name(Atom::from_static("undefined"), node);
+        match self.open_call(self, nobody, |_, _| Term::nil()).await {
+            Ok(call) => matches!(call.end().await, CallEnd::Down(_)) && !connection.is_down(),
+            Err(_) => false,
+        }
+    }
+
+    /// [Stops](Runtime::stop) the runtime, sends what is still queued, and waits until each peer
+    /// has read it and closed its end. Returns false, and logs the name of the peer, if one has not
+    /// done so within `limit`. A peer that was lost or disconnected before does not count.
+    #[must_use = "false means that messages may not have arrived"]
+    pub async fn close(&self, limit: Duration) -> bool {
+        if self.refuses("close") {
+            return false;
+        }
+        let drained = self.drained(limit);
+        self.stop();
+        drained.await
+    }
+
+    /// Gives the connections `limit` from now to drain. The future waits for that once the runtime
+    /// was stopped, and has the result of [`Runtime::close`].
+    pub(crate) fn drained(&self, limit: Duration) -> BoxFuture<'static, bool> {
+        let drains = self.connections().into_iter().map(|connection| {
+            let deadline = *connection.drain.deadline.get_or_init(|| after(limit));
+            async move {
+                let is_complete = timeout_at(deadline, connection.drain.is_complete.wait()).await;
+                // A peer that has left at the same moment expects nothing more.
+                let has_left = matches!(connection.closing(), Some(DownReason::Closed(_)));
+                connection.warn_unless(is_complete == Ok(&true) || has_left)
+            }
+        });
+        let drains = join_all(drains);
+        Box::pin(async { !drains.await.contains(&false) })
+    }
+}
