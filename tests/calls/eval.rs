@@ -92,7 +92,7 @@ fn a_beam_evaluates_what_we_send_it() {
             let forms = std::fs::read(format!("{path}.etf")).unwrap();
             let parsed = format!(
                 "{{ok, Tokens, _}} = erl_scan:string({}), {{ok, Forms}} = erl_parse:parse_exprs(Tokens),
-                 [erl_parse:map_anno(fun(_) -> 0 end, Form) || Form <- Forms]",
+                 erl_parse:map_anno(fun(_) -> 0 end, {{block, 0, Forms}})",
                 Term::charlist(source).to_erlang(),
             );
             assert_eq!(

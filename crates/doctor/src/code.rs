@@ -768,6 +768,12 @@ codes! {
         more: "Atoms are never freed, and each random node name leaves one on every node that \
             sees it.",
     }
+    TooManyNodes = "too-many-nodes", Nodes, Fault {
+        title: "The cluster has more nodes than the doctor visits",
+        means: "the doctor cannot say that the other nodes are healthy",
+        remedy: "examine the others with `beamlink inspect NODE`",
+        more: "The doctor visits at most 256 nodes.",
+    }
     SortsFirst = "guest-sorts-first", Whole, Fault {
         title: "A guest's name sorts first",
         means: "ExESDB makes the lowest name its coordinator, which a guest cannot be",

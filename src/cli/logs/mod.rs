@@ -7,9 +7,9 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
+use beamlink::otp::erpc::Script;
 use beamlink::otp::job::JobBuilder;
 use beamlink::otp::logger::{self, Level};
-use beamlink::otp::script::Script;
 use beamlink::term::{Atom, StructTexts, Term};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use jiff::tz::TimeZone;

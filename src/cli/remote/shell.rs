@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use beamlink::NodeName;
 use beamlink::otp::chardata;
-use beamlink::otp::erpc::{self, Request, RpcError};
+use beamlink::otp::erpc::{self, Request, RpcError, Script};
 use beamlink::otp::job::{Job, JobBuilder, Report};
-use beamlink::otp::script::Script;
 use beamlink::runtime::Runtime;
 use beamlink::term::{Atom, Pid, Term};
 

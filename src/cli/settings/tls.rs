@@ -87,6 +87,10 @@ impl Resolver<'_> {
             (Some(found), _) => found,
             (None, None) => return Ok(None),
             (None, Some(origin)) => {
+                if own.key.is_some() && own.cert.is_none() {
+                    let warning = "--tls-key has no effect without a certificate (--tls-cert)";
+                    self.warnings.push(warning.to_owned());
+                }
                 if !own.verifies() && own.verify.is_none() {
                     self.warnings.push(
                         "TLS without a CA file (--tls-ca): certificates are not verified, so \

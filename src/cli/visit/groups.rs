@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use beamlink::node::Visitor;
+use beamlink::otp::erpc::Script;
 use beamlink::otp::job::JobBuilder;
-use beamlink::otp::script::Script;
 use beamlink::term::{Atom, Pid, StructTexts, Term};
 use serde_json::{Value, json};
 

@@ -117,6 +117,7 @@ fn all(survey: &Survey) -> Vec<Finding> {
     found.extend(hidden::findings(nodes));
     found.extend(join_settings::finding(survey));
     found.extend(nodes.iter().flat_map(limits::findings));
+    found.extend(limits::unvisited(survey));
     found
 }
 

@@ -62,4 +62,4 @@ pub(super) use swarm::Swarm;
 #[cfg(feature = "tls")]
 pub(super) use tls::{TlsRole, TlsUse};
 pub(super) use traffic::{NodeTraffic, Traffic};
-pub(super) use visits::{Scope, Visits};
+pub(super) use visits::{MOST_NODES, Scope, Visits};

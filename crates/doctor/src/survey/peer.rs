@@ -7,8 +7,7 @@ use serde::de::DeserializeOwned;
 use super::terms::{ok, text};
 use crate::NodeName;
 use crate::node::{Observer, Visitor};
-use crate::otp::erpc::{self, Request, RpcError};
-use crate::otp::script::Script;
+use crate::otp::erpc::{self, Request, RpcError, Script};
 use crate::runtime::Runtime;
 use crate::term::{Atom, Export, Term, from_term};
 

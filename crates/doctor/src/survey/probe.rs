@@ -11,7 +11,7 @@ use super::reach::Obstacle;
 use super::terms::{address, text};
 use crate::NodeName;
 use crate::dist::HandshakeError;
-use crate::otp::script::Script;
+use crate::otp::erpc::Script;
 use crate::term::Term;
 use crate::tls::TlsError;
 

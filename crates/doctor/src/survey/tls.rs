@@ -6,8 +6,7 @@ use super::facts::Facts;
 use super::peer::Peer;
 use super::terms::{field, text};
 use crate::NodeName;
-use crate::otp::erpc;
-use crate::otp::script::Script;
+use crate::otp::erpc::{self, Script};
 use crate::term::{Term, from_term};
 
 /// The time limit for a node that is asked by another one.

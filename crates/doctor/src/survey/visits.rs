@@ -36,7 +36,7 @@ const NODE_LIMIT: Duration = Duration::from_secs(10);
 /// With more nodes than this, their cookies and addresses are not compared pair by pair.
 const MOST_PAIRED: usize = 32;
 /// The highest number of nodes in a survey.
-const MOST_NODES: usize = 256;
+pub(crate) const MOST_NODES: usize = 256;
 /// How long a node may take to close its end of a visit.
 const CLOSING: Duration = Duration::from_millis(500);
 

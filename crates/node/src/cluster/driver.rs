@@ -340,8 +340,10 @@ impl Driver {
             self.work.spawn(async move {
                 sleep(*moment).await;
                 let _question = questions.acquire_owned().await;
+                let restrict = |applications: &[&str]| visibility.is_restricted_by(applications);
                 // In a box: otherwise each of a thousand peers would take 12 KiB while the task waits.
-                let Some(survey) = Box::pin(libraries::ask(&runtime, &peer.name)).await else {
+                let Some(survey) = Box::pin(libraries::ask(&runtime, &peer.name, restrict)).await
+                else {
                     return Outcome::Done;
                 };
                 let news = match survey.restricts_guests {

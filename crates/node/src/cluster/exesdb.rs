@@ -26,8 +26,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 pub(crate) use self::admission::ExEsdb;
 use crate::NodeName;
 use crate::otp::GUEST_LIMIT;
-use crate::otp::erpc::{Request, Rpc, RpcError};
-use crate::otp::script::Script;
+use crate::otp::erpc::{Request, Rpc, RpcError, Script};
 use crate::runtime::Runtime;
 use crate::term::{Atom, Term, from_term};
 

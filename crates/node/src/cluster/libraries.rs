@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use super::exesdb;
 use crate::NodeName;
 use crate::dist::Flags;
 use crate::log;
@@ -162,7 +161,7 @@ impl LibrariesInUse {
                     .any(|name| library.is_used_by(name, registered))
         };
         LibrariesInUse {
-            restricts_guests: exesdb::is_among(applications),
+            restricts_guests: false,
             libraries: Library::ALL.into_iter().filter(is_used).collect(),
         }
     }
@@ -205,7 +204,11 @@ pub(super) fn moments(peer: &PeerInfo) -> &'static [Duration] {
 /// Asks `peer` over the connection that exists; `None` if it does not answer, or is not a BEAM.
 ///
 /// Both functions read tables of the peer. No process there has to answer, and nothing is logged if a function is missing.
-pub(super) async fn ask(runtime: &Runtime, peer: &NodeName) -> Option<LibrariesInUse> {
+pub(super) async fn ask(
+    runtime: &Runtime,
+    peer: &NodeName,
+    restrict_guests: impl Fn(&[&str]) -> bool,
+) -> Option<LibrariesInUse> {
     let (applications, registered) = tokio::join!(
         list::<(Atom, IgnoredAny, IgnoredAny)>(
             runtime,
@@ -217,7 +220,10 @@ pub(super) async fn ask(runtime: &Runtime, peer: &NodeName) -> Option<LibrariesI
     let (applications, registered) = (applications?, registered?);
     let applications: Vec<&str> = applications.iter().map(|it| it.0.as_str()).collect();
     let registered: Vec<&str> = registered.iter().map(Atom::as_str).collect();
-    Some(LibrariesInUse::of(&applications, &registered))
+    Some(LibrariesInUse {
+        restricts_guests: restrict_guests(&applications),
+        ..LibrariesInUse::of(&applications, &registered)
+    })
 }
 
 async fn list<T: DeserializeOwned>(
@@ -248,10 +254,7 @@ mod tests {
             "my_router",
         ];
         let survey = LibrariesInUse::of(&applications, &idle);
-        assert_eq!(
-            (survey.restricts_guests, survey.libraries),
-            (true, Vec::new())
-        );
+        assert_eq!(survey.libraries, []);
 
         let busy = [
             "Elixir.App.Horde.NodeListener",

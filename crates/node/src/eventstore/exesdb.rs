@@ -16,8 +16,7 @@ use super::event::NewEvent;
 use super::link::{Link, Route, millis, tagged};
 use super::records::{as_map, event, map, new_event, utf8};
 use crate::NodeName;
-use crate::otp::erpc::RpcError;
-use crate::otp::script::Script;
+use crate::otp::erpc::{RpcError, Script};
 use crate::term::{Atom, Pid, Term, from_term};
 
 /// The time limit for an answer that a healthy node gives at once.

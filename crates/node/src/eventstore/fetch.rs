@@ -11,7 +11,7 @@ use super::event::{Event, NewEvent};
 use super::exesdb::{Replica, event_path};
 use super::link::Link;
 use super::records::{event, map};
-use crate::otp::script::Script;
+use crate::otp::erpc::Script;
 use crate::term::{Term, count, decode};
 
 /// The most bytes of a page that has more than one record.

@@ -9,7 +9,7 @@ use super::error::StoreError;
 use super::exesdb::{AT_ONCE, Replica};
 use crate::NodeName;
 use crate::cluster::exesdb::{Action, Budget, store};
-use crate::otp::script::Script;
+use crate::otp::erpc::Script;
 use crate::term::Term;
 
 /// A module, a function and its arity.

@@ -7,10 +7,9 @@ mod shown;
 use std::fmt;
 use std::time::Duration;
 
-use super::erpc::{Request, Rpc, RpcError, is_brief, parts, raised};
+use super::erpc::{Request, Rpc, RpcError, Script, is_brief, parts, raised};
 use super::inspect::Inspector;
 use super::logger::LogEvent;
-use super::script::Script;
 use super::user::{self, Streams};
 use crate::NodeName;
 use crate::runtime::Runtime;

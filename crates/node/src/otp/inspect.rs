@@ -4,9 +4,8 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use super::chardata;
-use super::erpc::RpcError;
+use super::erpc::{RpcError, Script};
 use super::job::JobBuilder;
-use super::script::Script;
 use crate::NodeName;
 use crate::dist::Flags;
 use crate::runtime::Runtime;

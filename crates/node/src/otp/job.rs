@@ -44,8 +44,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use tokio::sync::{mpsc, oneshot};
 
-use super::erpc::{self, Request, RpcError, guarded, parts};
-use super::script::Script;
+use super::erpc::{self, Request, RpcError, Script, guarded, parts};
 use crate::NodeName;
 use crate::runtime::{Destination, Process, ProcessHandle, Received, Runtime, SpawnOptions};
 use crate::term::{Pid, Term, from_term};

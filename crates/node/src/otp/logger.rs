@@ -7,8 +7,8 @@ use std::fmt;
 use std::time::Duration;
 
 use super::chardata;
+use super::erpc::Script;
 use super::gen_server::{Asked, next};
-use super::script::Script;
 use super::user::flush;
 use crate::NodeName;
 use crate::runtime::{Destination, Process};

@@ -28,8 +28,6 @@ pub mod pg;
 pub mod pubsub;
 pub mod registry;
 mod rpc;
-#[doc(hidden)]
-pub mod script;
 mod services;
 pub(crate) mod stream;
 pub mod supervisor;

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use beamlink::node::Visitor;
+use beamlink::otp::erpc::Script;
 use beamlink::otp::job::JobBuilder;
-use beamlink::otp::script::Script;
 use beamlink::term::{Atom, StructTexts, Term};
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use crate::NodeName;
 use crate::cluster::exesdb;
-use crate::otp::script::Script;
+use crate::otp::erpc::Script;
 use crate::survey::facts::Facts;
 use crate::survey::peer::Peer;
 use crate::term::Atom;

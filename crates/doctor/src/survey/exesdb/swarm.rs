@@ -6,8 +6,7 @@
 use std::time::Duration;
 
 use crate::NodeName;
-use crate::otp::erpc::RpcError;
-use crate::otp::script::Script;
+use crate::otp::erpc::{RpcError, Script};
 use crate::survey::facts::Facts;
 use crate::survey::peer::Peer;
 use crate::term::{Atom, Term};

@@ -47,6 +47,10 @@ struct Seen {
 }
 
 impl Admission for ExEsdb {
+    fn restricts(&self, applications: &[&str]) -> bool {
+        super::is_among(applications)
+    }
+
     fn ask<'a>(
         &'a self,
         visibility: &'a Visibility,

@@ -42,6 +42,9 @@ const ATTEMPTS: usize = 5;
 
 /// Knows whether the arrival or the departure of `node` would harm a cluster.
 pub(crate) trait Admission: Send + Sync {
+    /// Returns whether a node with these applications restricts guests.
+    fn restricts(&self, applications: &[&str]) -> bool;
+
     /// Asks `peer`, which `over` is connected to, and claims the turn of `node` where that is
     /// needed. It tells `visibility` at once which nodes [restrict](Visibility::restrict) guests.
     fn ask<'a>(
@@ -283,6 +286,10 @@ impl Visibility {
                 _ => return Ok(()),
             }
         }
+    }
+
+    pub(super) fn is_restricted_by(&self, applications: &[&str]) -> bool {
+        self.admission.restricts(applications)
     }
 
     /// Notes that `nodes` restrict guests.

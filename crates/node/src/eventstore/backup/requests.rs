@@ -10,7 +10,7 @@ use crate::eventstore::error::StoreError;
 use crate::eventstore::link::tagged;
 use crate::eventstore::records::utf8;
 use crate::eventstore::store::Store;
-use crate::otp::script::Script;
+use crate::otp::erpc::Script;
 use crate::term::Term;
 
 /// What a store holds at one moment, in the order of an export.

@@ -12,6 +12,7 @@ use tracing::field::Empty;
 
 use super::execute::{execute_plainly, leader};
 use super::request::{Request, RpcError};
+use super::script::Script;
 use super::{guarded, rex};
 use crate::NodeName;
 use crate::otp::logger::LogEvent;
@@ -107,6 +108,22 @@ impl<'a> IntoFuture for Rpc<'a> {
 impl fmt::Debug for Rpc<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Rpc").field(&self.request).finish()
+    }
+}
+
+impl Script {
+    /// Runs the script on `node` within `limit`, and returns the value of its last expression.
+    ///
+    /// # Errors
+    /// Fails if the script raises, has no such value, or does not answer in time.
+    pub async fn run<T: DeserializeOwned>(
+        self,
+        caller: &impl Caller,
+        node: &NodeName,
+        limit: Duration,
+    ) -> Result<T, RpcError> {
+        let value = call(caller, self.request(node).timeout(limit)).await?;
+        from_term(&value).map_err(RpcError::Answer)
     }
 }
 

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use super::execute::{execute_plainly, leader, raised};
 use super::request::{Request, RpcError};
+use super::script::Script;
 use crate::NodeName;
-use crate::otp::script::Script;
 use crate::runtime::Caller;
 use crate::term::{Atom, Pid, Term};
 

@@ -7,6 +7,7 @@ pub(in crate::otp) mod guarded;
 pub(crate) mod nodes;
 mod request;
 mod rex;
+mod script;
 mod server;
 mod uptime;
 
@@ -14,5 +15,7 @@ pub use client::{Rpc, call, cast, multicall};
 pub(in crate::otp) use execute::raised;
 pub(in crate::otp) use guarded::{is_brief, parts};
 pub use request::{Request, RpcError};
+#[doc(hidden)]
+pub use script::Script;
 pub(crate) use server::Erpc;
 pub use uptime::uptime;

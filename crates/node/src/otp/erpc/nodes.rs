@@ -2,8 +2,8 @@
 
 use super::execute::execute_plainly;
 use super::request::RpcError;
+use super::script::Script;
 use crate::NodeName;
-use crate::otp::script::Script;
 use crate::runtime::Runtime;
 use crate::term::Term;
 

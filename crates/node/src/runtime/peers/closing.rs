@@ -1,12 +1,10 @@
 //! Finds out whether peers have received what was sent to them, and closes their connections.
 
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
 use tokio::io;
-use tokio::sync::SetOnce;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{sleep, timeout_at};
 
 use super::connection::{Connection, DownReason};
 use super::stream::ReadHalf;
@@ -15,14 +13,6 @@ use crate::log;
 use crate::runtime::{CallEnd, Item, Runtime};
 use crate::term::{Atom, Term};
 use crate::timer::after;
-
-/// The last phase of a connection, in which it sends its rest.
-#[derive(Debug, Default)]
-pub(super) struct Drain {
-    /// The time until which somebody waits for the result.
-    deadline: OnceLock<Instant>,
-    is_complete: SetOnce<bool>,
-}
 
 impl Connection {
     /// Discards what arrives on a closed connection until the peer has closed its end, too. It

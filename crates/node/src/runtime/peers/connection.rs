@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,6 @@ use bytes::{Buf, Bytes};
 use tokio::sync::SetOnce;
 
 use super::batch::Batch;
-use super::closing::Drain;
 use super::leftovers::Leftovers;
 use super::outbox::{Limits, Outbox, Refused, When};
 use super::stream::{Wear, WriteHalf};
@@ -71,6 +71,14 @@ pub enum DownReason {
     /// The peer sent a message that the memory limit of this process does not allow.
     #[error("the peer sent a message that is too large for the memory limit of this process")]
     MessageTooLarge,
+}
+
+/// The last phase of a connection, in which it sends its rest.
+#[derive(Debug, Default)]
+pub(super) struct Drain {
+    /// The time until which somebody waits for the result.
+    pub(super) deadline: OnceLock<tokio::time::Instant>,
+    pub(super) is_complete: SetOnce<bool>,
 }
 
 /// An established connection.

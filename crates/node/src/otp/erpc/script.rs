@@ -4,17 +4,13 @@
 //! A script is a `.erl` file whose first comment names the variables that it is given. Beside it
 //! lies its parsed form, a `.etf` file that `scripts/parse-erlang.escript` generates, so a call
 //! takes one round trip. A brief script [runs](Script::run) as one call. One that may take long or
-//! must clean up becomes a [job](super::job::JobBuilder), by `From`.
-
-use std::time::Duration;
+//! must clean up becomes a [job](crate::otp::job::JobBuilder), by `From`.
 
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
 
-use super::erpc::{self, Request, RpcError};
+use super::request::Request;
 use crate::NodeName;
-use crate::runtime::Caller;
-use crate::term::{Term, decode, from_term};
+use crate::term::{Term, decode};
 
 /// Parsed Erlang expressions with the values of their variables.
 #[derive(Debug, Clone)]
@@ -35,7 +31,7 @@ impl Script {
         Script::of(decode(Bytes::from_static(parsed)).unwrap_or_else(|_| Term::nil()))
     }
 
-    pub(super) fn of(code: Term) -> Script {
+    pub(in crate::otp) fn of(code: Term) -> Script {
         let bindings = Vec::new();
         Script { code, bindings }
     }
@@ -44,20 +40,6 @@ impl Script {
     pub fn bind(mut self, name: &'static str, value: impl Into<Term>) -> Script {
         self.bindings.push((Term::atom(name), value.into()));
         self
-    }
-
-    /// Runs the script on `node` within `limit`, and returns the value of its last expression.
-    ///
-    /// # Errors
-    /// Fails if the script raises, has no such value, or does not answer in time.
-    pub async fn run<T: DeserializeOwned>(
-        self,
-        caller: &impl Caller,
-        node: &NodeName,
-        limit: Duration,
-    ) -> Result<T, RpcError> {
-        let value = erpc::call(caller, self.request(node).timeout(limit)).await?;
-        from_term(&value).map_err(RpcError::Answer)
     }
 
     /// Returns the call that runs the script on `node`.
@@ -73,11 +55,11 @@ impl Script {
     }
 
     /// Returns the expression, and the map of its variables.
-    pub(super) fn into_parts(self) -> (Term, Term) {
+    pub(in crate::otp) fn into_parts(self) -> (Term, Term) {
         (self.code, Term::Map(self.bindings.into_iter().collect()))
     }
 
-    pub(super) fn with_code(self, code: Term) -> Script {
+    pub(in crate::otp) fn with_code(self, code: Term) -> Script {
         Script { code, ..self }
     }
 }
