@@ -381,10 +381,35 @@ async fn stop_beside_a_paused_peer(pause: Duration, limit: Duration) -> (bool, u
     }
     let reading = spawn_blocking(move || {
         std::thread::sleep(pause);
-        let mut bytes = Vec::new();
-        let _ = raw.0.write_all(&[0; 4]);
-        let _ = raw.0.read_to_end(&mut bytes);
-        bytes.len()
+        let framing = Framing::of(Flags::OFFERED);
+        let mut decoder = FrameDecoder::new(framing, FrameLimits::default());
+        let (mut buffer, mut chunk, mut bytes) = (BytesMut::new(), [0; 4096], 0);
+        while let Ok(length @ 1..) = raw.0.read(&mut chunk) {
+            bytes += length;
+            buffer.extend(&chunk[..length]);
+            while let Some(frame) = decoder.next(&mut buffer).unwrap() {
+                // As every node, it answers a monitor of a name that nobody has.
+                if let Frame::Signal(
+                    Control::MonitorP {
+                        from,
+                        to,
+                        reference,
+                    },
+                    _,
+                ) = frame
+                {
+                    let (from, to, mut answer) = (to, from, BytesMut::new());
+                    let down = Control::PayloadMonitorPExit {
+                        from,
+                        to,
+                        reference,
+                    };
+                    encode_frame(framing, &down, Some(&Term::atom("noproc")), &mut answer).unwrap();
+                    let _ = raw.0.write_all(&answer);
+                }
+            }
+        }
+        bytes
     });
     (node.stop_within(limit).await, reading.await.unwrap())
 }
@@ -428,4 +453,23 @@ async fn a_flush_is_complete_only_if_the_peer_confirms() {
     let lost = async { drop(paused) };
     let (is_flushed, ()) = tokio::join!(biased; node.flush(LIMIT * 100), lost);
     assert!(!is_flushed);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_that_closes_by_itself_has_not_confirmed_the_last_messages() {
+    let port = interop::tcp();
+    let node = start(port, None).await;
+    let (name, to) = (node.name().clone(), "leaving@localhost");
+    let raw = spawn_blocking(move || Raw::join(port, to, &name));
+    let raw = raw.await.unwrap();
+    while node.nodes().is_empty() {
+        sleep(Duration::from_millis(5)).await;
+    }
+    let to: NodeName = to.parse().unwrap();
+    node.send(("sink", &to), &"unread").await.unwrap();
+    let leaving = async {
+        sleep(Duration::from_millis(200)).await;
+        raw.0.shutdown(std::net::Shutdown::Write).unwrap();
+    };
+    assert!(!tokio::join!(node.stop_within(LIMIT), leaving).0);
 }

@@ -24,7 +24,7 @@ mix deps.get
 has '    Shop.Pricing' "$(mix beamlink.new pricing)"
 supervise Shop.Pricing
 # Without optimization, the release below builds in a third of the time.
-sed -i 's/^opt-level = 1/opt-level = 0/' native/pricing/Cargo.toml
+sed -i 's/^opt-level = .*/opt-level = 0/' native/pricing/Cargo.toml
 has 'sum=3' "$(echo 'IO.puts("sum=#{Shop.Pricing.add(1, 2)}")' | alone iex -S mix)"
 
 step 'the generated files'

@@ -261,3 +261,15 @@ fn a_storm_of_large_events_takes_bounded_memory() {
         listening.end();
     });
 }
+
+#[test]
+#[ignore = "system"]
+fn a_frozen_node_does_not_pass_for_a_quiet_one() {
+    with_one("a_frozen_node_does_not_pass_for_a_quiet_one", |ground| {
+        let listening = logs(ground, &["--timeout", "12s"]);
+        ground.beam.freeze();
+        let (status, _, stderr) = listening.end();
+        assert_eq!(status, Some(16), "{stderr}");
+        assert!(stderr.contains("its events are delayed"), "{stderr}");
+    });
+}

@@ -29,6 +29,7 @@ pub mod runtime;
 mod stderr_log;
 mod stream;
 mod tally;
+mod task;
 mod timer;
 
 use beamlink_wire::{is_of_guest, is_of_visitor, lock, log};

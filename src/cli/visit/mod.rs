@@ -163,15 +163,20 @@ async fn run_on(
     }
 }
 
-/// Closes a visit. If the process just exited, a node that is sending over TLS would notice that
-/// five seconds late (docs/PROTOCOL.md, 2.6). A silent node may be frozen, and is not waited for.
+/// Closes a visit over TLS. If the process just exited, a node that is sending would notice that
+/// five seconds late (docs/PROTOCOL.md, 2.6). Without TLS it notices at once.
 pub(crate) async fn leave(visitor: Option<&Visitor>, settings: &Visit) {
-    let limit = settings.timeout.map_or(CLOSING, |all| CLOSING.min(all / 4));
-    if let Some(visitor) = visitor
-        && (visitor.runtime().peer_usage().iter()).any(|peer| peer.silent < limit)
-    {
+    if let (Some(visitor), Some(_)) = (visitor, &settings.tls) {
         // Commands that send a message have made sure of its arrival themselves.
-        let _ = visitor.close(limit).await;
+        let _ = visitor.close(time_to_leave(settings)).await;
+    }
+}
+
+/// Returns the part of `--timeout` that is kept for [`leave`].
+fn time_to_leave(settings: &Visit) -> Duration {
+    match (&settings.tls, settings.timeout) {
+        (None, _) => Duration::ZERO,
+        (_, limit) => limit.map_or(CLOSING, |limit| CLOSING.min(limit / 10)),
     }
 }
 
@@ -204,6 +209,7 @@ pub(crate) fn begin(settings: &Visit) {
 pub(crate) struct Deadline {
     started: Instant,
     limit: Duration,
+    time_to_leave: Duration,
 }
 
 impl Deadline {
@@ -212,12 +218,15 @@ impl Deadline {
         Deadline {
             started: Instant::now(),
             limit: settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES),
+            time_to_leave: time_to_leave(settings),
         }
     }
 
     /// Runs `work` until the deadline. The error is the value of `--timeout`.
     pub(crate) async fn run<T>(self, work: impl Future<Output = T>) -> Result<T, Duration> {
-        let left = self.limit.saturating_sub(self.started.elapsed());
+        let left = self
+            .limit
+            .saturating_sub(self.started.elapsed() + self.time_to_leave);
         let result = tokio::time::timeout(left, work).await;
         result.map_err(|_| self.limit)
     }

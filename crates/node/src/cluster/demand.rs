@@ -12,6 +12,7 @@ use super::{Refusal, Shared, Visibility};
 use crate::NodeName;
 use crate::lock::Lock;
 use crate::runtime::{Connector, DialError, Runtime};
+use crate::task;
 use crate::throttle::log_throttled;
 
 /// The time between two attempts to connect to a node.
@@ -79,7 +80,7 @@ impl Demand {
         let (sender, end) = watch::channel(());
         attempts.insert(peer.clone(), Attempt::UnderWay(end.clone()));
         let (demand, runtime, peer) = (self.clone(), runtime.clone(), peer.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let pause = demand.dial(&runtime, &peer).await.err();
             let mut attempts = demand.attempts.lock().unpoisoned();
             match pause {

@@ -29,6 +29,7 @@ use crate::epmd::{EpmdError, EpmdState, RegisterError};
 use crate::log;
 use crate::runtime::{PeerAddress, PeerEvent, PeerInfo, Runtime};
 use crate::tally::Tally;
+use crate::task;
 use crate::timer::until;
 
 /// What a driver is made of.
@@ -207,7 +208,7 @@ impl Driver {
                     let address = self.address(&node);
                     let peer = node.clone();
                     let visibility = self.visibility.clone();
-                    let dial = self.work.spawn(async move {
+                    let dial = task::spawn_in(&mut self.work, async move {
                         let result = match visibility.permit(&peer, address).await {
                             Ok(()) => runtime.dial(&peer, address).await,
                             Err(error) => Err(error),
@@ -218,7 +219,7 @@ impl Driver {
                 }
                 Action::Look(node) => {
                     let address = self.address(&node);
-                    self.work.spawn(async move {
+                    task::spawn_in(&mut self.work, async move {
                         let result = runtime.look_up(&node, address).await;
                         Outcome::Looked(
                             node,
@@ -337,7 +338,7 @@ impl Driver {
         for moment in libraries::moments(peer) {
             let (runtime, peer) = (self.runtime.clone(), peer.clone());
             let (questions, visibility) = (self.questions.clone(), self.visibility.clone());
-            self.work.spawn(async move {
+            task::spawn_in(&mut self.work, async move {
                 sleep(*moment).await;
                 let _question = questions.acquire_owned().await;
                 let restrict = |applications: &[&str]| visibility.is_restricted_by(applications);
@@ -471,7 +472,7 @@ impl Driver {
 
     fn ask(&mut self, peer: NodeName) {
         let runtime = self.runtime.clone();
-        self.work.spawn(async move {
+        task::spawn_in(&mut self.work, async move {
             let nodes = mesh::nodes_of(&runtime, &peer).await;
             Outcome::Mesh(peer, nodes)
         });

@@ -56,7 +56,8 @@ pub fn fix_command(node: &NodeName) -> String {
 /// Returns the guests that are connected to `peer` as hidden nodes because of the defect.
 pub async fn hidden_guests(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
     let nodes = ("erlang", "nodes");
-    let mut hidden: Vec<NodeName> = call(runtime, peer, nodes, vec![Term::atom("hidden")]).await?;
+    let mut hidden =
+        NodeName::all_in(&call(runtime, peer, nodes, vec![Term::atom("hidden")]).await?);
     hidden.retain(|node| !node.is_visitor());
     let key = GUEST_LIMIT.map(Term::atom).to_vec();
     let answers = multicall(runtime, peer, &hidden, ("application", "get_env"), key).await?;
@@ -143,8 +144,8 @@ struct Gateways<'a> {
     runtime: &'a Runtime,
     peer: &'a NodeName,
     nodes: Vec<NodeName>,
-    /// Whether another node did not answer that may be one of them.
-    is_incomplete: bool,
+    /// The other nodes that did not answer, and may be among them.
+    silent: Vec<NodeName>,
 }
 
 impl<'a> Gateways<'a> {
@@ -162,11 +163,11 @@ impl<'a> Gateways<'a> {
             ask(("erlang", "whereis"), Term::atom(MONITOR)),
             ask(("code", "lib_dir"), Term::atom("ex_esdb_gater")),
         )?;
-        let (mut found, mut is_incomplete) = (Vec::new(), false);
+        let (mut found, mut silent) = (Vec::new(), Vec::new());
         for ((node, monitor), directory) in nodes.into_iter().zip(monitors).zip(directories) {
             match (monitor, directory) {
                 (Answer::Timeout, _) if node == *peer => return Err(RpcError::Timeout(LIMIT)),
-                (Answer::Timeout, _) => is_incomplete |= !crate::is_of_guest(node.name()),
+                (Answer::Timeout, _) => silent.push(node),
                 (Answer::Value(Term::Pid(_)), _) => found.push(node),
                 // The code server of a booting node may be busy.
                 (Answer::Value(_), Answer::Timeout) => found.push(node),
@@ -181,7 +182,7 @@ impl<'a> Gateways<'a> {
             runtime,
             peer,
             nodes: found,
-            is_incomplete,
+            silent,
         }))
     }
 

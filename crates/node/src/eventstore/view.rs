@@ -44,7 +44,8 @@ pub(super) struct Answer {
     has_worker: bool,
     /// In seconds.
     uptime: u64,
-    visible: Vec<NodeName>,
+    /// It may contain names that are not valid for us.
+    visible: Term,
     missing: Vec<String>,
     versions: Vec<String>,
 }
@@ -70,7 +71,7 @@ impl Answer {
     }
 
     pub(super) fn visible(&self) -> Vec<NodeName> {
-        self.visible.clone()
+        NodeName::all_in(&self.visible)
     }
 
     /// Fails if `node`, which gave this answer, lacks a function that every request needs.

@@ -25,7 +25,7 @@ use crate::runtime::{
 };
 use crate::timer::after;
 use crate::tls::Tls;
-use crate::{Cookie, NodeName, otp};
+use crate::{Cookie, NodeName, otp, task};
 
 /// How long a resolver may take to say where our own name leads.
 const ELSEWHERE: Duration = Duration::from_secs(1);
@@ -419,7 +419,7 @@ impl NodeBuilder {
             hidden_events,
         });
         if let Some(last_life) = last_life {
-            tokio::spawn(keep_noted(last_life, shared.count(), ended.clone()));
+            task::spawn(keep_noted(last_life, shared.count(), ended.clone()));
         }
         let on_demand = self.connects_on_demand;
         runtime.connect_by(Demand::new(&shared, &visibility, &ended, on_demand, dials));
@@ -431,7 +431,7 @@ impl NodeBuilder {
             ended: ended.clone(),
         };
         let node = Node {
-            driver: tokio::spawn(driver.run(peer_events, ended)),
+            driver: task::spawn(driver.run(peer_events, ended)),
             handle,
             functions,
             epmd,

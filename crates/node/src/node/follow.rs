@@ -14,7 +14,7 @@ use crate::otp::erpc::nodes::{self, Nodes};
 use crate::runtime::{Expectation, PeerAddress};
 use crate::throttle::log_throttled;
 use crate::timer::until;
-use crate::{NodeName, log};
+use crate::{NodeName, log, task};
 
 /// How long signals wait for a node. A visible program may need 14 s to dial a restarted one.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -38,7 +38,7 @@ pub(super) async fn start(node: &NodeHandle, parent: &NodeName) {
     };
     follower.list(&first.clone().unwrap_or_default());
     follower.update();
-    tokio::spawn(follower.run(first.unwrap_or_default()));
+    task::spawn(follower.run(first.unwrap_or_default()));
     if node.runtime.is_hidden() {
         let expected = node.runtime.expected();
         let dials = expected
@@ -115,7 +115,7 @@ impl Follower {
         for node in listed.keys().filter(|node| is_missing(node)) {
             let missing = self.missing.entry(node.clone()).or_insert_with(|| Missing {
                 due: Some(now + PATIENCE),
-                dial: tokio::spawn(dial(self.node.clone(), node.clone())).abort_handle(),
+                dial: task::spawn(dial(self.node.clone(), node.clone())).abort_handle(),
             });
             if missing.due.take_if(|due| *due <= now).is_some() {
                 log!(

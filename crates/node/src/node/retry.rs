@@ -104,8 +104,8 @@ const BUSY: &str = "system_limit";
 
 fn of_call(error: &CallError) -> Class {
     match error {
-        CallError::NoProcess(_) => UNAVAILABLE,
-        // A server that has exited is usually restarted.
+        // A server that has exited is usually restarted. Its own reason may be `noproc`.
+        CallError::NoProcess(_) => UNKNOWN,
         CallError::NodeDown(_) | CallError::Timeout(_) | CallError::Exit(_) => UNKNOWN,
         CallError::Request(_) => INVALID,
         CallError::Answer(_) => FAILED,

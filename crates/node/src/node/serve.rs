@@ -75,7 +75,9 @@ fn run_in(tokio: &Runtime, setup: Setup<'_>) -> Result<(), Failure> {
         served?;
         match is_complete {
             true => Ok(()),
-            false => Err("stopping has cut off calls or messages: raise :shutdown".into()),
+            false => Err(
+                "a call or a peer did not finish within :shutdown; see the warnings above".into(),
+            ),
         }
     })
 }

@@ -22,7 +22,7 @@ const POLL: Duration = Duration::from_millis(2);
 
 impl Node {
     /// Stops the node in order and leaves the cluster, as [`Node::stop_within`] does. The time
-    /// limit is 4 s, plus up to 7 s for step 4. A supervised program has 80% of its `:shutdown`
+    /// limit is 4 s, plus up to 7 s for step 5, and step 4 is a part of step 6. A supervised program has 80% of its `:shutdown`
     /// for all steps. Work that was cut off is only logged; `stop_within` also returns that.
     pub async fn stop(self) {
         self.stop_by(None).await;
@@ -34,14 +34,15 @@ impl Node {
     /// 2. Running calls of functions and GenServers may take three quarters of `limit`.
     /// 3. The servers and supervisors without a parent exit with `shutdown`, the youngest first.
     ///    Each handles its mailbox before, and a server runs its `terminate`.
-    /// 4. A visible node beside ExESDB with [its defect](crate::cluster::AtGuestLimit) waits until
+    /// 4. The node [flushes](Node::flush) what it has sent.
+    /// 5. A visible node beside ExESDB with [its defect](crate::cluster::AtGuestLimit) waits until
     ///    no node has come or gone for 6 s, but no longer than 7 s.
-    /// 5. The node closes all connections together, and gives its name back to EPMD.
-    /// 6. It sends what is still queued, and waits until each peer has read it and closed its end.
+    /// 6. The node closes all connections together, gives its name back to EPMD, and waits until
+    ///    each peer has closed its end.
     ///
     /// Returns false, and logs a warning, if a call or a server was cut off, or if a peer has not
-    /// confirmed everything within `limit`. A frozen peer therefore costs the whole limit. A peer
-    /// that was lost before does not count; [`Node::events`] reports that.
+    /// confirmed everything in time. A frozen peer therefore costs the whole limit. A peer that was
+    /// lost before this call does not count; [`Node::events`] reports that.
     ///
     /// ```no_run
     /// # async fn example(node: beamlink::Node) {
@@ -59,10 +60,22 @@ impl Node {
             (None, None) => QUIET,
             _ => Duration::ZERO,
         };
+        // Without a caller who wants to know, a frozen peer must not delay leaving the others.
+        let is_asked = limit.is_some();
         let limit = limit.unwrap_or_else(|| self.stop_limit());
         Box::pin(async move {
             let begin = Instant::now();
-            let is_complete = wind_down(&self, limit).await;
+            let flush = self.handle.runtime.flushed();
+            let mut is_complete = wind_down(&self, limit).await;
+            let left = limit.saturating_sub(begin.elapsed());
+            let kept = match self.handle.visibility.is_restricted(self.runtime()) {
+                true => QUIET.min(left / 2),
+                false => RESERVE.min(left / 20),
+            };
+            match is_asked {
+                true => is_complete &= flush(left - kept).await,
+                false => drop(flush),
+            }
             let left = limit.saturating_sub(begin.elapsed());
             let left = (left - RESERVE.min(left / 4)).saturating_add(extra);
             let waiting = Instant::now();

@@ -20,7 +20,7 @@ use crate::runtime::{
 };
 use crate::term::{Atom, Term};
 use crate::tls::Tls;
-use crate::{Cookie, NodeName, otp};
+use crate::{Cookie, NodeName, otp, task};
 
 /// A hidden node that is connected to one peer, and called `remsh` and a number, as remote
 /// shells are. Monitors of visible nodes do not hear of it, and libraries that watch hidden nodes
@@ -141,7 +141,7 @@ impl Visitor {
         let connected = runtime.peers().into_iter().next();
         let peer = connected.map_or(peer, |connected| connected.name);
         Visitor {
-            ticktime: tokio::spawn(follow_ticktime(runtime.clone(), peer.clone())),
+            ticktime: task::spawn(follow_ticktime(runtime.clone(), peer.clone())),
             runtime,
             peer,
             functions,
@@ -186,10 +186,11 @@ impl Visitor {
     }
 
     /// Closes the connection. Returns whether the peer has read everything within `limit`, as
-    /// [`Runtime::close`] does.
+    /// [`Runtime::close`] does. It returns false if the connection had ended before.
     #[must_use = "false means that messages may not have arrived"]
     pub async fn close(&self, limit: Duration) -> bool {
-        self.runtime.close(limit).await
+        let is_connected = self.runtime.is_connected(&self.peer);
+        self.runtime.close(limit).await && is_connected
     }
 
     /// Returns why the connection has ended, if it has. Only the first such call returns it.

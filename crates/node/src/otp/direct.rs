@@ -96,7 +96,7 @@ async fn run(mut process: Process, functions: Functions) {
         let Received::Message(call) = process.receive().await else {
             continue;
         };
-        let size = call.size();
+        let size = process.runtime().size_of(&call);
         let Some((invocation, function)) = call.clone().term().ok().and_then(Invocation::parse)
         else {
             refuse(process.runtime(), process.pid(), &call, "badarg");

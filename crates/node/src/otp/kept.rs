@@ -10,6 +10,7 @@ use super::gen_server::{Call, CallError, System, labelled, tell_state};
 use crate::runtime::{
     Body, Item, MailboxLimit, NameError, Overflow, Process, ProcessHandle, Runtime, SpawnOptions,
 };
+use crate::task;
 use crate::term::{Atom, Pid, Term};
 use crate::throttle::log_throttled;
 
@@ -43,7 +44,7 @@ where
     if runtime.is_stopped() {
         process.exit(Term::atom("kill"));
     }
-    tokio::spawn(keep(runtime.clone(), name.clone(), overflow, body, ended));
+    task::spawn(keep(runtime.clone(), name.clone(), overflow, body, ended));
     Ok(pid)
 }
 

@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 
 use super::logger;
 use crate::runtime::{NameError, Overflow, Process, Runtime, SpawnOptions};
+use crate::task;
 use crate::term::{Atom, Pid};
 use crate::throttle::log_throttled;
 
@@ -75,7 +76,7 @@ impl Service {
         } else {
             runtime.register_unmonitored(&name, &pid)?
         }
-        tokio::spawn(self.keep(runtime.clone(), ended));
+        task::spawn(self.keep(runtime.clone(), ended));
         Ok(())
     }
 

@@ -42,9 +42,9 @@ pub use signals::{
 };
 pub use usage::{ProcessInfo, Usage};
 
-use crate::dist::Flags;
+use crate::dist::{Flags, Payload};
 use crate::lock::Lock;
-use crate::term::{Atom, Pid, Reference};
+use crate::term::{Atom, Pid, Reference, Term, count};
 use crate::throttle::log_throttled;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
@@ -324,6 +324,24 @@ impl Runtime {
     /// Returns how many terms a message may have.
     pub(crate) fn most_terms(&self) -> usize {
         self.largest_message() / 16
+    }
+
+    /// Returns how many bytes `payload` takes once it is decoded. Its terms are counted only if
+    /// they could take a good part of the memory limit.
+    pub(crate) fn decoded_size(&self, payload: &Payload) -> usize {
+        let terms = match payload.len() > self.most_terms() / 1024 {
+            true => count(&payload.bytes()).unwrap_or(0) as usize,
+            false => 0,
+        };
+        payload.len() + terms * size_of::<Term>()
+    }
+
+    /// Returns the same for the body of a message.
+    pub(crate) fn size_of(&self, body: &Body) -> usize {
+        match body {
+            Body::Encoded(payload) => self.decoded_size(payload),
+            Body::Term(_) => body.size(),
+        }
     }
 
     /// Sets the group leader of the functions that this node calls. Only the first call counts.

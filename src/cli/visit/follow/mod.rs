@@ -4,9 +4,9 @@ mod printer;
 pub(crate) mod suspend;
 
 use std::cell::{Cell, RefCell};
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::pin::pin;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use beamlink::NodeName;
 use beamlink::node::Visitor;
@@ -32,6 +32,9 @@ const BATCH: usize = 16;
 /// How long a job may take to start before the user is told.
 const SLOW_START: Duration = Duration::from_secs(5);
 
+/// How long a node may take to confirm that it is there.
+const SILENCE: Duration = Duration::from_secs(2);
+
 /// When such a command ends by itself.
 #[derive(clap::Args)]
 pub(crate) struct Follow {
@@ -44,6 +47,9 @@ pub(crate) struct Follow {
     /// How many items all nodes together have printed.
     #[arg(skip)]
     printed: Cell<u64>,
+    /// Since when each node has not confirmed that it is there.
+    #[arg(skip)]
+    asked: RefCell<HashMap<Option<NodeName>, Instant>>,
     #[arg(skip)]
     ended: SetOnce<()>,
 }
@@ -66,7 +72,10 @@ impl Follow {
         label: Option<&NodeName>,
         limit: Duration,
     ) -> Result<Answer, Failure> {
+        let asked = self.asked.borrow().get(&label.cloned()).copied();
         match self.count {
+            // The node is frozen, so its last events may be missing.
+            _ if asked.is_some_and(|at| at.elapsed() > SILENCE) => Err(Failure::timeout(limit)),
             None if self.followed.borrow().contains(&label.cloned()) => Ok(Answer::printed()),
             _ => Err(Failure::timeout(limit)),
         }
@@ -97,6 +106,7 @@ impl Follow {
                     Err(failure) if waits && failure.exit == Exit::Lost => {}
                     printed => break printed?,
                 },
+                () = self.watch(visitor, label) => {}
                 _ = signals.next() => break,
                 () = self.ended() => {
                     printer.is_written().await;
@@ -125,6 +135,28 @@ impl Follow {
         let _ = self.ended.set(());
         leave(later.as_ref(), settings).await;
         Ok(Answer::printed())
+    }
+
+    /// Tells the user while the node does not answer, because that looks like having no events. It
+    /// never returns.
+    async fn watch(&self, visitor: &Visitor, label: Option<&NodeName>) {
+        let peer = visitor.peer();
+        loop {
+            self.asked.borrow_mut().remove(&label.cloned());
+            tokio::time::sleep(SILENCE / 2).await;
+            self.asked
+                .borrow_mut()
+                .insert(label.cloned(), Instant::now());
+            let mut answer = pin!(visitor.runtime().flush(Duration::MAX));
+            if tokio::time::timeout(SILENCE, &mut answer).await.is_err() {
+                console::warning(format_args!(
+                    "{peer} does not answer; its events are delayed"
+                ));
+                if answer.await {
+                    console::note(format_args!("{peer} answers again"));
+                }
+            }
+        }
     }
 
     /// Prints until all wanted items are printed, or nobody reads them.

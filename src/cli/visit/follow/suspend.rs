@@ -25,7 +25,7 @@ pub(crate) async fn until_continued(
     static STOPS: AtomicU64 = AtomicU64::new(0);
     static LEAVING: RwLock<()> = RwLock::const_new(());
     let (stops, turn) = (STOPS.load(Ordering::Relaxed), LEAVING.read().await);
-    // The node must have noticed before this process stops, even if it has been silent.
+    // The node must have noticed before this process stops.
     let _ = visitor.close(CLOSING).await;
     drop(turn);
     let all_have_left = LEAVING.write().await;

@@ -8,12 +8,12 @@ use super::{Driver, Outcome};
 use crate::cluster::Event;
 use crate::cluster::visibility::Action;
 use crate::runtime::PeerEvent;
-use crate::{NodeName, log};
+use crate::{NodeName, log, task};
 
 impl Driver {
     /// Starts a task whose result the driver does not need.
     pub(super) fn spawn(&mut self, work: impl Future<Output = ()> + Send + 'static) {
-        self.work.spawn(work.map(|()| Outcome::Done));
+        task::spawn_in(&mut self.work, work.map(|()| Outcome::Done));
     }
 
     pub(super) fn follow_visibility(&mut self) {
@@ -21,7 +21,7 @@ impl Driver {
             match action {
                 Action::StartHiddenNode => {
                     let (visibility, runtime) = (self.visibility.clone(), self.runtime.clone());
-                    self.work.spawn(async move {
+                    task::spawn_in(&mut self.work, async move {
                         let events = visibility.start_hidden_node(&runtime).await;
                         events.map_or(Outcome::Done, Outcome::HiddenNode)
                     });

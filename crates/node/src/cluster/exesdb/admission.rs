@@ -11,7 +11,6 @@ use tokio::time::Instant;
 
 use super::verdict::{AtGuestLimit, Verdict, is_quiet, split, verdict};
 use super::{Action, Gateways, ask_one, call};
-use crate::NodeName;
 use crate::cluster::Event;
 use crate::cluster::visibility::{self, Admission, Visibility};
 use crate::dist::Flags;
@@ -19,6 +18,7 @@ use crate::lock::Lock;
 use crate::otp::erpc::RpcError;
 use crate::runtime::{PeerInfo, Runtime};
 use crate::term::Term;
+use crate::{NodeName, is_of_guest};
 
 /// After so many seconds, a node has booted and met the others of its cluster even on a busy host.
 const SETTLED: u64 = 60;
@@ -145,11 +145,13 @@ impl ExEsdb {
         self.seen.lock().unpoisoned().had_defect |= !budgets.is_empty();
         // A node that has just started is about to meet the others, and a guest that they list.
         let is_new = is_alone && !is_steady && replicas.iter().any(|(_, it)| it.uptime < SETTLED);
+        let mut silent = gateways.silent.iter();
+        let is_incomplete = silent.any(|node| !budgets.is_empty() || !is_of_guest(node.name()));
         let mut result = match verdict(&budgets, is_steady, guest, self.at_limit) {
             _ if is_new && !budgets.is_empty() => Verdict::Wait,
             // A frozen node handles all events that it has missed within a moment, and it may be
             // one side of a split store.
-            Verdict::Enter if gateways.is_incomplete => split(&replicas).unwrap_or(Verdict::Wait),
+            Verdict::Enter if is_incomplete => split(&replicas).unwrap_or(Verdict::Wait),
             Verdict::Enter => split(&replicas).unwrap_or(Verdict::Enter),
             verdict => verdict,
         };
@@ -186,7 +188,8 @@ impl ExEsdb {
 
 /// Returns `peer` and the nodes that it lists, sorted.
 async fn cluster(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
-    let mut nodes: Vec<NodeName> = call(runtime, peer, ("erlang", "nodes"), vec![]).await?;
+    // A name that is not valid for us must not keep the other nodes from being asked.
+    let mut nodes = NodeName::all_in(&call(runtime, peer, ("erlang", "nodes"), vec![]).await?);
     nodes.push(peer.clone());
     nodes.sort();
     Ok(nodes)

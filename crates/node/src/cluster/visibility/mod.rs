@@ -273,7 +273,7 @@ impl Visibility {
             match note(match verdict {
                 Ok(verdict) => verdict,
                 Err(error @ RpcError::NoConnection(_)) => return Err(error),
-                Err(RpcError::Timeout(_)) => Verdict::Timeout,
+                Err(RpcError::Timeout(_) | RpcError::Answer(_)) => Verdict::Unclear,
                 Err(_) => Verdict::Refused,
             }) {
                 Some(Next::Repeat) => pause().await,
@@ -311,6 +311,11 @@ impl Visibility {
         let (peers, state) = (node.peers().into_iter(), self.state.borrow());
         let restricting = peers.filter(|peer| !peer.hidden && state.restricts(&peer.name));
         restricting.map(|peer| peer.name).collect()
+    }
+
+    /// Returns whether `node` may have to [wait](Visibility::wait_to_leave) before it leaves.
+    pub(crate) fn is_restricted(&self, node: &Runtime) -> bool {
+        !self.restricting_peers(node).is_empty()
     }
 
     /// Returns whether one of these connections works now. A guest that was frozen or cut off still

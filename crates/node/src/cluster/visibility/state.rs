@@ -65,8 +65,8 @@ pub(crate) enum Verdict {
     Wait(&'static str),
     /// Not for a long time, for the reason that the event gives.
     Hide(Event),
-    /// The peer has not answered in time.
-    Timeout,
+    /// The peer has not answered in time, or not as expected.
+    Unclear,
     /// The peer does not run our question.
     Refused,
 }
@@ -338,7 +338,7 @@ impl State {
                 self.actions.push_back(Action::Explain(reason));
                 (Phase::Waiting, Next::Repeat)
             }
-            Verdict::Wait(_) | Verdict::Timeout | Verdict::Refused => {
+            Verdict::Wait(_) | Verdict::Unclear | Verdict::Refused => {
                 (Phase::Waiting, Next::Repeat)
             }
         };

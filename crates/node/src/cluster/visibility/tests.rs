@@ -63,7 +63,8 @@ impl SpawnService for Arc<Answers> {
         };
         let pid = Term::Pid(process.pid().clone());
         let value = match function.as_atom().unwrap() {
-            "nodes" => Term::nil(),
+            // OTP accepts this name, and we do not.
+            "nodes" => Term::list([Term::atom("odd@host\u{a0}")]),
             "system_info" => Term::charlist("BEAM"),
             "whereis" => pid,
             "lib_dir" => Term::nil(),

@@ -19,13 +19,13 @@ pub(crate) async fn next(process: &mut Process) -> Asked {
     next_sized(process).await.0
 }
 
-/// The same, with the size in bytes that the message had when it came from a peer.
+/// The same, with the number of bytes for which the message counts.
 pub(crate) async fn next_sized(process: &mut Process) -> (Asked, usize) {
     loop {
         let Received::Message(body) = process.receive().await else {
             continue;
         };
-        let size = body.size();
+        let size = process.runtime().size_of(&body);
         match asked(process, body) {
             Some(Ok(asked)) => return (asked, size),
             Some(Err(error)) => {

@@ -165,7 +165,6 @@ impl Groups {
         message: &(impl Serialize + Sync),
     ) -> Result<usize, SendError> {
         let members = self.members(group);
-        let count = members.len();
         let mut nodes: HashMap<Atom, Vec<Pid>> = HashMap::new();
         for pid in members {
             nodes.entry(pid.node.clone()).or_default().push(pid);
@@ -174,20 +173,20 @@ impl Groups {
         // A node that does not read must not delay the others.
         let message = Typed(message);
         let sending = nodes.into_values().map(async |members| {
+            let mut count = 0;
             for pid in members {
                 let to = pid.into();
                 let sent = runtime.send_encoded(runtime.pid(), &to, &message, When::Soon);
                 match sent.await {
+                    Ok(()) => count += 1,
                     // Its members are about to be removed.
-                    Ok(()) | Err(SendError::NotConnected(_)) => {}
+                    Err(SendError::NotConnected(_)) => {}
                     Err(error) => return Err(error),
                 }
             }
-            Ok(())
+            Ok(count)
         });
-        let sent = join_all(sending).await;
-        sent.into_iter().collect::<Result<(), _>>()?;
-        Ok(count)
+        join_all(sending).await.into_iter().sum()
     }
 }
 

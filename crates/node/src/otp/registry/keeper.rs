@@ -14,7 +14,7 @@ use crate::otp::gen_server::Message;
 use crate::otp::kept;
 use crate::runtime::{NodeKinds, Process, Received};
 use crate::term::{Atom, Pid, Term};
-use crate::{NodeName, log};
+use crate::{NodeName, log, task};
 
 /// How long a node that has just connected may take to learn the names from the other members.
 const SETTLED: Duration = Duration::from_secs(1);
@@ -184,7 +184,7 @@ impl Keeper {
             for node in &self.lost {
                 let (runtime, node) = (runtime.clone(), node.clone());
                 // A dial may take seconds, and must not delay the next check.
-                tokio::spawn(async move { runtime.seek(&node).await });
+                task::spawn(async move { runtime.seek(&node).await });
             }
         }
         true

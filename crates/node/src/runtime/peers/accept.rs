@@ -15,6 +15,7 @@ use super::stream::Stream;
 use super::table::AcceptVerdict;
 use crate::dist::{AcceptProgress, Acceptor, Connected, Decision, Flags, HandshakeError};
 use crate::runtime::{PeerEvent, Runtime};
+use crate::task;
 use crate::throttle::log_throttled;
 use crate::tls::TlsError;
 
@@ -64,7 +65,7 @@ impl Listener {
 
     /// Accepts peers for `runtime` until the sender of `ended` is dropped.
     pub fn serve(self, runtime: Runtime, mut ended: watch::Receiver<()>) {
-        tokio::spawn(async move {
+        task::spawn(async move {
             tokio::select! {
                 () = accept_all(self.socket, runtime) => {}
                 _ = ended.changed() => {}
@@ -98,7 +99,7 @@ async fn accept_all(socket: TcpListener, runtime: Runtime) {
         match socket.accept().await {
             Ok((stream, address)) => {
                 let runtime = runtime.clone();
-                let task = tokio::spawn(async move {
+                let task = task::spawn(async move {
                     if let Err(failure) = welcome(&runtime, stream, canonical(address)).await {
                         runtime.report(PeerEvent::Refused(failure));
                     }

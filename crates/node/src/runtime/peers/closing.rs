@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
 use tokio::io;
-use tokio::time::{sleep, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::connection::{Connection, DownReason};
 use super::stream::ReadHalf;
@@ -60,16 +60,29 @@ impl Runtime {
     /// until the operating system has taken the bytes.
     #[must_use = "false means that messages may not have arrived"]
     pub async fn flush(&self, limit: Duration) -> bool {
-        let (deadline, is_queue_empty) = (after(limit), self.flush_queued(limit).await);
-        let flushes = self.connections().into_iter().map(async |connection| {
-            let is_confirmed = timeout_at(deadline, self.confirm(&connection)).await;
-            connection.warn_unless(is_confirmed == Ok(true))
-        });
-        !join_all(flushes).await.contains(&false) && is_queue_empty
+        self.flushed()(limit).await
+    }
+
+    /// Returns a function that does what [`Runtime::flush`] does. The peers that are connected now
+    /// count for it, even if they are lost before it is called.
+    pub(crate) fn flushed<'a>(&'a self) -> impl FnOnce(Duration) -> BoxFuture<'a, bool> + use<'a> {
+        let mut connections = self.connections();
+        move |limit| {
+            Box::pin(async move {
+                let (deadline, is_queue_empty) = (after(limit), self.flush_queued(limit).await);
+                connections.retain(|connection| connection.is_down());
+                connections.extend(self.connections());
+                let flushes = connections.iter().map(async |connection| {
+                    let is_confirmed = timeout_at(deadline, self.confirm(connection)).await;
+                    connection.warn_unless(is_confirmed == Ok(true))
+                });
+                !join_all(flushes).await.contains(&false) && is_queue_empty
+            })
+        }
     }
 
     async fn confirm(&self, connection: &Connection) -> bool {
-        if !connection.has(Flags::SPAWN) {
+        if connection.is_down() || !connection.has(Flags::SPAWN) {
             while !connection.is_flushed() && !connection.is_down() {
                 sleep(Duration::from_millis(1)).await;
             }
@@ -84,21 +97,23 @@ impl Runtime {
         }
     }
 
-    /// [Stops](Runtime::stop) the runtime, sends what is still queued, and waits until each peer
-    /// has read it and closed its end. Returns false, and logs the name of the peer, if one has not
-    /// done so within `limit`. A peer that was lost or disconnected before does not count.
+    /// [Flushes](Runtime::flush) and [stops](Runtime::stop) the runtime, and waits until each peer
+    /// has closed its end. Returns false, and logs the name of the peer, if one has not confirmed
+    /// everything within `limit`. A peer that was lost or disconnected before does not count.
     #[must_use = "false means that messages may not have arrived"]
     pub async fn close(&self, limit: Duration) -> bool {
         if self.refuses("close") {
             return false;
         }
-        let drained = self.drained(limit);
+        // The end of the stream alone proves nothing: the peer may close for a reason of its own.
+        let (begin, is_flushed) = (Instant::now(), self.flush(limit).await);
+        let drained = self.drained(limit.saturating_sub(begin.elapsed()));
         self.stop();
-        drained.await
+        is_flushed && drained.await
     }
 
     /// Gives the connections `limit` from now to drain. The future waits for that once the runtime
-    /// was stopped, and has the result of [`Runtime::close`].
+    /// was stopped, and returns whether each peer has closed its end.
     pub(crate) fn drained(&self, limit: Duration) -> BoxFuture<'static, bool> {
         let drains = self.connections().into_iter().map(|connection| {
             let deadline = *connection.drain.deadline.get_or_init(|| after(limit));

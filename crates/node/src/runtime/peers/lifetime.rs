@@ -14,6 +14,7 @@ use crate::dist::Connected;
 use crate::lock::Lock;
 use crate::runtime::processes::Caller;
 use crate::runtime::{PeerEvent, Runtime, Stopped};
+use crate::task;
 use crate::term::Term;
 use crate::throttle::log_throttled;
 
@@ -65,13 +66,13 @@ impl Runtime {
         self.peer_up(&connection);
         drop(stopped);
         let writer = connection.clone();
-        let writer = tokio::spawn(async move {
+        let writer = task::spawn(async move {
             if let Err(error) = writer.write_all().await {
                 writer.close(DownReason::Closed(error.to_string()));
             }
         });
         let (runtime, mut read) = (self.clone(), stream.read);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let reason = tokio::select! {
                 biased;
                 reason = reader::read_all(&runtime, &connection, &mut *read, rest) => reason,

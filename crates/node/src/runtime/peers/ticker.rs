@@ -11,13 +11,14 @@ use super::watchdog::BLOCKED;
 use crate::NodeName;
 use crate::dist::Liveness;
 use crate::runtime::{Access, Core, Runtime};
+use crate::task;
 
 /// Starts the timer. It ends with the runtime.
 pub(crate) fn start(runtime: &Runtime) {
     let core: Weak<Core> = std::sync::Arc::downgrade(&runtime.0);
     let period = (runtime.settings().net_ticktime / 16)
         .clamp(Duration::from_millis(50), Duration::from_millis(250));
-    tokio::spawn(async move {
+    task::spawn(async move {
         let mut timer = tokio::time::interval(period);
         timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut silences = Silences::default();

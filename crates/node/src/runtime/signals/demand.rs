@@ -14,7 +14,7 @@ use crate::runtime::peers::Connection;
 use crate::runtime::{Caller as _, Destination, Runtime, SendError};
 use crate::term::{Atom, Term};
 use crate::timer::after;
-use crate::{NodeName, log};
+use crate::{NodeName, log, task};
 
 /// Connects to nodes that somebody wants to reach now.
 pub(crate) trait Connector: Send + Sync {
@@ -148,7 +148,7 @@ impl Runtime {
         drop(waiting);
         if is_first {
             let (runtime, node) = (self.clone(), node.clone());
-            tokio::spawn(async move { runtime.connect_and_send_waiting(&node).await });
+            task::spawn(async move { runtime.connect_and_send_waiting(&node).await });
         }
     }
 

@@ -48,7 +48,7 @@ impl Runtime {
         asked: Spawn,
         payload: Option<Payload>,
     ) {
-        let size = payload.as_ref().map_or(0, Payload::len);
+        let size = payload.as_ref().map_or(0, |it| self.decoded_size(it));
         let accepted = self.accepts_spawn(&asked).and_then(|()| {
             let share = connection.budget().share(size);
             share.ok_or_else(|| Atom::from_static("system_limit"))

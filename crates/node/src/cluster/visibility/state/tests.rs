@@ -46,7 +46,7 @@ fn inputs() -> impl Strategy<Value = Vec<Input>> {
         Verdict::Wait("busy"),
         Verdict::Hide(hidden_by("a")),
         Verdict::Hide(hidden_by("b")),
-        Verdict::Timeout,
+        Verdict::Unclear,
         Verdict::Refused,
     ];
     let input = prop_oneof![
@@ -152,7 +152,7 @@ fn a_beam_is_refused_until_a_quick_restart_is_ruled_out() {
     assert!(state.accepts(now));
     state.begin_asking();
     assert!(!state.accepts(now));
-    assert_eq!(state.answered(now, now, Verdict::Timeout), Next::Repeat);
+    assert_eq!(state.answered(now, now, Verdict::Unclear), Next::Repeat);
     assert!(!state.accepts(now + GUARD));
     state.end_asking();
     assert!(state.accepts(now + GUARD));
