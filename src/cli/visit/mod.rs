@@ -55,7 +55,7 @@ const AS_LONG_AS_IT_TAKES: Duration = Duration::from_secs(31_536_000);
 const RETRY: Duration = Duration::from_millis(500);
 
 /// The longest that a command waits for a node to close its end of the connection.
-const CLOSING: Duration = Duration::from_millis(500);
+const CLOSING: Duration = Duration::from_secs(1);
 
 /// Which node, and how to reach it.
 #[derive(clap::Args)]
@@ -168,7 +168,7 @@ async fn run_on(
 pub(crate) async fn leave(visitor: Option<&Visitor>, settings: &Visit) {
     if let (Some(visitor), Some(_)) = (visitor, &settings.tls) {
         // Commands that send a message have made sure of its arrival themselves.
-        let _ = visitor.close(time_to_leave(settings)).await;
+        visitor.runtime().drain(time_to_leave(settings)).await;
     }
 }
 

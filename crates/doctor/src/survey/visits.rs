@@ -171,7 +171,7 @@ impl Visits {
     async fn close(&self) {
         let answered = self.done.values().filter(|it| it.examined.facts.is_some());
         let visitors = answered.filter_map(|visit| visit.visitor.as_ref());
-        join_all(visitors.map(|visitor| visitor.close(CLOSING))).await;
+        join_all(visitors.map(|visitor| visitor.runtime().drain(CLOSING))).await;
     }
 
     /// Starts to visit a node, unless that has been done or is under way.

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
-use super::exesdb;
 use super::libraries::{self, Library};
 use crate::NodeName;
 use crate::gossip::VerdictKind;
@@ -140,32 +139,9 @@ impl fmt::Display for Event {
                  the lowest name wins, as in ExESDB; choose a name that sorts last"
             ),
             Event::CountsGuests { node, library } => libraries::warn(f, *library, node),
-            Event::ExEsdbDefect { node } => write!(
-                f,
-                "set {} in the environment of every ExESDB node and gateway: without it, four \
-                 nodes that join or leave within 6 s erase the store, and only one guest can be \
-                 visible. To fix the running nodes until they restart, run: {}",
-                exesdb::FIX,
-                exesdb::fix_command(node)
-            ),
-            Event::Hidden { guest } => {
-                f.write_str("joining as a hidden node: ")?;
-                match guest {
-                    Some(guest) => write!(f, "{guest} is already visible")?,
-                    None => f.write_str("this node did not get its turn to become visible")?,
-                }
-                write!(
-                    f,
-                    ", and a second visible guest could make ExESDB erase its store; {} in the \
-                     environment of its nodes lifts this limit",
-                    exesdb::FIX
-                )
+            Event::ExEsdbDefect { .. } | Event::Hidden { .. } | Event::HiddenBySplit { .. } => {
+                self.explain(f)
             }
-            Event::HiddenBySplit { node } => write!(
-                f,
-                "joining as a hidden node: a store of ExESDB is split, and {node} would delete its \
-                 replica at the arrival of a visible node; `beamlink doctor` tells how to save it"
-            ),
             Event::Visible => {
                 f.write_str("a visible guest is allowed now: connecting again as a visible node")
             }

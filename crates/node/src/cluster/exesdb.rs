@@ -13,6 +13,7 @@
 //! store joins another node's store at any `nodeup`, and deletes its own replica for that.
 
 mod admission;
+mod explanation;
 pub mod store;
 pub(super) mod verdict;
 

@@ -26,7 +26,7 @@ pub(crate) async fn until_continued(
     static LEAVING: RwLock<()> = RwLock::const_new(());
     let (stops, turn) = (STOPS.load(Ordering::Relaxed), LEAVING.read().await);
     // The node must have noticed before this process stops.
-    let _ = visitor.close(CLOSING).await;
+    visitor.runtime().drain(CLOSING).await;
     drop(turn);
     let all_have_left = LEAVING.write().await;
     if STOPS.fetch_max(stops + 1, Ordering::Relaxed) == stops {

@@ -102,14 +102,20 @@ impl Runtime {
     /// everything within `limit`. A peer that was lost or disconnected before does not count.
     #[must_use = "false means that messages may not have arrived"]
     pub async fn close(&self, limit: Duration) -> bool {
-        if self.refuses("close") {
-            return false;
-        }
         // The end of the stream alone proves nothing: the peer may close for a reason of its own.
         let (begin, is_flushed) = (Instant::now(), self.flush(limit).await);
-        let drained = self.drained(limit.saturating_sub(begin.elapsed()));
+        self.drain(limit.saturating_sub(begin.elapsed())).await && is_flushed
+    }
+
+    /// Does the same as [`Runtime::close`] without the flush, which saves a round trip. That is
+    /// enough after calls, whose answers have confirmed them.
+    pub async fn drain(&self, limit: Duration) -> bool {
+        if self.refuses("drain") {
+            return false;
+        }
+        let drained = self.drained(limit);
         self.stop();
-        is_flushed && drained.await
+        drained.await
     }
 
     /// Gives the connections `limit` from now to drain. The future waits for that once the runtime

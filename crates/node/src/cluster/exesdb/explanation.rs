@@ -1,0 +1,41 @@
+//! The messages of the events that ExESDB causes.
+
+use std::fmt;
+
+use super::{FIX, fix_command};
+use crate::cluster::Event;
+
+impl Event {
+    /// Writes the message of such an event, and nothing for any other.
+    pub(in crate::cluster) fn explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Event::ExEsdbDefect { node } => write!(
+                f,
+                "set {} in the environment of every ExESDB node and gateway: without it, four \
+                 nodes that join or leave within 6 s erase the store, and only one guest can be \
+                 visible. To fix the running nodes until they restart, run: {}",
+                FIX,
+                fix_command(node)
+            ),
+            Event::Hidden { guest } => {
+                f.write_str("joining as a hidden node: ")?;
+                match guest {
+                    Some(guest) => write!(f, "{guest} is already visible")?,
+                    None => f.write_str("this node did not get its turn to become visible")?,
+                }
+                write!(
+                    f,
+                    ", and a second visible guest could make ExESDB erase its store; {} in the \
+                     environment of its nodes lifts this limit",
+                    FIX
+                )
+            }
+            Event::HiddenBySplit { node } => write!(
+                f,
+                "joining as a hidden node: a store of ExESDB is split, and {node} would delete its \
+                 replica at the arrival of a visible node; `beamlink doctor` tells how to save it"
+            ),
+            _ => Ok(()),
+        }
+    }
+}
