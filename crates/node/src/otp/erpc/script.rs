@@ -42,6 +42,25 @@ impl Script {
         self
     }
 
+    /// Evaluates `other` first, and binds its value. It sees the variables that are bound by then,
+    /// and its own stay private. So a large script can consist of files that export maps of funs.
+    pub fn import(self, name: &'static str, other: Script) -> Script {
+        let form = |tag, parts: &[Term]| {
+            Term::tuple(
+                [Term::atom(tag), Term::Int(0)]
+                    .into_iter()
+                    .chain(parts.iter().cloned()),
+            )
+        };
+        let [hd, once] = ["hd", "true"].map(|name| form("atom", &[Term::atom(name)]));
+        // A fun is a scope, too, but each fun inside it would carry the code of the whole file.
+        let scope = form("lc", &[other.code, Term::list([once])]);
+        let value = form("call", &[hd, Term::list([scope])]);
+        let binding = form("match", &[form("var", &[Term::atom(name)]), value]);
+        let code = form("block", &[Term::list([binding, self.code])]);
+        Script { code, ..self }
+    }
+
     /// Returns the call that runs the script on `node`.
     pub fn request(self, node: &NodeName) -> Request {
         Request::of(node, Script::FUNCTION, self.arguments())
