@@ -62,18 +62,23 @@ const MOST: i64 = 50;
 /// How long the node may take for one answer.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// The files as one sequence of expressions. Each uses the variables of those before it.
+/// The files as one sequence of expressions. Each file has a scope of its own, and ends in a map of
+/// what it exports. The files after it find that map in the variable that is named here.
 static SCRIPT: LazyLock<String> = LazyLock::new(|| {
     let files = [
-        include_str!("script/common.erl"),
-        include_str!("script/sample.erl"),
-        include_str!("script/waits.erl"),
-        include_str!("script/process.erl"),
-        include_str!("script/supervisors.erl"),
-        include_str!("script/serve.erl"),
+        ("Common", include_str!("script/common.erl")),
+        ("Sample", include_str!("script/sample.erl")),
+        ("Waits", include_str!("script/waits.erl")),
+        ("Process", include_str!("script/process.erl")),
+        ("Supervisors", include_str!("script/supervisors.erl")),
+        ("_", include_str!("script/serve.erl")),
     ];
-    let sequences = files.map(|file| file.trim_end().trim_end_matches('.'));
-    sequences.join(",\n") + "."
+    let bindings = files.map(|(variable, file)| {
+        let body = file.trim_end().trim_end_matches('.');
+        // A fun is a scope too, but each fun inside it would carry the code of the whole file.
+        format!("[{variable}] = [begin\n{body}\nend || true]")
+    });
+    bindings.join(",\n") + "."
 });
 
 /// Two processes on a node that answer questions about it. Dropping this stops them.

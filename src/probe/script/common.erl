@@ -1,7 +1,8 @@
-% The functions that the other files share. The node evaluates all files as one sequence, so a
-% variable that is bound at the top of one file must not be bound again in a later one.
+% The functions that the other files share.
 %
 % Evaluated code is slow. Only compiled functions and match specifications run for each process.
+%
+% It is given no variables.
 
 % On an overloaded node, each process_info/2 at normal priority would wait for the whole run queue.
 % So this process has high priority, and Yield() lets the others run after each 2 ms of work.
@@ -132,4 +133,11 @@ CountBinaries = fun(Pid, Estimate) ->
             lists:sum(element(2, lists:unzip3(lists:ukeysort(1, Binaries))));
         _ -> Estimate
     end
-end.
+end,
+
+#{ask => Ask, ask_each => AskEach, collect => Collect, count_binaries => CountBinaries,
+  each => Each, estimate_binaries => EstimateBinaries, fold_parts => FoldParts,
+  greatest => Greatest, identify => Identify, initial_call => InitialCall,
+  is_supervisor => IsSupervisor, millis => Millis, name_of => NameOf, read_reply => ReadReply,
+  resolve => Resolve, select => Select, state_request => StateRequest, 'try' => Try,
+  yield => Yield}.

@@ -1,4 +1,15 @@
 % Describes one process, and copies its state or its messages. process.rs has the types.
+%
+% It is given these variables:
+%   Common          what common.erl exports
+%   Waits           what waits.erl exports
+%   LargestProcess  the bytes of the largest process whose state or messages are copied
+%   LargestValue    the bytes of the largest value that is copied
+
+#{ask := Ask, count_binaries := CountBinaries, estimate_binaries := EstimateBinaries,
+  identify := Identify, initial_call := InitialCall, is_supervisor := IsSupervisor,
+  read_reply := ReadReply, state_request := StateRequest, 'try' := Try} = Common,
+#{follow := Follow} = Waits,
 
 RefuseLarge = fun(Pid) ->
     #{memory := Bytes} = Ask(Pid, [memory]),
@@ -59,4 +70,7 @@ end,
 CopyMessages = fun(Pid) ->
     RefuseLarge(Pid),
     Unwrap(IfSmall(lists:sublist(map_get(messages, Ask(Pid, [messages])), 20)))
-end.
+end,
+
+#{copy_messages => CopyMessages, copy_state => CopyState, describe_fully => DescribeFully,
+  refuse_remote => RefuseRemote}.

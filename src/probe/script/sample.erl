@@ -1,5 +1,16 @@
 % TakeSample(Suspensions) returns what sample.rs describes, and ReadGauges(Pids, Tables) a part of
 % that for a few processes and tables.
+%
+% It is given these variables:
+%   Common  what common.erl exports
+%   Most    how many processes and tables a sample has for each order
+%   Guard   the pid of the job's guard
+%   Owner   the pid of the client
+
+#{ask := Ask, collect := Collect, count_binaries := CountBinaries, each := Each,
+  estimate_binaries := EstimateBinaries, fold_parts := FoldParts, greatest := Greatest,
+  identify := Identify, initial_call := InitialCall, name_of := NameOf, select := Select,
+  'try' := Try, yield := Yield} = Common,
 
 % {Pid, Reductions, the number of the sample, the reductions in the previous sample or `new`}
 Known = ets:new(beamlink_probe, [private]),
@@ -173,4 +184,7 @@ ReadGauges = fun(Pids, Tables) ->
     Read = fun(Fun, Ids) -> [Try(fun() -> Yield(), Fun(Id) end) || Id <- Ids] end,
     #{uptime => ReadUptime(), counts => ReadCounts(), processes => Read(Process, Pids),
       tables => Read(Table, Tables), binaries => Try(fun() -> erlang:memory(binary) end)}
-end.
+end,
+
+#{growing_tables => GrowingTables, known => Known, read_gauges => ReadGauges,
+  take_sample => TakeSample}.

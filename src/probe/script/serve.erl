@@ -1,4 +1,21 @@
 % Answers each {request, Number, Request} with {Number, {ok, Value} | {error, Reason}}.
+%
+% It is given these variables:
+%   Common       what common.erl exports
+%   Sample       what sample.erl exports
+%   Waits        what waits.erl exports
+%   Process      what process.erl exports
+%   Supervisors  what supervisors.erl exports
+%   Most         how many processes and tables a sample has for each order
+%   Send         sends a list of terms to the client
+
+#{ask := Ask, collect := Collect, resolve := Resolve, 'try' := Try, yield := Yield} = Common,
+#{growing_tables := GrowingTables, read_gauges := ReadGauges, take_sample := TakeSample} = Sample,
+#{find_callers := FindCallers, follow := Follow} = Waits,
+#{copy_messages := CopyMessages, copy_state := CopyState, describe_fully := DescribeFully,
+  refuse_remote := RefuseRemote} = Process,
+#{describe_tree := DescribeTree, find_restarts := FindRestarts,
+  find_roots := FindRoots} = Supervisors,
 
 WithProcess = fun(Name, Fun) ->
     Pid = try Resolve(node(), Name) catch error:_ -> throw(no_process) end,

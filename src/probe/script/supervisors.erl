@@ -1,4 +1,16 @@
 % Finds supervision trees and crash loops. tree.rs and observation.rs have the types.
+%
+% It is given these variables:
+%   Common  what common.erl exports
+%   Sample  what sample.erl exports
+%   Waits   what waits.erl exports
+
+#{ask := Ask, ask_each := AskEach, collect := Collect, fold_parts := FoldParts,
+  greatest := Greatest, identify := Identify, is_supervisor := IsSupervisor, millis := Millis,
+  read_reply := ReadReply, select := Select, state_request := StateRequest, 'try' := Try,
+  yield := Yield} = Common,
+#{known := Known} = Sample,
+#{describe_activity := DescribeActivity} = Waits,
 
 % The children of a supervisor are the linked processes that it has spawned.
 ChildrenOf = fun(Supervisor) ->
@@ -173,4 +185,6 @@ FindRestarts = fun(Seconds) ->
     #{spawner => Try(FindSpawner), crash_loops => Collect(Describe, Greatest(5, 2, Loops)),
       unreadable => [Identify(Pid) || {Pid, _} <- lists:sublist(Unreadable, 5)],
       stuck => Collect(DescribeActivity, lists:sublist(Stuck, 5))}
-end.
+end,
+
+#{describe_tree => DescribeTree, find_restarts => FindRestarts, find_roots => FindRoots}.

@@ -1,5 +1,13 @@
 % FindCallers() returns processes that wait for another one. Follow(Pids) describes what each does,
 % and those that they wait for, also on other nodes. activity.rs has the type.
+%
+% It is given these variables:
+%   Common  what common.erl exports
+%   Guard   the pid of the job's guard
+
+#{ask := Ask, ask_each := AskEach, collect := Collect, each := Each, fold_parts := FoldParts,
+  greatest := Greatest, name_of := NameOf, resolve := Resolve, select := Select, 'try' := Try,
+  yield := Yield} = Common,
 
 % The functions in which a process waits for one other process.
 WaitKinds = #{
@@ -128,4 +136,6 @@ Follow = fun(First) ->
             Callees = [Callee || #{wait := #{callee := Callee}} <- [Activity]],
             [Activity | Next(Callees ++ Rest, Seen#{Id => true})]
     end)(First, #{})
-end.
+end,
+
+#{describe_activity => DescribeActivity, find_callers => FindCallers, follow => Follow}.
