@@ -168,7 +168,7 @@ pub(crate) fn run() -> ExitCode {
         Command::Health(args) => health::run(&args),
         Command::Top(args) => top::run(args),
         Command::Inspect(args) => visit::all::run(args),
-        Command::Trace(args) => visit::run(args),
+        Command::Trace(args) => visit::all::run(args),
         Command::Epmd(args) => epmd::run(&args),
         Command::Validate(args) => validate::run(&args),
         Command::Term(args) => term::run(&args),

@@ -1,35 +1,47 @@
-//! `beamlink trace`: the calls of one function, as they happen.
+//! `beamlink trace`: the calls of functions, as they happen.
 
+use std::future::pending;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
 use beamlink::otp::inspect::Inspector;
-use beamlink::probe::{Call, Outcome, Trace, TraceBuilder, Value};
+use beamlink::probe::{Call, Coverage, Cut, Outcome, Trace, TraceBuilder, Value};
 use beamlink::term::{Atom, StructTexts, Term};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::json;
+use tokio::sync::SetOnce;
 
 use super::exit::Exit;
 use super::settings::Visit;
 use super::signals::Signals;
 use super::time::time;
 use super::units::amount;
-use super::visit::{Answer, Command, Failure, Format, Target, json, words};
+use super::visit::all::{All, ForAll};
+use super::visit::words::Process;
+use super::visit::{AT_ONCE, Answer, Command, Failure, Format, Target, json, words};
 use super::{console, foreign};
 
-/// Print the calls of a function, with caller and duration (OTP 27 or later)
+/// How long the node may take to send its last events after Ctrl+C.
+const LAST_EVENTS: Duration = Duration::from_secs(3);
+
+/// Print the calls of functions, with caller and duration (OTP 27 or later)
 ///
 /// The node itself stops the trace at either limit, or when this command is killed. Other tracers
 /// go on. Each call is printed when it returns. If calls come faster than they are read, those in
-/// between are not traced.
+/// between are left out, and a warning at the end says how many. To find a rare call of a busy
+/// function, give an argument pattern or --process.
 #[derive(clap::Args)]
 pub(crate) struct TraceArgs {
     #[command(flatten)]
     target: Target,
-    /// MyApp.Repo.all, MyApp.Repo.all/2 or lists:seq/2. Private functions work, too
-    #[arg(value_name = "MODULE.FUNCTION[/ARITY]")]
-    function: String,
+    /// MyApp.Repo.all, MyApp.Repo.all/2, lists:seq/2, or a whole module: MyApp.Repo, lists:_
+    ///
+    /// Private functions work, too. To trace only some calls, give a pattern for each argument:
+    /// 'MyApp.Repo.get(MyApp.User, _)' or 'ets:lookup(users, _)'. A pattern is a literal term in
+    /// which _ matches anything. A map matches each map that has its pairs.
+    #[arg(value_name = "FUNCTION", required = true)]
+    functions: Vec<String>,
     /// Also print arguments and results
     ///
     /// The traced process copies them first, and shared parts are copied for each use: a list of a
@@ -37,13 +49,29 @@ pub(crate) struct TraceArgs {
     /// at a time. Terms of more than 30 kB are not printed.
     #[arg(long)]
     args: bool,
-    /// Stop after N calls
+    /// Trace only this process: a name, a pid, {:global, name} or {:via, module, name}
+    #[arg(long, value_name = "PROCESS")]
+    process: Option<String>,
+    /// Print only calls that raise, throw or exit, with the reason
+    ///
+    /// The traced process copies the result of each traced call, as it does with --args.
+    #[arg(long)]
+    exceptions: bool,
+    /// Print only calls that take this time or longer, such as 100ms
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    slower_than: Option<Duration>,
+    /// Stop after printing N calls; with --all, N calls of each node
     #[arg(short, long, value_name = "N", default_value = "10")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     count: u32,
     /// Stop after this time; at most 24h
     #[arg(short, long, value_name = "TIME", default_value = "30s", value_parser = time)]
     duration: Duration,
+    #[command(flatten)]
+    all: All,
+    /// Set when the user has stopped the command, or nobody reads its output.
+    #[arg(skip)]
+    stopped: SetOnce<()>,
 }
 
 impl TraceArgs {
@@ -51,15 +79,116 @@ impl TraceArgs {
         if self.duration > Duration::from_secs(86_400) {
             return Err(Failure::usage("--duration must be at most 24h"));
         }
-        let (module, function, arity) = function(&self.function)?;
-        let mut trace = Trace::of(module, function);
-        if let Some(arity) = arity {
-            trace = trace.arity(arity);
+        let mut trace: Option<TraceBuilder> = None;
+        for text in &self.functions {
+            let (module, function, patterns) = function(text)?;
+            let more = match trace {
+                Some(trace) => trace.and(module, function),
+                None => Trace::of(module, function),
+            };
+            trace = Some(patterns.into_iter().fold(more, TraceBuilder::matching));
         }
+        let mut trace = trace.ok_or_else(|| Failure::usage("name a function to trace"))?;
         if self.args {
             trace = trace.with_arguments();
         }
+        if self.exceptions {
+            trace = trace.only_exceptions();
+        }
+        let trace = trace.least_duration(self.slower_than.unwrap_or_default());
         Ok(trace.count(self.count).duration(self.duration))
+    }
+
+    fn process(&self) -> Result<Option<Process>, Failure> {
+        self.process.as_deref().map(words::process).transpose()
+    }
+
+    /// Starts the trace. Returns `None` if another node of `--all` has the wanted process.
+    async fn start(&self, visitor: &Visitor, settings: &Visit) -> Result<Option<Trace>, Failure> {
+        let (mut trace, node) = (self.builder()?, visitor.peer());
+        if let Some(process) = self.process()? {
+            let limit = settings.timeout.unwrap_or(AT_ONCE);
+            let process = process.on(visitor, limit).await?;
+            if process.node() != node.atom() {
+                let place = format!("the process runs on {}", process.node().as_str());
+                if settings.label.is_none() {
+                    return Err(Failure::remote(format!("{place}: trace that node instead")));
+                }
+                let note = format!("skipped, because {place}");
+                console::note(foreign::labelled(settings.label.as_ref(), &note));
+                return Ok(None);
+            }
+            trace = trace.process(process);
+        }
+        Ok(Some(trace.start(visitor.runtime(), node).await?))
+    }
+
+    /// Prints the calls until the trace is over, or nobody reads them.
+    async fn print(
+        &self,
+        trace: &mut Trace,
+        visitor: &Visitor,
+        settings: &Visit,
+    ) -> Result<(), Failure> {
+        let mut signals = Signals::new().map_err(|error| Failure::new(Exit::NotStarted, error))?;
+        let (label, limit) = (settings.label.as_ref(), calls(self.count.into()));
+        let note = format!("tracing up to {limit}, for {:?}", self.duration);
+        console::note(foreign::labelled(label, &note));
+        let (mut inspector, zone) = (Inspector::default(), TimeZone::system());
+        let mut is_stopped = false;
+        loop {
+            let call = tokio::select! {
+                biased;
+                () = self.stop_on(&mut signals), if !is_stopped => {
+                    // A frozen node cleans up when it notices that we are gone.
+                    let _ = tokio::time::timeout(LAST_EVENTS, trace.stop()).await;
+                    is_stopped = true;
+                    continue;
+                }
+                call = trace.next() => call?,
+            };
+            let Some(call) = call else {
+                return Ok(());
+            };
+            let line = if settings.json {
+                json_line(object(&call), settings)
+            } else {
+                let terms: Vec<Term> = values(&call).map(term).collect();
+                let structs = if trace.coverage().cut == Some(Cut::Abandoned) {
+                    StructTexts::opaque(&terms)
+                } else {
+                    let texts = inspector.texts(visitor.runtime(), visitor.peer(), &terms);
+                    texts.await?
+                };
+                let text = text(&call, &terms, &structs, &zone);
+                foreign::labelled(label, &foreign::line(&text))
+            };
+            if !print_line(line).await {
+                let _ = self.stopped.set(());
+                return Ok(());
+            }
+        }
+    }
+
+    /// Waits until the command is stopped for all nodes, by one of `signals` or otherwise.
+    async fn stop_on(&self, signals: &mut Signals) {
+        tokio::select! {
+            _ = signals.next() => drop(self.stopped.set(())),
+            _ = self.stopped.wait() => {}
+        }
+    }
+}
+
+impl ForAll for TraceArgs {
+    fn is_for_all(&self) -> bool {
+        self.all.all
+    }
+
+    async fn ended(&self) {
+        match Signals::new() {
+            Ok(mut signals) => self.stop_on(&mut signals).await,
+            Err(_) => pending().await,
+        }
     }
 }
 
@@ -69,62 +198,155 @@ impl Command for TraceArgs {
     }
 
     fn check(&mut self) -> Result<(), Failure> {
+        if matches!(self.process()?, Some(Process::Local { .. })) && self.all.all {
+            let message = "this pid is another process on each node: use a name, or omit --all";
+            return Err(Failure::usage(message));
+        }
         self.builder().map(drop)
     }
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
-        let (runtime, node) = (visitor.runtime(), visitor.peer());
-        let mut trace = self.builder()?.start(runtime, node).await?;
-        let mut signals = Signals::new().map_err(|error| Failure::new(Exit::NotStarted, error))?;
-        let (count, duration) = (self.count, self.duration);
-        console::note(format_args!(
-            "tracing up to {count} calls, for {duration:?}"
-        ));
-        let (mut inspector, zone) = (Inspector::default(), TimeZone::system());
-        loop {
-            let call = tokio::select! {
-                call = trace.next() => call?,
-                _ = signals.next() => {
-                    // A frozen node cleans up when it notices that we are gone.
-                    let _ = tokio::time::timeout(Duration::from_secs(1), trace.stop()).await;
-                    continue;
-                }
-            };
-            let Some(call) = call else {
-                return Ok(Answer::printed());
-            };
-            let line = if settings.json {
-                foreign::safe_json(&object(&call).to_string())
-            } else {
-                let terms: Vec<Term> = values(&call).map(term).collect();
-                let structs = inspector.texts(runtime, node, &terms).await?;
-                foreign::line(&text(&call, &terms, &structs, &zone)).into_owned()
-            };
-            // Ticks go on while nobody reads.
-            let printing = tokio::task::spawn_blocking(move || console::try_print(&(line + "\n")));
-            if !matches!(printing.await, Ok(Ok(()))) {
-                return Ok(Answer::printed());
+        let started = tokio::select! {
+            started = self.start(visitor, settings) => started?,
+            // With --all, the other nodes handle the signals, so they no longer end the program.
+            () = self.ended(), if self.all.all => {
+                return Err(Failure::new(Exit::Timeout, "stopped before the trace began"));
             }
+        };
+        let Some(mut trace) = started else {
+            return Ok(Answer::printed());
+        };
+        let printed = self.print(&mut trace, visitor, settings).await;
+        let coverage = trace.coverage();
+        let gaps = gaps(coverage);
+        for gap in &gaps {
+            console::warning(foreign::labelled(settings.label.as_ref(), gap));
         }
+        if settings.json && !gaps.is_empty() {
+            print_line(json_line(json!(coverage), settings)).await;
+        }
+        printed.map(|()| Answer::printed())
     }
 }
 
-/// Reads `Module.function` or `module:function`, with or without `/arity`.
-fn function(text: &str) -> Result<(Atom, Atom, Option<u8>), Failure> {
+fn json_line(mut object: serde_json::Value, settings: &Visit) -> String {
+    if let (Some(node), Some(fields)) = (&settings.label, object.as_object_mut()) {
+        fields.insert("node".to_owned(), json!(node));
+    }
+    foreign::safe_json(&object.to_string())
+}
+
+/// Prints on another thread, so that ticks go on while nobody reads. Returns whether it could.
+async fn print_line(line: String) -> bool {
+    let printing = tokio::task::spawn_blocking(move || console::try_print(&(line + "\n")));
+    matches!(printing.await, Ok(Ok(())))
+}
+
+fn calls(count: u64) -> String {
+    format!("{count} call{}", if count == 1 { "" } else { "s" })
+}
+
+/// Returns a warning for each reason why the output may lack calls.
+fn gaps(coverage: &Coverage) -> Vec<String> {
+    let (missed, traced) = (calls(coverage.missed), coverage.traced);
+    let missed = (coverage.missed > 0).then(|| {
+        let bound = if coverage.may_miss_more {
+            "at least "
+        } else {
+            ""
+        };
+        format!(
+            "left out {bound}{missed} and traced {traced}, because calls came too fast: narrow \
+             the trace with an argument pattern or --process"
+        )
+    });
+    let cut = coverage.cut.as_ref().map(|cut| match cut {
+        Cut::Reloaded(module) => {
+            let module = foreign::line(module.as_str().trim_start_matches("Elixir."));
+            format!("the trace ended early, because {module} was reloaded or deleted")
+        }
+        Cut::ProcessExited => "the trace ended early, because the process exited".to_owned(),
+        Cut::TooManyCalls => {
+            format!("the trace ended early, because it has searched {traced} calls, its limit")
+        }
+        _ => "the node did not send its last events in time, so calls may be missing".to_owned(),
+    });
+    missed.into_iter().chain(cut).collect()
+}
+
+/// Reads a module, or `Module.function` or `module:function` with an optional `/arity` or
+/// `(patterns)`. Returns the module, the function or `_`, and a pattern for each argument.
+fn function(text: &str) -> Result<(Atom, Atom, Option<Vec<Term>>), Failure> {
     let wrong = || {
         Failure::usage(format!(
-            "{text:?} is not a function such as MyApp.Repo.all/2"
+            "{text:?} is not a function such as MyApp.Repo.all/2 or 'MyApp.Repo.get(_, 7)', or a \
+             module such as MyApp.Repo or lists:_"
         ))
     };
-    let (name, arity) = match text.trim().trim_start_matches('&').rsplit_once('/') {
-        Some((name, arity)) => (name, Some(arity.parse().map_err(|_| wrong())?)),
-        None => (text.trim(), None),
+    let whole = text.trim().trim_start_matches('&');
+    let call = whole.strip_suffix(')').and_then(|it| it.split_once('('));
+    let (name, patterns) = match (call, whole.rsplit_once('/')) {
+        (Some((name, arguments)), _) => {
+            let is_erlang = name.rfind(':') > name.rfind('.');
+            (name, Some(patterns(arguments, is_erlang)?))
+        }
+        (None, Some((name, arity))) => {
+            let arity: u8 = arity.parse().map_err(|_| wrong())?;
+            (name, Some(vec![Term::atom("_"); arity.into()]))
+        }
+        (None, None) => (whole, None),
     };
-    let (module, function) = name.rsplit_once(['.', ':']).ok_or_else(wrong)?;
-    if module.is_empty() || function.is_empty() || function.starts_with(char::is_uppercase) {
+    let (module, function) = match name.rsplit_once(['.', ':']) {
+        Some(("", _)) if name.starts_with(':') => (name, "_"),
+        Some((_, last)) if last.starts_with(char::is_uppercase) => (name, "_"),
+        Some(parts) => parts,
+        None if name.starts_with(char::is_uppercase) => (name, "_"),
+        None => return Err(wrong()),
+    };
+    let is_incomplete = module.is_empty() || function.is_empty() || function.contains(['(', ')']);
+    if is_incomplete || function == "_" && patterns.is_some() {
         return Err(wrong());
     }
-    Ok((words::atom(module)?, words::atom(function)?, arity))
+    Ok((words::atom(module)?, words::atom(function)?, patterns))
+}
+
+/// Reads terms with commas between them. Each `_` that stands alone becomes the atom `_`.
+fn patterns(text: &str, is_erlang: bool) -> Result<Vec<Term>, Failure> {
+    let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let (any, character) = if is_erlang { ("'_'", '$') } else { (":_", '?') };
+    let (mut list, mut quote, mut depth) = (String::from('['), None, 0_usize);
+    let mut letters = text.chars().peekable();
+    while let Some(letter) = letters.next() {
+        let follows_word = list.ends_with(is_word);
+        let is_alone =
+            !follows_word && !list.ends_with(':') && !letters.peek().copied().is_some_and(is_word);
+        list.push(letter);
+        match (letter, quote) {
+            ('\\', Some(_)) => list.extend(letters.next()),
+            (_, Some(open)) => quote = Some(open).filter(|_| open != letter),
+            ('"' | '\'', None) => quote = Some(letter),
+            ('{' | '[' | '<', None) => depth += 1,
+            ('}' | ']', None) => depth = depth.saturating_sub(1),
+            ('>', None) if !list.ends_with("=>") => depth = depth.saturating_sub(1),
+            ('_', None) if is_alone => {
+                list.pop();
+                list.push_str(any);
+            }
+            // In a list, `a: 1` would be read as a tuple, and never match.
+            (':', None) if follows_word && depth == 0 && !is_erlang => {
+                return Err(Failure::usage("write a keyword list with its brackets"));
+            }
+            _ if letter == character && !follows_word => list.extend(letters.next()),
+            _ => {}
+        }
+    }
+    list.push(']');
+    let read = if is_erlang {
+        words::erlang_term
+    } else {
+        words::term
+    };
+    words::arguments(read(&list)?)
 }
 
 /// Returns the arguments, and then the result or the reason of the exception.
@@ -213,15 +435,52 @@ mod tests {
         for (text, expected) in [
             ("MyApp.Repo.all/2", ("Elixir.MyApp.Repo", "all", Some(2))),
             ("&Enum.empty?/1", ("Elixir.Enum", "empty?", Some(1))),
+            ("&Enum.sum", ("Elixir.Enum", "sum", None)),
+            ("Enum.sum()", ("Elixir.Enum", "sum", Some(0))),
             (":lists.seq", ("lists", "seq", None)),
             ("lists:seq/2", ("lists", "seq", Some(2))),
             ("'Elixir.Enum':sum", ("Elixir.Enum", "sum", None)),
+            ("MyApp.Repo", ("Elixir.MyApp.Repo", "_", None)),
+            ("Enum", ("Elixir.Enum", "_", None)),
+            ("Enum._", ("Elixir.Enum", "_", None)),
+            (":lists", ("lists", "_", None)),
+            ("lists:_", ("lists", "_", None)),
         ] {
-            let (module, name, arity) = function(text).unwrap();
+            let (module, name, patterns) = function(text).unwrap();
+            let arity = patterns.map(|all| all.len());
             assert_eq!((module.as_str(), name.as_str(), arity), expected);
         }
-        for text in ["", "lists", ":lists", "MyApp.Repo", "a.", "a.b/", "a.b/256"] {
+        let wrong = [
+            "", ":", "lists", "a.", "a.b/", "a.b/256", "A/1", "a:_(1)", "a.b(", "a.b(1,,)",
+        ];
+        for text in wrong
+            .into_iter()
+            .chain(["a.b(1, c: 2)", "a:b(X)", "a:b(halt())"])
+        {
             assert_eq!(function(text).unwrap_err().exit, Exit::Usage, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_an_underscore_that_stands_alone_matches_anything() {
+        for (text, expected) in [
+            (
+                "A.f(_, {:a_, _}, [_|_], :_)",
+                "['_', {a_,'_'}, ['_'|'_'], '_']",
+            ),
+            (
+                r#"A.f("\" _ (/", ?_, 1_000)"#,
+                r#"[<<"\" _ (/">>, 95, 1000]"#,
+            ),
+            (
+                "A.f(%{1 => _, a: _}, [b: _])",
+                "[#{1 => '_', a => '_'}, [{b,'_'}]]",
+            ),
+            ("A.f(%B{c: _})", "[#{'__struct__' => 'Elixir.B', c => '_'}]"),
+            (r#"a:f(_, "_", $_, b)"#, "['_', [95], 95, b]"),
+        ] {
+            let patterns = function(text).unwrap().2.map(Term::list);
+            assert_eq!(patterns, Term::parse_erlang(expected).ok(), "{text}");
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Why a probe or a trace has no answer.
 
+use super::name::name;
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
 use crate::term::{Atom, Term, from_term};
@@ -29,12 +30,15 @@ pub enum ProbeError {
     /// The node has this OTP release, which lacks trace sessions.
     #[error("{0} runs OTP {1}, but tracing needs the trace sessions of OTP 27 or later")]
     NoTraceSessions(NodeName, String),
-    /// The module is not loaded.
-    #[error("{0} has not loaded this module: check its name, or load it with code:ensure_loaded/1")]
-    NotLoaded(NodeName),
-    /// The module has no such function.
-    #[error("the module on {0} has no such function")]
-    NoFunction(NodeName),
+    /// The module of this name is not loaded.
+    #[error("{0} has not loaded {1}: check the name, or load the module with code:ensure_loaded/1")]
+    NotLoaded(NodeName, String),
+    /// The module is loaded, but has no function of this name and arity.
+    #[error("{0} has no such function: {1}")]
+    NoFunction(NodeName, String),
+    /// The node refused the argument patterns for this function.
+    #[error("{0} cannot match the arguments of {1} with this pattern: a map key must not be _")]
+    BadPattern(NodeName, String),
     /// Another tracer uses the trace control word, of which a node has only one.
     #[error("the trace control word of {0} is not 0, so another tracer uses it: stop that tracer")]
     ControlWordInUse(NodeName),
@@ -56,8 +60,9 @@ enum Reason {
     TooLarge(u64),
     Busy,
     OldRelease(String),
-    NotLoaded,
-    NoFunction,
+    NotLoaded(Term),
+    NoFunction(Term, Term, Option<u32>),
+    BadPattern(Term),
     WordInUse,
     TooMany,
 }
@@ -77,8 +82,16 @@ impl ProbeError {
             Reason::TooLarge(bytes) => ProbeError::TooLarge(bytes),
             Reason::Busy => ProbeError::Busy,
             Reason::OldRelease(release) => ProbeError::NoTraceSessions(node, release),
-            Reason::NotLoaded => ProbeError::NotLoaded(node),
-            Reason::NoFunction => ProbeError::NoFunction(node),
+            Reason::NotLoaded(module) => ProbeError::NotLoaded(node, name(&module)),
+            Reason::NoFunction(module, function, arity) => {
+                let number = Term::Int(arity.unwrap_or(0).into());
+                let mut text = name(&Term::tuple([module, function, number]));
+                if arity.is_none() {
+                    text.truncate(text.rfind('/').unwrap_or(text.len()));
+                }
+                ProbeError::NoFunction(node, text)
+            }
+            Reason::BadPattern(function) => ProbeError::BadPattern(node, name(&function)),
             Reason::WordInUse => ProbeError::ControlWordInUse(node),
             Reason::TooMany => ProbeError::TooManyTraces(node),
         })

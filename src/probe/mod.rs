@@ -46,7 +46,7 @@ pub use load::{Load, Peer, Process, RunQueues, Table, Usage};
 pub use name::ProcessRef;
 pub use process::ProcessInfo;
 pub use sample::Memory;
-pub use trace::{Call, Outcome, Trace, TraceBuilder, Value};
+pub use trace::{Call, Coverage, Cut, Outcome, Trace, TraceBuilder, Value};
 pub use tree::Supervised;
 
 use crate::NodeName;

@@ -1,18 +1,19 @@
-//! Traces the calls of one function. `trace.erl` runs on the node.
+//! Traces the calls of functions. `trace.erl` runs on the node.
 
 mod calls;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-pub use calls::{Call, Outcome, Value};
+pub use calls::{Call, Coverage, Cut, Outcome, Value};
 
 use super::error::{ProbeError, read};
 use crate::NodeName;
+use crate::otp::erpc::RpcError;
 use crate::otp::job::{Job, Report};
-use crate::runtime::Runtime;
+use crate::runtime::{Item, Runtime};
 use crate::term::{Atom, Term};
-use calls::Calls;
+use calls::{Calls, Filter};
 
 /// How long after its time the guard stops a tracer that has not stopped by itself.
 const GRACE: Duration = Duration::from_secs(10);
@@ -20,10 +21,18 @@ const GRACE: Duration = Duration::from_secs(10);
 /// The longest trace: a day.
 const LONGEST: Duration = Duration::from_secs(86_400);
 
-/// The calls of one function on a node with OTP 27 or later. Dropping this stops the trace.
+/// How many calls a search for exceptions or slow calls traces at most. Each call that has not
+/// returned takes memory, on the node and here.
+const MOST_SEARCHED: u32 = 100_000;
+
+/// Stands for any function, or any arguments.
+const ANY: &str = "_";
+
+/// The calls of some functions on a node with OTP 27 or later. Dropping this stops the trace.
 ///
 /// It uses a trace session, so other tracers go on. The node enforces the limits. While a batch
 /// of calls is unread, further ones are not traced, so the calls of a busy function have gaps.
+/// [`Trace::coverage`] counts the calls in them.
 ///
 /// ```no_run
 /// use beamlink::probe::{ProbeError, Trace};
@@ -36,6 +45,7 @@ const LONGEST: Duration = Duration::from_secs(86_400);
 ///     while let Some(call) = trace.next().await? {
 ///         println!("{}: {:?} µs", call.process, call.microseconds);
 ///     }
+///     println!("{} calls were left out", trace.coverage().missed);
 ///     Ok(())
 /// }
 /// ```
@@ -46,27 +56,73 @@ pub struct Trace {
     job: Option<Job>,
     calls: Calls,
     finished: VecDeque<Call>,
-    /// How many calls have not finished yet.
+    /// How many calls are still to be returned.
     left: u64,
-    has_dropped: bool,
+    /// The most calls to trace, if only some of them are returned.
+    most_searched: Option<u32>,
+    /// Returned after the calls that finished before it.
+    error: Option<ProbeError>,
 }
 
-/// The function and the limits of a [`Trace`].
+/// The functions, the filters and the limits of a [`Trace`].
+///
+/// The node applies the filters for arguments and for a process before it traces a call, so they
+/// find a rare call of a busy function. The filters for exceptions and for a duration select among
+/// the traced calls, and the trace ends after 100,000 of those, or the count if that is higher.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct TraceBuilder {
-    module: Atom,
-    function: Atom,
-    arity: Option<u8>,
+    /// Module, function and argument patterns. It is never empty.
+    functions: Vec<(Atom, Atom, Option<Vec<Term>>)>,
+    process: Option<Item>,
+    filter: Filter,
     count: u32,
     duration: Duration,
     with_arguments: bool,
 }
 
 impl TraceBuilder {
-    /// Traces only this arity. The default is all of them.
-    pub fn arity(mut self, arity: u8) -> TraceBuilder {
-        self.arity = Some(arity);
+    /// Also traces `module:function`. See [`Trace::of`].
+    pub fn and(mut self, module: Atom, function: Atom) -> TraceBuilder {
+        self.functions.push((module, function, None));
+        self
+    }
+
+    /// Traces only this arity of the function that was named last. The default is all of them.
+    pub fn arity(self, arity: u8) -> TraceBuilder {
+        self.matching(vec![Term::atom(ANY); arity.into()])
+    }
+
+    /// Traces the function that was named last only if its arguments match these patterns, one for
+    /// each argument. This replaces an [arity](TraceBuilder::arity). A whole module has neither.
+    ///
+    /// The patterns are the head of a match specification: the atom `_` matches any term, atoms
+    /// such as `$1` are variables, and a map matches each map that has its pairs.
+    pub fn matching(mut self, patterns: Vec<Term>) -> TraceBuilder {
+        if let Some((_, function, arguments)) = self.functions.last_mut()
+            && function.as_str() != ANY
+        {
+            *arguments = Some(patterns);
+        }
+        self
+    }
+
+    /// Traces only the calls that this process makes, and stops when it exits.
+    pub fn process(mut self, process: impl Into<Item>) -> TraceBuilder {
+        self.process = Some(process.into());
+        self
+    }
+
+    /// Reports only calls that raise an exception. The traced process then copies the result of
+    /// each traced call, as it does [with arguments](TraceBuilder::with_arguments).
+    pub fn only_exceptions(mut self) -> TraceBuilder {
+        self.filter.only_exceptions = true;
+        self
+    }
+
+    /// Reports only calls that take this time or longer, including those that never return.
+    pub fn least_duration(mut self, duration: Duration) -> TraceBuilder {
+        self.filter.least_duration = duration;
         self
     }
 
@@ -93,18 +149,30 @@ impl TraceBuilder {
     ///
     /// # Errors
     /// Fails with [`ProbeError::NoTraceSessions`], [`ProbeError::NotLoaded`],
-    /// [`ProbeError::NoFunction`], [`ProbeError::ControlWordInUse`] or
+    /// [`ProbeError::NoFunction`], [`ProbeError::BadPattern`], [`ProbeError::NoProcess`],
+    /// [`ProbeError::Elsewhere`], [`ProbeError::ControlWordInUse`] or
     /// [`ProbeError::TooManyTraces`], and see [`Probe::start`](super::Probe::start).
     pub async fn start(self, runtime: &Runtime, node: &NodeName) -> Result<Trace, ProbeError> {
-        let arity = self.arity.map(|arity| Term::Int(arity.into()));
+        let wanted = self.functions.into_iter().map(|(module, function, head)| {
+            let head = head.map_or(Term::atom(ANY), Term::list);
+            Term::tuple([module.into(), function.into(), head])
+        });
+        let process = match self.process {
+            Some(Item::Pid(pid)) => pid.into(),
+            Some(Item::Name(name, node)) => Term::tuple([name.into(), node.into()]),
+            None => Term::atom("all"),
+        };
+        let is_search = self.filter != Filter::default();
+        let most_searched = is_search.then_some(self.count.max(MOST_SEARCHED));
+        let with_outcomes = self.with_arguments || self.filter.only_exceptions;
         let job = Job::builder(include_str!("trace.erl"))
             .timeout(self.duration + GRACE)
-            .bind("Module", self.module.clone())
-            .bind("Function", self.function.clone())
-            .bind("Arity", arity.unwrap_or(Term::atom("nil")))
-            .bind("Count", i64::from(self.count))
+            .bind("Wanted", Term::list(wanted))
+            .bind("Process", process)
+            .bind("Count", i64::from(most_searched.unwrap_or(self.count)))
             .bind("Milliseconds", self.duration.as_millis() as i64)
             .bind("WithArguments", self.with_arguments)
+            .bind("WithOutcomes", with_outcomes)
             .bind("LargestValue", 30_000);
         let mut job = job.start(runtime, node).await?;
         if let Report::Done(refusal) = job.next().await? {
@@ -113,21 +181,23 @@ impl TraceBuilder {
         Ok(Trace {
             node: node.clone(),
             job: Some(job),
-            calls: Calls::new(self.module, self.function),
+            calls: Calls::new(self.filter),
             finished: VecDeque::new(),
             left: self.count.into(),
-            has_dropped: false,
+            most_searched,
+            error: None,
         })
     }
 }
 
 impl Trace {
-    /// Describes a trace of `module:function`, which may be private.
+    /// Describes a trace of `module:function`, which may be private. The function `_` stands for
+    /// the whole module, without `module_info`, `__info__` and `__struct__`.
     pub fn of(module: Atom, function: Atom) -> TraceBuilder {
         TraceBuilder {
-            module,
-            function,
-            arity: None,
+            functions: vec![(module, function, None)],
+            process: None,
+            filter: Filter::default(),
             count: 10,
             duration: Duration::from_secs(30),
             with_arguments: false,
@@ -141,38 +211,72 @@ impl Trace {
     /// Fails if the node is gone, and with [`ProbeError::Dropped`] if this method was not called
     /// for so long that 1 MiB of events waited.
     pub async fn next(&mut self) -> Result<Option<Call>, ProbeError> {
-        loop {
+        while self.left > 0 {
             if let Some(call) = self.finished.pop_front() {
-                self.left = self.left.saturating_sub(1);
+                self.left -= 1;
                 return Ok(Some(call));
             }
-            if self.left == 0 || self.has_dropped {
-                self.stop_job().await;
-            }
-            if std::mem::take(&mut self.has_dropped) {
-                return Err(ProbeError::Dropped(self.node.clone()));
-            }
-            let Some(job) = &mut self.job else {
-                return Ok(None);
-            };
-            match job.next().await? {
-                Report::Items(events) => {
-                    for event in &events {
-                        self.finished.extend(self.calls.take(read(event)?));
-                    }
+            if self.error.is_some() {
+                self.left = 0;
+            } else if let Some(job) = &mut self.job {
+                let report = job.next().await;
+                if !self.take(report) {
+                    self.stop_job().await;
                 }
-                // Without all events, a return could be taken for that of another call.
-                Report::Dropped(_) => self.has_dropped = true,
-                Report::Done(_) => self.stop().await,
+            } else {
+                self.finished.extend(self.calls.unfinished());
+                self.left = self.left.min(self.finished.len() as u64);
             }
         }
+        self.stop_job().await;
+        self.error.take().map_or(Ok(None), Err)
     }
 
-    /// Stops the trace, and waits until the node has cleaned up. [`Trace::next`] then returns the
-    /// calls that were still running.
+    /// Returns how many calls were traced and left out, and why the trace ended early. The value
+    /// is complete once [`Trace::next`] has returned `None`.
+    pub fn coverage(&self) -> &Coverage {
+        &self.calls.coverage
+    }
+
+    /// Stops the trace, and waits until the node has sent its last events and cleaned up.
+    /// [`Trace::next`] then returns the unread calls, and those that were still running.
+    /// Dropping the future also stops the trace, with [`Cut::Abandoned`].
     pub async fn stop(&mut self) {
-        self.finished.extend(self.calls.unfinished());
-        self.stop_job().await;
+        let Some(mut job) = self.job.take() else {
+            return;
+        };
+        self.calls.coverage.cut = Some(Cut::Abandoned);
+        job.send(Term::atom("done"));
+        while self.take(job.next().await) {}
+        self.calls.coverage.cut.take_if(|it| *it == Cut::Abandoned);
+        job.stop().await;
+    }
+
+    /// Handles a report, and returns whether the trace goes on.
+    fn take(&mut self, report: Result<Report, RpcError>) -> bool {
+        self.read(report).unwrap_or_else(|error| {
+            self.error = Some(error);
+            false
+        })
+    }
+
+    fn read(&mut self, report: Result<Report, RpcError>) -> Result<bool, ProbeError> {
+        self.calls.coverage.cut = match report? {
+            Report::Items(events) => {
+                for event in &events {
+                    self.finished.extend(self.calls.take(read(event)?));
+                }
+                let traced = self.calls.coverage.traced;
+                if self.most_searched.is_none_or(|most| traced < most.into()) {
+                    return Ok(true);
+                }
+                Some(Cut::TooManyCalls)
+            }
+            // Without all events, a return could be taken for that of another call.
+            Report::Dropped(_) => return Err(ProbeError::Dropped(self.node.clone())),
+            Report::Done(result) => read(&ProbeError::result(&self.node, &result)?)?,
+        };
+        Ok(false)
     }
 
     async fn stop_job(&mut self) {

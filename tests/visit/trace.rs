@@ -1,6 +1,6 @@
-//! `beamlink trace`: what it prints, a hot function, other tracers, and `kill -9`.
+//! `beamlink trace`: what it prints and omits, filters, a hot function, and `kill -9`.
 
-use std::io::{BufRead as _, BufReader};
+use std::io::Read as _;
 use std::process::Child;
 
 use serde_json::Value;
@@ -24,17 +24,45 @@ fn with_sessions(name: &str, mut test: impl FnMut(&mut Target)) {
 /// Starts the command, and waits until it traces.
 fn start(ground: &Target, words: &[&str]) -> Child {
     let mut child = ground.start(&[&["trace", PEER], words].concat());
-    let mut line = String::new();
-    let mut stderr = BufReader::new(child.stderr.as_mut().unwrap());
-    stderr.read_line(&mut line).unwrap();
-    assert!(line.contains("tracing up to"), "{line}");
+    await_note(&mut child);
     child
 }
 
-fn output(child: Child) -> String {
+/// Reads the note of one node, and nothing after it.
+fn await_note(child: &mut Child) {
+    let (mut line, mut byte) = (String::new(), [0]);
+    while !line.ends_with('\n') && child.stderr.as_mut().unwrap().read(&mut byte).unwrap() > 0 {
+        line.push(byte[0].into());
+    }
+    assert!(line.contains("tracing up to"), "{line}");
+}
+
+fn finish(child: Child) -> Said {
     let said = Said::of(&child.wait_with_output().unwrap());
     assert_eq!(said.status, Some(0), "{said:?}");
-    said.stdout
+    said
+}
+
+fn output(child: Child) -> String {
+    finish(child).stdout
+}
+
+fn interrupt(child: Child) -> Said {
+    signal(child.id(), "INT");
+    finish(child)
+}
+
+fn objects(text: &str) -> Vec<Value> {
+    let lines = text.lines();
+    lines.map(|it| serde_json::from_str(it).unwrap()).collect()
+}
+
+/// Asserts that `text` has one line for each of `parts`, which contains it.
+#[track_caller]
+fn assert_lines(text: &str, parts: &[&str]) {
+    let is_each_there = text.lines().zip(parts).all(|(it, part)| it.contains(part));
+    let is_right = is_each_there && text.lines().count() == parts.len();
+    assert!(is_right, "{parts:?} are not the lines of:\n{text}");
 }
 
 #[test]
@@ -48,10 +76,7 @@ fn calls_are_printed_by_two_traces_at_once() {
              do: (try do Fixture.Incident.echo(term) rescue _ -> :ok end); :ok",
         );
         let (plain, full) = (output(plain), output(full));
-        let calls = plain
-            .lines()
-            .map(|line| serde_json::from_str(line).unwrap());
-        let calls: Vec<Value> = calls.collect();
+        let calls = objects(&plain);
         assert!(
             calls.len() == 4 && calls[0]["microseconds"].as_u64() >= Some(50_000),
             "{plain}"
@@ -66,36 +91,142 @@ fn calls_are_printed_by_two_traces_at_once() {
             "=> #Fix",
             "(#TooLarge<",
         ];
-        assert_eq!(full.lines().count(), 4, "{full}");
-        assert!(
-            full.lines()
-                .zip(parts)
-                .all(|(line, part)| line.contains(part)),
-            "{full}"
-        );
+        assert_lines(&full, &parts);
         assert!(!full.contains("hunter2"), "{full}");
 
-        assert_eq!(
-            output(start(ground, &["erl_eval:expr", "--duration", "1s"])),
-            ""
-        );
+        let own = finish(start(ground, &["erl_eval:expr", "--duration", "1s"]));
+        assert_eq!((&*own.stdout, &*own.stderr), ("", ""));
         let timed = start(ground, &[ECHO, "--duration", "3s"]);
         ground
             .beam
             .value("spawn(Fixture.Incident, :echo, [{:sleep, :infinity}])");
         assert!(output(timed).ends_with(": still running\n"));
-        ground.expect_failure(
-            &["trace", PEER, "Fixture.Incident._"],
-            17,
-            &["no such function"],
-        );
-        ground.expect_failure(&["trace", PEER, "Nowhere.f"], 17, &["has not loaded"]);
+        for (function, part) in [
+            ("Fixture.Incident.f", "function: Fixture.Incident.f\n"),
+            ("lists:seq()", "no such function: lists:seq/0"),
+            ("Nowhere.f", "has not loaded Nowhere:"),
+            ("lists:sum(#{_ => 1})", "arguments of lists:sum/1"),
+        ] {
+            ground.expect_failure(&["trace", PEER, ECHO, function], 17, &[part]);
+        }
+        ground.expect_failure(&["trace", PEER, ECHO, "--process", "no"], 17, &["noproc"]);
         ground.beam.wait_until(WORD, "0", LIMIT);
         ground
             .beam
             .value(":erlang.system_flag(:trace_control_word, 7)");
         ground.expect_failure(&["trace", PEER, ECHO], 17, &["another tracer"]);
         assert_eq!(ground.beam.value(WORD), "7");
+    });
+}
+
+#[test]
+fn each_call_of_a_burst_is_printed_or_counted() {
+    with_sessions("each_call_of_a_burst_is_printed_or_counted", |ground| {
+        let burst = "Enum.each(List.duplicate(1, 5000), &Fixture.Incident.echo/1)";
+        let run = |ground: &mut Target, words: &[&str]| {
+            let child = start(ground, words);
+            ground.beam.value(burst);
+            interrupt(child)
+        };
+        let said = run(ground, &[ECHO, "--args", "-c", "9999", "--json"]);
+        let mut calls = objects(&said.stdout);
+        let last = calls.pop().unwrap();
+        let missed = 5000 - calls.len();
+        assert!(
+            last["missed"] == missed && last["may_miss_more"] == false,
+            "{last}"
+        );
+        assert_lines(&said.stderr, &[&format!("left out {missed} calls")]);
+
+        let said = run(ground, &["Fixture.Incident.echo(1)", "-c", "9999"]);
+        assert_lines(&said.stderr, &["left out at least"]);
+        // Calls after the last wanted one are not missed.
+        let child = start(ground, &[ECHO]);
+        ground.beam.value(burst);
+        assert_eq!(finish(child).stderr, "");
+    });
+}
+
+#[test]
+fn ctrl_c_prints_the_unread_calls() {
+    with_sessions("ctrl_c_prints_the_unread_calls", |ground| {
+        let child = start(ground, &[ECHO, "--count", "99"]);
+        signal(child.id(), "STOP");
+        ground
+            .beam
+            .value("Enum.each(1..50, &Fixture.Incident.echo/1)");
+        signal(child.id(), "INT");
+        signal(child.id(), "CONT");
+        let said = finish(child);
+        assert_lines(&said.stdout, &[ECHO; 50]);
+        assert!(
+            !said.stdout.contains("running") && said.stderr.is_empty(),
+            "{said:?}"
+        );
+    });
+}
+
+#[test]
+fn filters_select_calls() {
+    with_sessions("filters_select_calls", |ground| {
+        ground.beam.value(
+            "Process.register(spawn(fn -> receive do: (:go -> Fixture.Incident.echo(:own)) end), \
+             :chosen)",
+        );
+        let patterns = [
+            "Fixture.Incident.echo({:sleep, _})",
+            "Fixture.Incident.echo(%{id: 7})",
+        ];
+        let matching = start(ground, &[patterns[0], patterns[1], "--args", "-c", "2"]);
+        let chosen = start(ground, &[ECHO, "--args", "--process", "chosen"]);
+        ground.beam.value(
+            "Enum.each(Enum.to_list(1..5000) ++ [%{id: 8}, %{id: 7, a: 1}, {:sleep, 1}], \
+             &Fixture.Incident.echo/1); send(:chosen, :go)",
+        );
+        let (matching, chosen) = (finish(matching), finish(chosen));
+        assert_lines(&matching.stdout, &["id: 7", "({:sleep, 1})"]);
+        assert_eq!(matching.stderr, "");
+        assert_lines(&chosen.stdout, &["echo(:own)"]);
+        assert_lines(&chosen.stderr, &["the process exited"]);
+
+        let raising = start(ground, &[ECHO, "--exceptions", "-c", "1"]);
+        let slow = start(ground, &[ECHO, "--slower-than", "300ms", "--args"]);
+        ground.beam.value(
+            "spawn(Fixture.Incident, :echo, [{:sleep, :infinity}]); \
+             for term <- [1, {:sleep, 400}, :raise], \
+             do: (try do Fixture.Incident.echo(term) rescue _ -> :ok end)",
+        );
+        assert_lines(&output(raising), &["** (error) %ArgumentError{"]);
+        assert_lines(&interrupt(slow).stdout, &["{:sleep, 400}", "still running"]);
+    });
+}
+
+#[test]
+fn a_module_is_traced_until_it_is_reloaded() {
+    with_sessions("a_module_is_traced_until_it_is_reloaded", |ground| {
+        ground.beam.value("Code.ensure_loaded(:calendar)");
+        let child = start(ground, &["Fixture.Incident", "calendar:is_leap_year"]);
+        ground.beam.value(
+            "Fixture.Incident.module_info(); Fixture.Incident.echo(1); :calendar.is_leap_year(1); \
+             :code.purge(Fixture.Incident); :code.load_file(Fixture.Incident)",
+        );
+        let said = finish(child);
+        assert_lines(&said.stdout, &[ECHO, "calendar:is_leap_year/1"]);
+        assert_lines(&said.stderr, &["Fixture.Incident was reloaded"]);
+    });
+}
+
+#[test]
+fn all_traces_each_node() {
+    with_sessions("all_traces_each_node", |ground| {
+        let mut others = ground.with_two_more();
+        for node in &mut others {
+            node.value("Code.ensure_loaded(Fixture.Incident)");
+        }
+        let mut child = start(ground, &[ECHO, "--all", "--json"]);
+        others.iter().for_each(|_| await_note(&mut child));
+        others[0].value("Fixture.Incident.echo(1)");
+        assert_lines(&interrupt(child).stdout, &[r#""node":"b@localhost""#]);
     });
 }
 
@@ -121,11 +252,13 @@ fn a_hot_function_costs_little_memory_and_nothing_is_left() {
             let mut children = [
                 start(ground, &many),
                 start(ground, &[ECHO, "-c", "9999", "-d", "3s"]),
+                start(ground, &["Fixture.Incident", "--exceptions"]),
             ];
             signal(children[1].id(), "STOP");
             let during: u64 = ground.beam.value(peak).parse().unwrap();
             assert!(during < before + 10_000_000, "{before} to {during}");
             children[0].kill().unwrap();
+            children[2].kill().unwrap();
             ground.beam.wait_until("Fixture.Witness.jobs()", "0", LIMIT);
             for child in &mut children {
                 child.kill().unwrap();
@@ -142,4 +275,16 @@ fn a_hot_function_costs_little_memory_and_nothing_is_left() {
             assert_eq!(ground.beam.value("Fixture.Witness.changes()"), "[]");
         },
     );
+}
+
+#[test]
+#[ignore = "long"]
+fn large_arguments_do_not_add_up_to_the_heap_limit() {
+    let name = "large_arguments_do_not_add_up_to_the_heap_limit";
+    with_sessions(name, |ground| {
+        let spin = "spawn(Fixture.Incident, :spin, [Enum.to_list(1..200_000)])";
+        ground.beam.value(spin);
+        let child = start(ground, &[ECHO, "--args", "-c", "50", "-d", "60s"]);
+        assert_lines(&output(child), &["#TooLarge<"; 50]);
+    });
 }

@@ -1,6 +1,7 @@
 //! Pairs the trace events of calls and returns.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -54,125 +55,204 @@ pub enum Outcome {
     Running,
 }
 
-/// What `trace.erl` sends. The number is a time in microseconds.
+/// What `trace.erl` sends. An `i64` is a time in microseconds, and a function is `{M, F, Arity}`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Event {
-    /// Also has the registered name, the arity, the arguments and the stack.
-    Call(Pid, i64, Term, u8, Option<Vec<Value>>, Vec<Frame>),
-    /// A call that is not reported, but whose return may follow.
-    Surplus(Pid, bool, Vec<Frame>),
-    ReturnTo(Pid, i64),
-    ReturnFrom(Pid, i64, Value),
+    /// Also has the registered name, the function, the arguments and the stack.
+    Call(Pid, i64, Term, Term, Option<Vec<Value>>, Vec<Frame>),
+    /// A call of this function that is not reported, but whose return may follow.
+    Surplus(Pid, Term, Vec<Frame>),
+    /// The process continues in this function, after a return or a caught exception.
+    ReturnTo(Pid, i64, Term),
+    ReturnFrom(Pid, i64, Option<Value>),
     ExceptionFrom(Pid, i64, Atom, Value),
-    Exit(Pid),
+    Exit(Pid, i64),
+    /// How many calls were left out so far, and whether the number is exact.
+    Missed(u64, bool),
+    Stopped(i64),
+}
+
+/// Which of the traced calls are reported.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(super) struct Filter {
+    pub(super) only_exceptions: bool,
+    pub(super) least_duration: Duration,
+}
+
+impl Filter {
+    /// Returns whether `call` is reported, if it has run until `time`.
+    fn accepts(self, call: &Call, time: i64) -> bool {
+        let micros = u64::try_from(time.saturating_sub(call.time)).unwrap_or(0);
+        Duration::from_micros(micros) >= self.least_duration
+            && (!self.only_exceptions || matches!(call.outcome, Outcome::Raised(..)))
+    }
+}
+
+/// What a [`Trace`](super::Trace) has seen, and what it has not.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Coverage {
+    /// How many calls were traced, including those that were not reported because of their
+    /// duration or outcome.
+    pub traced: u64,
+    /// How many calls were left out, because they came faster than the node traces them. Calls
+    /// after the last wanted one do not count.
+    pub missed: u64,
+    /// Whether `missed` is only a lower bound, as it is with a process or an argument pattern.
+    pub may_miss_more: bool,
+    /// Why the trace ended before it reached its count or its duration.
+    pub cut: Option<Cut>,
+}
+
+/// Why a [`Trace`](super::Trace) ended early.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Cut {
+    /// This module was reloaded or deleted, which removes its trace patterns.
+    Reloaded(Atom),
+    /// The one traced process exited.
+    ProcessExited,
+    /// A search for exceptions or slow calls has traced the most calls that it may.
+    TooManyCalls,
+    /// The wait in [`Trace::stop`](super::Trace::stop) was given up, so the last calls are unknown.
+    Abandoned,
 }
 
 #[derive(Debug)]
 struct Open {
     /// `None` for a surplus call.
     call: Option<Call>,
+    function: Term,
     stack: Vec<Frame>,
     /// Whether one `return_to` ends both this call and the one before it.
     is_tail_call: bool,
 }
 
+impl Open {
+    fn returns_to(&self, function: &Term) -> bool {
+        self.stack.first().is_some_and(|(it, _)| it == function)
+    }
+}
+
 /// The calls that each process is in, the innermost last.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Calls {
-    module: Atom,
-    function: Atom,
+    pub(super) coverage: Coverage,
+    filter: Filter,
     open: HashMap<Pid, Vec<Open>>,
+    /// The latest time that the node has told.
+    now: i64,
 }
 
 impl Calls {
-    pub(super) fn new(module: Atom, function: Atom) -> Calls {
-        let open = HashMap::new();
+    pub(super) fn new(filter: Filter) -> Calls {
         Calls {
-            module,
-            function,
-            open,
+            filter,
+            ..Calls::default()
         }
     }
 
-    /// Returns the calls that `event` ends.
+    /// Returns the calls that `event` ends, and that the filter accepts.
     pub(super) fn take(&mut self, event: Event) -> Vec<Call> {
-        match event {
-            Event::Call(pid, time, registered, arity, arguments, stack) => {
+        let (time, ended, outcome) = match event {
+            Event::Call(pid, time, registered, function, arguments, stack) => {
                 let registered = registered
                     .as_atom()
                     .filter(|it| *it != "nil")
                     .map(|_| &registered);
-                let [module, function] = [&self.module, &self.function].map(|it| it.clone().into());
                 let call = Call {
                     time,
                     process: process_ref(&pid.clone().into(), registered),
-                    function: name(&Term::tuple([module, function, Term::Int(arity.into())])),
+                    function: name(&function),
                     caller: stack.first().map(frame),
                     arguments,
                     microseconds: None,
                     outcome: Outcome::Running,
                 };
-                let has_own_return = call.arguments.is_some();
-                self.begin(pid, Some(call), has_own_return, stack)
+                self.coverage.traced += 1;
+                self.begin(pid, Some(call), function, stack);
+                (time, Vec::new(), Outcome::Running)
             }
-            Event::Surplus(pid, has_own_return, stack) => {
-                self.begin(pid, None, has_own_return, stack)
+            Event::Surplus(pid, function, stack) => {
+                self.begin(pid, None, function, stack);
+                return Vec::new();
             }
-            Event::ReturnTo(pid, time) => self.end(&pid, time, &Outcome::Finished),
-            Event::ReturnFrom(pid, time, value) => self.end(&pid, time, &Outcome::Returned(value)),
+            Event::ReturnTo(pid, time, to) => (time, self.unwind(&pid, &to), Outcome::Finished),
+            Event::ReturnFrom(pid, time, value) => {
+                let outcome = value.map_or(Outcome::Finished, Outcome::Returned);
+                (time, self.innermost(&pid), outcome)
+            }
             Event::ExceptionFrom(pid, time, class, reason) => {
-                self.end(&pid, time, &Outcome::Raised(class, reason))
+                (time, self.innermost(&pid), Outcome::Raised(class, reason))
             }
-            Event::Exit(pid) => {
+            Event::Exit(pid, time) => {
                 let open = self.open.remove(&pid).into_iter().flatten().rev();
-                let outcome = |call| Call {
-                    outcome: Outcome::Exited,
-                    ..call
-                };
-                open.filter_map(|open| open.call).map(outcome).collect()
+                (time, open.collect(), Outcome::Exited)
             }
-        }
+            Event::Missed(missed, is_exact) => {
+                self.coverage.missed = missed;
+                self.coverage.may_miss_more = !is_exact;
+                return Vec::new();
+            }
+            Event::Stopped(time) => (time, Vec::new(), Outcome::Running),
+        };
+        self.now = self.now.max(time);
+        let end = |call: Call| Call {
+            microseconds: u64::try_from(time.saturating_sub(call.time))
+                .ok()
+                .filter(|_| outcome != Outcome::Exited),
+            outcome: outcome.clone(),
+            ..call
+        };
+        let ended = ended.into_iter().filter_map(|open| open.call).map(end);
+        ended
+            .filter(|call| self.filter.accepts(call, time))
+            .collect()
     }
 
     /// Removes the calls that have not ended, and returns them, the oldest first.
     pub(super) fn unfinished(&mut self) -> Vec<Call> {
         let open = self.open.drain().flat_map(|(_, open)| open);
         let mut calls: Vec<Call> = open.filter_map(|open| open.call).collect();
+        calls.retain(|call| self.filter.accepts(call, self.now));
         calls.sort_by_key(|call| call.time);
         calls
     }
 
-    fn begin(
-        &mut self,
-        pid: Pid,
-        call: Option<Call>,
-        has_own_return: bool,
-        stack: Vec<Frame>,
-    ) -> Vec<Call> {
-        // A tail call leaves the stack as it is. So does recursion, whose frames are merged.
-        let caller = stack.first().and_then(|(function, _)| function.as_tuple());
-        let is_recursion = matches!(caller, Some([Term::Atom(module), Term::Atom(function), _])
-            if *module == self.module && *function == self.function);
+    fn begin(&mut self, pid: Pid, call: Option<Call>, function: Term, stack: Vec<Frame>) {
         let open = self.open.entry(pid).or_default();
-        let has_same_stack = open.last().is_some_and(|outer| outer.stack == stack);
+        // A tail call leaves the stack as it is. So does recursion, whose frames are merged.
+        let is_tail_call = open.last().is_some_and(|outer| {
+            let is_recursion = outer.function == function && outer.returns_to(&function);
+            outer.stack == stack && !is_recursion
+        });
         open.push(Open {
             call,
+            function,
             stack,
-            is_tail_call: has_same_stack && !is_recursion && !has_own_return,
+            is_tail_call,
         });
-        Vec::new()
     }
 
-    fn end(&mut self, pid: &Pid, time: i64, outcome: &Outcome) -> Vec<Call> {
+    fn innermost(&mut self, pid: &Pid) -> Vec<Open> {
+        Vec::from_iter(self.open.get_mut(pid).and_then(Vec::pop))
+    }
+
+    /// Removes the calls that are over when the process continues in the function `to`.
+    fn unwind(&mut self, pid: &Pid, to: &Term) -> Vec<Open> {
         let mut ended = Vec::new();
-        while let Some(open) = self.open.get_mut(pid).and_then(Vec::pop) {
-            ended.extend(open.call.map(|call| Call {
-                microseconds: u64::try_from(time.saturating_sub(call.time)).ok(),
-                outcome: outcome.clone(),
-                ..call
-            }));
-            if !open.is_tail_call {
+        let Some(open) = self.open.get_mut(pid) else {
+            return ended;
+        };
+        while let Some(inner) = open.pop() {
+            // An exception also ends the calls between its origin and the function that catches it.
+            let is_passed = |outer: &Open| outer.stack.iter().any(|(it, _)| it == to);
+            let goes_on =
+                inner.is_tail_call || !inner.returns_to(to) && open.last().is_some_and(is_passed);
+            ended.push(inner);
+            if !goes_on {
                 break;
             }
         }
@@ -185,32 +265,58 @@ mod tests {
     use super::*;
     use crate::probe::name::tests::pid;
 
-    /// Returns the durations for events a microsecond apart: `r` returns, `x` exits, and any other
-    /// letter is a call from the function of that name. The traced function is `f`.
-    fn durations(events: &str) -> Vec<Option<u64>> {
-        let mut calls = Calls::new(Atom::from_static("m"), Atom::from_static("f"));
-        let event = |(time, letter)| match letter {
-            'r' => Event::ReturnTo(pid("a@h", 1), time),
-            'x' => Event::Exit(pid("a@h", 1)),
-            caller => {
-                let stack = vec![(
-                    Term::parse_erlang(&format!("{{m,{caller},0}}")).unwrap(),
+    /// Returns the durations for events a microsecond apart. `f<ba` is a call of `f` from `b`,
+    /// which `a` has called. `>a` continues in `a`, `x` exits, and `.` stops the trace.
+    fn durations(filter: Filter, events: &str) -> Vec<Option<u64>> {
+        let mut calls = Calls::new(filter);
+        let function = |name: char| Term::parse_erlang(&format!("{{m,{name},0}}")).unwrap();
+        let event = |(time, word): (i64, &str)| match word.chars().collect::<Vec<_>>()[..] {
+            ['>', to] => Event::ReturnTo(pid("a@h", 1), time, function(to)),
+            ['x'] => Event::Exit(pid("a@h", 1), time),
+            [called, '<', ref callers @ ..] => {
+                let stack = callers.iter().map(|it| (function(*it), None)).collect();
+                Event::Call(
+                    pid("a@h", 1),
+                    time,
+                    Term::nil(),
+                    function(called),
                     None,
-                )];
-                Event::Call(pid("a@h", 1), time, Term::nil(), 0, None, stack)
+                    stack,
+                )
             }
+            _ => Event::Stopped(time),
         };
-        let events = (0..).zip(events.chars()).map(event);
-        let ended = events.flat_map(|event| calls.take(event));
-        ended.map(|call| call.microseconds).collect()
+        let events = (0..).zip(events.split(' ')).map(event);
+        let mut ended: Vec<Call> = events.flat_map(|event| calls.take(event)).collect();
+        ended.extend(calls.unfinished());
+        ended.iter().map(|call| call.microseconds).collect()
     }
 
     #[test]
     fn one_return_ends_a_chain_of_tail_calls_but_one_step_of_a_recursion() {
-        assert_eq!(durations("arar"), [1, 1].map(Some));
-        assert_eq!(durations("aaar"), [1, 2, 3].map(Some));
-        assert_eq!(durations("affrrr"), [1, 3, 5].map(Some));
-        assert_eq!(durations("abrx"), [Some(1), None]);
-        assert_eq!(durations("rx"), []);
+        let all = |events| durations(Filter::default(), events);
+        assert_eq!(all("f<a >a f<a >a"), [1, 1].map(Some));
+        assert_eq!(all("f<a f<a g<a >a"), [1, 2, 3].map(Some));
+        assert_eq!(all("f<a f<fa f<fa >f >f >a"), [1, 3, 5].map(Some));
+        assert_eq!(all("f<a f<fa g<fa >f >a"), [1, 2, 4].map(Some));
+        assert_eq!(all("f<a f<ba >b x"), [Some(1), None]);
+        assert_eq!(all(">a x"), []);
+    }
+
+    #[test]
+    fn an_exception_ends_the_calls_up_to_the_function_that_catches_it() {
+        let events = "f<a g<fa h<gfa >f >a";
+        assert_eq!(durations(Filter::default(), events), [1, 2, 4].map(Some));
+    }
+
+    #[test]
+    fn a_least_duration_also_applies_to_calls_that_did_not_return() {
+        let filter = Filter {
+            least_duration: Duration::from_micros(2),
+            ..Filter::default()
+        };
+        assert_eq!(durations(filter, "f<a g<fa >f >a"), [Some(3)]);
+        assert_eq!(durations(filter, "f<a g<fa x"), [None]);
+        assert_eq!(durations(filter, "f<a g<fa ."), [None]);
     }
 }
