@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::name::{Frame, ProcessRef, frame, name, process_ref};
-use super::{Probe, ProbeError, request};
+use super::{Probe, ProbeError};
 use crate::term::{Atom, Term};
 
 /// A process that waits for another one.
@@ -43,7 +43,7 @@ impl Probe {
     /// # Errors
     /// See [`Probe`].
     pub async fn waits(&mut self) -> Result<Vec<Wait>, ProbeError> {
-        let activities: Activities = self.ask(request("waits", Term::nil())).await?;
+        let activities: Activities = self.ask(Term::atom("all_waits")).await?;
         Ok(activities.waits())
     }
 }
@@ -65,7 +65,7 @@ pub(super) struct Activity {
 pub(super) struct Waiting {
     pub(super) kind: WaitKind,
     pub(super) callee: Option<Term>,
-    /// `None` if the process is too large for a backtrace.
+    /// `None` unless a backtrace was needed to find the callee.
     pub(super) reference: Option<String>,
 }
 

@@ -18,11 +18,14 @@ pub enum ProbeError {
     /// The process runs on another node, which did not answer within a second.
     #[error("the process runs on a node that does not answer {0}")]
     Silent(NodeName),
+    /// Native code holds the node's schedulers, so that the probe cannot run.
+    #[error("native code holds the schedulers of {0}: inspect the whole node to see which")]
+    Stalled(NodeName),
     /// The process runs on this other node, and only a probe on that node can answer.
     #[error("the process runs on {}: inspect that node instead", .0.as_str())]
     Elsewhere(Atom),
-    /// The process or the value has this many bytes, which is too many to copy.
-    #[error("{0} bytes are too many to copy: the limit is 8 MB for a process, 1 MB for a value")]
+    /// The process or the value has at least this many bytes, which is too many to copy.
+    #[error("{0} bytes or more are too many to copy: a process may have 8 MB, and a value 1 MB")]
     TooLarge(u64),
     /// The process does not wait in the loop of a GenServer or gen_statem.
     #[error("only a GenServer or gen_statem that is idle for a moment can tell its state")]

@@ -1,14 +1,25 @@
-//! What an inspection finds, and which finding is the gravest.
-
-use std::cmp::Reverse;
-use std::collections::HashSet;
+//! What an inspection finds.
 
 use serde::{Deserialize, Serialize};
 
-use super::load::{Table, Usage};
+use super::account::{Errors, Gap, Group, Kind, Queue};
+use super::load::{Load, Table, Usage};
 use super::name::ProcessRef;
 
-/// Something that is wrong on a node. See [`Probe::inspect`](super::Probe::inspect).
+/// The account of a node, and the verdict on it. See [`Probe::examine`](super::Probe::examine).
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Inspection {
+    /// What has a victim or is near a limit, the gravest first. A part of the inspection that has
+    /// failed is a finding, too.
+    pub findings: Vec<Finding>,
+    /// What is only large, busy or growing.
+    pub observations: Vec<Finding>,
+    /// What the node did meanwhile.
+    pub load: Load,
+}
+
+/// Something that is wrong or remarkable on a node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Finding {
@@ -17,6 +28,12 @@ pub struct Finding {
     /// What is wrong.
     #[serde(flatten)]
     pub problem: Problem,
+    /// What follows from it, and what else was seen of the same process.
+    #[serde(default)]
+    pub consequences: Vec<Finding>,
+    /// The same problem in other processes or on other nodes.
+    #[serde(default)]
+    pub similar: Vec<Finding>,
 }
 
 /// What is wrong, and which process is to blame.
@@ -43,6 +60,9 @@ pub enum Problem {
         seconds_left: Option<f64>,
         /// The parent of most new processes.
         spawner: Option<ProcessRef>,
+        /// The most numerous kinds of process, or those that own most ports.
+        #[serde(default)]
+        owners: Vec<Group>,
     },
     /// A supervisor restarts a child again and again.
     #[non_exhaustive]
@@ -60,7 +80,8 @@ pub enum Problem {
         reason: Option<String>,
     },
     /// A mailbox grows beyond 1,000 messages, or beyond 100 without ever falling, or has 10,000 and
-    /// does not shrink.
+    /// needs over five minutes to drain, or 1,000 callers wait in it. Any other that stays above
+    /// 1,000 is an observation.
     #[non_exhaustive]
     Mailbox {
         /// Its process.
@@ -75,9 +96,16 @@ pub enum Problem {
         stack: Vec<String>,
         /// The process that it waits for.
         waits_for: Option<ProcessRef>,
+        /// Whether the process has done next to no work meanwhile.
+        #[serde(default)]
+        is_stuck: bool,
+        /// The number of callers that wait for it.
+        #[serde(default)]
+        waiting: u64,
     },
-    /// A call has waited for an occupied server during the whole inspection, or a supervisor has
-    /// not answered for six seconds.
+    /// An occupied server keeps several callers waiting or leaves its messages unread, a child's
+    /// `init` or a node does not answer, or a supervisor has not answered for six seconds. One long
+    /// call that nobody else waits for is an observation.
     #[non_exhaustive]
     Blocked {
         /// The process at the end of the chain.
@@ -88,9 +116,18 @@ pub enum Problem {
         is_silent: bool,
         /// The longest chain of callers. Each waits for the next, and the last for `process`.
         callers: Vec<ProcessRef>,
+        /// Whether the process has done next to no work meanwhile.
+        #[serde(default)]
+        is_stuck: bool,
+        /// The number of its unread messages.
+        #[serde(default)]
+        messages: u64,
+        /// The longest queue of callers along the chain, if there are several.
+        #[serde(default)]
+        queue: Option<Queue>,
     },
-    /// A process holds 50 MB of binaries and a fifth of the node's memory, or 20 MB that grow
-    /// steadily by 1 MB a second.
+    /// An observation: a process holds 50 MB of binaries and a fifth of the node's memory, or 20 MB
+    /// that grow steadily by 1 MB a second.
     #[non_exhaustive]
     Binaries {
         /// The holder.
@@ -100,8 +137,8 @@ pub enum Problem {
         /// Their growth.
         bytes_per_second: f64,
     },
-    /// An ETS table of 5,000 objects or 2 MB grows steadily by 100 objects or 100 kB a second, or
-    /// any table grows together with the node's binaries.
+    /// An observation: an ETS table holds 50 MB and a fifth of the node's memory, has 10 MB and
+    /// grows steadily by 100 objects or 100 kB a second, or grows with the node's binaries.
     #[non_exhaustive]
     Table {
         /// The table and its owner.
@@ -119,6 +156,102 @@ pub enum Problem {
         /// The supervisor.
         supervisor: ProcessRef,
     },
+    /// Several processes wait for a lock or a pool that is not released. It is an observation if
+    /// they are served quickly, or if nothing suggests that the server lends something.
+    #[non_exhaustive]
+    Queue {
+        /// Who waits, and who holds what they wait for.
+        queue: Queue,
+        /// The longest wait that was seen. It may have begun earlier.
+        waited_seconds: f64,
+    },
+    /// New work waits 100 ms or more for a scheduler, most of the time.
+    #[non_exhaustive]
+    Schedulers {
+        /// `normal`, `dirty_cpu` or `dirty_io`.
+        pool: String,
+        /// The length of the pool's run queues.
+        queued: u64,
+        /// Whether native code holds the schedulers for so long that the probe cannot run.
+        is_stuck: bool,
+        /// The processes that take most of their time.
+        processes: Vec<Group>,
+    },
+    /// A full connection keeps several senders suspended, or one while nothing is sent.
+    #[non_exhaustive]
+    Connection {
+        /// The node that does not read fast enough.
+        peer: String,
+        /// The bytes that wait to be sent.
+        waiting_bytes: u64,
+        /// Up to 100 suspended processes.
+        senders: Vec<ProcessRef>,
+    },
+    /// At least 80% of the file descriptors are open.
+    #[non_exhaustive]
+    Descriptors {
+        /// Their number, against `ulimit -n`.
+        usage: Usage,
+        /// The kinds of process that own most ports.
+        owners: Vec<Group>,
+    },
+    /// The container uses 90% of its memory, or half of it and grows to the limit in ten minutes.
+    #[non_exhaustive]
+    MemoryLimit {
+        /// In bytes.
+        usage: Usage,
+        /// The time until the limit is reached, if the node grows steadily.
+        seconds_left: Option<f64>,
+    },
+    /// Processes of one kind have crashed three times, and at least once in two seconds. Fewer
+    /// crashes, and one other error event a second, are an observation.
+    #[non_exhaustive]
+    Errors {
+        /// The kind, and how it fails.
+        errors: Errors,
+    },
+    /// Mnesia runs on connected nodes that no longer replicate to each other.
+    #[non_exhaustive]
+    MnesiaPartition {
+        /// The nodes on the other side.
+        apart: Vec<String>,
+    },
+    /// An observation: the node keeps at least most of one scheduler busy.
+    #[non_exhaustive]
+    Busy {
+        /// The number of schedulers that this work would fill.
+        schedulers: f64,
+        /// The kind with most reductions. It is `None` if the living processes do little.
+        processes: Option<Kind>,
+    },
+    /// An observation: the container has used up its CPU quota in a quarter of the periods.
+    #[non_exhaustive]
+    Throttled {
+        /// The share of those periods, from 0 to 1.
+        share: f64,
+    },
+    /// An observation: one process, or those of one kind, hold 50 MB and a fifth of the memory.
+    #[non_exhaustive]
+    Memory {
+        /// The processes.
+        processes: Kind,
+        /// Their share of the node's memory, from 0 to 1.
+        share: f64,
+    },
+    /// An observation: the node's resident memory is twice its used memory, and 200 MB more.
+    #[non_exhaustive]
+    UnusedMemory {
+        /// The bytes that the operating system has given the node.
+        resident: u64,
+        /// The bytes that `erlang:memory/1` reports.
+        used: u64,
+    },
+    /// A part of the inspection has failed, so a problem there would go unnoticed.
+    #[non_exhaustive]
+    NotExamined {
+        /// The part, and the reason.
+        gap: Gap,
+    },
 }
 
 /// What a node has a limit for.
@@ -131,36 +264,4 @@ pub enum Resource {
     Ports,
     /// `+t`
     Atoms,
-}
-
-/// Sorts the findings of several nodes, the gravest first, and removes those that a second node
-/// has found, too.
-pub fn rank(mut findings: Vec<Finding>) -> Vec<Finding> {
-    findings.sort_by_key(|finding| gravity(&finding.problem));
-    let mut seen = HashSet::new();
-    findings.retain(|finding| match &finding.problem {
-        Problem::Deadlock { cycle } => seen.insert(cycle.first().cloned()),
-        Problem::Blocked { process, .. } => seen.insert(Some(process.clone())),
-        _ => true,
-    });
-    findings
-}
-
-/// Returns a key that is the least for the gravest problem: its kind, and then its size.
-fn gravity(problem: &Problem) -> (u8, Reverse<u64>) {
-    let (kind, size) = match problem {
-        Problem::Deadlock { cycle } => (0, cycle.len() as u64),
-        Problem::Limit {
-            seconds_left: Some(seconds),
-            ..
-        } if *seconds < 3600.0 => (1, (3600.0 - seconds) as u64),
-        Problem::CrashLoop { restarts, .. } => (2, *restarts),
-        Problem::Mailbox { messages, .. } => (3, *messages),
-        Problem::Blocked { callers, .. } => (4, callers.len() as u64),
-        Problem::Binaries { bytes, .. } => (5, *bytes),
-        Problem::Table { table, .. } => (6, table.memory),
-        Problem::Limit { usage, .. } => (7, (usage.share() * 1e6) as u64),
-        Problem::Unreadable { .. } => (8, 0),
-    };
-    (kind, Reverse(size))
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::account::Account;
 use super::name::{ProcessRef, local_pid, name};
 use super::sample::{self, Memory, Sample, Socket};
 
@@ -40,6 +41,9 @@ pub struct Load {
     pub tables: Vec<Table>,
     /// Its connections, except that of the probe.
     pub peers: Vec<Peer>,
+    /// The sums and causes behind these figures.
+    #[serde(default)]
+    pub account: Account,
 }
 
 /// How much of a limit is used.
@@ -84,6 +88,9 @@ pub struct Process {
     pub reductions_per_second: u64,
     /// The number of messages in its mailbox.
     pub message_queue_len: u64,
+    /// The growth of its mailbox, which is negative if it shrinks. It is `None` if the process was
+    /// not among those of the previous sample.
+    pub messages_per_second: Option<i64>,
     /// The peer whose full connection has suspended the process.
     pub waited_for: Option<String>,
 }
@@ -100,6 +107,9 @@ pub struct Table {
     pub objects: u64,
     /// In bytes, without binaries of more than 64 bytes.
     pub memory: u64,
+    /// The bytes of the binaries that it keeps alive, estimated from ten objects. It is 0 if the
+    /// node has less than 20 MB of binaries, and `None` if no objects could be read.
+    pub binaries: Option<u64>,
 }
 
 /// A connection to another node. Its figures are `None` if the node cannot tell them.
@@ -120,10 +130,15 @@ pub struct Peer {
 
 impl Load {
     pub(super) fn between(node: &str, before: &Sample, now: &Sample) -> Load {
-        let seconds = now.uptime.saturating_sub(before.uptime).max(1) as f64 / 1e6;
+        let vitals = &now.vitals;
+        let [schedulers, ..] = now.utilization_since(before);
+        let seconds = vitals.uptime.saturating_sub(before.vitals.uptime).max(1) as f64 / 1e6;
         let [process_table, port_table, atom_table] =
-            now.counts.map(|(count, limit)| Usage { count, limit });
-        let processes = now.processes.iter().map(|one| process(one, now, seconds));
+            vitals.counts.map(|(count, limit)| Usage { count, limit });
+        let processes = now
+            .processes
+            .iter()
+            .map(|one| process(one, before, now, seconds));
         let peers = now
             .peers
             .iter()
@@ -132,15 +147,15 @@ impl Load {
         tables.sort_by_key(|table| std::cmp::Reverse(table.memory));
         Load {
             node: node.to_owned(),
-            otp: now.otp.clone(),
-            uptime_seconds: now.uptime as f64 / 1e6,
+            otp: vitals.otp.clone(),
+            uptime_seconds: vitals.uptime as f64 / 1e6,
             interval_seconds: seconds,
             process_table,
             port_table,
             atom_table,
-            memory: now.memory,
-            schedulers: schedulers(before, now),
-            run_queues: match now.run_queues[..] {
+            memory: vitals.memory,
+            schedulers,
+            run_queues: match vitals.run_queues[..] {
                 [ref normal @ .., dirty_cpu, dirty_io] => RunQueues {
                     normal: normal.to_vec(),
                     dirty_cpu,
@@ -152,6 +167,7 @@ impl Load {
             processes: processes.collect(),
             tables,
             peers: peers.collect(),
+            account: Account::between(before, now, seconds),
         }
     }
 }
@@ -171,28 +187,25 @@ impl Usage {
 }
 
 impl Table {
+    /// Returns the bytes of the table and of the binaries that it keeps alive.
+    pub fn bytes(&self) -> u64 {
+        self.memory.saturating_add(self.binaries.unwrap_or(0))
+    }
+
     pub(super) fn of(table: &sample::Table) -> Table {
         Table {
             name: name(&table.name),
             owner: table.owner.to_ref(),
             objects: table.objects,
             memory: table.memory,
+            binaries: table.binaries,
         }
     }
 }
 
-fn schedulers(before: &Sample, now: &Sample) -> Vec<f64> {
-    let [before, now] = [&before.schedulers_after, &now.schedulers].map(|it| it.iter().flatten());
-    let shares = before
-        .zip(now)
-        .map(|(&(_, was_active, was_total), &(_, active, total))| {
-            let total = total.saturating_sub(was_total).max(1);
-            active.saturating_sub(was_active).min(total) as f64 / total as f64
-        });
-    shares.collect()
-}
-
-fn process(process: &sample::Process, now: &Sample, seconds: f64) -> Process {
+fn process(process: &sample::Process, before: &Sample, now: &Sample, seconds: f64) -> Process {
+    let earlier = before.processes.iter().find(|it| it.pid == process.pid);
+    let more = earlier.map(|it| process.message_queue_len as f64 - it.message_queue_len as f64);
     let waited_for = now
         .peers
         .iter()
@@ -206,6 +219,7 @@ fn process(process: &sample::Process, now: &Sample, seconds: f64) -> Process {
         binaries: process.binaries,
         reductions_per_second: (process.reductions as f64 / seconds) as u64,
         message_queue_len: process.message_queue_len,
+        messages_per_second: more.map(|more| (more / seconds).round() as i64),
         waited_for: waited_for.map(|peer| peer.node.as_str().to_owned()),
     }
 }
@@ -240,11 +254,11 @@ mod tests {
         let socket = format!(
             "socket: %{{recv_oct: {seconds}000, send_oct: {seconds}000000, send_pend: 1000}}"
         );
-        let schedulers = format!("[{{1, {seconds}, {seconds}}}, {{2, 0, {seconds}}}]");
+        let schedulers = format!("{{[{{1, {seconds}, {seconds}}}, {{2, 0, {seconds}}}], [], []}}");
         let text = format!(
-            "%{{uptime: {seconds}000000, otp: \"27\", counts: {{{{5, 10}}, {{1, 10}}, {{9, 10}}}},
-             memory: nil, schedulers: {schedulers}, schedulers_after: {schedulers}, tables: [],
-             run_queues: [3, 4, 1, 2], has_monitor: true, processes: [], peers: [
+            "%{{vitals: %{{uptime: {seconds}000000, otp: \"27\", memory: nil,
+             counts: {{{{5, 10}}, {{1, 10}}, {{9, 10}}}}, run_queues: [3, 4, 1, 2]}},
+             schedulers: {schedulers}, schedulers_after: {schedulers}, has_monitor: true, peers: [
              %{{node: :\"new@h\", controller: {seconds}, {socket}, buffered: nil, suspensions: 0}},
              %{{node: :\"slow@h\", controller: :port, {socket}, buffered: 4000, suspensions: 7}}]}}"
         );

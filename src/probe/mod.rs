@@ -10,10 +10,11 @@
 //!
 //! async fn report(node: &Node, app: &NodeName) -> Result<(), ProbeError> {
 //!     let mut probe = Probe::start(node.runtime(), app).await?;
-//!     for table in probe.load(Duration::from_secs(1)).await?.tables {
-//!         println!("{} of {}: {} bytes", table.name, table.owner, table.memory);
+//!     let inspection = probe.examine(Duration::from_secs(3)).await?;
+//!     for kind in &inspection.load.account.kinds {
+//!         println!("{} of {}: {} bytes", kind.group.count, kind.group.name, kind.bytes());
 //!     }
-//!     for finding in probe.inspect(Duration::from_secs(3)).await? {
+//!     for finding in inspection.findings {
 //!         println!("{:?}", finding.problem);
 //!     }
 //!     Ok(())
@@ -22,6 +23,7 @@
 //!
 //! Names and other strings come from the node. Escape them before you write them to a terminal.
 
+mod account;
 mod activity;
 mod diagnose;
 mod error;
@@ -30,7 +32,9 @@ mod load;
 mod name;
 mod observation;
 mod process;
+mod rank;
 mod sample;
+mod stall;
 mod trace;
 mod tree;
 
@@ -39,12 +43,14 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 
+pub use account::{Account, Errors, Gap, Group, Kind, Queue};
 pub use activity::{Wait, WaitKind};
 pub use error::ProbeError;
-pub use finding::{Finding, Problem, Resource, rank};
+pub use finding::{Finding, Inspection, Problem, Resource};
 pub use load::{Load, Peer, Process, RunQueues, Table, Usage};
 pub use name::ProcessRef;
 pub use process::ProcessInfo;
+pub use rank::rank;
 pub use sample::Memory;
 pub use trace::{Call, Coverage, Cut, Outcome, Trace, TraceBuilder, Value};
 pub use tree::Supervised;
@@ -55,6 +61,7 @@ use crate::otp::job::{Job, Report};
 use crate::runtime::Runtime;
 use crate::term::Term;
 use sample::Sample;
+use stall::Stall;
 
 /// How many processes and tables the node reports for each order.
 const MOST: i64 = 50;
@@ -62,33 +69,51 @@ const MOST: i64 = 50;
 /// How long the node may take for one answer.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// The files as one sequence of expressions. Each file has a scope of its own, and ends in a map of
-/// what it exports. The files after it find that map in the variable that is named here.
 static SCRIPT: LazyLock<String> = LazyLock::new(|| {
-    let files = [
-        ("Common", include_str!("script/common.erl")),
-        ("Sample", include_str!("script/sample.erl")),
-        ("Waits", include_str!("script/waits.erl")),
-        ("Process", include_str!("script/process.erl")),
-        ("Supervisors", include_str!("script/supervisors.erl")),
+    script(&[
+        ("CommonFile", include_str!("script/common.erl")),
+        ("VitalsFile", include_str!("script/vitals.erl")),
+        ("KindsFile", include_str!("script/kinds.erl")),
+        ("SystemFile", include_str!("script/system.erl")),
+        ("FailuresFile", include_str!("script/failures.erl")),
+        ("WaitsFile", include_str!("script/waits.erl")),
+        ("QueuesFile", include_str!("script/queues.erl")),
+        ("SampleFile", include_str!("script/sample.erl")),
+        ("ProcessFile", include_str!("script/process.erl")),
+        ("SupervisorsFile", include_str!("script/supervisors.erl")),
         ("_", include_str!("script/serve.erl")),
-    ];
-    let bindings = files.map(|(variable, file)| {
-        let body = file.trim_end().trim_end_matches('.');
-        // A fun is a scope too, but each fun inside it would carry the code of the whole file.
-        format!("[{variable}] = [begin\n{body}\nend || true]")
-    });
-    bindings.join(",\n") + "."
+    ])
 });
+
+/// Joins files into one sequence of expressions, which has the value of the last file.
+///
+/// Each file has a scope of its own, and ends in a map of what it exports. The files after it find
+/// that map in the variable that is named with it.
+fn script(files: &[(&str, &str)]) -> String {
+    let binding = |(variable, file): &(&str, &str)| {
+        // The node holds each character in 16 bytes while it parses.
+        let lines = file.lines().map(str::trim_start);
+        let lines: Vec<_> = lines.filter(|line| !line.starts_with('%')).collect();
+        let body = lines.join("\n");
+        // A fun is a scope too, but each fun inside it would carry the code of the whole file.
+        let body = body.trim_end_matches('.');
+        format!("{variable} = hd([begin\n{body}\nend || true])")
+    };
+    files.iter().map(binding).collect::<Vec<_>>().join(",\n") + "."
+}
 
 /// Two processes on a node that answer questions about it. Dropping this stops them.
 ///
 /// Each method fails with [`ProbeError::Rpc`] if the node is gone or takes more than 60 s for an
-/// answer.
+/// answer, and with [`ProbeError::Stalled`] if native code holds its schedulers.
 #[derive(Debug)]
 pub struct Probe {
+    runtime: Runtime,
     node: NodeName,
-    job: Job,
+    /// `None` if the node has been stalled from the start.
+    job: Option<Job>,
+    /// Set while the last request has found the node stalled.
+    stall: Option<Stall>,
     /// The number of the last request.
     number: i64,
     last: Option<Sample>,
@@ -101,13 +126,15 @@ impl Probe {
     /// Fails if the node is not a BEAM, is not connected, or has room for fewer than nine
     /// processes.
     pub async fn start(runtime: &Runtime, node: &NodeName) -> Result<Probe, ProbeError> {
-        let job = Job::builder(&SCRIPT)
-            .bind("Most", MOST)
-            .bind("LargestProcess", 8_000_000)
-            .bind("LargestValue", 1_000_000);
+        let (job, stall) = tokio::select! {
+            job = start_job(runtime, node) => (Some(job?), None),
+            stall = stall::watch(runtime, node) => (None, Some(stall)),
+        };
         Ok(Probe {
+            runtime: runtime.clone(),
             node: node.clone(),
-            job: job.start(runtime, node).await?,
+            job,
+            stall,
             number: 0,
             last: None,
         })
@@ -116,11 +143,21 @@ impl Probe {
     /// Waits for `interval`, and returns what the node has done since the previous call. The first
     /// call takes a sample before it waits.
     ///
-    /// A sample reads every process once. Leave 0.1 ms for each process between two samples.
+    /// A sample reads every process once. Leave 0.1 ms for each process between two samples. If
+    /// native code holds the schedulers, the load has only the figures about the node as a whole,
+    /// and [`Account::gaps`] says so.
     ///
     /// # Errors
     /// See [`Probe`].
     pub async fn load(&mut self, interval: Duration) -> Result<Load, ProbeError> {
+        let load = self.measure(interval).await;
+        match self.stall.as_ref().map(Stall::to_sample) {
+            Some(sample) => Ok(Load::between(self.node.as_str(), &sample, &sample)),
+            None => load,
+        }
+    }
+
+    async fn measure(&mut self, interval: Duration) -> Result<Load, ProbeError> {
         if self.last.is_none() {
             self.last = Some(self.sample().await?);
         }
@@ -140,29 +177,56 @@ impl Probe {
 
     /// Sends a request that `script/serve.erl` knows, and reads the answer.
     async fn ask<T: DeserializeOwned>(&mut self, request: Term) -> Result<T, ProbeError> {
+        // Each attempt would leave the node more work that it cannot do.
+        if self.stall.is_some() {
+            self.stall = stall::check(&self.runtime, &self.node).await;
+        }
+        if self.stall.is_none() {
+            let (runtime, node) = (self.runtime.clone(), self.node.clone());
+            self.stall = Some(tokio::select! {
+                answer = self.exchange(request) => return error::read(&answer?),
+                stall = stall::watch(&runtime, &node) => stall,
+            });
+        }
+        Err(ProbeError::Stalled(self.node.clone()))
+    }
+
+    async fn exchange(&mut self, request: Term) -> Result<Term, ProbeError> {
+        let job = match &mut self.job {
+            Some(job) => job,
+            none => none.insert(start_job(&self.runtime, &self.node).await?),
+        };
         self.number += 1;
         let number = Term::Int(self.number);
-        self.job.send(Term::tuple([
+        job.send(Term::tuple([
             Term::atom("request"),
             number.clone(),
             request,
         ]));
         let answer = async {
             loop {
-                let Report::Items(items) = self.job.next().await? else {
+                let Report::Items(items) = job.next().await? else {
                     return Err(ProbeError::Dropped(self.node.clone()));
                 };
                 // Other numbers belong to futures that were dropped.
                 if let Some([its, answer]) = items.first().and_then(Term::as_tuple)
                     && *its == number
                 {
-                    return error::read(&ProbeError::result(&self.node, answer)?);
+                    return ProbeError::result(&self.node, answer);
                 }
             }
         };
         let answer = tokio::time::timeout(LIMIT, answer).await;
         answer.map_err(|_| RpcError::Timeout(LIMIT))?
     }
+}
+
+async fn start_job(runtime: &Runtime, node: &NodeName) -> Result<Job, RpcError> {
+    let job = Job::builder(&SCRIPT)
+        .bind("Most", MOST)
+        .bind("LargestProcess", 8_000_000)
+        .bind("LargestValue", 1_000_000);
+    job.start(runtime, node).await
 }
 
 fn request(name: &'static str, argument: Term) -> Term {

@@ -72,7 +72,8 @@ pub(super) fn frame((function, line): &Frame) -> String {
     }
 }
 
-/// Writes a registered name, a `[Label]` or a function as its own language does.
+/// Writes a registered name, a `[Label]`, a function or a `{fun_in, Function}` as its own language
+/// does.
 pub(super) fn name(term: &Term) -> String {
     const ELIXIR: &str = "Elixir.";
     let label = match term.as_list() {
@@ -81,6 +82,11 @@ pub(super) fn name(term: &Term) -> String {
     };
     if let Some(name) = label.as_atom() {
         return name.strip_prefix(ELIXIR).unwrap_or(name).to_owned();
+    }
+    if let Some([tag, function]) = term.as_tuple()
+        && tag.as_atom() == Some("fun_in")
+    {
+        return format!("fun in {}", name(function));
     }
     if let Some([Term::Atom(module), Term::Atom(function), Term::Int(arity)]) = term.as_tuple() {
         let (module, function) = (module.as_str(), function.as_str());

@@ -7,20 +7,22 @@ use tokio::time::Instant;
 
 use super::activity::{Activities, Activity};
 use super::name::Identity;
-use super::sample::Sample;
+use super::sample::{Sample, Vitals};
 use super::{Probe, ProbeError, request};
-use crate::term::{Pid, Term};
+use crate::term::{Atom, Term};
 
 /// How often the gauges are read during an interval.
 const READINGS: u32 = 8;
 
 /// All that a node has said during one inspection.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Observation {
+    pub(super) before: Sample,
     pub(super) after: Sample,
-    /// The processes and the tables of the readings, in their order.
-    pub(super) pids: Vec<Pid>,
+    /// The processes, the tables and the callers of the readings, in their order.
+    pub(super) pids: Vec<Term>,
     pub(super) tables: Vec<Term>,
+    pub(super) callers: Vec<Term>,
     pub(super) readings: Vec<Reading>,
     /// The waits at the start, at the end, and right after the end.
     pub(super) looks: [Activities; 3],
@@ -28,21 +30,27 @@ pub(super) struct Observation {
 }
 
 /// A few cheap figures at one moment. `None` stands for a process or a table that is gone.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 pub(super) struct Reading {
-    /// In microseconds.
-    pub(super) uptime: u64,
-    /// The number and the limit of processes, ports and atoms.
-    pub(super) counts: [(u64, u64); 3],
-    /// Messages, and bytes of binaries.
-    pub(super) processes: Vec<Option<(u64, u64)>>,
+    pub(super) vitals: Vitals,
+    pub(super) processes: Vec<Option<Gauges>>,
     /// Objects, and bytes.
     pub(super) tables: Vec<Option<(u64, u64)>>,
-    /// The bytes of all binaries of the node.
-    pub(super) binaries: Option<u64>,
+    /// The reductions of each caller, or `None` if it does not wait.
+    pub(super) callers: Vec<Option<u64>>,
+    /// The pools of schedulers in which new work has waited for 100 ms.
+    pub(super) delayed: Vec<Atom>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Clone, Copy, Deserialize)]
+pub(super) struct Gauges {
+    pub(super) messages: u64,
+    pub(super) reductions: u64,
+    /// In bytes.
+    pub(super) binaries: u64,
+}
+
+#[derive(Debug, Default, Deserialize)]
 pub(super) struct Restarts {
     /// The parent of most new processes.
     pub(super) spawner: Option<Identity>,
@@ -67,34 +75,39 @@ impl Probe {
     pub(super) async fn observe(&mut self, interval: Duration) -> Result<Observation, ProbeError> {
         let begin = Instant::now();
         let before = self.sample().await?;
-        let may_grow = before.processes.iter();
-        let may_grow = may_grow.filter(|it| it.message_queue_len > 0 || it.binaries > 0);
-        let pids: Vec<Pid> = may_grow.map(|process| process.pid.clone()).collect();
-        let mut tables: Vec<Term> = before.tables.iter().map(|it| it.id.clone()).collect();
-        let first: Activities = self.ask(request("waits", Term::nil())).await?;
+        let holders = before.processes.iter().filter(|it| it.binaries > 0);
+        let holders = holders.map(|process| Term::Pid(process.pid.clone()));
+        let queues = || before.queues.iter();
+        let borrowers = queues().filter_map(|queue| queue.leases.first().cloned());
+        let mut seen = Observation {
+            pids: suspects(&before).chain(holders).chain(borrowers).collect(),
+            tables: before.tables.iter().map(|it| it.id.clone()).collect(),
+            callers: queues().flat_map(|it| it.watched.clone()).collect(),
+            ..Observation::default()
+        };
+        let first = self.ask(request("waits", Term::list(suspects(&before))));
+        let first: Activities = first.await?;
+        seen.readings.push(self.ask(seen.gauges()).await?);
         // A table that leaks need not be among the greatest yet.
         tokio::time::sleep(interval / READINGS).await;
-        tables.extend(self.ask::<Vec<Term>>(Term::atom("growing_tables")).await?);
-
-        let mut readings = vec![self.ask(gauges(&pids, &tables)).await?];
-        readings.extend(self.read(gauges(&pids, &tables), interval).await?);
+        let growing: Vec<Term> = self.ask(Term::atom("growing_tables")).await?;
+        seen.tables.extend(growing);
+        seen.readings.push(self.ask(seen.gauges()).await?);
+        self.prolong(&mut seen, interval).await?;
 
         let after = self.sample().await?;
-        let with_messages = after.processes.iter().filter(|it| it.message_queue_len > 0);
-        let with_messages = with_messages.map(|process| Term::Pid(process.pid.clone()));
-        let wanted = Term::list(callers(&first).chain(with_messages));
+        let wanted = Term::list(callers(&first).chain(suspects(&after)));
         let second: Activities = self.ask(request("waits", wanted)).await?;
-        let third = self.ask(request("follow", Term::list(callers(&second))));
-        let third = third.await?;
+        let wanted = Term::list(callers(&second).chain(suspects(&after)));
+        let third = self.ask(request("follow", wanted)).await?;
         let seconds = i64::try_from(begin.elapsed().as_secs()).unwrap_or_default();
         let restarts = self.ask(request("restarts", Term::Int(seconds + 1)));
         Ok(Observation {
             restarts: restarts.await?,
+            before,
             after,
-            pids,
-            tables,
-            readings,
             looks: [first, second, third],
+            ..seen
         })
     }
 
@@ -104,27 +117,31 @@ impl Probe {
         seen: &mut Observation,
         interval: Duration,
     ) -> Result<(), ProbeError> {
-        let more = self.read(gauges(&seen.pids, &seen.tables), interval);
-        seen.readings.extend(more.await?);
-        Ok(())
-    }
-
-    async fn read(&mut self, gauges: Term, interval: Duration) -> Result<Vec<Reading>, ProbeError> {
-        let mut readings = Vec::new();
-        for _ in 0..READINGS {
-            tokio::time::sleep(interval / READINGS).await;
-            readings.push(self.ask(gauges.clone()).await?);
+        let begin = Instant::now();
+        for number in 1..=READINGS {
+            let due = (interval / READINGS).saturating_mul(number);
+            tokio::time::sleep(due.saturating_sub(begin.elapsed())).await;
+            seen.readings.push(self.ask(seen.gauges()).await?);
         }
-        Ok(readings)
+        Ok(())
     }
 }
 
-fn gauges(pids: &[Pid], tables: &[Term]) -> Term {
-    Term::tuple([
-        Term::atom("gauges"),
-        Term::list(pids.iter().cloned().map(Term::Pid)),
-        Term::list(tables.iter().cloned()),
-    ])
+impl Observation {
+    fn gauges(&self) -> Term {
+        let [pids, tables, callers] =
+            [&self.pids, &self.tables, &self.callers].map(|ids| Term::list(ids.iter().cloned()));
+        Term::tuple([Term::atom("gauges"), pids, tables, callers])
+    }
+}
+
+/// Returns the processes that have unread messages or several waiting callers.
+fn suspects(sample: &Sample) -> impl Iterator<Item = Term> {
+    let servers = sample.queues.iter().filter_map(|it| it.server.as_ref());
+    let with_messages = sample.processes.iter();
+    let with_messages = with_messages.filter(|it| it.message_queue_len > 0);
+    let with_messages = with_messages.map(|process| Term::Pid(process.pid.clone()));
+    servers.map(|server| server.id.clone()).chain(with_messages)
 }
 
 fn callers(look: &Activities) -> impl Iterator<Item = Term> {

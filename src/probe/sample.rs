@@ -1,12 +1,94 @@
 //! What `script/sample.erl` sends: the counters of a node at one moment.
 
-use serde::{Deserialize, Serialize};
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer, Serialize};
 
-use super::name::Identity;
-use crate::term::{Atom, Pid, Term};
+use super::name::{Frame, Identity};
+use crate::term::{Atom, Pid, Term, from_term};
 
-#[derive(Debug, Deserialize)]
+/// The number, the active time and the total time of each normal scheduler that is online, of each
+/// dirty CPU scheduler, and of each dirty I/O scheduler.
+type Times = [Vec<(u64, u64, u64)>; 3];
+
+#[derive(Debug, Default, Deserialize)]
+#[cfg_attr(test, serde(default))]
 pub(super) struct Sample {
+    pub(super) vitals: Vitals,
+    /// Whether only `vitals` and `running` are known.
+    #[serde(skip)]
+    pub(super) is_stalled: bool,
+    pub(super) schedulers: Option<Times>,
+    /// The same once the sample is taken. The time until then is our own work.
+    pub(super) schedulers_after: Option<Times>,
+    /// Whether the sampler is the system monitor of the node.
+    pub(super) has_monitor: bool,
+    /// The processes that lead by heap, binaries, reductions or messages, and the suspended ones.
+    pub(super) processes: Vec<Process>,
+    pub(super) kinds: Vec<Kind>,
+    /// For the kinds, one process in this many was read.
+    pub(super) step: u64,
+    pub(super) running: Vec<Group>,
+    pub(super) port_owners: Vec<Group>,
+    /// The tables that lead by memory, objects or new objects.
+    pub(super) tables: Vec<Table>,
+    pub(super) peers: Vec<Peer>,
+    pub(super) queues: Vec<Queue>,
+    pub(super) is_mnesia_silent: bool,
+    pub(super) mnesia_apart: Option<Vec<Atom>>,
+    pub(super) system: Part<System>,
+    /// Since the previous sample.
+    pub(super) failures: Part<Vec<Failure>>,
+}
+
+impl Sample {
+    /// Returns the share of the time in which each scheduler worked, for each of the three pools.
+    pub(super) fn utilization_since(&self, before: &Sample) -> [Vec<f64>; 3] {
+        let (Some(before), Some(now)) = (&before.schedulers_after, &self.schedulers) else {
+            return Default::default();
+        };
+        std::array::from_fn(|pool| {
+            let times = before[pool].iter().zip(&now[pool]);
+            let shares = times.map(|(&(_, was_active, was_total), &(_, active, total))| {
+                let total = total.saturating_sub(was_total).max(1);
+                active.saturating_sub(was_active).min(total) as f64 / total as f64
+            });
+            shares.collect()
+        })
+    }
+}
+
+/// A part of a sample that the node may lack, or may not deliver in time.
+#[derive(Debug, Default)]
+pub(super) enum Part<T> {
+    Value(T),
+    Silent,
+    #[default]
+    Absent,
+}
+
+impl<T> Part<T> {
+    pub(super) fn value(&self) -> Option<&T> {
+        match self {
+            Part::Value(value) => Some(value),
+            _ => None,
+        }
+    }
+}
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Part<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Part<T>, D::Error> {
+        let term = Term::deserialize(deserializer)?;
+        match term.as_atom() {
+            Some("nil") => Ok(Part::Absent),
+            Some(_) => Ok(Part::Silent),
+            None => from_term(&term).map(Part::Value).map_err(D::Error::custom),
+        }
+    }
+}
+
+/// What `script/vitals.erl` reads.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct Vitals {
     /// In microseconds.
     pub(super) uptime: u64,
     pub(super) otp: String,
@@ -14,19 +96,64 @@ pub(super) struct Sample {
     pub(super) counts: [(u64, u64); 3],
     /// `None` if the node runs without its own allocators.
     pub(super) memory: Option<Memory>,
-    /// The number, the active time and the total time of each scheduler that is online.
-    pub(super) schedulers: Option<Vec<(u64, u64, u64)>>,
-    /// The same once the sample is taken. The time until then is our own work.
-    pub(super) schedulers_after: Option<Vec<(u64, u64, u64)>>,
-    /// The length of each scheduler's queue, then those of the queues for dirty CPU and dirty I/O jobs.
+    /// The length of each scheduler's queue, then those for dirty CPU and dirty I/O jobs.
     pub(super) run_queues: Vec<u64>,
-    /// Whether the sampler is the system monitor of the node.
-    pub(super) has_monitor: bool,
-    /// The processes that lead by heap, binaries, reductions or messages, and the suspended ones.
-    pub(super) processes: Vec<Process>,
-    /// The tables that lead by memory, objects or new objects.
-    pub(super) tables: Vec<Table>,
-    pub(super) peers: Vec<Peer>,
+}
+
+/// What `script/system.erl` reads. Each pair is an amount and its limit or total.
+#[derive(Debug, Deserialize)]
+pub(super) struct System {
+    pub(super) descriptors: (u64, u64),
+    pub(super) resident: Option<u64>,
+    pub(super) container_memory: Option<(u64, u64)>,
+    /// The periods of the cgroup since it was created.
+    pub(super) throttling: Option<(u64, u64)>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Group {
+    pub(super) name: Term,
+    pub(super) count: u64,
+    pub(super) example: Identity,
+    pub(super) stack: Vec<Frame>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Kind {
+    pub(super) group: Group,
+    pub(super) memory: u64,
+    pub(super) binaries: u64,
+    /// Since the previous sample.
+    pub(super) reductions: i64,
+    pub(super) messages: u64,
+}
+
+/// What `script/queues.erl` says about one server or lock.
+#[derive(Debug, Deserialize)]
+pub(super) struct Queue {
+    pub(super) server: Option<Identity>,
+    /// That of a local server.
+    pub(super) initial_call: Option<Term>,
+    pub(super) lock: Option<Term>,
+    /// Each is one use of the lock, or the pid of a borrower.
+    pub(super) leases: Vec<Term>,
+    pub(super) count: u64,
+    pub(super) callers: Vec<Group>,
+    /// Up to ten of the callers.
+    pub(super) watched: Vec<Term>,
+    pub(super) holders: Vec<Group>,
+    pub(super) remote_holders: Vec<Term>,
+}
+
+/// Equal error events, as `script/failures.erl` counts them.
+#[derive(Debug, Deserialize)]
+pub(super) struct Failure {
+    pub(super) kind: Option<Term>,
+    /// Who has reported the crash, or `None` for other events.
+    pub(super) report: Option<Term>,
+    pub(super) reason: Option<Term>,
+    pub(super) function: Option<Term>,
+    pub(super) count: f64,
 }
 
 /// The memory of a node in bytes, as `erlang:memory/1` returns it, without that of the probe.
@@ -56,6 +183,7 @@ pub(super) struct Table {
     pub(super) owner_call: Term,
     pub(super) objects: u64,
     pub(super) memory: u64,
+    pub(super) binaries: Option<u64>,
 }
 
 #[derive(Debug, Deserialize)]

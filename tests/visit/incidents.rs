@@ -1,24 +1,39 @@
-//! `beamlink inspect`: each incident is the first finding, and healthy work is none.
+//! `beamlink inspect`: each incident is the first finding or observation, and healthy work is none.
+
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
 
 use interop::{BeamNode, Otp};
 use serde_json::{Value, json};
 
 use crate::harness::on_ground;
-use crate::visit::ground::{PEER, Target, with_each};
+use crate::visit::ground::{LIMIT, PEER, Target, beamlink, with_each};
 
-/// Returns the status and the findings.
-fn inspect(ground: &Target, words: &[&str]) -> (Option<i32>, Vec<Value>) {
+/// Returns the status and the value of `--json`.
+fn report(ground: &Target, words: &[&str]) -> (Option<i32>, Value) {
     let said = ground.command(
         &[&["inspect", "--json", "--interval", "1s"], words].concat(),
         "",
     );
     let first = said.stdout.lines().next().unwrap_or_default();
     let told: Value = serde_json::from_str(first).unwrap_or_else(|_| panic!("{said:?}"));
-    let findings = told["value"]["findings"].as_array();
-    (
-        said.status,
-        findings.unwrap_or_else(|| panic!("{said:?}")).clone(),
-    )
+    assert!(told["value"]["findings"].is_array(), "{said:?}");
+    (said.status, told["value"].clone())
+}
+
+/// Returns the status and the findings.
+fn inspect(ground: &Target, words: &[&str]) -> (Option<i32>, Vec<Value>) {
+    let (status, value) = report(ground, words);
+    (status, value["findings"].as_array().unwrap().clone())
+}
+
+fn assert_values(value: &Value, kind: &str, values: Values) {
+    assert_eq!(value["kind"], kind, "{value}");
+    for (pointer, begin) in values {
+        let found = value.pointer(pointer).map(Value::to_string);
+        let is_right = found.is_some_and(|it| it.trim_matches('"').starts_with(begin));
+        assert!(is_right, "{pointer} of {value}");
+    }
 }
 
 /// JSON pointers, and how their values begin.
@@ -32,19 +47,6 @@ const INCIDENTS: &[(&str, &str, Values)] = &[
         &[
             ("/process/name", "overrun"),
             ("/stack/0", "Process.sleep/1"),
-        ],
-    ),
-    (
-        ":binaries",
-        "binaries",
-        &[("/process/name", "hoarder"), ("/seen", "hoarder")],
-    ),
-    (
-        ":table",
-        "table",
-        &[
-            ("/table/name", "sessions"),
-            ("/table/owner/name", "collector"),
         ],
     ),
     (
@@ -66,7 +68,6 @@ const INCIDENTS: &[(&str, &str, Values)] = &[
         "crash_loop",
         &[("/children/0", "flaky")],
     ),
-    (":table_of_binaries", "table", &[("/table/name", "uploads")]),
     (":task_deadlock", "deadlock", &[("/cycle/1/node", "b@")]),
     (
         "{:deadlock, :c@localhost}",
@@ -99,6 +100,107 @@ const INCIDENTS: &[(&str, &str, Values)] = &[
     (":atoms", "limit", &[("/resource", "atoms"), ("/seen", "")]),
 ];
 
+/// The same for what waits or crashes.
+const VICTIMS: &[(&str, &str, Values)] = &[
+    (
+        ":pool",
+        "queue",
+        &[
+            ("/queue/server/name", "lender"),
+            ("/queue/count", "20"),
+            ("/queue/holders/0/name", "Fixture.Incident.hold/0"),
+            ("/queue/holders/0/count", "3"),
+        ],
+    ),
+    (
+        ":task_crashes",
+        "errors",
+        &[
+            ("/errors/name", "Fixture.Incident.echo/1"),
+            ("/errors/reason", "ArgumentError"),
+        ],
+    ),
+    (
+        ":stuck_server",
+        "blocked",
+        &[("/process/name", "stuck"), ("/is_stuck", "true")],
+    ),
+    (
+        ":lent_tables",
+        "queue",
+        &[("/queue/holders/0/name", "Fixture.Incident.hold/0")],
+    ),
+    (
+        ":crashes",
+        "errors",
+        &[("/errors/function", "Fixture.Incident.echo/1")],
+    ),
+    (
+        ":global_lock",
+        "queue",
+        &[
+            ("/queue/lock", "global"),
+            ("/queue/holders/0/example/name", "keeper"),
+        ],
+    ),
+    (
+        ":mnesia_lock",
+        "queue",
+        &[
+            ("/queue/lock", "mnesia"),
+            ("/queue/count", "5"),
+            ("/queue/holders/0/example/name", "keeper"),
+        ],
+    ),
+    (
+        ":dirty_queue",
+        "schedulers",
+        &[
+            ("/pool", "dirty_cpu"),
+            ("/processes/0/name", "erts_debug:dirty_cpu/2"),
+        ],
+    ),
+];
+
+/// The same for what has no victim. Its observation leaves the status at 0.
+const OBSERVED: &[(&str, &str, Values)] = &[
+    (
+        ":binaries",
+        "binaries",
+        &[("/process/name", "hoarder"), ("/seen", "hoarder")],
+    ),
+    (
+        ":table",
+        "table",
+        &[
+            ("/table/name", "sessions"),
+            ("/table/owner/name", "collector"),
+        ],
+    ),
+    (":table_of_binaries", "table", &[("/table/name", "uploads")]),
+    (":slices", "table", &[("/table/name", "slices")]),
+    (
+        ":heap",
+        "memory",
+        &[
+            ("/processes/example/name", "gatherer"),
+            ("/processes/count", "1"),
+        ],
+    ),
+    (
+        ":children",
+        "memory",
+        &[("/processes/name", "Fixture.Incident.hold/0")],
+    ),
+    (":long_poll", "queue", &[("/queue/server/name", "news")]),
+    (":long_call", "blocked", &[("/process/name", "importer")]),
+    (
+        ":spinner",
+        "busy",
+        &[("/processes/name", "Fixture.Incident.spin/1")],
+    ),
+];
+
 #[test]
 #[ignore = "long"]
 fn each_incident_among_innocents_is_the_first_finding() {
@@ -118,7 +220,7 @@ fn each_incident_among_innocents_is_the_first_finding() {
                     node.value("Fixture.Incident.innocents(10_000)");
                 }
                 assert_eq!(inspect(&ground, &[PEER, "--all"]), (Some(0), vec![]));
-                for (incident, kind, values) in INCIDENTS {
+                for (incident, kind, values) in VICTIMS.iter().chain(INCIDENTS) {
                     others[0].value(&format!("Fixture.Incident.plant({incident})"));
                     let (status, findings) = inspect(&ground, &[PEER, "--all"]);
                     // A child may be in its `init` for a whole interval, which is a second finding.
@@ -128,13 +230,7 @@ fn each_incident_among_innocents_is_the_first_finding() {
                         "{incident}: {findings:?}"
                     );
                     let first = &findings[0];
-                    assert_eq!(first["kind"], *kind, "{first}");
-                    for (pointer, begin) in *values {
-                        let value = first.pointer(pointer).map(Value::to_string);
-                        let is_right =
-                            value.is_some_and(|it| it.trim_matches('"').starts_with(begin));
-                        assert!(is_right, "{pointer} of {first}");
-                    }
+                    assert_values(first, kind, values);
                     let rates = ["per_second", "objects_per_second", "seconds_left"];
                     let mut rates = rates.iter().filter_map(|rate| first.get(rate));
                     assert!(rates.all(|rate| rate.as_f64() > Some(0.0)), "{first}");
@@ -143,6 +239,129 @@ fn each_incident_among_innocents_is_the_first_finding() {
             },
         );
     }
+}
+
+#[test]
+#[ignore = "long, alone"]
+fn what_has_no_victim_is_only_observed() {
+    for otp in Otp::each() {
+        let ground = otp.and_then(|otp| Target::of(&otp, PEER));
+        on_ground(
+            "what_has_no_victim_is_only_observed",
+            ground,
+            |mut ground| {
+                for (incident, kind, values) in OBSERVED {
+                    ground
+                        .beam
+                        .value(&format!("Fixture.Incident.plant({incident})"));
+                    let (status, value) = report(&ground, &[PEER]);
+                    assert_eq!(status, Some(0), "{incident}: {}", value["findings"]);
+                    assert_values(&value["observations"][0], kind, values);
+                    ground.beam.value("Fixture.Incident.clear()");
+                }
+            },
+        );
+    }
+}
+
+#[test]
+fn pools_crashes_and_stuck_servers_are_findings() {
+    with_each("pools_crashes_and_stuck_servers_are_findings", |ground| {
+        let filters = ground.beam.value(":logger.get_primary_config()");
+        for (incident, ..) in &VICTIMS[..3] {
+            ground
+                .beam
+                .value(&format!("Fixture.Incident.plant({incident})"));
+        }
+        let (status, findings) = inspect(ground, &[PEER]);
+        assert_eq!((status, findings.len()), (Some(1), 3), "{findings:?}");
+        for (_, kind, values) in &VICTIMS[..3] {
+            let finding = findings.iter().find(|it| it["kind"] == *kind);
+            let finding = finding.unwrap_or_else(|| panic!("{kind}: {findings:?}"));
+            assert_values(finding, kind, values);
+        }
+        let pool = findings.iter().find(|it| it["kind"] == "queue").unwrap();
+        let holder = ground.command(&command_in(pool), "").stdout;
+        assert!(holder.contains("Fixture.Incident.hold/0"), "{holder}");
+        ground
+            .beam
+            .wait_until(":logger.get_primary_config()", &filters, LIMIT);
+    });
+}
+
+#[test]
+fn a_baseline_shows_what_has_grown() {
+    with_each("a_baseline_shows_what_has_grown", |ground| {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("earlier.json");
+        let words = [PEER, "--baseline", file.to_str().unwrap()];
+        std::fs::write(&file, "{}").unwrap();
+        ground.expect_failure(&[&["inspect"], &words[..]].concat(), 2, &["no account"]);
+        let earlier = ground.command(&["top", PEER, "--json", "--delay", "200ms"], "");
+        std::fs::write(&file, earlier.stdout).unwrap();
+        ground
+            .beam
+            .value("for _ <- 1..900, do: spawn(Fixture.Incident, :hold, [])");
+        let (status, value) = report(ground, &words);
+        let grown = json!({
+            "what": "processes Fixture.Incident.hold/0", "unit": "count", "before": null, "now": 900
+        });
+        let all = value["baseline"][0]["grown"].as_array().unwrap();
+        assert!(status == Some(0) && all.contains(&grown), "{all:?}");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_nif_that_holds_all_dirty_schedulers_is_named() {
+    for otp in Otp::each() {
+        let one = |otp| Target::with(&otp, PEER, |options| options.erl("+SDcpu 1:1"));
+        on_ground(
+            "a_nif_that_holds_all_dirty_schedulers_is_named",
+            otp.and_then(one),
+            |mut ground| {
+                // So many processes need a dirty scheduler to collect the list of them.
+                ground
+                    .beam
+                    .value("Enum.each(1..70_000, fn _ -> spawn(Process, :sleep, [:infinity]) end)");
+                ground.beam.value(":erlang.garbage_collect()");
+                ground.beam.value(
+                    "Process.register(spawn(:erts_debug, :dirty_cpu, [:wait, 600_000]), :hasher)",
+                );
+                let (status, findings) = inspect(&ground, &[PEER]);
+                assert_eq!(status, Some(1));
+                let values = &[
+                    ("/is_stuck", "true"),
+                    ("/processes/0/example/name", "hasher"),
+                ];
+                assert_values(&findings[0], "schedulers", values);
+                let top = ground.command(&["top", PEER], "").stdout;
+                assert!(
+                    top.contains("stuck: hasher") && top.contains("Not examined"),
+                    "{top}"
+                );
+            },
+        );
+    }
+}
+
+#[test]
+#[ignore = "system"]
+fn a_node_that_stops_answering_gets_a_note() {
+    with_each("a_node_that_stops_answering_gets_a_note", |ground| {
+        let mut command = beamlink(ground.epmd.port(), &["inspect", PEER, "--interval", "5s"]);
+        let command = command.stdout(Stdio::null()).stderr(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        ground
+            .beam
+            .wait_until("Fixture.Witness.jobs() > 0", "true", LIMIT);
+        ground.beam.freeze();
+        let note = BufReader::new(child.stderr.take().unwrap()).lines().next();
+        ground.beam.thaw();
+        child.wait().unwrap();
+        let note = note.unwrap().unwrap();
+        assert!(note.contains("has run no code"), "{note}");
+    });
 }
 
 /// Returns the words of the first command in a remedy.

@@ -39,8 +39,18 @@ fn state_and_messages_are_copied_only_on_request_and_if_small() {
                 "{small:?}"
             );
             assert!(!small.stdout.contains("hunter2"), "{small:?}");
+            ground
+                .beam
+                .value("Agent.start(fn -> [self() | :improper] end, name: :own)");
+            let own = ground.command(&["inspect", PEER, "own", "--state"], "");
+            assert!(own.stdout.contains("state:\n[#PID<0."), "{own:?}");
+            // To measure all its 2^60 references would block a scheduler for ever.
+            let doubled = "fn -> Enum.reduce(1..60, [], fn _, term -> {term, term} end) end";
+            ground
+                .beam
+                .value(&format!("Agent.start({doubled}, name: :doubled)"));
             ground.beam.value("Fixture.Incident.fragile()");
-            let large = ["large", "sharer"].map(|name| (name, "too many to copy"));
+            let large = ["large", "sharer", "doubled"].map(|name| (name, "too many to copy"));
             let others = ["deaf", "sleeper", "receiver"].map(|name| (name, "only a GenServer"));
             let refused = large.into_iter().chain(others);
             for (name, why) in refused {

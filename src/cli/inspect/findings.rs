@@ -1,253 +1,135 @@
-//! Findings in words: what was seen, and what to do.
+//! The report of `inspect`: findings, observations, the account of each node, and the verdict.
 
-use beamlink::probe::{Finding, Problem, ProcessRef, Resource};
-use beamlink_wire::shell::quoted;
-use serde_json::json;
+use beamlink::probe::{Finding, Inspection, Load, Problem, rank};
+use serde_json::{Value, json};
 
+use super::account::{self, counted};
+use super::baseline;
+use super::words::{Words, words};
 use crate::cli::exit::Exit;
 use crate::cli::foreign;
-use crate::cli::units::{amount, time};
+use crate::cli::units::time;
 use crate::cli::visit::Answer;
 
-/// How many stack frames a finding shows.
-const FRAMES: usize = 4;
+/// How many findings, observations, and consequences of each the text shows.
+const SHOWN: usize = 5;
 
-/// Returns the answer for the findings of `nodes`.
-pub(super) fn report(nodes: &[String], findings: &[Finding]) -> Answer {
-    let (mut paragraphs, mut values) = (Vec::new(), Vec::new());
-    for (number, finding) in (1..).zip(findings) {
-        let (title, seen, remedy) = words(finding);
-        let head = format!("{number}. {title} on {}", finding.node);
-        let to_do = format!("To do: {remedy}");
-        let lines = [&head].into_iter().chain(&seen).chain([&to_do]);
-        let lines: Vec<_> = lines.map(|line| foreign::line(line)).collect();
-        paragraphs.push(lines.join("\n   "));
-        let mut value = json!(finding);
-        (value["seen"], value["remedy"]) = (json!(seen.join("\n")), json!(remedy));
-        values.push(value);
+/// Returns the answer for the inspections of one or more nodes.
+pub(super) fn report(inspections: Vec<Inspection>, baseline: Option<&[Load]>) -> Answer {
+    let (text, value, status) = describe(inspections, baseline);
+    Answer::new(text, value).with_status(status)
+}
+
+pub(super) fn describe(
+    mut inspections: Vec<Inspection>,
+    baseline: Option<&[Load]>,
+) -> (String, Value, Exit) {
+    inspections.sort_by(|a, b| a.load.node.cmp(&b.load.node));
+    let (mut findings, mut observations, mut loads) = (Vec::new(), Vec::new(), Vec::new());
+    for inspection in inspections {
+        findings.extend(inspection.findings);
+        observations.extend(inspection.observations);
+        loads.push(inspection.load);
     }
-    let (count, status) = match findings.len() {
+    let (findings, observations) = (rank(findings), rank(observations));
+    let numbered = (1..).zip(&findings).take(2 * SHOWN);
+    let mut paragraphs: Vec<_> = numbered
+        .map(|(number, it)| paragraph(&format!("{number}."), "To do", it))
+        .collect();
+    let noted = observations.iter().take(SHOWN);
+    paragraphs.extend(noted.map(|it| paragraph("Observation:", "If that is unexpected", it)));
+    if findings.len() > 2 * SHOWN || observations.len() > SHOWN {
+        paragraphs.push("--json lists the others.".to_owned());
+    }
+    let mut comparisons = Vec::new();
+    for load in &loads {
+        let (node, otp) = (foreign::line(&load.node), foreign::line(&load.otp));
+        let (uptime, account) = (time(load.uptime_seconds), account::text(load));
+        paragraphs.push(format!(
+            "Account of {node}, OTP {otp}, up for {uptime}\n{account}"
+        ));
+        match baseline.map(|baseline| baseline::compare(baseline, load)) {
+            Some(Some(comparison)) => {
+                paragraphs.push(comparison.text());
+                comparisons.push(comparison);
+            }
+            Some(None) => paragraphs.push(format!("Not compared: the baseline lacks {node}.")),
+            None => {}
+        }
+    }
+    let nodes: Vec<&str> = loads.iter().map(|load| load.node.as_str()).collect();
+    let has_gaps = loads.iter().any(|load| !load.account.gaps.is_empty());
+    let (mut verdict, status) = match findings.len() {
+        0 if has_gaps => ("No findings in what was examined".to_owned(), Exit::Done),
         0 => ("No findings".to_owned(), Exit::Done),
-        1 => ("1 finding".to_owned(), Exit::Findings),
-        count => (format!("{count} findings"), Exit::Findings),
+        count => (counted(count as u64, "finding"), Exit::Findings),
     };
+    if !observations.is_empty() {
+        verdict += &format!(", {}", counted(observations.len() as u64, "observation"));
+    }
+    let inspected = nodes.join(", ");
     paragraphs.push(format!(
-        "{count}. Inspected: {}",
-        foreign::line(&nodes.join(", "))
+        "{verdict}. Inspected: {}",
+        foreign::line(&inspected)
     ));
-    let value = json!({"nodes": nodes, "findings": values});
-    Answer::new(paragraphs.join("\n\n"), value).with_status(status)
+    let mut value = json!({
+        "nodes": nodes,
+        "findings": values(&findings),
+        "observations": values(&observations),
+        "loads": loads,
+    });
+    if baseline.is_some() {
+        value["baseline"] = json!(comparisons);
+    }
+    (paragraphs.join("\n\n"), value, status)
 }
 
-/// Returns the title, the lines of what was seen, and the remedy.
-fn words(finding: &Finding) -> (&'static str, Vec<String>, String) {
-    let node = quoted(&finding.node);
-    let shown = |process: &ProcessRef| super::process::shown(process, &finding.node);
-    let inspect = |process: &ProcessRef| format!("beamlink inspect {node} '{}'", process.pid);
-    let with_pid = |process: &ProcessRef, function, more| {
-        let pid = &process.pid;
-        format!("beamlink rpc {node} --erlang '{function}(list_to_pid(\"{pid}\"){more})'")
+fn values(findings: &[Finding]) -> Value {
+    let value = |finding: &Finding| {
+        let (mut value, Words { seen, remedy, .. }) = (json!(finding), words(finding));
+        (value["seen"], value["remedy"]) = (json!(seen.join("\n")), json!(remedy));
+        value["consequences"] = values(&finding.consequences);
+        value["similar"] = values(&finding.similar);
+        value
     };
-    let waits = |chain: Vec<&ProcessRef>| {
-        let line =
-            |pair: &[&ProcessRef]| format!("{} waits for {}", shown(pair[0]), shown(pair[1]));
-        chain.windows(2).map(line).collect::<Vec<_>>()
-    };
-    let frames = |stack: &[String]| {
-        let frames = stack.iter().take(FRAMES);
-        frames.map(|frame| format!("  in {frame}")).collect()
-    };
-    match &finding.problem {
-        Problem::Deadlock { cycle, .. } => {
-            let kill = cycle.first().map(|first| with_pid(first, "exit", ", kill"));
-            let remedy = format!(
-                "replace one of these calls with a cast. To recover now, kill a process: `{}`",
-                kill.unwrap_or_default()
-            );
-            let seen = waits(cycle.iter().chain(cycle.first()).collect());
-            ("Deadlock", seen, remedy)
-        }
-        Problem::Limit {
-            resource,
-            usage,
-            per_second,
-            seconds_left,
-            spawner,
-            ..
-        } => {
-            let (what, remedy) = limit(*resource, &node);
-            let (count, limit, percent) = (usage.count, usage.limit, 100.0 * usage.share());
-            let mut seen = vec![format!(
-                "{count} of {limit} {what} are in use ({percent:.0}%)"
-            )];
-            seen.push(match seconds_left {
-                Some(left) => format!(
-                    "growing by {per_second:.1} per second, the limit is reached in {}",
-                    time(*left)
-                ),
-                None => "the number is not growing".to_owned(),
-            });
-            let spawned = |parent| format!("{} has spawned most of the new ones", shown(parent));
-            seen.extend(spawner.as_ref().map(spawned));
-            ("Near a limit", seen, remedy)
-        }
-        Problem::CrashLoop {
-            supervisor,
-            children,
-            restarts,
-            seconds,
-            reason,
-            ..
-        } => {
-            let child = match &children[..] {
-                [] => "a child".to_owned(),
-                _ => children.join(", "),
-            };
-            let supervisor = shown(supervisor);
-            let mut seen = vec![format!(
-                "{supervisor} has restarted {child}: {restarts} restarts in {seconds} s"
-            )];
-            seen.extend(reason.iter().map(|it| format!("it exits with {it}")));
-            let remedy = format!(
-                "fix the cause of the exit. `beamlink logs {node}` shows crashes, but Elixir logs \
-                 no {{:shutdown, _}}"
-            );
-            ("Crash loop", seen, remedy)
-        }
-        Problem::Mailbox {
-            process,
-            messages,
-            memory,
-            per_second,
-            stack,
-            waits_for,
-            ..
-        } => {
-            let name = shown(process);
-            let head =
-                format!("{name} has {messages} messages, growing by {per_second:.0} per second");
-            let mut seen = [vec![head], frames(stack)].concat();
-            seen.extend(
-                waits_for
-                    .iter()
-                    .map(|it| format!("it waits for {}", shown(it))),
-            );
-            let flag = if *memory < 6_000_000 {
-                " --messages"
-            } else {
-                ""
-            };
-            let remedy = format!(
-                "make it faster, or slow its senders down with calls instead of casts. `{}{flag}` \
-                 shows more",
-                inspect(process)
-            );
-            let title = if *per_second > 0.0 {
-                "Growing mailbox"
-            } else {
-                "Long mailbox"
-            };
-            (title, seen, remedy)
-        }
-        Problem::Blocked {
-            process,
-            stack,
-            is_silent,
-            callers,
-            ..
-        } => {
-            let (state, remedy) = if *is_silent {
-                let remedy = format!("check that node: `beamlink doctor {node}`");
-                ("runs on a node that does not answer", remedy)
-            } else {
-                let remedy = format!("find out why it takes so long: `{}`", inspect(process));
-                ("keeps its callers waiting", remedy)
-            };
-            let head = vec![format!("{} {state}", shown(process))];
-            let chain = waits(callers.iter().chain([process]).collect());
-            (
-                "Blocked call",
-                [head, frames(stack), chain].concat(),
-                remedy,
-            )
-        }
-        Problem::Binaries {
-            process,
-            bytes,
-            bytes_per_second,
-            ..
-        } => {
-            let (size, rate) = (amount(*bytes as f64), amount(bytes_per_second.max(0.0)));
-            let seen = format!(
-                "{} holds {size} of binaries, growing by {rate} per second",
-                shown(process)
-            );
-            let remedy = format!(
-                "collect its garbage: `{}`. If that helps, let it hibernate. If not, it keeps the \
-                 binaries, or parts of them that need :binary.copy/1",
-                with_pid(process, "garbage_collect", "")
-            );
-            ("Leaked binaries", vec![seen], remedy)
-        }
-        Problem::Table {
-            table,
-            objects_per_second,
-            bytes_per_second,
-            binary_bytes_per_second,
-            ..
-        } => {
-            let (name, owner, objects) = (&table.name, shown(&table.owner), table.objects);
-            let (size, rate) = (
-                amount(table.memory as f64),
-                amount(bytes_per_second.max(0.0)),
-            );
-            let mut seen = vec![
-                format!("the table {name} of {owner} has {objects} objects and {size}"),
-                format!("it grows by {objects_per_second:.0} objects and {rate} per second"),
-            ];
-            let binaries =
-                |rate| format!("the node's binaries grow by {} per second", amount(rate));
-            seen.extend(binary_bytes_per_second.map(binaries));
-            let remedy = "delete old objects, unless the table is still being populated".to_owned();
-            ("Growing ETS table", seen, remedy)
-        }
-        Problem::Unreadable { supervisor, .. } => {
-            let seen = format!("{} has a state with an unknown layout", shown(supervisor));
-            let remedy = format!(
-                "check for restarts yourself: `{} --tree`",
-                inspect(supervisor)
-            );
-            ("Supervisor not examined", vec![seen], remedy)
-        }
-        other => (
-            "Problem",
-            vec![format!("{other:?}")],
-            "see --json".to_owned(),
-        ),
-    }
+    findings.iter().map(value).collect()
 }
 
-/// Returns the plural of the resource, and the remedy.
-fn limit(resource: Resource, node: &str) -> (&'static str, String) {
-    match resource {
-        Resource::Processes => (
-            "processes",
-            format!(
-                "find the processes that never exit: `beamlink inspect {node} --tree`. \
-                 The flag +P raises the limit"
-            ),
-        ),
-        Resource::Ports => (
-            "ports",
-            "find the sockets that are never closed. The flag +Q raises the limit".to_owned(),
-        ),
-        Resource::Atoms => (
-            "atoms",
-            format!(
-                "restart the node before it crashes, and find the code that creates atoms: on OTP \
-                 27 or later, run `beamlink trace {node} erlang:binary_to_atom`, or trace \
-                 list_to_atom. The flag +t raises the limit"
-            ),
-        ),
+fn paragraph(label: &str, advice: &str, finding: &Finding) -> String {
+    let Words {
+        title,
+        seen,
+        remedy,
+    } = words(finding);
+    let mut lines = vec![format!("{label} {title} on {}", finding.node)];
+    lines.extend(seen);
+    lines.extend(similar(finding));
+    for consequence in finding.consequences.iter().take(SHOWN) {
+        let first = words(consequence).seen.into_iter().next();
+        let place = (consequence.node != finding.node).then(|| format!(" on {}", consequence.node));
+        let (first, place) = (first.unwrap_or_default(), place.unwrap_or_default());
+        lines.push(format!("Also{place}: {first}"));
     }
+    if let Some(more @ 1..) = finding.consequences.len().checked_sub(SHOWN) {
+        lines.push(format!("Also: {more} more, which --json lists"));
+    }
+    lines.push(format!("{advice}: {remedy}"));
+    let lines: Vec<_> = lines.iter().map(|line| foreign::line(line)).collect();
+    lines.join("\n   ")
+}
+
+/// Returns one line for the equal findings of other processes and nodes.
+fn similar(finding: &Finding) -> Option<String> {
+    let mut nodes: Vec<&str> = finding.similar.iter().map(|it| it.node.as_str()).collect();
+    nodes.sort_unstable();
+    nodes.dedup();
+    let messages = |finding: &Finding| match finding.problem {
+        Problem::Mailbox { messages, .. } => Some(messages),
+        _ => None,
+    };
+    let all = finding.similar.iter().chain([finding]);
+    let total = all.filter_map(messages).reduce(u64::saturating_add);
+    let total = total.map(|total| format!(", with {total} messages in all"));
+    let (count, total) = (finding.similar.len(), total.unwrap_or_default());
+    (count > 0).then(|| format!("{count} more like this on {}{total}", nodes.join(", ")))
 }

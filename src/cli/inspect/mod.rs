@@ -1,24 +1,34 @@
 //! `beamlink inspect`: what is wrong on a node, one process, or the supervision trees.
 
+mod account;
+mod baseline;
 mod findings;
 mod process;
+#[cfg(test)]
+mod tests;
+mod words;
 
 use std::cell::{Cell, RefCell};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use beamlink::node::Visitor;
-use beamlink::probe::{Finding, Probe, rank};
+use beamlink::otp::erpc::RpcError;
+use beamlink::probe::{Inspection, Load, Probe};
 use beamlink::runtime::Item;
-use beamlink::term::Term;
+use beamlink::term::{Atom, Term};
 use serde_json::json;
 
+pub(crate) use account::text as account_text;
 pub(crate) use process::rows as process_rows;
 
+use super::console;
 use super::exit::Exit;
 use super::settings::Visit;
 use super::time::time;
 use super::visit::all::{All, ForAll};
-use super::visit::{AT_ONCE, Answer, Command, Failure, Format, Target, aligned, json, words};
+use super::visit::words::{self as given, Process};
+use super::visit::{AT_ONCE, Answer, Command, Failure, Format, Target, aligned, json};
 
 /// A shorter interval cannot tell growth from chance.
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
@@ -26,11 +36,15 @@ const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the findings of a node wait for those of slower nodes, besides a second interval.
 const PATIENCE: Duration = Duration::from_secs(7);
 
-/// Find the process that makes a node slow, or show one process
+/// How long a command waits before it checks that the node runs code at all, and for that check.
+const SILENCE: Duration = Duration::from_secs(4);
+
+/// Explain why a node is slow or large, or show one process
 ///
-/// Without PROCESS, it takes two samples and lists what is wrong, the gravest first: deadlocks,
-/// limits, crash loops, growing mailboxes, blocked calls, leaked binaries and growing ETS tables.
-/// It then exits with 1 if it has found something.
+/// Without PROCESS, it takes two samples and prints an account of the node: where its memory and
+/// CPU time go, who waits for whom, what runs out, and what fails. What has a victim or is near a
+/// limit is a finding, and the status is then 1. What is only large, busy or growing is an
+/// observation.
 #[derive(clap::Args)]
 pub(crate) struct InspectArgs {
     #[command(flatten)]
@@ -49,16 +63,21 @@ pub(crate) struct InspectArgs {
     /// Time between the two samples; at least 1s
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = time)]
     interval: Duration,
+    /// Show what has grown since FILE, an earlier output of --json
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["process", "tree"])]
+    baseline: Option<PathBuf>,
     #[command(flatten)]
     all: All,
     #[arg(skip)]
-    named: Option<words::Process>,
+    earlier: Option<Vec<Load>>,
+    #[arg(skip)]
+    named: Option<Process>,
     /// The number of nodes that are being inspected.
     #[arg(skip)]
     running: Cell<usize>,
-    /// The nodes and the findings that are not printed yet.
+    /// The inspections that are not printed yet.
     #[arg(skip)]
-    collected: RefCell<(Vec<String>, Vec<Finding>)>,
+    collected: RefCell<Vec<Inspection>>,
     /// When they are printed at the latest.
     #[arg(skip)]
     due: Cell<Option<Instant>>,
@@ -73,12 +92,45 @@ impl Command for InspectArgs {
         if self.interval < SHORTEST_INTERVAL {
             return Err(Failure::usage("--interval must be at least 1s"));
         }
-        self.named = self.process.as_deref().map(words::process).transpose()?;
+        self.named = self.process.as_deref().map(given::process).transpose()?;
+        self.earlier = self.baseline.as_deref().map(baseline::read).transpose()?;
         Ok(())
     }
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let _running = Running::begin(&self.running);
+        noting_silence(visitor, self.answer(visitor, settings)).await
+    }
+}
+
+/// Waits for `work`, and meanwhile tells the user if the node runs no code at all.
+pub(crate) async fn noting_silence<T>(visitor: &Visitor, work: impl Future<Output = T>) -> T {
+    let note = async {
+        let (module, function) = (Atom::from_static("erlang"), Atom::from_static("node"));
+        loop {
+            tokio::time::sleep(SILENCE).await;
+            let call = visitor.rpc(&module, &function, Vec::new());
+            if let Err(RpcError::Timeout(_)) = call.timeout(SILENCE).await {
+                break;
+            }
+        }
+        console::note(format_args!(
+            "{} has accepted our connection, but has run no code for {} s: it is overloaded, \
+             frozen, or stuck in native code. `top -H` on its host shows whether its threads are \
+             busy. Still waiting",
+            visitor.peer(),
+            SILENCE.as_secs()
+        ));
+        std::future::pending().await
+    };
+    tokio::select! {
+        result = work => result,
+        never = note => never,
+    }
+}
+
+impl InspectArgs {
+    async fn answer(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let limit = settings.timeout.unwrap_or(AT_ONCE);
         let process: Option<Term> = match &self.named {
             Some(named) => Some(match named.on(visitor, limit).await? {
@@ -93,24 +145,19 @@ impl Command for InspectArgs {
             Some(process) => return self.show(&mut probe, process, visitor, settings).await,
             None if self.tree => probe.supervision_trees().await?,
             None => {
-                let (node, found) = (visitor.peer().to_string(), probe.inspect(self.interval));
-                let found = found.await?;
+                let inspection = probe.examine(self.interval).await?;
                 if settings.label.is_none() {
-                    return Ok(findings::report(&[node], &found));
+                    return Ok(findings::report(vec![inspection], self.earlier.as_deref()));
                 }
-                let (nodes, all) = &mut *self.collected.borrow_mut();
                 let due = Instant::now() + self.interval + PATIENCE;
                 self.due.update(|earlier| earlier.or(Some(due)));
-                nodes.push(node);
-                all.extend(found);
+                self.collected.borrow_mut().push(inspection);
                 return Ok(Answer::printed());
             }
         };
         Ok(Answer::new(process::tree(&tree), json!(tree)))
     }
-}
 
-impl InspectArgs {
     /// Describes one process. If a copy is refused, the answer says why and has that status.
     async fn show(
         &self,
@@ -135,10 +182,9 @@ impl InspectArgs {
                 Ok(term) => {
                     let terms = std::slice::from_ref(&term);
                     let structs = super::visit::structs(visitor, terms).await?;
-                    text += &format!(
-                        "\n{name}:\n{}\n",
-                        Format::Elixir.write_with(&term, &structs)
-                    );
+                    let written = Format::Elixir.write_with(&term, &structs);
+                    let written = process::with_short_pids(&written, visitor.peer().as_str());
+                    text += &format!("\n{name}:\n{written}\n");
                 }
                 Err(error) => refusals.push(format!("--{name}: {error}")),
             }
@@ -163,9 +209,8 @@ impl ForAll for InspectArgs {
             return None;
         }
         self.due.set(None);
-        let (mut nodes, found) = self.collected.take();
-        nodes.sort();
-        (!nodes.is_empty()).then(|| findings::report(&nodes, &rank(found)))
+        let all = self.collected.take();
+        (!all.is_empty()).then(|| findings::report(all, self.earlier.as_deref()))
     }
 }
 

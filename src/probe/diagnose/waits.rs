@@ -1,7 +1,34 @@
-//! Finds deadlocks and blocked calls in three looks: at the start, at the end, and right after.
+//! Judges who waits for whom. It has three looks: at the start, at the end, and right after.
 
+use super::Verdict;
+use crate::probe::account::Queue;
 use crate::probe::activity::{Activities, Activity, WaitKind};
 use crate::probe::finding::Problem;
+use crate::probe::load::{Load, Peer};
+use crate::probe::name::{name, process_ref};
+use crate::probe::observation::{Observation, Reading};
+use crate::probe::sample;
+use crate::term::Term;
+
+/// A call that has waited for this many seconds is slow, whatever it is for.
+const LONG: f64 = 0.7;
+
+pub(super) fn judge(seen: &Observation, load: &Load) -> Vec<Verdict> {
+    let stuck = seen.restarts.stuck.iter();
+    let stuck = stuck.map(|supervisor| blocked(seen, supervisor, &[]));
+    let findings = deadlocks(&seen.looks).into_iter().chain(stuck);
+    let mut verdicts: Vec<Verdict> = findings.map(|it| (it, true)).collect();
+    verdicts.extend(chains(seen));
+    let (queues, processes) = (seen.after.queues.iter(), seen.after.processes.iter());
+    verdicts.extend(queues.filter_map(|it| queue(seen, load, it)));
+    verdicts.extend(processes.filter_map(|it| mailbox(seen, it)));
+    verdicts.extend(
+        load.peers
+            .iter()
+            .filter_map(|it| connection(seen, load, it)),
+    );
+    verdicts
+}
 
 /// Returns the process that `caller` has waited for since the look `earlier`.
 fn callee<'a>(
@@ -31,7 +58,7 @@ fn follow<'a>(
 }
 
 /// One look reads the processes one after the other, so a cycle must be the same in two.
-pub(super) fn deadlocks([_, second, third]: &[Activities; 3]) -> Vec<Problem> {
+fn deadlocks([_, second, third]: &[Activities; 3]) -> Vec<Problem> {
     let cycle = |first: &Activity| {
         let (chain, back_to) = follow(third, second, first);
         let cycle: Vec<_> = chain.into_iter().map(Activity::to_ref).collect();
@@ -42,17 +69,95 @@ pub(super) fn deadlocks([_, second, third]: &[Activities; 3]) -> Vec<Problem> {
     third.0.iter().filter_map(cycle).collect()
 }
 
-/// To wait long for a task or an rpc is normal, and so is a reply that an idle server has put off.
-pub(super) fn chains(looks: &[Activities; 3]) -> Vec<Problem> {
-    let [first, second, third] = looks;
-    let is_stuck = |server: &Activity| {
-        let mut seen = looks.iter().map(|look| look.get(&server.id));
-        seen.all(|activity| activity.is_some_and(Activity::is_occupied))
+fn is_occupied(seen: &Observation, id: &Term) -> bool {
+    let mut looks = seen.looks.iter().map(|look| look.get(id));
+    looks.all(|activity| activity.is_some_and(Activity::is_occupied))
+}
+
+fn queue_of<'a>(sample: &'a sample::Sample, id: &Term) -> Option<&'a sample::Queue> {
+    let is_its = |queue: &&sample::Queue| queue.server.as_ref().is_some_and(|it| it.id == *id);
+    sample.queues.iter().find(is_its)
+}
+
+/// Returns the longest time for which two of the callers have stayed in their calls.
+fn waited(seen: &Observation, queue: &sample::Queue) -> f64 {
+    let time = |caller: &Term| {
+        let at = seen.callers.iter().position(|it| it == caller)?;
+        let reductions = |reading: &Reading| *reading.callers.get(at)?;
+        // Our own questions cost a caller fewer reductions than a new call does.
+        let is_same = |pair: &&[Reading]| match [&pair[0], &pair[1]].map(reductions) {
+            [Some(earlier), Some(later)] => later.saturating_sub(earlier) <= 8,
+            _ => false,
+        };
+        let last = seen.readings.windows(2).take_while(is_same).last()?;
+        let begin = seen.readings.first()?.vitals.uptime;
+        Some(last[1].vitals.uptime.saturating_sub(begin))
     };
+    let mut times: Vec<u64> = queue.watched.iter().filter_map(time).collect();
+    times.sort_unstable();
+    times.iter().nth_back(1).map_or(0.0, |it| *it as f64 / 1e6)
+}
+
+/// Returns whether an occupied server has victims, or `None` if nothing waits for it for long.
+/// Callers with a short timeout come and go, but their messages stay.
+fn has_victims(seen: &Observation, server: &Activity) -> Option<bool> {
+    let id = &server.id;
+    let queues = queue_of(&seen.before, id).zip(queue_of(&seen.after, id));
+    if !is_occupied(seen, id) {
+        return None;
+    }
+    if queues.is_some_and(|(earlier, _)| waited(seen, earlier) >= LONG) {
+        return Some(true);
+    }
+    let is_caller = |it: &Activity| {
+        let wait = it.wait.as_ref().filter(|wait| wait.kind == WaitKind::Call);
+        wait.is_some_and(|wait| wait.callee.as_ref() == Some(id))
+    };
+    let has_caller = seen.looks.iter().any(|look| look.0.iter().any(is_caller));
+    let is_server = server.frames().iter().any(|it| it.starts_with("gen_"));
+    let messages = seen.gauge(id, |it| it.messages);
+    let callers = queues.map_or(1, |(_, queue)| queue.count);
+    let piles_up = (messages.values.is_sorted() || messages.grows())
+        && messages.growth() >= 2.0
+        && server.message_queue_len > callers.saturating_add(2);
+    if messages.least() == 0 || !(has_caller || is_server) {
+        return None;
+    }
+    if seen.is_stuck(id) {
+        return Some(has_caller || piles_up || messages.least() >= 20);
+    }
+    (has_caller && piles_up).then_some(true)
+}
+
+fn blocked(seen: &Observation, end: &Activity, callers: &[&Activity]) -> Problem {
+    let chain = callers.iter().copied().chain([end]);
+    let queues = chain.filter_map(|it| queue_of(&seen.after, &it.id));
+    let first = seen.looks[0].get(&end.id);
+    let is_same = |first: &Activity| {
+        first.stack == end.stack && end.reductions.saturating_sub(first.reductions) < 40
+    };
+    Problem::Blocked {
+        process: end.to_ref(),
+        stack: end.frames(),
+        is_silent: end.is_silent(),
+        callers: callers.iter().map(|caller| caller.to_ref()).collect(),
+        is_stuck: seen.is_stuck(&end.id) || first.is_some_and(is_same),
+        messages: end.message_queue_len,
+        queue: queues.max_by_key(|queue| queue.count).map(Queue::of),
+    }
+}
+
+/// To wait long for a task or an rpc is normal, and so is a reply that an idle server has put off.
+fn chains(seen: &Observation) -> Vec<Verdict> {
+    let [first, second, third] = &seen.looks;
     let blocks = |pair: &[&Activity]| {
-        let kind = pair[0].wait.as_ref().map(|wait| wait.kind);
-        let is_server = matches!(kind, Some(WaitKind::Call | WaitKind::Start));
-        (is_server || pair[1].is_silent()) && is_stuck(pair[1])
+        let is_urgent = match pair[0].wait.as_ref()?.kind {
+            _ if pair[1].is_silent() => true,
+            WaitKind::Start => true,
+            WaitKind::Call => false,
+            _ => return None,
+        };
+        is_occupied(seen, &pair[1].id).then_some(is_urgent)
     };
     let chain = |caller: &Activity| {
         let (chain, back_to) = follow(second, first, caller);
@@ -61,14 +166,105 @@ pub(super) fn chains(looks: &[Activities; 3]) -> Vec<Problem> {
             || third
                 .get(&end.id)
                 .is_some_and(|end| follow(third, second, end).1.is_some());
-        (!is_in_deadlock && chain.windows(2).any(blocks)).then(|| Problem::Blocked {
-            process: end.to_ref(),
-            stack: end.frames(),
-            is_silent: end.is_silent(),
-            callers: callers.iter().map(|caller| caller.to_ref()).collect(),
-        })
+        let victims = chain.iter().filter_map(|it| has_victims(seen, it));
+        let is_finding = chain.windows(2).filter_map(blocks).chain(victims).max()?;
+        (!is_in_deadlock).then(|| (blocked(seen, end, callers), is_finding))
     };
     second.0.iter().filter_map(chain).collect()
+}
+
+fn queue(seen: &Observation, load: &Load, now: &sample::Queue) -> Option<Verdict> {
+    let queue = Queue::of(now);
+    let Some(server) = &now.server else {
+        let earlier = seen.before.queues.iter().find(|it| it.lock == now.lock)?;
+        let is_held = now.leases.iter().any(|it| earlier.leases.contains(it));
+        let waited_seconds = load.interval_seconds;
+        let is_finding = now.count.min(earlier.count) >= 2;
+        let problem = Problem::Queue {
+            queue,
+            waited_seconds,
+        };
+        return is_held.then_some((problem, is_finding));
+    };
+    let earlier = queue_of(&seen.before, &server.id)?;
+    let waited_seconds = waited(seen, earlier);
+    let is_slow = waited_seconds >= LONG;
+    if is_slow && is_occupied(seen, &server.id) {
+        return None;
+    }
+    // A server may also put off its replies until it has news, as for long polling.
+    let names = [&server.name, &now.initial_call].into_iter().flatten();
+    let mut names = names.map(|it| name(it).to_lowercase());
+    let lends =
+        !now.leases.is_empty() || names.any(|it| it.contains("pool") || it == "code_server");
+    let is_held =
+        now.leases == earlier.leases && now.leases.first().is_some_and(|it| seen.is_stuck(it));
+    let mut crashing = load.account.errors.iter();
+    let fails = crashing.any(|errors| {
+        errors.crashes_per_second >= 0.5 && queue.callers.iter().any(|it| it.name == errors.name)
+    });
+    let is_long = now.count.min(earlier.count) >= 5;
+    let is_finding = is_slow && lends || is_long && is_held || (is_slow || is_long) && fails;
+    let problem = Problem::Queue {
+        queue,
+        waited_seconds,
+    };
+    (is_finding || is_long).then_some((problem, is_finding))
+}
+
+fn mailbox(seen: &Observation, process: &sample::Process) -> Option<Verdict> {
+    let (id, look) = (Term::Pid(process.pid.clone()), &seen.looks[1]);
+    let (series, messages) = (seen.gauge(&id, |it| it.messages), process.message_queue_len);
+    let is_long = series.least() >= 10_000 && messages as f64 > -300.0 * series.per_second();
+    // Flow control allows some hundred messages, but then their number also falls.
+    let least = if series.values.is_sorted() { 100 } else { 1000 };
+    let waiting = queue_of(&seen.after, &id).map_or(0, |queue| queue.count);
+    let is_crowded = series.least().min(waiting) >= 1000;
+    let is_finding = is_long || is_crowded || series.grows() && messages >= least;
+    if !is_finding && series.least() < 1000 {
+        return None;
+    }
+    let activity = look.get(&id);
+    let problem = Problem::Mailbox {
+        process: process_ref(&id, Some(&process.name)),
+        messages,
+        memory: process.memory,
+        per_second: series.per_second(),
+        stack: activity.map_or_else(|| vec![name(&process.current_function)], |it| it.frames()),
+        waits_for: activity.and_then(|it| Some(look.callee(it)?.to_ref())),
+        is_stuck: seen.is_stuck(&id),
+        waiting,
+    };
+    Some((problem, is_finding))
+}
+
+/// One sender that is suspended while its data flows is ordinary back-pressure.
+fn connection(seen: &Observation, load: &Load, peer: &Peer) -> Option<Verdict> {
+    let is_full = |sample: &sample::Sample| {
+        let its = sample.peers.iter().find(|it| it.node.as_str() == peer.node);
+        let mut processes = sample.processes.iter();
+        its.is_some_and(|it| it.suspensions > 0 || it.buffered >= Some(100_000))
+            && processes.any(|it| it.status.as_str() == "suspended")
+    };
+    let is_its = |process: &&sample::Process| {
+        let mut peers = seen.after.peers.iter();
+        let its = peers.find(|it| it.controller == process.waited_for);
+        // The system monitor does not report a suspension that began before the probe.
+        process.status.as_str() == "suspended" && its.is_none_or(|it| it.node.as_str() == peer.node)
+    };
+    let senders = seen.after.processes.iter().filter(is_its);
+    let senders = senders.map(|it| process_ref(&Term::Pid(it.pid.clone()), Some(&it.name)));
+    let senders: Vec<_> = senders.collect();
+    let waiting_bytes = peer.waiting_bytes.unwrap_or(0);
+    let sent = peer.sent_bytes_per_second.unwrap_or(0) as f64 * load.interval_seconds;
+    let is_finding = senders.len() > 1 || sent < waiting_bytes as f64;
+    let is_lasting = !senders.is_empty() && is_full(&seen.before) && is_full(&seen.after);
+    let problem = Problem::Connection {
+        peer: peer.node.clone(),
+        waiting_bytes,
+        senders,
+    };
+    is_lasting.then_some((problem, is_finding))
 }
 
 #[cfg(test)]
@@ -79,6 +275,11 @@ mod tests {
     use crate::probe::activity::Waiting;
     use crate::probe::name::tests::pid;
     use crate::term::{Atom, Term};
+
+    fn count_chains(looks: [Activities; 3]) -> usize {
+        let seen = Observation::default();
+        chains(&Observation { looks, ..seen }).len()
+    }
 
     /// Returns a look in which process N calls `callees[N]`, with `depth` functions on each stack.
     fn look(callees: &[Option<u32>], reference: &str, depth: usize) -> Activities {
@@ -102,7 +303,7 @@ mod tests {
     #[test]
     fn a_chain_needs_the_same_call_and_an_occupied_server() {
         let count = |references: [&str; 3], depth| {
-            chains(&references.map(|reference| look(&[Some(1), None], reference, depth))).len()
+            count_chains(references.map(|reference| look(&[Some(1), None], reference, depth)))
         };
         assert_eq!(count(["a", "a", "a"], 3), 1);
         assert_eq!(count(["a", "b", "c"], 3), 0);
@@ -129,7 +330,7 @@ mod tests {
             });
             prop_assert_eq!(members.sum::<usize>(), (0..8).filter(is_in_cycle).count());
             let ends = |at: &u32| after(1, *at).is_some() && after(9, *at).is_none();
-            prop_assert_eq!(chains(&looks).len(), (0..8).filter(ends).count());
+            prop_assert_eq!(count_chains(looks), (0..8).filter(ends).count());
         }
     }
 }

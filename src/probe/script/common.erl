@@ -16,9 +16,6 @@ Yield = fun() ->
     end
 end,
 
-% Room for the answers of one part of the processes, which saves most garbage collections.
-process_flag(min_heap_size, 500000),
-
 Try = fun(Get) -> try Get() catch _:_ -> nil end end,
 % Returns the results of Fun for those elements for which it does not fail.
 Collect = fun(Fun, List) ->
@@ -38,27 +35,42 @@ FoldParts = fun
         Part = lists:sublist(List, 1000),
         FoldParts(Fun, Fun(Part, Acc), lists:nthtail(length(Part), List))
 end,
+% Returns about Count elements from all over List, or all if there are fewer than twice as many.
+Spread = fun(Count, List) ->
+    Hashed = lists:zip(lists:map(fun erlang:phash2/1, lists:seq(1, length(List))), List),
+    Step = max(1, length(List) div Count),
+    lists:sublist(Select(Hashed, [{{'$1', '$2'}, [{'=:=', {'rem', '$1', Step}, 0}], ['$2']}]),
+                  2 * Count)
+end,
 Greatest = fun(Count, Position, Tuples) ->
     lists:sublist(lists:reverse(lists:keysort(Position, Tuples)), Count)
 end,
 
+% Returns the result of Fun, nil if it fails, or `silent` if it takes longer than Limit ms. Another
+% process runs it, so it may block. Options are those of spawn_opt/2.
+Within = fun(Limit, Options, Fun) ->
+    {Self, Tag} = {self(), make_ref()},
+    try spawn_opt(fun() -> Self ! {Tag, Try(Fun)} end, [link, {priority, high} | Options]) of
+        Helper ->
+            Timer = erlang:send_after(Limit, Self, {Tag, silent}),
+            Answer = receive {Tag, Any} -> Any end,
+            erlang:cancel_timer(Timer),
+            unlink(Helper),
+            exit(Helper, kill),
+            Answer
+    catch error:system_limit -> silent
+    end
+end,
 % Calls a function on this node or on one that is connected. Throws `silent` if that takes a
 % second, and from then on. Another process calls, because a full connection suspends the sender.
+put(silent, []),
 CallOn = fun
     (Node, Module, Function, Arguments) when Node =:= node() ->
         apply(Module, Function, Arguments);
     (Node, Module, Function, Arguments) ->
         true = lists:member(Node, nodes(connected)),
         lists:member(Node, get(silent)) andalso throw(silent),
-        {Self, Tag} = {self(), make_ref()},
-        Caller = spawn_opt(fun() ->
-            Self ! {Tag, Try(fun() -> {ok, erpc:call(Node, Module, Function, Arguments)} end)}
-        end, [link, {priority, high}]),
-        Timer = erlang:send_after(1000, Self, {Tag, silent}),
-        Answer = receive {Tag, Any} -> Any end,
-        erlang:cancel_timer(Timer),
-        unlink(Caller),
-        exit(Caller, kill),
+        Answer = Within(1000, [], fun() -> {ok, erpc:call(Node, Module, Function, Arguments)} end),
         Answer =:= silent andalso begin put(silent, [Node | get(silent)]), throw(silent) end,
         {ok, Result} = Answer,
         Result
@@ -66,23 +78,41 @@ end,
 % Fails if the process has exited.
 Ask = fun(Pid, Items) -> maps:from_list(CallOn(node(Pid), erlang, process_info, [Pid, Items])) end,
 
-% Before OTP 27 the initial call is found in a copy of the whole dictionary, so large processes are
-% not asked for it. Those that trap exits may be larger, because they may be supervisors.
+% Returns the innermost functions of a stack trace, each with its line.
+Frames = fun(Stack) ->
+    [{{Module, Function, Arity}, proplists:get_value(line, Place, nil)}
+     || {Module, Function, Arity, Place} <- Stack]
+end,
+StackOf = fun(Pid) -> Frames(map_get(current_stacktrace, Ask(Pid, [current_stacktrace]))) end,
+
+% A process that one of these modules has spawned keeps its own initial call in its dictionary.
+Spawners = [proc_lib, 'Elixir.Task.Supervised'],
+% Before OTP 27 that call is found in a copy of the whole dictionary, so large processes are not
+% asked for it. Those that trap exits may be larger, because they may be supervisors.
 HasLabels = erlang:function_exported(proc_lib, get_label, 1),
 InitialCall = fun(Pid) ->
-    #{initial_call := Call, memory := Bytes, trap_exit := Traps} =
-        Ask(Pid, [initial_call, memory, trap_exit]),
+    #{initial_call := Call, total_heap_size := Words, trap_exit := Traps} =
+        Ask(Pid, [initial_call, total_heap_size, trap_exit]),
     IsCheap = (HasLabels andalso node(Pid) =:= node())
-        orelse Bytes < 4000000 orelse (Traps andalso Bytes < 64000000),
-    case element(1, Call) =:= proc_lib andalso IsCheap of
+        orelse Words < 500000 orelse (Traps andalso Words < 8000000),
+    case lists:member(element(1, Call), Spawners) andalso IsCheap of
         true -> CallOn(node(Pid), proc_lib, translate_initial_call, [Pid]);
         false -> Call
+    end
+end,
+% A process that was spawned with a fun has only its name or its stack to tell it apart.
+KindOf = fun(Pid) ->
+    case {InitialCall(Pid), Ask(Pid, [registered_name])} of
+        {{erlang, apply, 2}, #{registered_name := Name}} when is_atom(Name) -> Name;
+        {{erlang, apply, 2} = Call, _} ->
+            {fun_in, element(1, lists:last([{Call, nil} | StackOf(Pid)]))};
+        {Call, _} -> Call
     end
 end,
 IsSupervisor = fun(Pid) ->
     lists:member(element(1, InitialCall(Pid)), [supervisor, supervisor2])
 end,
-% Returns the registered name, [Label], or the initial call.
+% Returns the registered name, [Label], or the kind.
 NameOf = fun(Pid) ->
     case Ask(Pid, [registered_name]) of
         #{registered_name := Name} when is_atom(Name) -> Name;
@@ -92,11 +122,27 @@ NameOf = fun(Pid) ->
             IsLabel = not lists:member(Label, [false, nil, undefined]),
             case IsLabel andalso erlang:external_size(Label) < 200 of
                 true -> [Label];
-                false -> InitialCall(Pid)
+                false -> KindOf(Pid)
             end
     end
 end,
 Identify = fun(Pid) -> #{id => Pid, name => Try(fun() -> NameOf(Pid) end)} end,
+
+% Returns {Key, Values} for each key of the pairs.
+ByKey = fun(Pairs) ->
+    Lists = lists:map(fun erlang:tuple_to_list/1, Pairs),
+    maps:to_list(maps:groups_from_list(fun erlang:hd/1, fun lists:last/1, Lists))
+end,
+% Returns the Group of account.rs for Count processes like Pid.
+Group = fun(Name, Count, Pid) ->
+    Stack = case Try(fun() -> StackOf(Pid) end) of nil -> []; Found -> Found end,
+    #{name => Name, count => Count, example => Identify(Pid), stack => Stack}
+end,
+% Returns the three largest groups of {Name, Pid}, in which each process counts Weight times.
+LargestGroups = fun(Pairs, Weight) ->
+    Counted = [{Name, length(Pids), hd(Pids)} || {Name, Pids} <- ByKey(Pairs)],
+    [Group(Name, round(Count * Weight), Pid) || {Name, Count, Pid} <- Greatest(3, 2, Counted)]
+end,
 
 % Returns the pid for a name on Node, or fails. A binary is a pid as that node prints it.
 Resolve = fun(Node, Name) ->
@@ -135,9 +181,11 @@ CountBinaries = fun(Pid, Estimate) ->
     end
 end,
 
-#{ask => Ask, ask_each => AskEach, collect => Collect, count_binaries => CountBinaries,
-  each => Each, estimate_binaries => EstimateBinaries, fold_parts => FoldParts,
-  greatest => Greatest, identify => Identify, initial_call => InitialCall,
-  is_supervisor => IsSupervisor, millis => Millis, name_of => NameOf, read_reply => ReadReply,
-  resolve => Resolve, select => Select, state_request => StateRequest, 'try' => Try,
-  yield => Yield}.
+#{ask => Ask, ask_each => AskEach, by_key => ByKey, call_on => CallOn, collect => Collect,
+  count_binaries => CountBinaries, each => Each, estimate_binaries => EstimateBinaries,
+  fold_parts => FoldParts, frames => Frames, greatest => Greatest, group => Group,
+  identify => Identify, initial_call => InitialCall, is_supervisor => IsSupervisor,
+  kind_of => KindOf, largest_groups => LargestGroups, millis => Millis, name_of => NameOf,
+  read_reply => ReadReply, resolve => Resolve, select => Select, spawners => Spawners,
+  spread => Spread, stack_of => StackOf, state_request => StateRequest, 'try' => Try,
+  within => Within, yield => Yield}.

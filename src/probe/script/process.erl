@@ -1,22 +1,51 @@
 % Describes one process, and copies its state or its messages. process.rs has the types.
 %
 % It is given these variables:
-%   Common          what common.erl exports
-%   Waits           what waits.erl exports
+%   CommonFile      what common.erl exports
+%   WaitsFile       what waits.erl exports
 %   LargestProcess  the bytes of the largest process whose state or messages are copied
 %   LargestValue    the bytes of the largest value that is copied
 
 #{ask := Ask, count_binaries := CountBinaries, estimate_binaries := EstimateBinaries,
   identify := Identify, initial_call := InitialCall, is_supervisor := IsSupervisor,
-  read_reply := ReadReply, state_request := StateRequest, 'try' := Try} = Common,
-#{follow := Follow} = Waits,
+  read_reply := ReadReply, state_request := StateRequest, 'try' := Try} = CommonFile,
+#{follow := Follow} = WaitsFile,
 
 RefuseLarge = fun(Pid) ->
     #{memory := Bytes} = Ask(Pid, [memory]),
     Bytes > LargestProcess andalso throw({too_large, Bytes})
 end,
+Tests = [fun erlang:is_list/1, fun erlang:is_tuple/1, fun erlang:is_map/1,
+         fun erlang:is_function/1],
+ByType = fun(All) -> lists:zipwith(fun lists:filter/2, Tests, [All, All, All, All]) end,
+Proper = fun Proper([Head | Tail]) -> [Head | Proper(Tail)]; Proper(End) -> [End] end,
+% Returns whether Terms have at most Left elements, if each reference to a shared term counts.
+% erlang:external_size/1 would visit them all without yielding, and there can be billions.
+Fits = fun
+    Fits(_, Left) when Left < 0 -> false;
+    Fits([], _) -> true;
+    Fits(Terms, Left) ->
+        Part = lists:sublist(Terms, 128),
+        [Lists, Tuples, Maps, Funs] = ByType(Part),
+        Inner = [element(2, erlang:fun_info(Fun, env)) || Fun <- Funs]
+            ++ try lists:map(fun erlang:length/1, Lists) of _ -> Lists
+               catch error:badarg ->
+                   [try length(List) of _ -> List catch _:_ -> Proper(List) end || List <- Lists]
+               end,
+        Count = lists:sum(lists:map(fun erlang:length/1, Inner)
+                          ++ lists:map(fun erlang:tuple_size/1, Tuples)
+                          ++ lists:map(fun erlang:map_size/1, Maps ++ Maps)),
+        Count =< Left andalso begin
+            Elements = Inner ++ lists:map(fun erlang:tuple_to_list/1, Tuples)
+                ++ lists:map(fun maps:keys/1, Maps) ++ lists:map(fun maps:values/1, Maps),
+            Next = lists:append(ByType(lists:append(Elements))),
+            % Each round has a price too, which bounds the time for a deep term.
+            Fits(Next ++ lists:nthtail(length(Part), Terms), Left - max(Count, 500))
+        end
+end,
 IfSmall = fun(Value) ->
-    case erlang:external_size(Value) of
+    case Fits([Value], LargestValue) andalso erlang:external_size(Value) of
+        false -> {too_large, LargestValue};
         Size when Size > LargestValue -> {too_large, Size};
         _ -> {ok, Value}
     end

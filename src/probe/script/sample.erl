@@ -1,16 +1,30 @@
-% TakeSample(Suspensions) returns what sample.rs describes, and ReadGauges(Pids, Tables) a part of
-% that for a few processes and tables.
+% TakeSample(Suspensions) returns what sample.rs describes, and ReadGauges the Reading of
+% observation.rs.
 %
 % It is given these variables:
-%   Common  what common.erl exports
-%   Most    how many processes and tables a sample has for each order
-%   Guard   the pid of the job's guard
-%   Owner   the pid of the client
+%   CommonFile    what common.erl exports
+%   VitalsFile    what vitals.erl exports
+%   KindsFile     what kinds.erl exports
+%   SystemFile    what system.erl exports
+%   FailuresFile  what failures.erl exports
+%   WaitsFile     what waits.erl exports
+%   QueuesFile    what queues.erl exports
+%   Most          how many processes and tables a sample has for each order
+%   Guard         the pid of the job's guard
+%   Owner         the pid of the client
 
-#{ask := Ask, collect := Collect, count_binaries := CountBinaries, each := Each,
-  estimate_binaries := EstimateBinaries, fold_parts := FoldParts, greatest := Greatest,
-  identify := Identify, initial_call := InitialCall, name_of := NameOf, select := Select,
-  'try' := Try, yield := Yield} = Common,
+#{ask := Ask, ask_each := AskEach, by_key := ByKey, collect := Collect,
+  count_binaries := CountBinaries, each := Each, estimate_binaries := EstimateBinaries,
+  fold_parts := FoldParts, greatest := Greatest, identify := Identify, initial_call := InitialCall,
+  largest_groups := LargestGroups, name_of := NameOf, select := Select, spread := Spread,
+  'try' := Try, within := Within, yield := Yield} = CommonFile,
+#{are_delayed := AreDelayed, read_schedulers := ReadSchedulers,
+  read_vitals := ReadVitals} = VitalsFile,
+#{sum_kinds := SumKinds} = KindsFile,
+#{port_owners := PortOwners, read_system := ReadSystem} = SystemFile,
+#{start_counting := StartCounting, take_failures := TakeFailures} = FailuresFile,
+#{wait_kinds := WaitKinds} = WaitsFile,
+#{find_waiting := FindWaiting, read_queues := ReadQueues} = QueuesFile,
 
 % {Pid, Reductions, the number of the sample, the reductions in the previous sample or `new`}
 Known = ets:new(beamlink_probe, [private]),
@@ -43,26 +57,59 @@ MeasurePart = (fun() ->
     end
 end)(),
 
-% Returns the rows of the processes that are among the Most greatest in some column.
-Scan = fun(Pids, Number) ->
-    Add = fun(Part, Tops) ->
+% Returns the rows of the processes that are among the Most greatest in some column, those of one
+% process in Step, and the words of all heaps.
+Scan = fun(Pids, Number, Step) ->
+    IsPicked = ets:match_spec_compile([{{'$1', '$2'}, [{'=:=', {'rem', '$1', Step}, 0}], ['$2']}]),
+    [Ids, Heaps] = [ets:match_spec_compile([{'$1', [], [{element, At, '$1'}]}]) || At <- [1, 2]],
+    Add = fun(Part, {Tops, Picked, Words}) ->
         Above = fun({Position, Zero, Top}) ->
             Least = if length(Top) < Most -> Zero; true -> element(Position, lists:last(Top)) end,
             {'>', {element, Position, '$1'}, Least}
         end,
         IsGreat = list_to_tuple(['orelse' | lists:map(Above, Tops)]),
-        Great = Select(MeasurePart(Part, Number), [{'$1', [IsGreat], ['$1']}]),
-        [{Position, Zero, Greatest(Most, Position, Select(Great, Spec) ++ Top)}
-         || {Position, Zero, Top} = Column <- Tops, Spec <- [[{'$1', [Above(Column)], ['$1']}]]]
+        Rows = MeasurePart(Part, Number),
+        Great = Select(Rows, [{'$1', [IsGreat], ['$1']}]),
+        % The hash picks the same processes in each sample.
+        Hashes = lists:map(fun erlang:phash2/1, ets:match_spec_run(Rows, Ids)),
+        {[{Position, Zero, Greatest(Most, Position, Select(Great, Spec) ++ Top)}
+          || {Position, Zero, Top} = Column <- Tops, Spec <- [[{'$1', [Above(Column)], ['$1']}]]],
+         ets:match_spec_run(lists:zip(Hashes, Rows), IsPicked) ++ Picked,
+         Words + lists:sum(ets:match_spec_run(Rows, Heaps))}
     end,
     Empty = [{2, 0, []}, {3, 0, []}, {4, 0, []}, {5, 0, []}, {6, false, []}],
-    Rows = lists:append([Top || {_, _, Top} <- FoldParts(Add, Empty, Pids)]),
+    {AllTops, AllPicked, AllWords} = FoldParts(Add, {Empty, [], 0}, Pids),
     ets:select_delete(Known, [{{'_', '_', '$1', '_'}, [{'<', '$1', Number}], [true]}]),
-    Rows
+    {lists:append([Top || {_, _, Top} <- AllTops]), AllPicked, AllWords}
 end,
-DescribeProcess = fun({Pid, _, Reductions, _, Words, _}, Waited) ->
-    Info = Ask(Pid, [current_function, memory, message_queue_len, status]),
-    Info#{pid => Pid, name => NameOf(Pid), reductions => Reductions,
+% Monitors, links and messages can lie outside of the heap. Only `memory` counts them, and it wakes
+% each process. Returns {Pid, bytes} of the five largest processes.
+ScanMemory = fun(Pids) ->
+    Add = fun(Part, Top) ->
+        Spec = [{{'$1', {'_', '$2'}}, [{'>', '$2', 1000000}], [{{'$1', '$2'}}]}],
+        Greatest(5, 2, Select(AskEach(Part, memory), Spec) ++ Top)
+    end,
+    FoldParts(Add, [], Pids)
+end,
+% The leading processes stand for themselves, and each picked one for Step of the others. Besides
+% its heap, a process takes about 800 bytes.
+ReadKinds = fun(Leading, Picked, Step) ->
+    Own = [{Pid, 1, Bytes, Binaries, Reductions, Messages}
+           || #{pid := Pid, memory := Bytes, binaries := Binaries, reductions := Reductions,
+                message_queue_len := Messages} <- Leading],
+    IsLeading = {is_map_key, '$1', {const, maps:from_keys([element(1, One) || One <- Own], true)}},
+    Row = {'$1', Step, {'+', 800, {'*', '$2', WordSize}}, {'*', '$5', WordSize}, '$3', '$4'},
+    SumKinds(Own ++ Select(Picked, [{{'$1', '$2', '$3', '$4', '$5', '_'}, [{'not', IsLeading}],
+                                     [{Row}]}]))
+end,
+% To count a million monitors takes a scheduler 50 ms, so known Sizes are not asked for again.
+DescribeProcess = fun({Pid, _, Reductions, _, Words, _}, Waited, Sizes) ->
+    {_, Bytes} = case lists:keyfind(Pid, 1, Sizes) of
+        false -> process_info(Pid, memory);
+        Size -> Size
+    end,
+    Info = Ask(Pid, [current_function, message_queue_len, status]),
+    Info#{pid => Pid, name => NameOf(Pid), memory => Bytes, reductions => Reductions,
           binaries => CountBinaries(Pid, Words * WordSize),
           waited_for => maps:get(Pid, Waited, undefined)}
 end,
@@ -87,14 +134,34 @@ ScanTables = fun(Positions) ->
     {Sizes, lists:usort(lists:append([Top || {_, Top} <- Tops]))}
 end,
 GrowingTables = fun() -> [Table || {_, _, _, Table} <- element(2, ScanTables([3]))] end,
-GreatestTables = fun() ->
+% Estimates the bytes of the binaries that a table keeps alive, from ten objects. A process that
+% has copied them lists each whole binary, also if an object has only a slice of it.
+EstimatePinned = fun(Table, Size) ->
+    Copy = fun() ->
+        {Objects, _} = ets:select(Table, [{'_', [], ['$_']}], 10),
+        {process_info(self(), binary), length(Objects)}
+    end,
+    {{binary, Binaries}, Copied} = Within(1000, [{min_heap_size, 30000}], Copy),
+    Shares = [length(Same) * Bytes / max(1, References - length(Same))
+              || {_, [{Bytes, References} | _] = Same}
+                     <- ByKey([{Id, {Whole, Count}} || {Id, Whole, Count} <- Binaries])],
+    round(lists:sum(Shares) * Size / Copied)
+end,
+% AllBinaries is the bytes of all binaries of the node.
+GreatestTables = fun(AllBinaries) ->
     {Sizes, Rows} = ScanTables([1, 2, 3]),
     ets:delete_all_objects(KnownTables),
     ets:insert(KnownTables, Sizes),
     Collect(fun({Words, Size, _, Table}) ->
         Holder = ets:info(Table, owner),
+        Pinned = if
+            AllBinaries < 20000000; Size =:= 0 -> 0;
+            Words > 2000 * Size + 1000 -> nil;
+            true -> Try(fun() -> min(AllBinaries, EstimatePinned(Table, Size)) end)
+        end,
         #{id => Table, name => ets:info(Table, name), owner => Identify(Holder),
-          owner_call => InitialCall(Holder), objects => Size, memory => Words * WordSize}
+          owner_call => InitialCall(Holder), objects => Size, memory => Words * WordSize,
+          binaries => Pinned}
     end, Rows)
 end,
 
@@ -126,29 +193,26 @@ DescribePeer = fun(Node, Controller, Suspensions) ->
       suspensions => Suspensions}
 end,
 
-ReadSchedulers = fun() ->
-    Online = erlang:system_info(schedulers_online),
-    Try(fun() -> lists:sublist(lists:sort(erlang:statistics(scheduler_wall_time)), Online) end)
+% Returns the processes that have made more than Least reductions since the previous sample. A
+% question that wakes a process costs it one.
+Active = fun(Least) ->
+    HasWorked = [{'orelse', {'=:=', '$3', new}, {'>', {'-', '$2', '$3'}, Least}}],
+    ets:select(Known, [{{'$1', '$2', '_', '$3'}, HasWorked, ['$1']}])
 end,
-ReadMemory = fun() ->
-    {{memory, Own}, Table} = {process_info(self(), memory), ets:info(Known, memory) * WordSize},
-    #{total := Total, processes := Processes, ets := Ets} = All =
-        maps:from_list(erlang:memory([total, processes, binary, ets, code, atom])),
-    All#{total := Total - Own - Table, processes := Processes - Own, ets := max(0, Ets - Table)}
-end,
-ReadUptime = fun() ->
-    Native = erlang:monotonic_time() - erlang:system_info(start_time),
-    erlang:convert_time_unit(Native, native, microsecond)
-end,
-ReadCounts = fun() ->
-    Pairs = [{process_count, process_limit}, {port_count, port_limit}, {atom_count, atom_limit}],
-    list_to_tuple([{erlang:system_info(Count), erlang:system_info(Limit)}
-                   || {Count, Limit} <- Pairs])
+% Returns the functions in which most of Pids run or wait for a scheduler.
+FindRunning = fun(Pids) ->
+    Ready = [{{'$1', {'_', Status}}, [], ['$1']} || Status <- [running, runnable]],
+    Add = fun(Part, Found) -> Select(AskEach(Part, status), Ready) ++ Found end,
+    All = FoldParts(Add, [], Pids),
+    Some = Spread(200, All),
+    Pairs = Select(AskEach(Some, current_function), [{{'$1', {'_', '$2'}}, [], [{{'$2', '$1'}}]}]),
+    LargestGroups(Pairs, length(All) / max(1, length(Some)))
 end,
 
 % Counts is how often each controller has suspended a process, and Waited for which one each
 % process has waited.
 put(samples, 0),
+put(waiting, []),
 TakeSample = fun({Counts, Waited}) ->
     Number = put(samples, get(samples) + 1),
     % The node resets both when this process exits. It has one system monitor, which stays with its
@@ -156,35 +220,72 @@ TakeSample = fun({Counts, Waited}) ->
     Number =:= 0 andalso begin
         erlang:system_flag(scheduler_wall_time, true),
         erlang:system_monitor() =:= undefined
-            andalso erlang:system_monitor(self(), [busy_dist_port])
+            andalso erlang:system_monitor(self(), [busy_dist_port]),
+        StartCounting()
     end,
     % The scan must not count as the node's load, so the load is read before it.
-    Before = #{uptime => ReadUptime(), schedulers => ReadSchedulers(), memory => Try(ReadMemory),
-               run_queues => erlang:statistics(run_queue_lengths_all)},
-    Leading = Scan(processes() -- [self(), Guard], Number),
-    Rows = lists:ukeysort(1, Leading ++ [{Pid, 0, 0, 0, 0, true} || Pid <- maps:keys(Waited)]),
-    Before#{
-        otp => list_to_binary(erlang:system_info(otp_release)),
-        counts => ReadCounts(),
+    #{memory := Memory, run_queues := RunQueues} = Vitals =
+        ReadVitals(ets:info(Known, memory) * WordSize),
+    {Schedulers, Failures} = {ReadSchedulers(), TakeFailures()},
+    #{processes := AllProcesses, binary := AllBinaries} =
+        if Memory =:= nil -> #{processes => 0, binary => 0}; true -> Memory end,
+    Dirty = lists:sum(lists:sublist(lists:reverse(RunQueues), 2)),
+    Pids = processes() -- [self(), Guard],
+    Step = 1 + length(Pids) div 4000,
+    {Leading, Picked, Words} = Scan(Pids, Number, Step),
+    Unexplained = AllProcesses - 2 * (Words * WordSize + 800 * length(Pids)),
+    Sizes = if Unexplained > 100000000 -> ScanMemory(Pids); true -> [] end,
+    Others = [{Pid, 0, 0, 0, 0, false} || Pid <- maps:keys(Waited) ++ proplists:get_keys(Sizes)],
+    Processes = Collect(fun(Row) -> DescribeProcess(Row, Waited, Sizes) end,
+                        lists:ukeysort(1, Leading ++ Others)),
+    % A process that has not run still waits where it did, so idle processes are woken only once.
+    {Worked, Earlier} = {Active(2), get(waiting)},
+    Waiting = FindWaiting(Worked ++ (Earlier -- Worked)),
+    put(waiting, element(1, lists:unzip(Waiting))),
+    (ReadQueues(Waiting))#{
+        vitals => Vitals,
+        schedulers => Schedulers,
+        failures => Failures,
+        system => ReadSystem(),
         has_monitor => Try(fun() -> element(1, erlang:system_monitor()) end) =:= self(),
-        processes => Collect(fun(Row) -> DescribeProcess(Row, Waited) end, Rows),
-        tables => GreatestTables(),
+        processes => Processes,
+        kinds => ReadKinds(Processes, Picked, Step),
+        step => Step,
+        running => if Dirty > 0 -> FindRunning(Pids); true -> [] end,
+        port_owners => case erlang:system_info(port_count) of
+            Ports when Ports > 50 -> PortOwners();
+            _ -> []
+        end,
+        tables => GreatestTables(AllBinaries),
         peers => [DescribePeer(Node, Controller, maps:get(Controller, Counts, 0))
                   || {Node, Controller} <- erlang:system_info(dist_ctrl), Node =/= node(Owner)],
         schedulers_after => ReadSchedulers()
     }
 end,
+% Returns the processes that were waiting in the last sample.
+LastWaiting = fun() -> get(waiting) end,
 
-ReadGauges = fun(Pids, Tables) ->
+ReadGauges = fun(Pids, Tables, Callers) ->
+    #{run_queues := RunQueues} = Vitals = ReadVitals(0),
     Process = fun(Pid) ->
-        {_, Messages} = process_info(Pid, message_queue_len),
-        {Messages, EstimateBinaries(Pid)}
+        [{_, Messages}, {_, Reductions}] = process_info(Pid, [message_queue_len, reductions]),
+        #{messages => Messages, reductions => Reductions, binaries => EstimateBinaries(Pid)}
     end,
     Table = fun(Id) -> {ets:info(Id, size) + 0, ets:info(Id, memory) * WordSize} end,
     Read = fun(Fun, Ids) -> [Try(fun() -> Yield(), Fun(Id) end) || Id <- Ids] end,
-    #{uptime => ReadUptime(), counts => ReadCounts(), processes => Read(Process, Pids),
-      tables => Read(Table, Tables), binaries => Try(fun() -> erlang:memory(binary) end)}
+    Caller = fun(Pid) ->
+        [{_, Function}, {_, Reductions}] = process_info(Pid, [current_function, reductions]),
+        true = is_map_key(Function, WaitKinds),
+        Reductions
+    end,
+    Figures = #{vitals => Vitals, processes => Read(Process, Pids), tables => Read(Table, Tables),
+                callers => Read(Caller, Callers)},
+    [DirtyIo, DirtyCpu | Normal] = lists:reverse(RunQueues),
+    Lengths = [{normal, lists:sum(Normal)}, {dirty_cpu, DirtyCpu}, {dirty_io, DirtyIo}],
+    Pools = [Pool || {Pool, Length} <- Lengths, Length > 0],
+    Delays = Try(fun() -> lists:zip(Pools, AreDelayed(Pools, 100)) end),
+    Figures#{delayed => [Pool || is_list(Delays), {Pool, true} <- Delays]}
 end,
 
-#{growing_tables => GrowingTables, known => Known, read_gauges => ReadGauges,
-  take_sample => TakeSample}.
+#{active => Active, growing_tables => GrowingTables, known => Known, last_waiting => LastWaiting,
+  read_gauges => ReadGauges, take_sample => TakeSample}.

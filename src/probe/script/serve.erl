@@ -1,21 +1,26 @@
 % Answers each {request, Number, Request} with {Number, {ok, Value} | {error, Reason}}.
 %
 % It is given these variables:
-%   Common       what common.erl exports
-%   Sample       what sample.erl exports
-%   Waits        what waits.erl exports
-%   Process      what process.erl exports
-%   Supervisors  what supervisors.erl exports
-%   Most         how many processes and tables a sample has for each order
-%   Send         sends a list of terms to the client
+%   CommonFile       what common.erl exports
+%   WaitsFile        what waits.erl exports
+%   SampleFile       what sample.erl exports
+%   ProcessFile      what process.erl exports
+%   SupervisorsFile  what supervisors.erl exports
+%   Most             how many processes and tables a sample has for each order
+%   Guard            the pid of the job's guard
+%   Send             sends a list of terms to the client
 
-#{ask := Ask, collect := Collect, resolve := Resolve, 'try' := Try, yield := Yield} = Common,
-#{growing_tables := GrowingTables, read_gauges := ReadGauges, take_sample := TakeSample} = Sample,
-#{find_callers := FindCallers, follow := Follow} = Waits,
+#{ask := Ask, collect := Collect, resolve := Resolve, 'try' := Try, yield := Yield} = CommonFile,
+#{find_callers := FindCallers, follow := Follow} = WaitsFile,
+#{growing_tables := GrowingTables, last_waiting := LastWaiting, read_gauges := ReadGauges,
+  take_sample := TakeSample} = SampleFile,
 #{copy_messages := CopyMessages, copy_state := CopyState, describe_fully := DescribeFully,
-  refuse_remote := RefuseRemote} = Process,
+  refuse_remote := RefuseRemote} = ProcessFile,
 #{describe_tree := DescribeTree, find_restarts := FindRestarts,
-  find_roots := FindRoots} = Supervisors,
+  find_roots := FindRoots} = SupervisorsFile,
+
+% This saves most garbage collections. A larger heap would need a dirty scheduler for each.
+process_flag(min_heap_size, 75000),
 
 WithProcess = fun(Name, Fun) ->
     Pid = try Resolve(node(), Name) catch error:_ -> throw(no_process) end,
@@ -27,10 +32,11 @@ WithProcess = fun(Name, Fun) ->
 end,
 Handle = fun
     (sample, Suspensions) -> TakeSample(Suspensions);
-    ({gauges, Pids, Tables}, _) -> ReadGauges(Pids, Tables);
+    ({gauges, Pids, Tables, Callers}, _) -> ReadGauges(Pids, Tables, Callers);
     (growing_tables, _) -> GrowingTables();
     ({restarts, Seconds}, _) -> FindRestarts(Seconds);
-    ({waits, Pids}, _) -> Follow(Pids ++ FindCallers());
+    ({waits, Pids}, _) -> Follow(Pids ++ FindCallers(LastWaiting()));
+    (all_waits, _) -> Follow(FindCallers(processes() -- [self(), Guard]));
     ({follow, Pids}, _) -> Follow(Pids);
     ({process, Name}, _) -> WithProcess(Name, DescribeFully);
     ({state, Name}, _) -> WithProcess(Name, CopyState);

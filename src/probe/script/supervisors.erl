@@ -1,16 +1,16 @@
 % Finds supervision trees and crash loops. tree.rs and observation.rs have the types.
 %
 % It is given these variables:
-%   Common  what common.erl exports
-%   Sample  what sample.erl exports
-%   Waits   what waits.erl exports
+%   CommonFile  what common.erl exports
+%   WaitsFile   what waits.erl exports
+%   SampleFile  what sample.erl exports
 
 #{ask := Ask, ask_each := AskEach, collect := Collect, fold_parts := FoldParts,
   greatest := Greatest, identify := Identify, is_supervisor := IsSupervisor, millis := Millis,
   read_reply := ReadReply, select := Select, state_request := StateRequest, 'try' := Try,
-  yield := Yield} = Common,
-#{known := Known} = Sample,
-#{describe_activity := DescribeActivity} = Waits,
+  yield := Yield} = CommonFile,
+#{describe_activity := DescribeActivity} = WaitsFile,
+#{active := Active, known := Known} = SampleFile,
 
 % The children of a supervisor are the linked processes that it has spawned.
 ChildrenOf = fun(Supervisor) ->
@@ -71,14 +71,19 @@ RestartedChildren = fun
         Select(maps:values(element(2, element(4, State))), [{'$1', IsKept, [Pair]}])
 end,
 % Only its state tells a restart from a start that somebody has asked for. This runs in the
-% supervisor. It returns nil unless there was a restart after Since, and two within a minute.
+% supervisor. It returns nil unless there was a restart after Since, and two within a minute and
+% within the supervisor's own period. OTP 28 remembers older ones.
 ReadRestarts = fun(Whole, Since) ->
     % A ConsumerSupervisor is a GenStage.
     State = case Whole of #{'__struct__' := 'Elixir.GenStage', state := Own} -> Own; _ -> Whole end,
-    Times = case State of #{restarts := List} -> List; _ -> element(8, State) end,
+    {Times, Period} = case State of
+        #{restarts := List, max_seconds := Seconds} -> {List, Seconds};
+        _ -> {element(8, State), element(7, State)}
+    end,
     Now = erlang:monotonic_time(second),
     case Times of
-        [Last, Previous | _] when Last >= Since, Previous >= Now - 60 ->
+        [Last, Previous | _] when Last >= Since, Previous >= Now - 60,
+                                  Previous >= Last - Period ->
             Recent = Select(Times, [{'$1', [{'>=', '$1', Now - 60}], ['$1']}]),
             {length(Recent), Now - lists:min(Recent) + 1, RestartedChildren(State)};
         _ when is_list(Times) -> nil
@@ -175,10 +180,8 @@ FindSpawner = fun() ->
 end,
 % Examines the supervisors that have worked between the last two samples, which began Seconds ago.
 FindRestarts = fun(Seconds) ->
-    HasWorked = [{'orelse', {'=:=', '$3', new}, {'>', {'-', '$2', '$3'}, 50}}],
-    Active = ets:select(Known, [{{'$1', '$2', '_', '$3'}, HasWorked, ['$1']}]),
     Since = erlang:monotonic_time(second) - Seconds,
-    {Answers, Stuck} = AskSupervisors(SupervisorsAmong(Active), Since),
+    {Answers, Stuck} = AskSupervisors(SupervisorsAmong(Active(50)), Since),
     {Unreadable, Loops} = lists:partition(fun({_, Answer}) -> Answer =:= unreadable end, Answers),
     Deadline = Millis() + 3000,
     Describe = fun(Loop) -> DescribeCrashLoop(Loop, Since, Deadline) end,

@@ -1,18 +1,18 @@
-% FindCallers() returns processes that wait for another one. Follow(Pids) describes what each does,
-% and those that they wait for, also on other nodes. activity.rs has the type.
+% FindCallers(Pids) returns those that wait for another process. Follow(Pids) describes what each
+% does, and those that they wait for, also on other nodes. activity.rs has the type.
 %
 % It is given these variables:
-%   Common  what common.erl exports
-%   Guard   the pid of the job's guard
+%   CommonFile  what common.erl exports
 
 #{ask := Ask, ask_each := AskEach, collect := Collect, each := Each, fold_parts := FoldParts,
-  greatest := Greatest, name_of := NameOf, resolve := Resolve, select := Select, 'try' := Try,
-  yield := Yield} = Common,
+  frames := Frames, greatest := Greatest, name_of := NameOf, resolve := Resolve, select := Select,
+  'try' := Try, yield := Yield} = CommonFile,
 
 % The functions in which a process waits for one other process.
 WaitKinds = #{
     {gen, do_call, 4} => call, {gen, receive_response, 2} => call, {gen, wait_response, 2} => call,
     {gen_statem, call_clean, 4} => call, {erpc, call, 5} => rpc,
+    {code_server, call, 1} => call, {'Elixir.DBConnection.Holder', checkout_call, 5} => call,
     {'Elixir.Task', await, 2} => task, {'Elixir.Task', await_receive, 3} => task,
     {proc_lib, sync_start, 2} => start, {proc_lib, sync_start_link, 2} => start
 },
@@ -20,7 +20,7 @@ WaitKinds = #{
 % Returns 100 callers, one for each server. Long mailboxes come first, because a deadlock always has
 % one, and then calls and starts. It leaves out those whose server is idle: it has put off its
 % reply, as for ssl:recv/2.
-FindCallers = fun() ->
+FindCallers = fun(Pids) ->
     IsWaiting = {is_map_key, '$2', {const, WaitKinds}},
     IsLocal = {'andalso', {is_pid, '$2'}, {'=:=', {node, '$2'}, {node}}},
     Loops = #{gen_server => 1, gen_statem => 1, gen_event => 1},
@@ -42,7 +42,7 @@ FindCallers = fun() ->
                               || {Monitored, Callee} <- [{[{'_', '$4'}], '$4'}, {'_', '$1'}]]),
         Greatest(100, 2, lists:ukeysort(3, Greatest(2000, 2, Rows ++ Found)))
     end,
-    [Pid || {Pid, _, _} <- FoldParts(Add, [], processes() -- [self(), Guard])]
+    [Pid || {Pid, _, _} <- FoldParts(Add, [], Pids)]
 end,
 
 % Returns the short values in the stack frames of the call. Only a backtrace has them. It prints
@@ -56,10 +56,10 @@ StackValues = fun(Pid, #{stack_size := Stack, total_heap_size := Words} = Info) 
         true ->
             #{backtrace := Text} = Ask(Pid, [backtrace]),
             put(printed, get(printed) + byte_size(Text)),
-            Frames = [Frame || Frame <- binary:split(Text, <<"Return addr">>, [global]),
-                               binary:match(Frame, <<"\ny(">>) =/= nomatch],
+            Parts = [Frame || Frame <- binary:split(Text, <<"Return addr">>, [global]),
+                              binary:match(Frame, <<"\ny(">>) =/= nomatch],
             Options = [global, multiline, {capture, all_but_first, binary}],
-            case re:run(lists:sublist(Frames, Depth), "^y\\(\\d+\\) +(.{1,400})$", Options) of
+            case re:run(lists:sublist(Parts, Depth), "^y\\(\\d+\\) +(.{1,400})$", Options) of
                 {match, Values} -> lists:append(Values);
                 nomatch -> []
             end
@@ -81,11 +81,11 @@ ResolveValue = fun
 end,
 % A caller monitors its server. With several monitors, the values on its stack decide.
 DescribeWait = fun(Pid, {_, Function, _} = Current, Info) ->
-    Values = StackValues(Pid, Info),
     Candidates = case Function of
         sync_start_link -> map_get(links, Ask(Pid, [links]));
         _ -> proplists:get_all_values(process, map_get(monitors, Ask(Pid, [monitors])))
     end,
+    Values = case Candidates of [_] -> []; _ -> StackValues(Pid, Info) end,
     Pids = fun(Names) ->
         [case Try(fun() -> Resolve(node(Pid), Name) end) of nil -> Name; Found -> Found end
          || Name <- Names]
@@ -116,10 +116,8 @@ DescribeActivity = fun(Id) ->
             true -> DescribeWait(Pid, Current, Info);
             false -> nil
         end,
-        Frames = [{{Module, Function, Arity}, proplists:get_value(line, Place, nil)}
-                  || {Module, Function, Arity, Place} <- Stack],
         Figures = maps:with([status, message_queue_len, reductions], Info),
-        maps:merge(Unknown, Figures#{name => NameOf(Pid), stack => Frames, wait => Wait})
+        maps:merge(Unknown, Figures#{name => NameOf(Pid), stack => Frames(Stack), wait => Wait})
     catch
         throw:silent -> Unknown#{status => silent};
         _:_ -> Unknown#{status => unknown}
@@ -138,4 +136,5 @@ Follow = fun(First) ->
     end)(First, #{})
 end,
 
-#{describe_activity => DescribeActivity, find_callers => FindCallers, follow => Follow}.
+#{describe_activity => DescribeActivity, find_callers => FindCallers, follow => Follow,
+  wait_kinds => WaitKinds}.

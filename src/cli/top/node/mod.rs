@@ -14,13 +14,14 @@ use std::time::Duration;
 
 use beamlink::NodeName;
 use beamlink::node::Visitor;
-use beamlink::probe::{Probe, ProbeError};
+use beamlink::probe::{Load, Probe, ProbeError};
 use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::{SHORTEST_DELAY, ending, screen};
 use crate::cli::exit::Exit;
+use crate::cli::inspect::noting_silence;
 use crate::cli::settings::Visit;
 use crate::cli::visit::all::ForAll;
 use crate::cli::visit::{Answer, Command, Failure, Target};
@@ -63,9 +64,9 @@ impl TopNode {
     async fn measure(
         &self,
         probe: &mut Probe,
+        mut load: Load,
         overdue: &Cell<Option<Instant>>,
     ) -> Result<Answer, Failure> {
-        let mut load = probe.load(SHORTEST_DELAY).await?;
         let terminal = self.terminal();
         let mut opened = terminal.opened.clone();
         loop {
@@ -84,6 +85,7 @@ impl TopNode {
                 if let Some(wanted) = wanted.filter(|wanted| wanted.node == node) {
                     let info = match probe.process(wanted.pid.as_str()).await {
                         Err(ProbeError::NoProcess(_)) => None,
+                        Err(ProbeError::Stalled(_)) => break,
                         info => Some(Box::new(info?)),
                     };
                     terminal.update(Update::Process(wanted, info));
@@ -104,15 +106,27 @@ impl Command for TopNode {
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let has_screen = !settings.json && io::stdout().is_terminal();
         self.has_screen.store(has_screen, Ordering::Relaxed);
-        let mut probe = Probe::start(visitor.runtime(), visitor.peer()).await?;
+        let first = async {
+            let mut probe = Probe::start(visitor.runtime(), visitor.peer()).await?;
+            let delay = if has_screen {
+                SHORTEST_DELAY
+            } else {
+                self.delay
+            };
+            Ok::<_, ProbeError>((probe.load(delay).await?, probe))
+        };
+        // With --all, another node may have opened the screen.
+        let (load, mut probe) = match has_screen && self.is_for_all {
+            true => first.await?,
+            false => noting_silence(visitor, first).await?,
+        };
         if !has_screen {
-            let load = probe.load(self.delay).await?;
             return Ok(Answer::new(text::report(&load), json!(load)));
         }
         let overdue = Cell::new(None);
         let is_overdue = || overdue.get().is_some_and(|latest| latest < Instant::now());
         tokio::select! {
-            failed = self.measure(&mut probe, &overdue) => failed,
+            failed = self.measure(&mut probe, load, &overdue) => failed,
             () = self.ended() => match self.closed.borrow().clone().flatten() {
                 Some(message) => Err(Failure::new(Exit::NotStarted, message)),
                 None if self.is_for_all && is_overdue() => {
@@ -144,7 +158,8 @@ impl ForAll for TopNode {
     }
 }
 
-/// The thread that draws, so that ticks go on while the terminal blocks. Dropping this restores the terminal.
+/// The thread that draws, so that ticks go on while the terminal blocks. Dropping this restores the
+/// terminal.
 struct Terminal {
     updates: mpsc::Sender<Update>,
     opened: watch::Receiver<Option<Opened>>,

@@ -44,9 +44,9 @@ fn load(node: &str) -> Load {
 
 /// Returns a line of the screen with single blanks.
 fn line(view: &View, y: u16) -> String {
-    let mut terminal = Terminal::new(TestBackend::new(90, 24)).unwrap();
+    let mut terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
     let drawn = terminal.draw(|frame| view.draw(frame)).unwrap();
-    let row: String = (0..90).map(|x| drawn.buffer[(x, y)].symbol()).collect();
+    let row: String = (0..80).map(|x| drawn.buffer[(x, y)].symbol()).collect();
     row.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -80,7 +80,7 @@ fn keys_choose_the_first_row() {
         (KeyCode::Char('M'), "<0.1.0> App.Large.init/1 0 9 kB 0 B 0"),
         (KeyCode::F(6), "<0.4.0> holder 0 30 B 300 MB 0"),
         (KeyCode::Char('L'), "<0.3.0> {:room, 1} 1 20 B 0 B 80"),
-        (KeyCode::Char('E'), "cache 7 5 kB Cache <0.9.0>"),
+        (KeyCode::Char('E'), "cache 7 5 kB – Cache <0.9.0>"),
         (KeyCode::F(5), "slow@h"),
     ] {
         view.key(key.into());
@@ -130,4 +130,26 @@ fn enter_opens_the_selected_process_of_its_node() {
         press(&[KeyCode::Char('e'), KeyCode::Enter]).unwrap(),
         "a@h<0.9.0>"
     );
+}
+
+#[test]
+fn long_names_keep_their_ends() {
+    let mut load = load("a@h");
+    load.processes[1].name = "Flow.Pipe.Broadway.Processor_default_12".to_owned();
+    load.processes[1].reductions_per_second = 123_456_789;
+    let mut view = View::new(false, watch::Sender::new(None));
+    view.take(Update::Load(Box::new(load), Instant::now()));
+    let expected = "<0.2.0> Flow.…essor_default_12 123M 10 B 0 B 0 gen…rver:loop/7";
+    assert_eq!(line(&view, 8), expected);
+    let cut = [0, 1, 2].map(|width| text::shortened("abc".to_owned(), width));
+    assert_eq!(cut, ["…", "…", "…c"]);
+}
+
+#[test]
+fn the_account_has_a_page() {
+    let mut view = View::new(false, watch::Sender::new(None));
+    view.take(Update::Load(Box::new(load("a@h")), Instant::now()));
+    view.key(KeyCode::Char('a').into());
+    assert_eq!(line(&view, 2), "run queue 7, dirty CPU 1, dirty I/O 2");
+    assert!(line(&view, 23).ends_with("F10Quit"), "{}", line(&view, 23));
 }

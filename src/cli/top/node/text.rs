@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use beamlink::probe::{Load, Peer, Process, Usage};
 
 use crate::cli::foreign;
+use crate::cli::inspect::account_text;
 use crate::cli::units::{amount, time};
 use crate::cli::visit::aligned;
 
@@ -95,14 +96,33 @@ pub(super) fn report(load: &Load) -> String {
         .chain(whole)
         .filter(|rows| rows.len() > 1)
         .map(|rows| aligned(&rows).trim_end().to_owned());
-    let parts: Vec<String> = [summary(load).join("\n")]
+    let parts: Vec<String> = [summary(load).join("\n"), account_text(load)]
         .into_iter()
         .chain(tables)
         .collect();
     parts.join("\n\n")
 }
 
+/// Returns whether native code holds the schedulers, so that the node has listed no process.
+pub(super) fn is_stalled(load: &Load) -> bool {
+    load.processes.is_empty() && load.account.gaps.iter().any(|gap| gap.has_failed)
+}
+
+/// Shortens a name to `width` characters. Names differ most at their end, so more of that stays.
+pub(super) fn shortened(name: String, width: usize) -> String {
+    let length = name.chars().count();
+    if length <= width {
+        return name;
+    }
+    let head = width / 4;
+    let tail = name.chars().skip(length + 1 + head - width.max(1));
+    name.chars().take(head).chain(['…']).chain(tail).collect()
+}
+
 pub(super) fn in_one_line(load: &Load) -> String {
+    if is_stalled(load) {
+        return format!("schedulers {}", schedulers(load));
+    }
     format!(
         "schedulers {:.0}%, run queue {}, memory {}, {} processes",
         percent(&load.schedulers),
@@ -125,16 +145,20 @@ pub(super) fn summary(load: &Load) -> [String; 6] {
             memory.code,
         ]
         .map(bytes);
-        format!("{total}: processes {processes}, binaries {binary}, ETS {ets}, code {code}")
+        let resident = load.account.resident.map(|it| format!("RSS {}", bytes(it)));
+        let last = resident.unwrap_or(format!("code {code}"));
+        format!("{total}: processes {processes}, binaries {binary}, ETS {ets}; {last}")
     });
     let queues = &load.run_queues;
     let (node, otp) = (shown(&load.node), shown(&load.otp));
     let (uptime, interval) = (time(load.uptime_seconds), time(load.interval_seconds));
     let [processes, ports, atoms] =
         [load.process_table, load.port_table, load.atom_table].map(usage);
+    let descriptors = load.account.descriptors;
+    let descriptors = descriptors.map_or(String::new(), |it| format!(", files {}", usage(it)));
     [
         format!("{node}  OTP {otp}  up for {uptime}  measured over {interval}"),
-        format!("Schedulers  {}", schedulers(&load.schedulers)),
+        format!("Schedulers  {}", schedulers(load)),
         format!(
             "Run queues  {} (longest {}), dirty CPU {}, dirty I/O {}",
             sum(queues.normal.iter().copied()),
@@ -143,14 +167,20 @@ pub(super) fn summary(load: &Load) -> [String; 6] {
             queues.dirty_io
         ),
         format!("Memory      {memory}"),
-        format!("Processes   {processes}, ports {ports}, atoms {atoms}"),
+        format!("Processes   {processes}, ports {ports}, atoms {atoms}{descriptors}"),
         format!("Peers       {}", distribution(load)),
     ]
 }
 
 /// Returns the average, and a bar for each scheduler.
-fn schedulers(shares: &[f64]) -> String {
+fn schedulers(load: &Load) -> String {
     const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
+    let shares = &load.schedulers;
+    if is_stalled(load) {
+        let holder = load.account.running.first();
+        let holder = holder.map(|it| format!(": {} in {}", it.example, it.name));
+        return shown(&format!("stuck{}", holder.unwrap_or_default()));
+    }
     let bars: String = shares
         .iter()
         .map(|share| BARS[((share * 8.0) as usize).min(7)])
@@ -164,6 +194,9 @@ fn percent(shares: &[f64]) -> f64 {
 }
 
 fn distribution(load: &Load) -> String {
+    if is_stalled(load) {
+        return unknown();
+    }
     let total = |count: fn(&Peer) -> Option<u64>| bytes(sum(load.peers.iter().filter_map(count)));
     let suspended = load.processes.iter().filter(|one| one.was_suspended());
     format!(
@@ -188,10 +221,10 @@ pub(super) fn processes(loads: &[&Load], sort: Sort) -> Listing {
             let cells = [
                 process.pid.clone(),
                 shown(&process.name),
-                process.reductions_per_second.to_string(),
+                short(process.reductions_per_second),
                 bytes(process.memory),
                 bytes(process.binaries),
-                process.message_queue_len.to_string(),
+                short(process.message_queue_len),
                 shown(&process.current_function),
             ];
             Some((Some(&process.pid), cells))
@@ -203,15 +236,16 @@ pub(super) fn processes(loads: &[&Load], sort: Sort) -> Listing {
 
 pub(super) fn tables(loads: &[&Load]) -> Listing {
     Listing::new(
-        ["ETS TABLE", "OBJECTS", "MEMORY▼", "OWNER"],
+        ["ETS TABLE", "OBJECTS", "MEMORY▼", "BINARY", "OWNER"],
         loads,
         |load| &load.tables,
-        |table| Reverse(table.memory),
+        |table| Reverse(table.bytes()),
         |table| {
             let cells = [
                 shown(&table.name),
                 table.objects.to_string(),
                 bytes(table.memory),
+                table.binaries.map_or_else(unknown, bytes),
                 shown(&table.owner.to_string()),
             ];
             Some((Some(&table.owner.pid), cells))
@@ -261,6 +295,15 @@ pub(super) fn suspended(loads: &[&Load]) -> Listing {
 
 fn sum(counts: impl Iterator<Item = u64>) -> u64 {
     counts.fold(0, u64::saturating_add)
+}
+
+/// Writes a number in at most five characters, up to billions.
+fn short(count: u64) -> String {
+    match count {
+        ..100_000 => count.to_string(),
+        100_000..10_000_000 => format!("{}k", count / 1000),
+        _ => format!("{}M", count / 1_000_000),
+    }
 }
 
 fn bytes(count: u64) -> String {

@@ -15,32 +15,33 @@ use tokio::sync::watch;
 
 use super::text::{self, Listing, Sort};
 use crate::cli::foreign;
-use crate::cli::inspect::process_rows;
+use crate::cli::inspect::{account_text, process_rows};
 use crate::cli::top::model::Step;
 use crate::cli::top::screen::Screen;
 use crate::cli::top::style::{BAD, HEAD, key_bar};
 use crate::cli::visit::aligned;
 
-const KEYS: [(&str, &str); 8] = [
-    ("P", "Reductions "),
+const KEYS: [(&str, &str); 9] = [
+    ("P", "Reds "),
     ("M", "Memory "),
     ("B", "Binaries "),
     ("L", "Messages "),
+    ("A", "Account "),
     ("E", "ETS "),
     ("F5", "Peers "),
     ("Enter", "Open "),
     ("F10", "Quit"),
 ];
 const PROCESS_COLUMNS: [Constraint; 7] = [
-    Length(12),
+    Length(11),
     Fill(3),
-    Length(9),
     Length(7),
     Length(7),
     Length(7),
+    Length(5),
     Fill(2),
 ];
-const TABLE_COLUMNS: [Constraint; 4] = [Fill(1), Length(10), Length(8), Fill(1)];
+const TABLE_COLUMNS: [Constraint; 5] = [Fill(1), Length(10), Length(8), Length(7), Fill(1)];
 const PEER_COLUMNS: [Constraint; 5] = [Fill(1), Length(8), Length(8), Length(8), Length(14)];
 const SUSPENDED_COLUMNS: [Constraint; 4] = [Length(13), Fill(1), Fill(1), Length(14)];
 const SELECTED: Style = Style::new().bg(Color::Cyan).fg(Color::Black);
@@ -66,6 +67,7 @@ enum Page {
     Processes,
     Tables,
     Peers,
+    Account,
 }
 
 pub(super) struct View {
@@ -103,10 +105,17 @@ impl View {
 
     fn listing(&self) -> Listing {
         match self.page {
-            Page::Processes => text::processes(&self.loads(), self.sort),
+            Page::Processes | Page::Account => text::processes(&self.loads(), self.sort),
             Page::Tables => text::tables(&self.loads()),
             Page::Peers => text::peers(&self.loads()),
         }
+    }
+
+    fn accounts(&self) -> String {
+        let account =
+            |load: &Load| format!("{}\n{}", foreign::line(&load.node), account_text(load));
+        let accounts: Vec<String> = self.loads().into_iter().map(account).collect();
+        accounts.join("\n\n")
     }
 
     fn show(&mut self, sort: Sort, page: Page) {
@@ -131,7 +140,11 @@ impl View {
     }
 
     fn select(&mut self, rows: isize) {
-        let last = self.listing().rows.len().saturating_sub(1);
+        let count = match self.page {
+            Page::Account => self.accounts().lines().count(),
+            _ => self.listing().rows.len(),
+        };
+        let last = count.saturating_sub(1);
         self.selected = self.selected.saturating_add_signed(rows).min(last);
     }
 
@@ -153,8 +166,11 @@ impl View {
         let is_suspending = |load: &Load| load.processes.iter().any(Process::was_suspended);
         if let (false, [load]) = (self.is_for_all, &self.loads()[..]) {
             let mut summary = text::summary(load).map(Line::from);
-            let [title, .., distribution] = &mut summary;
+            let [title, schedulers, .., distribution] = &mut summary;
             title.style = title.style.bold();
+            if text::is_stalled(load) {
+                schedulers.style = BAD;
+            }
             if is_suspending(load) {
                 distribution.style = BAD;
             }
@@ -163,7 +179,10 @@ impl View {
         let line = |(node, state): (&String, &Result<(Load, Instant), String>)| {
             let (words, is_bad) = match state {
                 Ok((_, overdue)) if *overdue < Instant::now() => ("does not answer".into(), true),
-                Ok((load, _)) => (text::in_one_line(load), is_suspending(load)),
+                Ok((load, _)) => (
+                    text::in_one_line(load),
+                    is_suspending(load) || text::is_stalled(load),
+                ),
                 Err(why) => (why.clone(), true),
             };
             (vec![node.clone(), words], is_bad)
@@ -186,20 +205,19 @@ impl View {
         widths: &[Constraint],
         selected: Option<usize>,
     ) {
+        let node = self.is_for_all.then_some(Fill(2));
+        let widths: Vec<_> = node.into_iter().chain(widths.to_vec()).collect();
+        let columns = Layout::horizontal(&widths).spacing(1).split(area);
         let with_node = |node: &str, cells: Vec<String>| {
             let node = self.is_for_all.then(|| foreign::line(node).into_owned());
-            Row::new(node.into_iter().chain(cells))
+            let cells = node.into_iter().chain(cells).zip(columns.iter());
+            Row::new(cells.map(|(cell, column)| text::shortened(cell, column.width.into())))
         };
-        let widths = self
-            .is_for_all
-            .then_some(Fill(2))
-            .into_iter()
-            .chain(widths.to_vec());
         let rows = listing
             .rows
             .into_iter()
             .map(|row| with_node(&row.node, row.cells));
-        let table = Table::new(rows, widths)
+        let table = Table::new(rows, &widths)
             .header(with_node("NODE", listing.head).style(HEAD))
             .row_highlight_style(SELECTED);
         let mut state = TableState::new().with_selected(selected);
@@ -235,10 +253,11 @@ impl Screen for View {
             KeyCode::Char('L' | 'l') => self.show(Sort::Messages, Page::Processes),
             KeyCode::F(6) | KeyCode::Char('>' | '.') => self.sort_by_next(1),
             KeyCode::Char('<' | ',') => self.sort_by_next(Sort::ALL.len() - 1),
+            KeyCode::Char('A' | 'a') => self.toggle(Page::Account),
             KeyCode::Char('E' | 'e') => self.toggle(Page::Tables),
             KeyCode::F(5) | KeyCode::Char('t') => self.toggle(Page::Peers),
             KeyCode::Enter | KeyCode::Esc if self.is_open() => drop(self.opened.send_replace(None)),
-            KeyCode::Enter => self.open(),
+            KeyCode::Enter if self.page != Page::Account => self.open(),
             KeyCode::Esc => self.show(self.sort, Page::Processes),
             KeyCode::Up | KeyCode::Char('k') => self.select(-1),
             KeyCode::Down | KeyCode::Char('j') => self.select(1),
@@ -257,12 +276,18 @@ impl Screen for View {
         let height = u16::try_from(summary.len()).map_or(most, |lines| lines.min(most));
         let [top, _, middle, bottom] =
             Layout::vertical([Length(height), Length(1), Fill(1), Length(1)]).areas(frame.area());
-        frame.render_widget(Paragraph::new(summary), top);
         frame.render_widget(key_bar(&KEYS), bottom);
+        if self.page == Page::Account {
+            // It has the figures of the summary, and needs its room.
+            let scroll = (u16::try_from(self.selected).unwrap_or(u16::MAX), 0);
+            let accounts = Paragraph::new(self.accounts()).scroll(scroll);
+            return frame.render_widget(accounts, top.union(middle));
+        }
+        frame.render_widget(Paragraph::new(summary), top);
         let selected = Some(self.selected);
         match self.page {
             _ if self.is_open() => frame.render_widget(Paragraph::new(&*self.details), middle),
-            Page::Processes => {
+            Page::Processes | Page::Account => {
                 self.table(frame, middle, self.listing(), &PROCESS_COLUMNS, selected)
             }
             Page::Tables => self.table(frame, middle, self.listing(), &TABLE_COLUMNS, selected),

@@ -1,0 +1,283 @@
+//! Where a node's memory and CPU time go, who waits for whom, what runs out, and what fails.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::SystemTime;
+
+use serde::{Deserialize, Serialize};
+
+use super::load::Usage;
+use super::name::{ProcessRef, frame, name, process_ref};
+use super::sample::{self, Part, Sample};
+use crate::term::Term;
+
+/// The sums and causes behind the figures of a [`Load`](super::Load).
+///
+/// An empty list or `None` means that there is nothing, unless [`Account::gaps`] names that part.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Account {
+    /// The time of the sample, in seconds since 1970 on our clock.
+    pub measured_at: u64,
+    /// The 20 greatest kinds by number, memory, binaries and reductions, the largest first.
+    pub kinds: Vec<Kind>,
+    /// Whether the kinds are estimated from a part of the processes, because there are over 4,000.
+    pub is_estimated: bool,
+    /// The bytes of memory that the operating system has given the node.
+    pub resident: Option<u64>,
+    /// The share of the time in which the dirty CPU schedulers worked, from 0 to 1.
+    pub dirty_cpu: Option<f64>,
+    /// The same for the dirty I/O schedulers.
+    pub dirty_io: Option<f64>,
+    /// The processes that run or are ready to, by their current function. It is filled only while
+    /// work waits for a dirty scheduler, or a scheduler is stuck.
+    pub running: Vec<Group>,
+    /// The locks that processes wait for, and the servers with most waiting callers.
+    pub queues: Vec<Queue>,
+    /// The open file descriptors, against `ulimit -n`.
+    pub descriptors: Option<Usage>,
+    /// The kinds of process that own most ports, if there are over 50. They count ports.
+    pub port_owners: Vec<Group>,
+    /// The anonymous memory of the node's cgroup in bytes, if that has a limit.
+    pub container_memory: Option<Usage>,
+    /// The share of the periods in which the cgroup used up its CPU quota, if it has one.
+    pub throttled: Option<f64>,
+    /// Crashes and other error events by kind of process, the most frequent first.
+    pub errors: Vec<Errors>,
+    /// The connected members of Mnesia's cluster that run Mnesia apart from this node.
+    pub mnesia_apart: Vec<String>,
+    /// What was not examined.
+    pub gaps: Vec<Gap>,
+}
+
+/// Processes that have something in common.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Group {
+    /// What they have in common, which is usually their initial call.
+    pub name: String,
+    /// Their number. A large number is an estimate.
+    pub count: u64,
+    /// One of them.
+    pub example: ProcessRef,
+    /// The innermost functions of the example.
+    pub stack: Vec<String>,
+}
+
+/// The sums of all processes with the same initial call.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Kind {
+    /// The processes. The example is the busiest of a busy kind, and otherwise the largest.
+    #[serde(flatten)]
+    pub group: Group,
+    /// The bytes of their heaps, stacks and mailboxes.
+    pub memory: u64,
+    /// The bytes of the binaries that they refer to. A shared binary counts for each of them.
+    pub binaries: u64,
+    /// The average over the interval. Processes that have exited meanwhile are missing.
+    pub reductions_per_second: u64,
+    /// The number of messages in their mailboxes.
+    pub messages: u64,
+}
+
+/// The processes that wait for one server or for a lock.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Queue {
+    /// `None` for a lock.
+    pub server: Option<ProcessRef>,
+    /// `global` or `mnesia`, or `None` for a server.
+    pub lock: Option<String>,
+    /// The number of waiting processes.
+    pub count: u64,
+    /// Their largest kinds.
+    pub callers: Vec<Group>,
+    /// The largest kinds among the processes that hold the lock, or a lease of an idle server.
+    pub holders: Vec<Group>,
+}
+
+/// The crashes and the other error events of one kind of process.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Errors {
+    /// The initial call of the processes.
+    pub name: String,
+    /// The average over the interval.
+    pub crashes_per_second: f64,
+    /// The events of the level `error` or above that report no crash.
+    pub events_per_second: f64,
+    /// The exception or the first atom of the most frequent exit reason.
+    pub reason: Option<String>,
+    /// The function that has raised it, or that has logged most events.
+    pub function: Option<String>,
+}
+
+/// A part of the node that was not examined.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Gap {
+    /// What is missing.
+    pub part: String,
+    /// Why it is missing.
+    pub reason: String,
+    /// Whether the attempt has failed. Otherwise the node does not offer that part.
+    pub has_failed: bool,
+}
+
+impl Account {
+    pub(super) fn between(before: &Sample, now: &Sample, seconds: f64) -> Account {
+        let system = now.system.value();
+        let usage = |(count, limit)| Usage { count, limit };
+        let all_binaries = now.vitals.memory.map_or(u64::MAX, |memory| memory.binary);
+        let kind = |kind: &sample::Kind| Kind {
+            group: Group::of(&kind.group),
+            memory: kind.memory,
+            binaries: kind.binaries.min(all_binaries),
+            reductions_per_second: (kind.reductions as f64 / seconds) as u64,
+            messages: kind.messages,
+        };
+        let mut kinds: Vec<Kind> = now.kinds.iter().map(kind).collect();
+        kinds.sort_by_key(|kind| Reverse(kind.bytes()));
+        let [_, dirty_cpu, dirty_io] = now.utilization_since(before).map(|shares| {
+            (!shares.is_empty()).then(|| shares.iter().sum::<f64>() / shares.len() as f64)
+        });
+        // Without a limit, cgroups v1 report nearly 2^63.
+        let container_memory = system.and_then(|it| it.container_memory);
+        let container_memory = container_memory.filter(|(_, limit)| *limit < 1 << 60);
+        let apart = now.mnesia_apart.iter().flatten();
+        let since_1970 = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        Account {
+            measured_at: since_1970.as_secs(),
+            kinds,
+            is_estimated: now.step > 1,
+            resident: system.and_then(|it| it.resident),
+            dirty_cpu,
+            dirty_io,
+            running: groups(&now.running),
+            queues: now.queues.iter().map(Queue::of).collect(),
+            descriptors: system.map(|it| usage(it.descriptors)),
+            port_owners: groups(&now.port_owners),
+            container_memory: container_memory.map(usage),
+            throttled: throttled(before, now),
+            errors: errors(now.failures.value().map_or(&[], Vec::as_slice), seconds),
+            mnesia_apart: apart.map(|node| node.as_str().to_owned()).collect(),
+            gaps: gaps(now),
+        }
+    }
+}
+
+impl Kind {
+    /// Returns the bytes of the processes and of their binaries.
+    pub fn bytes(&self) -> u64 {
+        self.memory.saturating_add(self.binaries)
+    }
+}
+
+impl Group {
+    fn of(group: &sample::Group) -> Group {
+        Group {
+            name: name(&group.name),
+            count: group.count,
+            example: group.example.to_ref(),
+            stack: group.stack.iter().map(frame).collect(),
+        }
+    }
+}
+
+impl Queue {
+    pub(super) fn of(queue: &sample::Queue) -> Queue {
+        let remote = queue.remote_holders.iter().map(|pid| Group {
+            name: "a process on another node".to_owned(),
+            count: 1,
+            example: process_ref(pid, None),
+            stack: Vec::new(),
+        });
+        Queue {
+            server: queue.server.as_ref().map(|server| server.to_ref()),
+            lock: queue.lock.as_ref().map(name),
+            count: queue.count,
+            callers: groups(&queue.callers),
+            holders: groups(&queue.holders).into_iter().chain(remote).collect(),
+        }
+    }
+}
+
+fn groups(groups: &[sample::Group]) -> Vec<Group> {
+    groups.iter().map(Group::of).collect()
+}
+
+fn throttled(before: &Sample, now: &Sample) -> Option<f64> {
+    let read = |sample: &Sample| sample.system.value()?.throttling;
+    let ((was_throttled, were), (throttled, periods)) = (read(before)?, read(now)?);
+    let periods = periods.checked_sub(were).filter(|periods| *periods > 0)?;
+    Some(throttled.saturating_sub(was_throttled) as f64 / periods as f64)
+}
+
+/// One crash can have several reports, so the most frequent type of report gives the number.
+fn errors(failures: &[sample::Failure], seconds: f64) -> Vec<Errors> {
+    let mut kinds: BTreeMap<String, Vec<&sample::Failure>> = BTreeMap::new();
+    for failure in failures {
+        let kind = failure.kind.as_ref().map_or("unknown".to_owned(), name);
+        kinds.entry(kind).or_default().push(failure);
+    }
+    let sum = |(kind, failures): (String, Vec<&sample::Failure>)| {
+        let rate = |report: Option<&Term>| {
+            let same = failures.iter().filter(|it| it.report.as_ref() == report);
+            same.fold(0.0, |sum, it| sum + it.count) / seconds
+        };
+        let reports = failures.iter().filter_map(|it| it.report.as_ref());
+        let chief = failures.iter();
+        let chief = chief.max_by_key(|it| (it.report.is_some(), it.count as u64));
+        Errors {
+            name: kind,
+            crashes_per_second: reports.map(|it| rate(Some(it))).fold(0.0, f64::max),
+            events_per_second: rate(None),
+            reason: chief.and_then(|it| it.reason.as_ref()).map(name),
+            function: chief.and_then(|it| it.function.as_ref()).map(name),
+        }
+    };
+    let mut errors: Vec<Errors> = kinds.into_iter().map(sum).collect();
+    errors.sort_by(|a, b| {
+        let rates = |it: &Errors| [it.crashes_per_second, it.events_per_second];
+        (rates(b).partial_cmp(&rates(a))).unwrap_or(std::cmp::Ordering::Equal)
+    });
+    errors
+}
+
+fn gaps(now: &Sample) -> Vec<Gap> {
+    const SYSTEM: &str = "file descriptors, resident memory and the container's limits";
+    let gap = |part: &str, reason: &str, has_failed| Gap {
+        part: part.to_owned(),
+        reason: reason.to_owned(),
+        has_failed,
+    };
+    if now.is_stalled {
+        let reason = "the node cannot run the probe while its schedulers are stuck";
+        return vec![gap("processes, tables, peers and errors", reason, true)];
+    }
+    let are_unread = now.tables.iter().any(|table| table.binaries.is_none());
+    let has_binaries = now.vitals.memory.is_some_and(|it| it.binary > it.total / 4);
+    let gaps = [
+        matches!(now.system, Part::Silent)
+            .then(|| gap(SYSTEM, "the node did not read /proc within 2 s", true)),
+        matches!(now.system, Part::Absent)
+            .then(|| gap(SYSTEM, "the node cannot read /proc", false)),
+        now.failures.value().is_none().then(|| {
+            let reason = "the node's logger process did not answer";
+            gap("crashes and error events", reason, true)
+        }),
+        now.is_mnesia_silent
+            .then(|| gap("Mnesia's locks", "Mnesia did not answer within 2 s", true)),
+        now.vitals.memory.is_none().then(|| {
+            let reason = "the node runs without its own allocators";
+            gap("the shares of memory", reason, false)
+        }),
+        (are_unread && has_binaries).then(|| {
+            let reason = "they are private, or their objects are too large to copy";
+            gap("the binaries in some ETS tables", reason, false)
+        }),
+    ];
+    gaps.into_iter().flatten().collect()
+}

@@ -1,0 +1,74 @@
+//! Finds what is about to run out.
+
+use std::cmp::Reverse;
+
+use super::{Series, Verdict};
+use crate::probe::account::Group;
+use crate::probe::finding::{Problem, Resource};
+use crate::probe::load::{Load, Usage};
+use crate::probe::name::Identity;
+use crate::probe::observation::Observation;
+
+/// A limit is near if steady growth reaches it within this many seconds.
+const SOON: f64 = 600.0;
+
+pub(super) fn judge(seen: &Observation, load: &Load) -> Vec<Verdict> {
+    let descriptors = load.account.descriptors.filter(|it| it.share() >= 0.8);
+    let descriptors = descriptors.map(|usage| Problem::Descriptors {
+        usage,
+        owners: load.account.port_owners.clone(),
+    });
+    let tables = (0..3).filter_map(|at| table(seen, load, at));
+    let all = tables.chain(descriptors).chain(container(seen, load));
+    all.map(|problem| (problem, true)).collect()
+}
+
+fn seconds_left(usage: Usage, series: &Series) -> Option<f64> {
+    let (left, per_second) = (usage.limit.saturating_sub(usage.count), series.per_second());
+    (per_second > 0.0).then(|| left as f64 / per_second)
+}
+
+fn table(seen: &Observation, load: &Load, at: usize) -> Option<Problem> {
+    let (resource, usage) = [
+        (Resource::Processes, load.process_table),
+        (Resource::Ports, load.port_table),
+        (Resource::Atoms, load.atom_table),
+    ][at];
+    let series = Series::of(&seen.readings, |it| Some(it.vitals.counts[at].0));
+    let seconds_left = seconds_left(usage, &series);
+    let is_soon = series.grows() && seconds_left.is_some_and(|seconds| seconds < SOON);
+    let spawner = seen.restarts.spawner.as_ref();
+    let spawner = spawner.filter(|_| resource == Resource::Processes && series.grows());
+    (usage.share() >= 0.8 || is_soon).then(|| Problem::Limit {
+        resource,
+        usage,
+        per_second: series.per_second(),
+        seconds_left,
+        spawner: spawner.map(Identity::to_ref),
+        owners: match resource {
+            Resource::Processes => most_numerous(load),
+            Resource::Ports => load.account.port_owners.clone(),
+            Resource::Atoms => Vec::new(),
+        },
+    })
+}
+
+fn most_numerous(load: &Load) -> Vec<Group> {
+    let kinds = load.account.kinds.iter();
+    let mut groups: Vec<Group> = kinds.map(|kind| kind.group.clone()).collect();
+    groups.sort_by_key(|group| Reverse(group.count));
+    groups.truncate(3);
+    groups
+}
+
+fn container(seen: &Observation, load: &Load) -> Option<Problem> {
+    let usage = load.account.container_memory?;
+    let series = Series::of(&seen.readings, |it| Some(it.vitals.memory?.total));
+    let seconds_left = seconds_left(usage, &series).filter(|_| series.grows());
+    // A node that fills its caches grows quickly too, so growth counts only in the second half.
+    let is_soon = usage.share() >= 0.5 && seconds_left.is_some_and(|seconds| seconds < SOON);
+    (usage.share() >= 0.9 || is_soon).then_some(Problem::MemoryLimit {
+        usage,
+        seconds_left,
+    })
+}

@@ -1,0 +1,231 @@
+use super::*;
+use crate::probe::sample::{Part, Sample, Vitals};
+use crate::term::from_term;
+
+#[test]
+fn only_steady_growth_counts() {
+    let grows = |values: &[u64]| {
+        let (values, seconds) = (values.to_vec(), 3.0);
+        Series { values, seconds }.grows()
+    };
+    assert!(grows(&[900, 901, 901, 902, 903, 903, 904, 905, 906]));
+    assert!(grows(&[10, 30, 25, 60, 55, 90, 80, 120, 110]));
+    assert!(!grows(&[10, 400, 0, 300, 0, 350, 20, 0, 400]));
+    assert!(!grows(&[300, 310, 290, 320, 305, 330, 340, 335, 345]));
+    assert!(!grows(&[500, 500, 500, 500, 500, 500, 500, 900, 900]));
+    assert!(!grows(&[7; 9]) && !grows(&[]) && !grows(&[1, 2]));
+}
+
+/// An observation of three seconds in which nothing happens. Tests add to it.
+fn quiet() -> Observation {
+    let vitals = |uptime| Vitals {
+        uptime,
+        counts: [(100, 10_000); 3],
+        memory: Some(read(
+            "%{total: 100000000, processes: 0, binary: 0, ets: 0, code: 0, atom: 0}",
+        )),
+        run_queues: vec![0; 3],
+        ..Vitals::default()
+    };
+    let sample = |uptime| Sample {
+        vitals: vitals(uptime),
+        failures: Part::Value(Vec::new()),
+        ..Sample::default()
+    };
+    let reading = |at: u64| Reading {
+        vitals: vitals(at * 375_000),
+        ..Reading::default()
+    };
+    Observation {
+        before: sample(0),
+        after: sample(3_000_000),
+        readings: (0..9).map(reading).collect(),
+        ..Observation::default()
+    }
+}
+
+/// Reads Elixir's syntax, in which `@7` is a pid.
+fn read<T: serde::de::DeserializeOwned>(text: &str) -> T {
+    let mut parts = text.split('@');
+    let first = parts.next().unwrap().to_owned();
+    let text = parts.fold(first, |text, part| {
+        format!("{text}#Pid<'a@h',{},0,1>{}", &part[..1], &part[1..])
+    });
+    from_term(&Term::parse_elixir(&text).unwrap()).unwrap()
+}
+
+/// Returns the kinds of the findings and of the observations. A `+` precedes each consequence, and
+/// a `=` stands for a similar one.
+fn verdict(seen: &Observation) -> [String; 2] {
+    let kind = |finding: &Finding| {
+        let kind = serde_json::json!(finding)["kind"].take();
+        kind.as_str().unwrap().to_owned()
+    };
+    let all = |finding: &Finding| {
+        let below = finding.consequences.iter();
+        let all = below.fold(kind(finding), |text, it| text + "+" + &kind(it));
+        all + &"=".repeat(finding.similar.len())
+    };
+    let inspection = diagnose("a@h", seen);
+    [inspection.findings, inspection.observations]
+        .map(|findings| findings.iter().map(all).collect::<Vec<_>>().join(" "))
+}
+
+/// Adds 20 callers of `server`, each of which makes `step` reductions between two readings.
+fn add_queue(seen: &mut Observation, server: &str, leases: &str, step: u64) {
+    let queue = format!(
+        "%{{server: %{{id: @1, name: {server}}}, leases: {leases}, count: 20, watched: [@8, @9],
+           holders: [], remote_holders: [],
+           callers: [%{{name: :request, count: 20, example: %{{id: @8}}, stack: []}}]}}"
+    );
+    seen.before.queues.push(read(&queue));
+    seen.after.queues.push(read(&queue));
+    seen.callers = read("[@8, @9]");
+    for (at, reading) in (0..).zip(&mut seen.readings) {
+        reading.callers = vec![Some(at * step); 2];
+    }
+}
+
+/// Adds an occupied server, whose mailbox and reductions change by these steps.
+fn add_server(seen: &mut Observation, id: u8, wait: &str, messages: [i64; 2], reductions: u64) {
+    let length = |at: i64| (messages[0] + at * messages[1]).unsigned_abs();
+    let last = length(8);
+    seen.after.processes.push(read(&format!(
+        "%{{pid: @{id}, name: :server, current_function: :f, status: :waiting, memory: 0,
+           binaries: 0, reductions: 0, message_queue_len: {last}, waited_for: nil}}"
+    )));
+    let activity = format!(
+        "%{{id: @{id}, status: :waiting, message_queue_len: {last}, reductions: 0, wait: {wait},
+           stack: [{{:work, 1}}, {{{{:gen_server, :loop, 7}}, 1}}]}}"
+    );
+    for look in &mut seen.looks {
+        look.0.push(read(&activity));
+    }
+    seen.pids.push(read(&format!("@{id}")));
+    for (at, reading) in (0..).zip(&mut seen.readings) {
+        reading.processes.push(Some(Gauges {
+            messages: length(at),
+            reductions: reductions * at.unsigned_abs(),
+            binaries: 0,
+        }));
+    }
+}
+
+fn add_crashes(seen: &mut Observation, kind: &str, reason: &str, count: u32) {
+    let report =
+        |report| format!("%{{kind: {kind}, report: {report}, reason: {reason}, count: {count}.0}}");
+    let reports = [":proc_lib", ":task"].map(|it| read(&report(it)));
+    seen.after.failures = Part::Value(reports.into());
+}
+
+fn judged(change: impl FnOnce(&mut Observation)) -> [String; 2] {
+    let mut seen = quiet();
+    change(&mut seen);
+    verdict(&seen)
+}
+
+const CALLS_1: &str = "%{kind: :call, callee: @1}";
+
+#[test]
+fn a_queue_is_a_finding_if_something_lent_does_not_come_back() {
+    assert_eq!(judged(|_| {}), ["", ""]);
+    let queue = |server, leases, step| judged(|it| add_queue(it, server, leases, step));
+    assert_eq!(queue(":lender", "[@5]", 1), ["queue", ""]);
+    assert_eq!(queue("App.Pool", "[]", 1), ["queue", ""]);
+    assert_eq!(queue(":lender", "[@5]", 500), ["", "queue"]);
+    assert_eq!(queue(":long_poll", "[]", 1), ["", "queue"]);
+    let shedding = judged(|seen| {
+        add_queue(seen, ":lender", "[@5]", 500);
+        add_crashes(seen, ":request", ":overload", 30);
+    });
+    assert_eq!(shedding, ["queue+errors", ""]);
+}
+
+#[test]
+fn a_slow_server_is_a_finding_only_with_a_second_victim() {
+    let called = |messages, reductions| {
+        judged(|seen| {
+            add_server(seen, 1, "nil", messages, reductions);
+            add_server(seen, 2, CALLS_1, [0, 0], 0);
+        })
+    };
+    assert_eq!(called([0, 0], 0), ["", "blocked"]);
+    assert_eq!(called([1, 0], 0), ["blocked", ""]);
+    assert_eq!(called([5, 1], 100_000), ["blocked", ""]);
+    let alone = |messages| judged(|seen| add_server(seen, 1, "nil", messages, 0));
+    assert_eq!(alone([1, 0]), ["", "blocked"]);
+    assert_eq!(alone([5, 1]), ["blocked", ""]);
+}
+
+#[test]
+fn a_mailbox_is_judged_by_the_time_that_it_needs() {
+    let mailbox = |messages| judged(|seen| add_server(seen, 1, "nil", messages, 100_000));
+    assert_eq!(mailbox([100, 50]), ["mailbox", ""]);
+    assert_eq!(mailbox([50_000, -10]), ["mailbox", ""]);
+    assert_eq!(mailbox([50_000, -1000]), ["", "mailbox"]);
+    assert_eq!(mailbox([50, 0]), ["", ""]);
+}
+
+#[test]
+fn one_cause_is_one_finding_and_equal_ones_are_summed() {
+    let upstream = judged(|seen| {
+        add_server(seen, 1, "nil", [0, 0], 0);
+        add_server(seen, 2, CALLS_1, [1000, 50], 0);
+        add_crashes(seen, ":request", ":timeout", 30);
+    });
+    assert_eq!(upstream, ["blocked+mailbox+errors", ""]);
+    let stuck = judged(|seen| add_server(seen, 1, "nil", [1000, 50], 0));
+    assert_eq!(stuck, ["mailbox+blocked", ""]);
+    let three = judged(|seen| (1..=3).for_each(|id| add_server(seen, id, "nil", [1000, 50], 9999)));
+    assert_eq!(three, ["mailbox==", ""]);
+}
+
+#[test]
+fn a_crash_counts_once_however_many_report_it() {
+    let crashes = |count| judged(|seen| add_crashes(seen, ":request", ":badarg", count));
+    assert_eq!(crashes(2), ["", "errors"]);
+    assert_eq!(crashes(3), ["errors", ""]);
+}
+
+#[test]
+fn size_is_a_finding_only_near_a_limit() {
+    let large = |descriptors: u32, limit: u64| {
+        judged(|seen| {
+            seen.after.kinds.push(read(
+                "%{group: %{name: :leak, count: 900, example: %{id: @1}, stack: []},
+                   memory: 80000000, binaries: 0, reductions: 0, messages: 0}",
+            ));
+            seen.after.system = Part::Value(read(&format!(
+                "%{{descriptors: {{{descriptors}, 1024}}, container_memory: {{100, {limit}}}}}"
+            )));
+        })
+    };
+    assert_eq!(large(20, 1000), ["", "memory"]);
+    assert_eq!(large(20, 105), ["memory_limit+memory", ""]);
+    assert_eq!(large(1000, 1 << 62), ["descriptors", "memory"]);
+}
+
+#[test]
+fn schedulers_are_a_finding_if_work_waits_most_of_the_time() {
+    let delayed = |count| {
+        judged(|seen| {
+            for reading in &mut seen.readings[..count] {
+                reading.delayed = read("[:dirty_io]");
+            }
+        })
+    };
+    assert_eq!(delayed(4), ["", ""]);
+    assert_eq!(delayed(8), ["schedulers", ""]);
+}
+
+#[test]
+fn a_part_that_has_failed_is_a_finding() {
+    assert_eq!(
+        judged(|it| it.after.failures = Part::Silent),
+        ["not_examined", ""]
+    );
+    assert_eq!(
+        judged(|it| it.after.system = Part::Silent),
+        ["not_examined", ""]
+    );
+}

@@ -1,0 +1,95 @@
+% Counts crashes and other error events with a primary filter of the logger. account.rs has the
+% type. No message and no exit reason leaves the process that logs, only names of code.
+%
+% It is given these variables:
+%   OnExit  sets the fun that the guard calls at the end
+
+% {events, Count}, {describe, Fun}, {ready}, and {What describe returns, Count}
+Counts = ets:new(beamlink_probe, [public]),
+
+% The logger copies this fun for each event, so it is short and refers to no variable. It describes
+% the first 100 errors after each sample, and only counts the others.
+Filter = fun
+    (#{level := Level}, _) when Level =:= debug; Level =:= info; Level =:= notice;
+                                Level =:= warning ->
+        ignore;
+    (Event, Table) ->
+        catch ets:update_counter(Table, events, 1) =< 100 andalso begin
+            Key = (ets:lookup_element(Table, describe, 2))(Event),
+            ets:update_counter(Table, Key, 1, {Key, 0})
+        end,
+        ignore
+end,
+% Returns {the kind of process, the report if it is one of a crash, the reason, the function}. One
+% crash can have several reports.
+Describe = fun(#{msg := Message, meta := Meta}) ->
+    Own = case get('$initial_call') of
+        {_, _, _} = Call -> Call;
+        _ -> element(2, process_info(self(), initial_call))
+    end,
+    {Kind, Report, Why} = case {Message, Meta} of
+        {{report, #{label := {proc_lib, crash}, report := [Info | _]}}, _} ->
+            {_, Reason, Stack} = proplists:get_value(error_info, Info),
+            {Own, proc_lib, if is_tuple(Reason), is_list(element(2, Reason)) -> Reason;
+                               true -> {Reason, Stack}
+                            end};
+        {{report, #{label := {'Elixir.Task.Supervisor', _}, report := #{reason := Reason}}}, _} ->
+            {Own, task, Reason};
+        {{_, Arguments}, #{error_logger := #{emulator := true}}} when is_pid(hd(Arguments)) ->
+            {nil, emulator, lists:last(Arguments)};
+        {_, #{crash_reason := Reason}} -> {Own, caught, Reason};
+        % A report of proc_lib follows, or has preceded.
+        {{report, #{label := {_, Label}}}, _} when Label =:= terminate;
+                                                   Label =:= child_terminated ->
+            {Own, repeated, nil};
+        _ -> {Own, nil, nil}
+    end,
+    Tag = fun
+        Tag(#{'__struct__' := Name}) when is_atom(Name) -> Name;
+        Tag(Term) when tuple_size(Term) > 0 -> Tag(element(1, Term));
+        Tag(Term) when is_atom(Term) -> Term;
+        Tag(_) -> nil
+    end,
+    Function = case {Why, Meta} of
+        {{_, [{M, F, A, _} | _]}, _} -> {M, F, if is_list(A) -> length(A); true -> A end};
+        {_, #{mfa := {_, _, _} = Logging}} when Report =:= nil -> Logging;
+        _ -> nil
+    end,
+    {if Kind =:= nil -> Function; true -> Kind end, Report, Tag(Why), Function}
+end,
+
+% Inside the logger process, no other change can come between reading and writing. Our filter comes
+% first, because Elixir's drops crash reports. The guard removes it once the worker is dead.
+Change = fun(Worker) ->
+    fun(State) ->
+        {ok, #{filters := Filters} = Config} = logger_config:get(logger, primary),
+        Ours = [{beamlink_probe, {Filter, Counts}} || is_pid(Worker), is_process_alive(Worker)],
+        Others = [One || One <- Filters,
+                         case One of {beamlink_probe, {_, Counts}} -> false; _ -> true end],
+        logger_config:set(logger, primary, Config#{filters := Ours ++ Others}),
+        catch ets:insert(Counts, {ready}),
+        State
+    end
+end,
+StartCounting = fun() ->
+    ets:insert(Counts, [{events, 0}, {describe, Describe}]),
+    Remove = Change(none),
+    OnExit(fun(_) -> sys:replace_state(logger, Remove, 1000) end),
+    catch logger ! {system, {self(), ignored}, {replace_state, Change(self())}}
+end,
+
+% Returns the events since the previous call, or `silent` if the logger has not added the filter.
+TakeFailures = fun() ->
+    Rows = ets:select(Counts, [{{{'_', '_', '_', '_'}, '_'}, [], ['$_']}]),
+    [ets:delete(Counts, Key) || {Key, _} <- Rows],
+    [Events, _] = ets:update_counter(Counts, events, [{2, 0}, {2, 0, -1, 0}]),
+    Weight = max(100, Events) / 100,
+    case ets:member(Counts, ready) of
+        true -> [#{kind => Kind, report => Report, reason => Reason, function => Function,
+                   count => Count * Weight}
+                 || {{Kind, Report, Reason, Function}, Count} <- Rows, Report =/= repeated];
+        false -> silent
+    end
+end,
+
+#{start_counting => StartCounting, take_failures => TakeFailures}.

@@ -1,0 +1,69 @@
+% Sums up processes by their kind, which is their initial call. account.rs has the types.
+%
+% It is given these variables:
+%   CommonFile  what common.erl exports
+
+#{ask_each := AskEach, by_key := ByKey, collect := Collect, fold_parts := FoldParts,
+  greatest := Greatest, group := Group, kind_of := KindOf, largest_groups := LargestGroups,
+  select := Select, spawners := Spawners, spread := Spread} = CommonFile,
+
+% Returns {Kind, Pid} for those of Pids that live. It is KindOf for many local processes.
+KindsOf = fun(Pids) ->
+    IsSpawned = {is_map_key, {element, 1, '$2'}, {const, maps:from_keys(Spawners, true)}},
+    IsFun = {'=:=', '$2', {const, {erlang, apply, 2}}},
+    IsSpecial = {'orelse', {'>=', '$3', 50000}, {'andalso', IsFun, {is_atom, '$4'}}},
+    Results = [{[IsSpecial], special, '$1'}, {[IsSpawned], spawned, '$1'},
+               {[IsFun], 'fun', '$1'}, {[], known, {{'$2', '$1'}}}],
+    Classes = [{{'$1', [{'_', '$2'}, {'_', '$3'}, {'_', '$4'}]}, Guards, [{{Class, Result}}]}
+               || {Guards, Class, Result} <- Results],
+    Find = fun
+        ({known, Pairs}) -> Pairs;
+        ({special, Special}) -> Collect(fun(Pid) -> {KindOf(Pid), Pid} end, Special);
+        ({spawned, Spawned}) ->
+            lists:zip(lists:map(fun proc_lib:translate_initial_call/1, Spawned), Spawned);
+        ({'fun', Funs}) ->
+            Unknown = [{erlang, apply, 2, []}],
+            {Alive, Stacks} = lists:unzip(Select(AskEach(Funs, current_stacktrace), [
+                {{'$1', {'_', []}}, [], [{{'$1', {const, Unknown}}}]},
+                {{'$1', {'_', '$2'}}, [], [{{'$1', '$2'}}]}])),
+            Kind = {{fun_in, {{'$1', '$2', '$3'}}}},
+            Select(lists:zip(lists:map(fun lists:last/1, Stacks), Alive),
+                   [{{{'$1', '$2', '$3', '_'}, '$4'}, [], [{{Kind, '$4'}}]}])
+    end,
+    Add = fun(Part, Found) ->
+        Answers = AskEach(Part, [initial_call, total_heap_size, registered_name]),
+        lists:flatmap(Find, ByKey(Select(Answers, Classes))) ++ Found
+    end,
+    FoldParts(Add, [], Pids)
+end,
+
+% Returns the largest kinds among Pids, in which a process may occur several times. It reads about
+% 200 of them.
+GroupByKind = fun(Pids) ->
+    Some = Spread(200, Pids),
+    LargestGroups(KindsOf(Some), length(Pids) / max(1, length(Some)))
+end,
+
+% Returns the kinds that lead by number, memory, binaries or reductions. Each row is {Pid, the
+% number of processes that it stands for, bytes, bytes of binaries, reductions, messages}.
+SumKinds = fun(Rows) ->
+    ByPid = maps:from_list(lists:zip(Select(Rows, [{'$1', [], [{element, 1, '$1'}]}]), Rows)),
+    Columns = [ets:match_spec_compile([{'$1', [], [{'*', {element, 2, '$1'}, Value}]}])
+               || Value <- [1 | [{element, At, '$1'} || At <- [3, 4, 5, 6]]]],
+    Sum = fun({Kind, Pids}) ->
+        Members = maps:values(maps:with(Pids, ByPid)),
+        Sums = lists:zipwith(fun ets:match_spec_run/2, lists:duplicate(5, Members), Columns),
+        list_to_tuple([Kind, Members | lists:map(fun lists:sum/1, Sums)])
+    end,
+    Kinds = Collect(Sum, ByKey(KindsOf(maps:keys(ByPid)))),
+    Leading = lists:ukeysort(1, lists:append([Greatest(20, At, Kinds) || At <- [3, 4, 5, 6]])),
+    Describe = fun({Kind, Members, Count, Bytes, Binaries, Reductions, Messages}) ->
+        % The example is the busiest process of a busy kind, and otherwise the largest.
+        [Example] = Greatest(1, if Reductions > 1000000 -> 5; true -> 3 end, Members),
+        #{group => Group(Kind, Count, element(1, Example)), memory => Bytes, binaries => Binaries,
+          reductions => Reductions, messages => Messages}
+    end,
+    Collect(Describe, Leading)
+end,
+
+#{group_by_kind => GroupByKind, kinds_of => KindsOf, sum_kinds => SumKinds}.

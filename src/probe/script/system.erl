@@ -1,0 +1,75 @@
+% ReadSystem() returns what Linux knows about the node, nil elsewhere, or `silent`. account.rs has
+% the type.
+%
+% It is given these variables:
+%   CommonFile  what common.erl exports
+%   KindsFile   what kinds.erl exports
+
+#{each := Each, largest_groups := LargestGroups, select := Select, spread := Spread, 'try' := Try,
+  within := Within} = CommonFile,
+#{kinds_of := KindsOf} = KindsFile,
+
+% These functions need a dirty I/O scheduler and a free descriptor, but not the file server.
+Read = fun(Path) -> {ok, Text} = prim_file:read_file(Path), Text end,
+% Returns the first group of Pattern in a file, or fails.
+Capture = fun(Path, Pattern) ->
+    {match, [Text]} = re:run(Read(Path), Pattern, [multiline, {capture, [1], binary}]),
+    Text
+end,
+Number = fun(Path, Key) -> binary_to_integer(Capture(Path, ["^", Key, "\\s*(\\d+)"])) end,
+
+% Since Linux 6.2, the size of the directory is the number of its entries.
+CountDescriptors = fun() ->
+    Limit = proplists:get_value(max_fds, lists:flatten(erlang:system_info(check_io))),
+    {ok, Info} = prim_file:read_file_info("/proc/self/fd"),
+    case element(2, Info) > 0 orelse prim_file:list_dir("/proc/self/fd") of
+        true -> {element(2, Info), Limit};
+        {ok, Names} -> {length(Names), Limit};
+        {error, emfile} -> {Limit, Limit}
+    end
+end,
+
+% Returns the directories that may describe the node's cgroup, for cgroups v2 and v1. Within a
+% container, that cgroup is usually the root.
+Cgroups = fun(Controller) ->
+    Mounts = [{"/sys/fs/cgroup", "^0::(.*)"},
+              {"/sys/fs/cgroup/" ++ Controller, ["[:,]", Controller, "(?:,.*?)?:(.*)"]}],
+    [iolist_to_binary([Mount, Path, "/"])
+     || {Mount, Pattern} <- Mounts,
+        Own <- [Try(fun() -> Capture("/proc/self/cgroup", Pattern) end)], Own =/= nil,
+        Path <- [Own, ""]]
+end,
+FirstOf = fun(Fun, List) ->
+    lists:foldl(fun(One, nil) -> Try(fun() -> Fun(One) end); (_, Found) -> Found end, nil, List)
+end,
+% The kernel takes the page cache back before it kills a process, so only anonymous memory counts.
+ContainerMemory = fun(Directory) ->
+    Stat = <<Directory/binary, "memory.stat">>,
+    Limit = try Number(Stat, "hierarchical_memory_limit ")
+            catch _:_ -> Number(<<Directory/binary, "memory.max">>, "")
+            end,
+    {Number(Stat, "(?:anon|total_rss) "), Limit}
+end,
+Throttling = fun(Directory) ->
+    Stat = <<Directory/binary, "cpu.stat">>,
+    {Number(Stat, "nr_throttled "), Number(Stat, "nr_periods ")}
+end,
+
+ReadSystem = fun() ->
+    Within(2000, [], fun() ->
+        #{descriptors => CountDescriptors(),
+          resident => Try(fun() -> 1024 * Number("/proc/self/status", "VmRSS:") end),
+          container_memory => FirstOf(ContainerMemory, Cgroups("memory")),
+          throttling => FirstOf(Throttling, Cgroups("cpu"))}
+    end)
+end,
+
+% Returns the kinds of process that own most ports.
+PortOwners = fun() ->
+    All = erlang:ports(),
+    Some = Spread(200, All),
+    Owners = Select(Each(fun erlang:port_info/2, Some, connected), [{{'_', '$1'}, [], ['$1']}]),
+    LargestGroups(KindsOf(Owners), length(All) / max(1, length(Some)))
+end,
+
+#{port_owners => PortOwners, read_system => ReadSystem}.
