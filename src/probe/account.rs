@@ -26,6 +26,8 @@ pub struct Account {
     pub is_estimated: bool,
     /// The bytes of memory that the operating system has given the node.
     pub resident: Option<u64>,
+    /// The bytes of all persistent terms.
+    pub persistent_terms: u64,
     /// The share of the time in which the dirty CPU schedulers worked, from 0 to 1.
     pub dirty_cpu: Option<f64>,
     /// The same for the dirty I/O schedulers.
@@ -94,7 +96,7 @@ pub struct Queue {
     pub count: u64,
     /// Their largest kinds.
     pub callers: Vec<Group>,
-    /// The largest kinds among the processes that hold the lock, or a lease of an idle server.
+    /// The largest kinds among the processes that hold the lock, or a lease of the server.
     pub holders: Vec<Group>,
 }
 
@@ -153,6 +155,7 @@ impl Account {
             kinds,
             is_estimated: now.step > 1,
             resident: system.and_then(|it| it.resident),
+            persistent_terms: now.persistent_terms,
             dirty_cpu,
             dirty_io,
             running: groups(&now.running),

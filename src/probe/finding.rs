@@ -157,7 +157,8 @@ pub enum Problem {
         supervisor: ProcessRef,
     },
     /// Several processes wait for a lock or a pool that is not released. It is an observation if
-    /// they are served quickly, or if nothing suggests that the server lends something.
+    /// they are served quickly, if nothing suggests that the server lends something, or if the same
+    /// few wait for a lock of `global`, as standby processes do.
     #[non_exhaustive]
     Queue {
         /// Who waits, and who holds what they wait for.
@@ -237,6 +238,16 @@ pub enum Problem {
         processes: Kind,
         /// Their share of the node's memory, from 0 to 1.
         share: f64,
+    },
+    /// An observation: 100 MB and half of the memory belong to no process, table, binary or module.
+    #[non_exhaustive]
+    OtherMemory {
+        /// See [`Memory::other`](super::Memory::other).
+        bytes: u64,
+        /// The bytes of the persistent terms among them.
+        persistent_terms: u64,
+        /// The limit of ports. The node allocates about 16 bytes for each when it starts.
+        port_limit: u64,
     },
     /// An observation: the node's resident memory is twice its used memory, and 200 MB more.
     #[non_exhaustive]

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::mem::discriminant;
 
-use super::account::{Errors, Group, Queue};
+use super::account::{Group, Queue};
 use super::finding::{Finding, Problem, Resource};
 use super::name::ProcessRef;
 
@@ -120,7 +120,11 @@ fn is_cause(cause: &Finding, effect: &Finding) -> bool {
         P::Memory { processes, .. } => has(&queue.callers, &processes.group.name),
         _ => false,
     };
-    let times_out = matches!(&effect.problem, P::Errors { errors } if is_timeout(errors));
+    let times_out = match &effect.problem {
+        P::Errors { errors } => errors.reason.as_deref() == Some("timeout"),
+        P::CrashLoop { reason, .. } => reason.iter().any(|it| it.starts_with("{:timeout, {")),
+        _ => false,
+    };
     match (&cause.problem, &effect.problem) {
         (P::Deadlock { .. }, P::Deadlock { .. }) => false,
         (P::Deadlock { cycle }, _) => involves(cycle) || times_out,
@@ -166,7 +170,11 @@ fn is_cause(cause: &Finding, effect: &Finding) -> bool {
             },
             P::Mailbox { stack, .. } | P::Blocked { stack, .. },
         ) => {
-            let is_there = |frame: &String| processes.iter().any(|it| frame.starts_with(&it.name));
+            // The stack of a process in a dirty NIF may begin with the caller of that NIF.
+            let is_there = |frame: &String| {
+                let mut groups = processes.iter();
+                groups.any(|it| frame.starts_with(&it.name) || it.stack.first() == Some(frame))
+            };
             // A process that has done nothing at all lacks more than a scheduler.
             let is_stuck = matches!(
                 effect.problem,
@@ -182,14 +190,14 @@ fn is_cause(cause: &Finding, effect: &Finding) -> bool {
         }
         (
             P::MemoryLimit { .. },
-            P::Memory { .. } | P::Binaries { .. } | P::Table { .. } | P::UnusedMemory { .. },
+            P::Memory { .. }
+            | P::Binaries { .. }
+            | P::Table { .. }
+            | P::OtherMemory { .. }
+            | P::UnusedMemory { .. },
         ) => true,
         _ => false,
     }
-}
-
-fn is_timeout(errors: &Errors) -> bool {
-    errors.reason.as_deref() == Some("timeout")
 }
 
 fn are_similar(one: &Problem, other: &Problem) -> bool {
@@ -221,6 +229,7 @@ fn likeness(problem: &Problem) -> Option<String> {
         | P::MemoryLimit { .. }
         | P::MnesiaPartition { .. }
         | P::Throttled { .. }
+        | P::OtherMemory { .. }
         | P::UnusedMemory { .. } => String::new(),
     })
 }
@@ -248,7 +257,7 @@ fn gravity(problem: &Problem) -> (u8, Reverse<u64>) {
         P::Busy { schedulers, .. } => (10, millionths(*schedulers)),
         P::Throttled { share } => (11, millionths(*share)),
         P::Memory { processes, .. } => (12, processes.bytes()),
-        P::Binaries { bytes, .. } => (12, *bytes),
+        P::Binaries { bytes, .. } | P::OtherMemory { bytes, .. } => (12, *bytes),
         P::Table { table, .. } => (12, table.bytes()),
         // The collection of a large heap leaves unused memory for a while, so that heap is first.
         P::UnusedMemory { resident, used } => (13, resident.saturating_sub(*used)),

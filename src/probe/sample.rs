@@ -27,6 +27,8 @@ pub(super) struct Sample {
     pub(super) kinds: Vec<Kind>,
     /// For the kinds, one process in this many was read.
     pub(super) step: u64,
+    /// In bytes.
+    pub(super) persistent_terms: u64,
     pub(super) running: Vec<Group>,
     pub(super) port_owners: Vec<Group>,
     /// The tables that lead by memory, objects or new objects.
@@ -172,6 +174,15 @@ pub struct Memory {
     pub code: u64,
     /// The atom table.
     pub atom: u64,
+}
+
+impl Memory {
+    /// Returns the bytes that belong to none of the other parts, such as persistent terms, the
+    /// buffers of ports, and the memory of NIFs.
+    pub fn other(self) -> u64 {
+        let parts = [self.processes, self.binary, self.ets, self.code, self.atom];
+        parts.into_iter().fold(self.total, u64::saturating_sub)
+    }
 }
 
 #[derive(Debug, Deserialize)]

@@ -106,18 +106,19 @@ fn memory(load: &Load) -> Vec<String> {
     };
     let resident = load.account.resident;
     let resident = resident.map(|it| format!(", {} resident", bytes(it)));
-    let [total, processes, binary, ets, code] = [
+    let [total, processes, binary, ets, code, other] = [
         memory.total,
         memory.processes,
         memory.binary,
         memory.ets,
         memory.code,
+        memory.other(),
     ]
     .map(bytes);
     let resident = resident.unwrap_or_default();
     let mut lines = vec![
         format!("{total} used{resident}"),
-        format!("processes {processes}, binaries {binary}, ETS {ets}, code {code}"),
+        format!("processes {processes}, binaries {binary}, ETS {ets}, code {code}, other {other}"),
     ];
     let least = (memory.total / 50).max(1_000_000);
     let kinds = greatest(&load.account.kinds, 6, least, Kind::bytes).into_iter();
@@ -135,7 +136,9 @@ fn memory(load: &Load) -> Vec<String> {
             format!("table {}", it.name),
         )
     });
-    let holders: Vec<_> = kinds.chain(single).chain(tables).collect();
+    let terms = Some(load.account.persistent_terms).filter(|it| *it >= least);
+    let terms = terms.map(|size| (size, 0, "persistent terms".to_owned()));
+    let holders: Vec<_> = kinds.chain(single).chain(tables).chain(terms).collect();
     for (own, binaries, name) in greatest(&holders, 5, 0, |it| it.0.saturating_add(it.1)) {
         let all = own.saturating_add(*binaries);
         let share = percent((all as f64 / memory.total.max(1) as f64).min(1.0));

@@ -83,6 +83,8 @@ fn figures(load: &Load) -> Vec<Figure> {
             ("all binaries", it.binary),
             ("all ETS tables", it.ets),
             ("code", it.code),
+            ("persistent terms", account.persistent_terms),
+            ("other memory", it.other()),
         ]
     });
     let memory = memory.chain(account.resident.map(|it| ("resident memory", it)));

@@ -479,7 +479,8 @@ impl Here<'_> {
         let mut seen = vec![format!(
             "work waits {time} for a {kind}; {queued} are queued"
         )];
-        for one in processes {
+        let most = processes.first().map_or(0, |it| it.count);
+        for one in processes.iter().filter(|it| it.count >= most / 10) {
             let head = match (one.count, one.stack.is_empty()) {
                 (1, true) => format!("{} runs {}", one.example, one.name),
                 (1, false) => one.example.to_string(),
@@ -560,6 +561,25 @@ impl Here<'_> {
                     with_stack(head, &processes.group.stack),
                     remedy,
                 )
+            }
+            Problem::OtherMemory {
+                bytes: other,
+                persistent_terms,
+                port_limit,
+                ..
+            } => {
+                let (cause, remedy) = if *persistent_terms > other / 2 {
+                    let cause = format!("{} are persistent terms", bytes(*persistent_terms));
+                    (cause, "erase those that are no longer needed")
+                } else if *port_limit > other / 32 {
+                    let cause = format!("most is the table for up to {port_limit} ports");
+                    (cause, "restart with a lower limit, such as +Q 65536")
+                } else {
+                    let cause = "NIFs, drivers or the buffers of ports may hold it".to_owned();
+                    (cause, compare)
+                };
+                let seen = format!("{} belong to no process or table: {cause}", bytes(*other));
+                ("Much memory", vec![seen], remedy.to_owned())
             }
             Problem::UnusedMemory { resident, used, .. } => {
                 let (resident, used) = (bytes(*resident), bytes(*used));

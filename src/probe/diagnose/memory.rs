@@ -22,7 +22,10 @@ pub(super) fn judge(seen: &Observation, load: &Load) -> Vec<Verdict> {
     let kinds = load.account.kinds.iter();
     let kinds = kinds.filter_map(|kind| heaps(seen, load, kind));
     let all = holders.into_iter().chain(kinds).chain(tables);
-    all.chain(unused(load)).map(|it| (it, false)).collect()
+    all.chain(other(load))
+        .chain(unused(load))
+        .map(|it| (it, false))
+        .collect()
 }
 
 fn is_large(seen: &Observation, bytes: u64) -> bool {
@@ -86,6 +89,16 @@ fn table(seen: &Observation, read: &sample::Table, binaries: Option<f64>) -> Opt
         objects_per_second: objects.per_second(),
         bytes_per_second: bytes.per_second(),
         binary_bytes_per_second: binaries,
+    })
+}
+
+fn other(load: &Load) -> Option<Problem> {
+    let memory = load.memory?;
+    let is_much = memory.other() >= (memory.total / 2).max(100_000_000);
+    is_much.then(|| Problem::OtherMemory {
+        bytes: memory.other(),
+        persistent_terms: load.account.persistent_terms,
+        port_limit: load.port_table.limit,
     })
 }
 

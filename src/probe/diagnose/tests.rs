@@ -22,7 +22,7 @@ fn quiet() -> Observation {
         uptime,
         counts: [(100, 10_000); 3],
         memory: Some(read(
-            "%{total: 100000000, processes: 0, binary: 0, ets: 0, code: 0, atom: 0}",
+            "%{total: 100000000, processes: 90000000, binary: 0, ets: 0, code: 0, atom: 0}",
         )),
         run_queues: vec![0; 3],
         ..Vitals::default()
@@ -228,4 +228,46 @@ fn a_part_that_has_failed_is_a_finding() {
         judged(|it| it.after.system = Part::Silent),
         ["not_examined", ""]
     );
+}
+
+#[test]
+fn a_few_standby_processes_may_wait_for_a_lock() {
+    let lock = |lock: &str, counts: [u32; 2], leases: [u32; 2]| {
+        let queue = |at: usize| {
+            let (count, lease) = (counts[at], leases[at]);
+            read(&format!(
+                "%{{lock: {lock}, leases: [{lease}], count: {count}, watched: [], callers: [],
+                   holders: [], remote_holders: []}}"
+            ))
+        };
+        judged(|seen| (seen.before.queues, seen.after.queues) = (vec![queue(0)], vec![queue(1)]))
+    };
+    assert_eq!(lock(":global", [2, 2], [1, 1]), ["", "queue"]);
+    assert_eq!(lock(":global", [2, 3], [1, 1]), ["queue", ""]);
+    assert_eq!(lock(":mnesia", [2, 2], [1, 1]), ["queue", ""]);
+    assert_eq!(lock(":mnesia", [50, 50], [1, 2]), ["", ""]);
+}
+
+#[test]
+fn a_crash_loop_of_timeouts_follows_from_the_slow_server() {
+    let looping = |reason: &str| {
+        judged(|seen| {
+            add_server(seen, 1, "nil", [5, 1], 0);
+            seen.restarts.crash_loops.push(read(&format!(
+                "%{{supervisor: %{{id: @3}}, restarts: 9, seconds: 3, children: [],
+                   reason: [{reason}]}}"
+            )));
+        })
+    };
+    assert_eq!(
+        looping("{:timeout, {GenServer, :call, []}}"),
+        ["blocked+crash_loop", ""]
+    );
+    assert_eq!(looping(":badarg"), ["crash_loop blocked", ""]);
+}
+
+#[test]
+fn memory_outside_of_processes_and_tables_is_observed() {
+    let grow = |seen: &mut Observation| seen.after.vitals.memory.as_mut().unwrap().total *= 3;
+    assert_eq!(judged(grow), ["", "other_memory"]);
 }

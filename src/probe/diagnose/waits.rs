@@ -179,7 +179,9 @@ fn queue(seen: &Observation, load: &Load, now: &sample::Queue) -> Option<Verdict
         let earlier = seen.before.queues.iter().find(|it| it.lock == now.lock)?;
         let is_held = now.leases.iter().any(|it| earlier.leases.contains(it));
         let waited_seconds = load.interval_seconds;
-        let is_finding = now.count.min(earlier.count) >= 2;
+        // The standby processes of a leader wait for its lock on purpose.
+        let is_standby = queue.lock.as_deref() == Some("global") && now.count <= earlier.count;
+        let is_finding = now.count >= if is_standby { 5 } else { 2 };
         let problem = Problem::Queue {
             queue,
             waited_seconds,
@@ -199,12 +201,13 @@ fn queue(seen: &Observation, load: &Load, now: &sample::Queue) -> Option<Verdict
         !now.leases.is_empty() || names.any(|it| it.contains("pool") || it == "code_server");
     let is_held =
         now.leases == earlier.leases && now.leases.first().is_some_and(|it| seen.is_stuck(it));
-    let mut crashing = load.account.errors.iter();
-    let fails = crashing.any(|errors| {
-        errors.crashes_per_second >= 0.5 && queue.callers.iter().any(|it| it.name == errors.name)
-    });
     let is_long = now.count.min(earlier.count) >= 5;
-    let is_finding = is_slow && lends || is_long && is_held || (is_slow || is_long) && fails;
+    let fails = load.account.errors.iter().any(|errors| {
+        errors.crashes_per_second >= 0.5
+            && queue.callers.iter().any(|it| it.name == errors.name)
+            && (is_slow || is_long || errors.reason.as_deref() == Some("timeout"))
+    });
+    let is_finding = is_slow && lends || is_long && is_held || fails;
     let problem = Problem::Queue {
         queue,
         waited_seconds,

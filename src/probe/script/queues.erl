@@ -80,8 +80,9 @@ ServerQueues = fun(Waiting) ->
     Heirs = if Longest =:= [] -> []; true -> FindHeirs() end,
     Describe = fun
         ({Server, Pids, Count}) when node(Server) =:= node() ->
-            IsIdle = length(StackOf(Server)) =< 2,
-            Holders = if IsIdle -> HoldersOf(Server, Heirs, Pids); true -> [] end,
+            % A server that has read most of the calls has put off its replies.
+            {_, Unread} = process_info(Server, message_queue_len),
+            Holders = if 2 * Unread < Count -> HoldersOf(Server, Heirs, Pids); true -> [] end,
             (Queue(Pids, Count, Holders))#{server := Identify(Server),
                                            initial_call := InitialCall(Server),
                                            leases := lists:sublist(lists:sort(Holders), 100)};

@@ -251,6 +251,7 @@ TakeSample = fun({Counts, Waited}) ->
         processes => Processes,
         kinds => ReadKinds(Processes, Picked, Step),
         step => Step,
+        persistent_terms => map_get(memory, persistent_term:info()),
         running => if Dirty > 0 -> FindRunning(Pids); true -> [] end,
         port_owners => case erlang:system_info(port_count) of
             Ports when Ports > 50 -> PortOwners();

@@ -48,7 +48,7 @@ end,
 % Returns the short values in the stack frames of the call. Only a backtrace has them. It prints
 % every term on the stack, so large processes are not asked, and none after 8 MB in one request.
 StackValues = fun(Pid, #{stack_size := Stack, total_heap_size := Words} = Info) ->
-    Modules = [gen, gen_server, gen_statem, 'Elixir.GenServer', 'Elixir.Task', erpc, proc_lib],
+    Modules = [gen, gen_server, gen_statem, 'Elixir.GenServer', 'Elixir.Task', erpc, proc_lib, sys],
     IsOfCall = fun(Frame) -> lists:member(element(1, Frame), Modules) end,
     Depth = min(3, length(lists:takewhile(IsOfCall, map_get(current_stacktrace, Info)))),
     case Stack < 1000 andalso Words < 1000000 andalso get(printed) < 8000000 of
