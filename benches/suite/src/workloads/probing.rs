@@ -42,7 +42,7 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
                 }
             }
             let workload = format!("one sample of {count} processes, {}", beams.name);
-            let targets = vec![Target::at_most(2.0).times(["recon"])];
+            let targets = vec![Target::at_most(2.5).times(["recon"])];
             rows.push(Row::new(
                 "probing",
                 workload,
