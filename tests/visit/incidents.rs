@@ -140,7 +140,7 @@ const VICTIMS: &[(&str, &str, Values)] = &[
         "queue",
         &[
             ("/queue/lock", "global"),
-            ("/queue/holders/0/example/name", "keeper"),
+            ("/queue/holders/0/example/name", "lock_holder"),
         ],
     ),
     (
@@ -149,7 +149,7 @@ const VICTIMS: &[(&str, &str, Values)] = &[
         &[
             ("/queue/lock", "mnesia"),
             ("/queue/count", "5"),
-            ("/queue/holders/0/example/name", "keeper"),
+            ("/queue/holders/0/example/name", "lock_holder"),
         ],
     ),
     (

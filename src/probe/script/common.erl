@@ -187,5 +187,4 @@ end,
   identify => Identify, initial_call => InitialCall, is_supervisor => IsSupervisor,
   kind_of => KindOf, largest_groups => LargestGroups, millis => Millis, name_of => NameOf,
   read_reply => ReadReply, resolve => Resolve, select => Select, spawners => Spawners,
-  spread => Spread, stack_of => StackOf, state_request => StateRequest, 'try' => Try,
-  within => Within, yield => Yield}.
+  spread => Spread, state_request => StateRequest, 'try' => Try, within => Within, yield => Yield}.

@@ -9,7 +9,7 @@
 %   VitalsFile  what vitals.erl exports
 %   Guard       the pid of the job's guard
 
-#{ask_each := AskEach, largest_groups := LargestGroups, select := Select,
+#{ask_each := AskEach, largest_groups := LargestGroups, select := Select, 'try' := Try,
   within := Within} = CommonFile,
 #{are_delayed := AreDelayed, read_vitals := ReadVitals} = VitalsFile,
 
@@ -38,14 +38,24 @@ Deaf = fun(Pid) ->
     Name = hd([One || One <- registered(), whereis(One) =:= Pid] ++ [nil]),
     #{name => 'native code', count => 1, example => #{id => Pid, name => Name}, stack => []}
 end,
+% A process that waits for its garbage collection counts as running too. That may be our own probe.
+IsNative = fun(Pid, {Module, Name, Arity}) ->
+    IsOurs = process_info(Pid, [priority, initial_call])
+        =:= [{priority, high}, {initial_call, {erpc, execute_call, 4}}],
+    not IsOurs andalso (erlang:is_builtin(Module, Name, Arity)
+                        orelse lists:member({Name, Arity}, erlang:get_module_info(Module, nifs)))
+end,
 Describe = fun() ->
     {_, Running} = Find(running),
-    Answers = [{Pid, Function(Pid)} || Pid <- lists:sublist(Running, 10)],
+    % Each process on a stuck scheduler takes the whole time limit.
+    Asked = if IsNormal -> lists:sublist(Running, 10); true -> Running end,
+    Answers = [{Pid, Function(Pid)} || Pid <- Asked],
     case IsNormal of
         true -> [Deaf(Pid) || {Pid, silent} <- Answers];
         false ->
             % The processes that wait for the same functions belong to the same flood.
-            Held = [{Name, Pid} || {Pid, {_, Name}} <- Answers],
+            Held = [{Name, Pid} || {Pid, {_, Name}} <- Answers,
+                                   Try(fun() -> IsNative(Pid, Name) end) =:= true],
             {Count, Waiting} = Find(runnable),
             Queued = [{Name, Pid} || {Pid, {_, Name}} <- AskEach(Waiting, current_function),
                                      lists:keymember(Name, 1, Held)],

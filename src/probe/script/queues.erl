@@ -7,17 +7,34 @@
 
 #{ask := Ask, ask_each := AskEach, by_key := ByKey, call_on := CallOn, collect := Collect,
   each := Each, fold_parts := FoldParts, greatest := Greatest, identify := Identify,
-  initial_call := InitialCall, select := Select, spread := Spread, stack_of := StackOf,
-  'try' := Try, within := Within} = CommonFile,
+  initial_call := InitialCall, select := Select, spread := Spread, 'try' := Try,
+  within := Within} = CommonFile,
 #{group_by_kind := GroupByKind} = KindsFile,
 #{describe_activity := DescribeActivity, wait_kinds := WaitKinds} = WaitsFile,
 
+% The question for its function wakes a process, which costs much more than that for the size of
+% its stack. So among many, this leaves out those whose stack has no room for a call, and those of
+% proc_lib with just the stack of an idle gen_server.
+MayWait = fun
+    (Pids) when length(Pids) < 4000 -> Pids;
+    (Pids) ->
+        Idle = case Try(fun() -> process_info(whereis(kernel_sup), stack_size) end) of
+            {_, Words} when Words < 12 -> Words;
+            _ -> 0
+        end,
+        IsBusy = {'orelse', {'=/=', '$2', Idle}, {'=/=', '$3', proc_lib}},
+        Spec = [{{'$1', [{'_', '$2'}, {'_', {'$3', '_', '_'}}]}, [{'>', '$2', 2}, IsBusy], ['$1']}],
+        Add = fun(Part, Found) ->
+            Select(AskEach(Part, [stack_size, initial_call]), Spec) ++ Found
+        end,
+        FoldParts(Add, [], Pids)
+end,
 % Returns those of Pids that wait for another process or for a lock of `global`, with the function.
 FindWaiting = fun(Pids) ->
     Functions = WaitKinds#{{global, random_sleep, 1} => lock},
     Spec = [{{'$1', {'_', '$2'}}, [{is_map_key, '$2', {const, Functions}}], [{{'$1', '$2'}}]}],
-    FoldParts(fun(Part, Found) -> Select(AskEach(Part, current_function), Spec) ++ Found end, [],
-              Pids)
+    Add = fun(Part, Found) -> Select(AskEach(Part, current_function), Spec) ++ Found end,
+    FoldParts(Add, [], MayWait(Pids))
 end,
 
 % Returns {Server, Callers, Count}. A caller with several monitors must be examined by itself, so

@@ -205,7 +205,11 @@ impl View {
         widths: &[Constraint],
         selected: Option<usize>,
     ) {
-        let node = self.is_for_all.then_some(Fill(2));
+        let longest = self.nodes.keys().map(|node| node.chars().count()).max();
+        let width = u16::try_from(longest.unwrap_or(0)).unwrap_or(u16::MAX);
+        let node = self
+            .is_for_all
+            .then_some(Length(width.max(4).min(area.width / 5)));
         let widths: Vec<_> = node.into_iter().chain(widths.to_vec()).collect();
         let columns = Layout::horizontal(&widths).spacing(1).split(area);
         let with_node = |node: &str, cells: Vec<String>| {
