@@ -1,5 +1,6 @@
 //! Why a probe or a trace has no answer.
 
+use super::name::name;
 use crate::NodeName;
 use crate::otp::erpc::RpcError;
 use crate::term::{Atom, Term, from_term};
@@ -17,11 +18,14 @@ pub enum ProbeError {
     /// The process runs on another node, which did not answer within a second.
     #[error("the process runs on a node that does not answer {0}")]
     Silent(NodeName),
+    /// Native code holds the node's schedulers, so that the probe cannot run.
+    #[error("native code holds the schedulers of {0}: inspect the whole node to see which")]
+    Stalled(NodeName),
     /// The process runs on this other node, and only a probe on that node can answer.
     #[error("the process runs on {}: inspect that node instead", .0.as_str())]
     Elsewhere(Atom),
-    /// The process or the value has this many bytes, which is too many to copy.
-    #[error("{0} bytes are too many to copy: the limit is 8 MB for a process, 1 MB for a value")]
+    /// The process or the value has at least this many bytes, which is too many to copy.
+    #[error("{0} bytes or more are too many to copy: a process may have 8 MB, and a value 1 MB")]
     TooLarge(u64),
     /// The process does not wait in the loop of a GenServer or gen_statem.
     #[error("only a GenServer or gen_statem that is idle for a moment can tell its state")]
@@ -29,12 +33,15 @@ pub enum ProbeError {
     /// The node has this OTP release, which lacks trace sessions.
     #[error("{0} runs OTP {1}, but tracing needs the trace sessions of OTP 27 or later")]
     NoTraceSessions(NodeName, String),
-    /// The module is not loaded.
-    #[error("{0} has not loaded this module: check its name, or load it with code:ensure_loaded/1")]
-    NotLoaded(NodeName),
-    /// The module has no such function.
-    #[error("the module on {0} has no such function")]
-    NoFunction(NodeName),
+    /// The module of this name is not loaded.
+    #[error("{0} has not loaded {1}: check the name, or load the module with code:ensure_loaded/1")]
+    NotLoaded(NodeName, String),
+    /// The module is loaded, but has no function of this name and arity.
+    #[error("{0} has no such function: {1}")]
+    NoFunction(NodeName, String),
+    /// The node refused the argument patterns for this function.
+    #[error("{0} cannot match the arguments of {1} with this pattern: a map key must not be _")]
+    BadPattern(NodeName, String),
     /// Another tracer uses the trace control word, of which a node has only one.
     #[error("the trace control word of {0} is not 0, so another tracer uses it: stop that tracer")]
     ControlWordInUse(NodeName),
@@ -56,8 +63,9 @@ enum Reason {
     TooLarge(u64),
     Busy,
     OldRelease(String),
-    NotLoaded,
-    NoFunction,
+    NotLoaded(Term),
+    NoFunction(Term, Term, Option<u32>),
+    BadPattern(Term),
     WordInUse,
     TooMany,
 }
@@ -77,8 +85,16 @@ impl ProbeError {
             Reason::TooLarge(bytes) => ProbeError::TooLarge(bytes),
             Reason::Busy => ProbeError::Busy,
             Reason::OldRelease(release) => ProbeError::NoTraceSessions(node, release),
-            Reason::NotLoaded => ProbeError::NotLoaded(node),
-            Reason::NoFunction => ProbeError::NoFunction(node),
+            Reason::NotLoaded(module) => ProbeError::NotLoaded(node, name(&module)),
+            Reason::NoFunction(module, function, arity) => {
+                let number = Term::Int(arity.unwrap_or(0).into());
+                let mut text = name(&Term::tuple([module, function, number]));
+                if arity.is_none() {
+                    text.truncate(text.rfind('/').unwrap_or(text.len()));
+                }
+                ProbeError::NoFunction(node, text)
+            }
+            Reason::BadPattern(function) => ProbeError::BadPattern(node, name(&function)),
             Reason::WordInUse => ProbeError::ControlWordInUse(node),
             Reason::TooMany => ProbeError::TooManyTraces(node),
         })
