@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use beamlink::node::Visitor;
 use beamlink::otp::inspect::Inspector;
-use beamlink::probe::{Call, Coverage, Cut, Outcome, Trace, TraceBuilder, Value};
+use beamlink::probe::{Call, Coverage, Cut, Outcome, ProbeError, Trace, TraceBuilder, Value};
 use beamlink::term::{Atom, StructTexts, Term};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -120,7 +120,16 @@ impl TraceArgs {
             }
             trace = trace.process(process);
         }
-        Ok(Some(trace.start(visitor.runtime(), node).await?))
+        // The library names the function only if there are several.
+        let with_name = |error| match error {
+            ProbeError::NotLoaded(_) | ProbeError::NoFunction(_) | ProbeError::BadPattern(_) => {
+                let (name, error) = (self.functions.concat(), Box::new(error));
+                ProbeError::OfFunction { name, error }
+            }
+            error => error,
+        };
+        let started = trace.start(visitor.runtime(), node).await;
+        Ok(Some(started.map_err(with_name)?))
     }
 
     /// Prints the calls until the trace is over, or nobody reads them.

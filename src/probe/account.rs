@@ -251,6 +251,7 @@ fn errors(failures: &[sample::Failure], seconds: f64) -> Vec<Errors> {
 
 fn gaps(now: &Sample) -> Vec<Gap> {
     const SYSTEM: &str = "file descriptors, resident memory and the container's limits";
+    const ERRORS: &str = "crashes and error events";
     let gap = |part: &str, reason: &str, has_failed| Gap {
         part: part.to_owned(),
         reason: reason.to_owned(),
@@ -267,12 +268,19 @@ fn gaps(now: &Sample) -> Vec<Gap> {
             .then(|| gap(SYSTEM, "the node did not read /proc within 2 s", true)),
         matches!(now.system, Part::Absent)
             .then(|| gap(SYSTEM, "the node cannot read /proc", false)),
-        now.failures.value().is_none().then(|| {
-            let reason = "the node's logger process did not answer";
-            gap("crashes and error events", reason, true)
+        matches!(now.failures, Part::Silent)
+            .then(|| gap(ERRORS, "the node's logger process did not answer", true)),
+        matches!(now.failures, Part::Absent).then(|| {
+            gap(
+                ERRORS,
+                "the level of the node's logger is above error",
+                false,
+            )
         }),
-        now.is_mnesia_silent
-            .then(|| gap("Mnesia's locks", "Mnesia did not answer within 2 s", true)),
+        now.is_mnesia_silent.then(|| {
+            let reason = "Mnesia holds over 20,000 of them, or did not answer within 2 s";
+            gap("Mnesia's locks", reason, true)
+        }),
         now.vitals.memory.is_none().then(|| {
             let reason = "the node runs without its own allocators";
             gap("the shares of memory", reason, false)

@@ -14,7 +14,7 @@ use super::load::Load;
 use super::observation::{Gauges, Observation, Reading};
 use super::rank::{explain, rank};
 use super::stall::Stall;
-use super::{Probe, ProbeError};
+use super::{Gap, Probe, ProbeError};
 use crate::term::Term;
 
 impl Probe {
@@ -70,7 +70,14 @@ impl Probe {
 type Verdict = (Problem, bool);
 
 fn diagnose(node: &str, seen: &Observation) -> Inspection {
-    let load = Load::between(node, &seen.before, &seen.after);
+    let mut load = Load::between(node, &seen.before, &seen.after);
+    if let seconds @ 4.. = seen.slowest.as_secs() {
+        load.account.gaps.push(Gap {
+            part: "a part of the interval".to_owned(),
+            reason: format!("the node did not answer for {seconds} s"),
+            has_failed: true,
+        });
+    }
     let failed = load.account.gaps.iter().filter(|gap| gap.has_failed);
     let failed = failed.map(|gap| (Problem::NotExamined { gap: gap.clone() }, true));
     let judges = [waits::judge, limits::judge, work::judge, memory::judge];

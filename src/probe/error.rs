@@ -27,21 +27,32 @@ pub enum ProbeError {
     /// The process or the value has at least this many bytes, which is too many to copy.
     #[error("{0} bytes or more are too many to copy: a process may have 8 MB, and a value 1 MB")]
     TooLarge(u64),
+    /// The process has a `max_heap_size`, which measuring its state could exceed.
+    #[error("measuring the state could exceed the max_heap_size of the process, and kill it")]
+    HeapLimit,
     /// The process does not wait in the loop of a GenServer or gen_statem.
     #[error("only a GenServer or gen_statem that is idle for a moment can tell its state")]
     Busy,
     /// The node has this OTP release, which lacks trace sessions.
     #[error("{0} runs OTP {1}, but tracing needs the trace sessions of OTP 27 or later")]
     NoTraceSessions(NodeName, String),
-    /// The module of this name is not loaded.
-    #[error("{0} has not loaded {1}: check the name, or load the module with code:ensure_loaded/1")]
-    NotLoaded(NodeName, String),
+    /// The module is not loaded.
+    #[error("{0} has not loaded the module: check the name, or load it with code:ensure_loaded/1")]
+    NotLoaded(NodeName),
     /// The module is loaded, but has no function of this name and arity.
-    #[error("{0} has no such function: {1}")]
-    NoFunction(NodeName, String),
-    /// The node refused the argument patterns for this function.
-    #[error("{0} cannot match the arguments of {1} with this pattern: a map key must not be _")]
-    BadPattern(NodeName, String),
+    #[error("{0} has no such function")]
+    NoFunction(NodeName),
+    /// The node refused the argument patterns.
+    #[error("{0} cannot match arguments with this pattern: a map key must not be _")]
+    BadPattern(NodeName),
+    /// One of several functions cannot be traced.
+    #[error("{name}: {error}")]
+    OfFunction {
+        /// The function, or its module if that is not loaded.
+        name: String,
+        /// Why it cannot be traced.
+        error: Box<ProbeError>,
+    },
     /// Another tracer uses the trace control word, of which a node has only one.
     #[error("the trace control word of {0} is not 0, so another tracer uses it: stop that tracer")]
     ControlWordInUse(NodeName),
@@ -61,6 +72,7 @@ enum Reason {
     Silent,
     Elsewhere(Atom),
     TooLarge(u64),
+    HeapLimit,
     Busy,
     OldRelease(String),
     NotLoaded(Term),
@@ -78,23 +90,28 @@ impl ProbeError {
             return Ok(value);
         }
         let node = node.clone();
+        let named = |name, error| ProbeError::OfFunction {
+            name,
+            error: Box::new(error),
+        };
         Err(match read(&value)? {
             Reason::NoProcess => ProbeError::NoProcess(node),
             Reason::Silent => ProbeError::Silent(node),
             Reason::Elsewhere(other) => ProbeError::Elsewhere(other),
             Reason::TooLarge(bytes) => ProbeError::TooLarge(bytes),
+            Reason::HeapLimit => ProbeError::HeapLimit,
             Reason::Busy => ProbeError::Busy,
             Reason::OldRelease(release) => ProbeError::NoTraceSessions(node, release),
-            Reason::NotLoaded(module) => ProbeError::NotLoaded(node, name(&module)),
+            Reason::NotLoaded(module) => named(name(&module), ProbeError::NotLoaded(node)),
             Reason::NoFunction(module, function, arity) => {
                 let number = Term::Int(arity.unwrap_or(0).into());
                 let mut text = name(&Term::tuple([module, function, number]));
                 if arity.is_none() {
                     text.truncate(text.rfind('/').unwrap_or(text.len()));
                 }
-                ProbeError::NoFunction(node, text)
+                named(text, ProbeError::NoFunction(node))
             }
-            Reason::BadPattern(function) => ProbeError::BadPattern(node, name(&function)),
+            Reason::BadPattern(function) => named(name(&function), ProbeError::BadPattern(node)),
             Reason::WordInUse => ProbeError::ControlWordInUse(node),
             Reason::TooMany => ProbeError::TooManyTraces(node),
         })

@@ -38,7 +38,6 @@ mod stall;
 mod trace;
 mod tree;
 
-use std::sync::LazyLock;
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
@@ -56,8 +55,8 @@ pub use trace::{Call, Coverage, Cut, Outcome, Trace, TraceBuilder, Value};
 pub use tree::Supervised;
 
 use crate::NodeName;
-use crate::otp::erpc::RpcError;
-use crate::otp::job::{Job, Report};
+use crate::otp::erpc::{RpcError, Script};
+use crate::otp::job::{Job, JobBuilder, Report};
 use crate::runtime::Runtime;
 use crate::term::Term;
 use sample::Sample;
@@ -69,37 +68,11 @@ const MOST: i64 = 50;
 /// How long the node may take for one answer.
 const LIMIT: Duration = Duration::from_secs(60);
 
-static SCRIPT: LazyLock<String> = LazyLock::new(|| {
-    script(&[
-        ("CommonFile", include_str!("script/common.erl")),
-        ("VitalsFile", include_str!("script/vitals.erl")),
-        ("KindsFile", include_str!("script/kinds.erl")),
-        ("SystemFile", include_str!("script/system.erl")),
-        ("FailuresFile", include_str!("script/failures.erl")),
-        ("WaitsFile", include_str!("script/waits.erl")),
-        ("QueuesFile", include_str!("script/queues.erl")),
-        ("SampleFile", include_str!("script/sample.erl")),
-        ("ProcessFile", include_str!("script/process.erl")),
-        ("SupervisorsFile", include_str!("script/supervisors.erl")),
-        ("_", include_str!("script/serve.erl")),
-    ])
-});
-
-/// Joins files into one sequence of expressions, which has the value of the last file.
-///
-/// Each file has a scope of its own, and ends in a map of what it exports. The files after it find
-/// that map in the variable that is named with it.
-fn script(files: &[(&str, &str)]) -> String {
-    let binding = |(variable, file): &(&str, &str)| {
-        // The node holds each character in 16 bytes while it parses.
-        let lines = file.lines().map(str::trim_start);
-        let lines: Vec<_> = lines.filter(|line| !line.starts_with('%')).collect();
-        let body = lines.join("\n");
-        // A fun is a scope too, but each fun inside it would carry the code of the whole file.
-        let body = body.trim_end_matches('.');
-        format!("{variable} = hd([begin\n{body}\nend || true])")
-    };
-    files.iter().map(binding).collect::<Vec<_>>().join(",\n") + "."
+/// Returns `main` after the files that it needs. Each file ends in a map of what it exports, and
+/// the files after it find that map in the variable that is named with it.
+fn script(files: &[(&'static str, &'static [u8])], main: &'static [u8]) -> JobBuilder {
+    let import = |script: Script, &(name, file)| script.import(name, Script::new(file));
+    files.iter().rev().fold(Script::new(main), import).into()
 }
 
 /// Two processes on a node that answer questions about it. Dropping this stops them.
@@ -222,7 +195,19 @@ impl Probe {
 }
 
 async fn start_job(runtime: &Runtime, node: &NodeName) -> Result<Job, RpcError> {
-    let job = Job::builder(&SCRIPT)
+    let files: [(_, &[u8]); 10] = [
+        ("CommonFile", include_bytes!("script/common.etf")),
+        ("VitalsFile", include_bytes!("script/vitals.etf")),
+        ("KindsFile", include_bytes!("script/kinds.etf")),
+        ("SystemFile", include_bytes!("script/system.etf")),
+        ("FailuresFile", include_bytes!("script/failures.etf")),
+        ("WaitsFile", include_bytes!("script/waits.etf")),
+        ("QueuesFile", include_bytes!("script/queues.etf")),
+        ("SampleFile", include_bytes!("script/sample.etf")),
+        ("ProcessFile", include_bytes!("script/process.etf")),
+        ("SupervisorsFile", include_bytes!("script/supervisors.etf")),
+    ];
+    let job = script(&files, include_bytes!("script/serve.etf"))
         .bind("Most", MOST)
         .bind("LargestProcess", 8_000_000)
         .bind("LargestValue", 1_000_000);

@@ -24,6 +24,8 @@ pub(super) struct Observation {
     pub(super) tables: Vec<Term>,
     pub(super) callers: Vec<Term>,
     pub(super) readings: Vec<Reading>,
+    /// The longest time that the node took for a reading.
+    pub(super) slowest: Duration,
     /// The waits at the start, at the end, and right after the end.
     pub(super) looks: [Activities; 3],
     pub(super) restarts: Restarts,
@@ -121,7 +123,9 @@ impl Probe {
         for number in 1..=READINGS {
             let due = (interval / READINGS).saturating_mul(number);
             tokio::time::sleep(due.saturating_sub(begin.elapsed())).await;
+            let asked = Instant::now();
             seen.readings.push(self.ask(seen.gauges()).await?);
+            seen.slowest = seen.slowest.max(asked.elapsed());
         }
         Ok(())
     }

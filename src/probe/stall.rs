@@ -1,6 +1,5 @@
 //! Notices that a node cannot run the probe, because native code holds its schedulers.
 
-use std::sync::LazyLock;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -8,19 +7,10 @@ use serde::Deserialize;
 use super::sample::{Group, Sample, Vitals};
 use super::{error, script};
 use crate::NodeName;
-use crate::otp::job::Job;
 use crate::runtime::Runtime;
 
 /// How long an answer may take before the schedulers are checked, and the time between two checks.
 const PATIENCE: Duration = Duration::from_secs(3);
-
-static SCRIPT: LazyLock<String> = LazyLock::new(|| {
-    script(&[
-        ("CommonFile", include_str!("script/common.erl")),
-        ("VitalsFile", include_str!("script/vitals.erl")),
-        ("Pulse", include_str!("script/pulse.erl")),
-    ])
-});
 
 /// What `script/pulse.erl` returns.
 #[derive(Debug, Deserialize)]
@@ -44,7 +34,11 @@ impl Stall {
 
 /// Returns `None` if the schedulers work, and also if the node does not tell.
 pub(super) async fn check(runtime: &Runtime, node: &NodeName) -> Option<Stall> {
-    let job = Job::builder(&SCRIPT).timeout(2 * PATIENCE);
+    let files: [(_, &[u8]); 2] = [
+        ("CommonFile", include_bytes!("script/common.etf")),
+        ("VitalsFile", include_bytes!("script/vitals.etf")),
+    ];
+    let job = script(&files, include_bytes!("script/pulse.etf")).timeout(2 * PATIENCE);
     let value = job.run(runtime, node).await.ok()?;
     error::read::<Option<Stall>>(&value).ok()?
 }

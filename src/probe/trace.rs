@@ -9,8 +9,8 @@ pub use calls::{Call, Coverage, Cut, Outcome, Value};
 
 use super::error::{ProbeError, read};
 use crate::NodeName;
-use crate::otp::erpc::RpcError;
-use crate::otp::job::{Job, Report};
+use crate::otp::erpc::{RpcError, Script};
+use crate::otp::job::{Job, JobBuilder, Report};
 use crate::runtime::{Item, Runtime};
 use crate::term::{Atom, Term};
 use calls::{Calls, Filter};
@@ -148,11 +148,13 @@ impl TraceBuilder {
     /// Starts the trace on `node`, and waits until it is in effect.
     ///
     /// # Errors
-    /// Fails with [`ProbeError::NoTraceSessions`], [`ProbeError::NotLoaded`],
-    /// [`ProbeError::NoFunction`], [`ProbeError::BadPattern`], [`ProbeError::NoProcess`],
+    /// Fails with [`ProbeError::NotLoaded`], [`ProbeError::NoFunction`],
+    /// [`ProbeError::BadPattern`], [`ProbeError::NoTraceSessions`], [`ProbeError::NoProcess`],
     /// [`ProbeError::Elsewhere`], [`ProbeError::ControlWordInUse`] or
-    /// [`ProbeError::TooManyTraces`], and see [`Probe::start`](super::Probe::start).
+    /// [`ProbeError::TooManyTraces`], and see [`Probe::start`](super::Probe::start). In a trace of
+    /// several functions, the first three come inside [`ProbeError::OfFunction`].
     pub async fn start(self, runtime: &Runtime, node: &NodeName) -> Result<Trace, ProbeError> {
+        let is_single = self.functions.len() == 1;
         let wanted = self.functions.into_iter().map(|(module, function, head)| {
             let head = head.map_or(Term::atom(ANY), Term::list);
             Term::tuple([module.into(), function.into(), head])
@@ -165,7 +167,7 @@ impl TraceBuilder {
         let is_search = self.filter != Filter::default();
         let most_searched = is_search.then_some(self.count.max(MOST_SEARCHED));
         let with_outcomes = self.with_arguments || self.filter.only_exceptions;
-        let job = Job::builder(include_str!("trace.erl"))
+        let job = JobBuilder::from(Script::new(include_bytes!("trace.etf")))
             .timeout(self.duration + GRACE)
             .bind("Wanted", Term::list(wanted))
             .bind("Process", process)
@@ -176,7 +178,10 @@ impl TraceBuilder {
             .bind("LargestValue", 30_000);
         let mut job = job.start(runtime, node).await?;
         if let Report::Done(refusal) = job.next().await? {
-            ProbeError::result(node, &refusal)?;
+            ProbeError::result(node, &refusal).map_err(|error| match error {
+                ProbeError::OfFunction { error, .. } if is_single => *error,
+                error => error,
+            })?;
         }
         Ok(Trace {
             node: node.clone(),

@@ -52,7 +52,12 @@ fn state_and_messages_are_copied_only_on_request_and_if_small() {
             ground.beam.value("Fixture.Incident.fragile()");
             let large = ["large", "sharer", "doubled"].map(|name| (name, "too many to copy"));
             let others = ["deaf", "sleeper", "receiver"].map(|name| (name, "only a GenServer"));
-            let refused = large.into_iter().chain(others);
+            ground.beam.value(
+                "Agent.start(Tuple, :duplicate, [0, 200_000], name: :capped, \
+                 spawn_opt: [max_heap_size: 1_250_000])",
+            );
+            let capped = [("capped", "max_heap_size")];
+            let refused = large.into_iter().chain(others).chain(capped);
             for (name, why) in refused {
                 let said = ground.command(&["inspect", PEER, name, "--state"], "");
                 assert_eq!(said.status, Some(17), "{said:?}");
@@ -114,5 +119,22 @@ fn a_tree_is_read_while_its_supervisor_is_stuck() {
             let boss = probe.process(Term::atom("boss")).await.unwrap();
             assert_eq!(boss.message_queue_len, 0);
         });
+    });
+}
+
+#[test]
+fn data_in_an_exit_reason_stays_on_the_node() {
+    with_each("data_in_an_exit_reason_stays_on_the_node", |ground| {
+        ground.beam.value(
+            "crash = fn -> [] = Enum.to_list([{:alice, \"hunter2\", \"secret\", []}]) end; \
+             :timer.apply_interval(100, :proc_lib, :spawn, [crash])",
+        );
+        let words = ["inspect", PEER, "--json", "--interval", "1s"];
+        let said = ground.command(&words, "");
+        assert_eq!(said.status, Some(1), "{said:?}");
+        assert!(!said.stdout.contains("hunter2"), "{said:?}");
+        ground.beam.value("Logger.configure(level: :critical)");
+        let said = ground.command(&words, "");
+        assert!(said.stdout.contains("is above error"), "{said:?}");
     });
 }

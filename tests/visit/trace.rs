@@ -101,13 +101,14 @@ fn calls_are_printed_by_two_traces_at_once() {
             .beam
             .value("spawn(Fixture.Incident, :echo, [{:sleep, :infinity}])");
         assert!(output(timed).ends_with(": still running\n"));
-        for (function, part) in [
-            ("Fixture.Incident.f", "function: Fixture.Incident.f\n"),
-            ("lists:seq()", "no such function: lists:seq/0"),
-            ("Nowhere.f", "has not loaded Nowhere:"),
-            ("lists:sum(#{_ => 1})", "arguments of lists:sum/1"),
+        for (function, parts) in [
+            ("Fixture.Incident.f", ["Incident.f: ", "no such function"]),
+            ("lists:seq/0", ["lists:seq/0: ", "no such function"]),
+            ("Nowhere.f", ["Nowhere", "has not loaded"]),
+            ("lists:sum(#{_ => 1})", ["lists:sum", "a map key"]),
         ] {
-            ground.expect_failure(&["trace", PEER, ECHO, function], 17, &[part]);
+            ground.expect_failure(&["trace", PEER, ECHO, function], 17, &parts);
+            ground.expect_failure(&["trace", PEER, function], 17, &parts);
         }
         ground.expect_failure(&["trace", PEER, ECHO, "--process", "no"], 17, &["noproc"]);
         ground.beam.wait_until(WORD, "0", LIMIT);

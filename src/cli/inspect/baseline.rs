@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::account::bytes;
 use crate::cli::units::time;
 use crate::cli::visit::{Failure, aligned};
+use crate::encoding::in_utf8;
 
 /// How many rows the text has.
 const SHOWN: usize = 12;
@@ -16,10 +17,10 @@ const SHOWN: usize = 12;
 /// Reads the accounts in an output of `inspect --json` or `top --json`, with or without `--all`.
 pub(super) fn read(path: &Path) -> Result<Vec<Load>, Failure> {
     let refuse = |why: String| Failure::usage(format!("--baseline {}: {why}", path.display()));
-    let text = std::fs::read_to_string(path).map_err(|error| refuse(error.to_string()))?;
-    parse(&text).ok_or_else(|| {
-        refuse("it has no account of a node; create it with `beamlink inspect NODE --json`".into())
-    })
+    let bytes = std::fs::read(path).map_err(|error| refuse(error.to_string()))?;
+    let advice = "create it with `beamlink inspect NODE --json`";
+    parse(&String::from_utf8_lossy(&in_utf8(bytes.into())))
+        .ok_or_else(|| refuse(format!("it has no account, or is not JSON; {advice}")))
 }
 
 pub(super) fn parse(text: &str) -> Option<Vec<Load>> {

@@ -183,7 +183,6 @@ impl InspectArgs {
                     let terms = std::slice::from_ref(&term);
                     let structs = super::visit::structs(visitor, terms).await?;
                     let written = Format::Elixir.write_with(&term, &structs);
-                    let written = process::with_short_pids(&written, visitor.peer().as_str());
                     text += &format!("\n{name}:\n{written}\n");
                 }
                 Err(error) => refusals.push(format!("--{name}: {error}")),

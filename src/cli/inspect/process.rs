@@ -13,24 +13,6 @@ pub(super) fn shown(process: &ProcessRef, here: &str) -> String {
     format!("{process} on {}", process.node)
 }
 
-/// Writes the pids of `node` in the text of a term as that node does, and as the rows do.
-pub(super) fn with_short_pids(text: &str, node: &str) -> String {
-    let opening = format!("#Pid<'{node}',");
-    let shorten = |part: &str| {
-        let (numbers, rest) = part.split_once('>')?;
-        let numbers: Option<Vec<u32>> = numbers.split(',').map(|it| it.parse().ok()).collect();
-        let [id, serial, _creation] = numbers?[..] else {
-            return None;
-        };
-        Some(format!("#PID<0.{id}.{serial}>{rest}"))
-    };
-    let mut parts = text.split(&opening);
-    let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |text, part| {
-        text + &shorten(part).unwrap_or_else(|| format!("{opening}{part}"))
-    })
-}
-
 /// Returns rows of a label and a value. They are not escaped yet.
 pub(crate) fn rows(info: &ProcessInfo) -> Vec<Vec<String>> {
     let shown = |process: &ProcessRef| shown(process, &info.process.node);

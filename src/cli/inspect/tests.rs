@@ -79,10 +79,3 @@ fn a_baseline_is_the_json_of_an_earlier_run() {
     assert!(text(7, &earlier).contains("the baseline lacks a@h"));
     assert!(baseline::parse("{\"value\": 1}").is_none() && baseline::parse("text").is_none());
 }
-
-#[test]
-fn only_the_pids_of_the_node_are_shortened() {
-    let text = "[#Pid<'a@h',150,0,17>, #Pid<'b@h',1,0,1>, \"#Pid<'a@h',x\"]";
-    let expected = "[#PID<0.150.0>, #Pid<'b@h',1,0,1>, \"#Pid<'a@h',x\"]";
-    assert_eq!(process::with_short_pids(text, "a@h"), expected);
-}

@@ -130,12 +130,14 @@ const CALLS_1: &str = "%{kind: :call, callee: @1}";
 fn a_queue_is_a_finding_if_something_lent_does_not_come_back() {
     assert_eq!(judged(|_| {}), ["", ""]);
     let queue = |server, leases, step| judged(|it| add_queue(it, server, leases, step));
-    assert_eq!(queue(":lender", "[@5]", 1), ["queue", ""]);
+    assert_eq!(queue(":lender", "[@5, @6]", 1), ["queue", ""]);
     assert_eq!(queue("App.Pool", "[]", 1), ["queue", ""]);
-    assert_eq!(queue(":lender", "[@5]", 500), ["", "queue"]);
+    assert_eq!(queue(":lender", "[@5, @6]", 500), ["", "queue"]);
     assert_eq!(queue(":long_poll", "[]", 1), ["", "queue"]);
+    assert_eq!(queue(":mail_spool", "[]", 1), ["", "queue"]);
+    assert_eq!(queue(":jobs", "[@5]", 1), ["", "queue"]);
     let shedding = judged(|seen| {
-        add_queue(seen, ":lender", "[@5]", 500);
+        add_queue(seen, ":lender", "[@5, @6]", 500);
         add_crashes(seen, ":request", ":overload", 30);
     });
     assert_eq!(shedding, ["queue+errors", ""]);
@@ -152,6 +154,7 @@ fn a_slow_server_is_a_finding_only_with_a_second_victim() {
     assert_eq!(called([0, 0], 0), ["", "blocked"]);
     assert_eq!(called([1, 0], 0), ["blocked", ""]);
     assert_eq!(called([5, 1], 100_000), ["blocked", ""]);
+    assert_eq!(called([80, 0], 100_000), ["blocked", ""]);
     let alone = |messages| judged(|seen| add_server(seen, 1, "nil", messages, 0));
     assert_eq!(alone([1, 0]), ["", "blocked"]);
     assert_eq!(alone([5, 1]), ["blocked", ""]);
@@ -163,7 +166,7 @@ fn a_mailbox_is_judged_by_the_time_that_it_needs() {
     assert_eq!(mailbox([100, 50]), ["mailbox", ""]);
     assert_eq!(mailbox([50_000, -10]), ["mailbox", ""]);
     assert_eq!(mailbox([50_000, -1000]), ["", "mailbox"]);
-    assert_eq!(mailbox([50, 0]), ["", ""]);
+    assert_eq!(mailbox([5, 0]), ["", ""]);
 }
 
 #[test]
@@ -178,6 +181,13 @@ fn one_cause_is_one_finding_and_equal_ones_are_summed() {
     assert_eq!(stuck, ["mailbox+blocked", ""]);
     let three = judged(|seen| (1..=3).for_each(|id| add_server(seen, id, "nil", [1000, 50], 9999)));
     assert_eq!(three, ["mailbox==", ""]);
+}
+
+#[test]
+fn a_node_that_froze_meanwhile_is_not_well() {
+    let slowest = |seconds| judged(|seen| seen.slowest = Duration::from_secs(seconds));
+    assert_eq!(slowest(1), ["", ""]);
+    assert_eq!(slowest(5), ["not_examined", ""]);
 }
 
 #[test]

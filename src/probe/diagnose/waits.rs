@@ -126,7 +126,9 @@ fn has_victims(seen: &Observation, server: &Activity) -> Option<bool> {
     if seen.is_stuck(id) {
         return Some(has_caller || piles_up || messages.least() >= 20);
     }
-    (has_caller && piles_up).then_some(true)
+    let is_behind = messages.least() > callers.saturating_add(5);
+    let is_finding = has_caller && (piles_up || is_behind);
+    (is_finding || is_server && is_behind).then_some(is_finding)
 }
 
 fn blocked(seen: &Observation, end: &Activity, callers: &[&Activity]) -> Problem {
@@ -196,18 +198,25 @@ fn queue(seen: &Observation, load: &Load, now: &sample::Queue) -> Option<Verdict
     }
     // A server may also put off its replies until it has news, as for long polling.
     let names = [&server.name, &now.initial_call].into_iter().flatten();
-    let mut names = names.map(|it| name(it).to_lowercase());
-    let lends =
-        !now.leases.is_empty() || names.any(|it| it.contains("pool") || it == "code_server");
+    let is_pool = names.map(name).any(|it| {
+        let mut words = it.split(|it: char| !it.is_alphanumeric());
+        it == "code_server" || it.contains("Pool") || words.any(|it| it.starts_with("pool"))
+    });
+    // A queue of jobs may monitor its producer, so one monitor alone does not make a pool.
+    let is_caller = |name: &str| queue.callers.iter().any(|it| it.name == name);
+    let lends = is_pool
+        || now.leases.len() > 1
+        || queue.holders.iter().any(|it| is_caller(&it.name))
+        || !now.leases.is_empty() && now.count > earlier.count;
     let is_held =
         now.leases == earlier.leases && now.leases.first().is_some_and(|it| seen.is_stuck(it));
     let is_long = now.count.min(earlier.count) >= 5;
     let fails = load.account.errors.iter().any(|errors| {
         errors.crashes_per_second >= 0.5
-            && queue.callers.iter().any(|it| it.name == errors.name)
+            && is_caller(&errors.name)
             && (is_slow || is_long || errors.reason.as_deref() == Some("timeout"))
     });
-    let is_finding = is_slow && lends || is_long && is_held || fails;
+    let is_finding = lends && (is_slow || is_long && is_held) || fails;
     let problem = Problem::Queue {
         queue,
         waited_seconds,

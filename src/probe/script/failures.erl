@@ -24,15 +24,15 @@ end,
 % crash can have several reports.
 Describe = fun(#{msg := Message, meta := Meta}) ->
     Own = case get('$initial_call') of
-        {_, _, _} = Call -> Call;
+        {M0, F0, A0} = Call when is_atom(M0), is_atom(F0), is_integer(A0) -> Call;
         _ -> element(2, process_info(self(), initial_call))
     end,
     {Kind, Report, Why} = case {Message, Meta} of
         {{report, #{label := {proc_lib, crash}, report := [Info | _]}}, _} ->
-            {_, Reason, Stack} = proplists:get_value(error_info, Info),
-            {Own, proc_lib, if is_tuple(Reason), is_list(element(2, Reason)) -> Reason;
-                               true -> {Reason, Stack}
-                            end};
+            {Own, proc_lib, case proplists:get_value(error_info, Info) of
+                {exit, {_, [{_, _, _, Place} | _]} = Reason, _} when is_list(Place) -> Reason;
+                {_, Reason, Stack} -> {Reason, Stack}
+            end};
         {{report, #{label := {'Elixir.Task.Supervisor', _}, report := #{reason := Reason}}}, _} ->
             {Own, task, Reason};
         {{_, Arguments}, #{error_logger := #{emulator := true}}} when is_pid(hd(Arguments)) ->
@@ -50,9 +50,13 @@ Describe = fun(#{msg := Message, meta := Meta}) ->
         Tag(Term) when is_atom(Term) -> Term;
         Tag(_) -> nil
     end,
+    % A reason can look like a stack, so only atoms and an arity are taken from it.
     Function = case {Why, Meta} of
-        {{_, [{M, F, A, _} | _]}, _} -> {M, F, if is_list(A) -> length(A); true -> A end};
-        {_, #{mfa := {_, _, _} = Logging}} when Report =:= nil -> Logging;
+        {{_, [{M, F, A, _} | _]}, _} when is_atom(M), is_atom(F), length(A) >= 0 ->
+            {M, F, length(A)};
+        {{_, [{M, F, A, _} | _]}, _} when is_atom(M), is_atom(F), A band 255 =:= A -> {M, F, A};
+        {_, #{mfa := {M, F, A}}} when Report =:= nil, is_atom(M), is_atom(F), A band 255 =:= A ->
+            {M, F, A};
         _ -> nil
     end,
     {if Kind =:= nil -> Function; true -> Kind end, Report, Tag(Why), Function}
@@ -78,13 +82,16 @@ StartCounting = fun() ->
     catch logger ! {system, {self(), ignored}, {replace_state, Change(self())}}
 end,
 
-% Returns the events since the previous call, or `silent` if the logger has not added the filter.
+% Returns the events since the previous call, `silent` if the logger has not added the filter, or
+% `nil` if it drops errors before any filter.
 TakeFailures = fun() ->
     Rows = ets:select(Counts, [{{{'_', '_', '_', '_'}, '_'}, [], ['$_']}]),
     [ets:delete(Counts, Key) || {Key, _} <- Rows],
     [Events, _] = ets:update_counter(Counts, events, [{2, 0}, {2, 0, -1, 0}]),
     Weight = max(100, Events) / 100,
+    IsQuiet = logger:compare_levels(map_get(level, logger:get_primary_config()), error) =:= gt,
     case ets:member(Counts, ready) of
+        _ when IsQuiet -> nil;
         true -> [#{kind => Kind, report => Report, reason => Reason, function => Function,
                    count => Count * Weight}
                  || {{Kind, Report, Reason, Function}, Count} <- Rows, Report =/= repeated];

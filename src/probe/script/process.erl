@@ -43,8 +43,9 @@ Fits = fun
             Fits(Next ++ lists:nthtail(length(Part), Terms), Left - max(Count, 500))
         end
 end,
-IfSmall = fun(Value) ->
-    case Fits([Value], LargestValue) andalso erlang:external_size(Value) of
+IfSmall = fun(Value, Elements) ->
+    case Fits([Value], Elements) andalso erlang:external_size(Value) of
+        false when Elements < LargestValue -> heap_limit;
         false -> {too_large, LargestValue};
         Size when Size > LargestValue -> {too_large, Size};
         _ -> {ok, Value}
@@ -88,8 +89,12 @@ CopyState = fun(Pid) ->
     RefuseLarge(Pid),
     IsIdle = fun(_) -> IsInLoop(Pid) orelse begin timer:sleep(20), false end end,
     lists:any(IsIdle, lists:seq(1, 50)) orelse throw(busy),
+    % Fits runs inside the process, where it takes up to 100 words for an element.
+    #{max_heap_size := #{size := Words}} = Ask(Pid, [max_heap_size]),
+    Elements = if Words =:= 0 -> LargestValue; true -> min(LargestValue, Words div 100) end,
+    Elements < 10000 andalso throw(heap_limit),
     Tag = make_ref(),
-    Pid ! StateRequest(Tag, IfSmall),
+    Pid ! StateRequest(Tag, fun(State) -> hd([IfSmall(State, Elements), garbage_collect()]) end),
     erlang:send_after(2000, self(), {Tag, busy}),
     receive
         {Tag, busy} -> throw(busy);
@@ -98,7 +103,7 @@ CopyState = fun(Pid) ->
 end,
 CopyMessages = fun(Pid) ->
     RefuseLarge(Pid),
-    Unwrap(IfSmall(lists:sublist(map_get(messages, Ask(Pid, [messages])), 20)))
+    Unwrap(IfSmall(lists:sublist(map_get(messages, Ask(Pid, [messages])), 20), LargestValue))
 end,
 
 #{copy_messages => CopyMessages, copy_state => CopyState, describe_fully => DescribeFully,

@@ -121,9 +121,9 @@ end,
 % A transaction waits in the locker's queue, or sleeps without locks before it tries again.
 MnesiaQueue = fun() ->
     Locks = ets:info(mnesia_held_locks, size),
-    true = is_integer(Locks) andalso Locks > 0 andalso Locks < 20000,
+    true = is_integer(Locks) andalso Locks > 0,
     Read = fun() -> lists:map(fun mnesia:system_info/1, [held_locks, lock_queue, transactions]) end,
-    case Within(2000, [], Read) of
+    case Locks =< 20000 andalso Within(2000, [], Read) of
         [Held, Queued, Transactions] ->
             Column = fun(List, At) ->
                 lists:usort(Select(List, [{'$1', [], [{element, At, '$1'}]}]))
@@ -131,9 +131,14 @@ MnesiaQueue = fun() ->
             Holding = Column(Held, 3) -- Column(Queued, 4),
             Holders = Column(Holding, 3),
             Local = [{'$1', [{'=:=', {node, '$1'}, {node}}], ['$1']}],
-            [_ | _] = Callers = Select(Column(Transactions, 2) -- Holders, Local),
+            Others = Select(Column(Transactions, 2) -- Holders, Local),
+            Stacks = [[{mnesia_locker, '_', '_', '_'} | '_'],
+                      ['_', {mnesia_tm, restart, '_', '_'} | '_']],
+            [_ | _] = Callers = Select(AskEach(Spread(1000, Others), current_stacktrace),
+                                       [{{'$1', {'_', Stack}}, [], ['$1']} || Stack <- Stacks]),
+            Count = length(Callers) * length(Others) div length(Spread(1000, Others)),
             Leases = lists:sublist(Holding, 100),
-            (Queue(Callers, length(Callers), Holders))#{lock := mnesia, leases := Leases};
+            (Queue(Callers, Count, Holders))#{lock := mnesia, leases := Leases};
         _ -> silent
     end
 end,
