@@ -3,9 +3,11 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::Stdio;
 
+use beamlink::Node;
+use beamlink::epmd::EpmdMode;
 use serde_json::Value;
 
-use crate::visit::ground::{PEER, Said, beamlink, signal, with_each, with_one};
+use crate::visit::ground::{LIMIT, PEER, Said, Target, beamlink, signal, with_each, with_one};
 
 fn sorted(text: &str) -> Vec<&str> {
     let mut lines: Vec<&str> = text.lines().collect();
@@ -139,4 +141,40 @@ fn a_process_of_another_node_is_not_reported_as_missing() {
             }
         },
     );
+}
+
+#[test]
+fn a_listed_name_that_leads_to_another_node_gets_no_code() {
+    with_one(
+        "a_listed_name_that_leads_to_another_node_gets_no_code",
+        |ground| {
+            // EPMD answers for this name with the port of the BEAM.
+            let alias = Node::builder("app@LOCALHOST").cookie(ground.cookie());
+            let alias = alias.epmd(EpmdMode::None).dist_port(interop::tcp());
+            let alias = alias.peer_at(PEER.parse().unwrap(), dist_port(ground));
+            let _alias = ground.run(alias.start()).unwrap();
+            ground.beam.wait_until("length(Node.list())", "1", LIMIT);
+            let code = "IO.puts(:ran)";
+            let said = ground.command(&["rpc", PEER, "--all", code], "");
+            assert_eq!(said.stdout.matches("ran").count(), 1, "{said:?}");
+            assert_ne!(said.status, Some(0), "{said:?}");
+        },
+    );
+}
+
+#[test]
+fn the_doctor_dials_the_given_address() {
+    with_one("the_doctor_dials_the_given_address", |ground| {
+        let there = format!("{PEER}=127.0.0.1:{}", dist_port(ground));
+        let said = ground.command(&["validate", &there, "--expect", "1"], "");
+        assert_eq!(said.status, Some(0), "{said:?}");
+        let elsewhere = there.replace("127.0.0.1", "nohost.invalid");
+        let said = ground.command(&["validate", &elsewhere, "--expect", "1"], "");
+        assert_eq!(said.status, Some(1), "{said:?}");
+    });
+}
+
+fn dist_port(ground: &mut Target) -> u16 {
+    let port = "elem(:erl_epmd.port_please(~c\"app\", {127, 0, 0, 1}), 1)";
+    ground.beam.value(port).parse().unwrap()
 }

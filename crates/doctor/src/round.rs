@@ -183,6 +183,7 @@ impl Doctor {
         let access = sources.access(self.epmd_port);
         let scope = Scope {
             nodes: self.nodes.clone(),
+            hosts: sources.hosts.clone(),
             cookie: self.cookie.clone(),
             access: access.clone(),
             gossip: self.gossip.clone(),

@@ -1,5 +1,6 @@
 //! The sources by which the nodes of a cluster find each other, besides libcluster's Gossip, and how they connect.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -35,6 +36,7 @@ pub struct Sources {
     reckon: Option<Reckon>,
     tls: Option<Tls>,
     peer_port: Option<u16>,
+    pub(super) hosts: BTreeMap<NodeName, String>,
 }
 
 /// What the sources have answered.
@@ -74,6 +76,13 @@ impl Sources {
     /// The nodes connect over TLS (`-proto_dist inet_tls`), and the doctor does, too.
     pub fn tls(mut self, tls: Tls) -> Sources {
         self.tls = Some(tls);
+        self
+    }
+
+    /// Looks for `node` at `host`, a name or an address, and not at the host in its name: for a
+    /// port that a container publishes or a tunnel forwards.
+    pub fn at(mut self, node: NodeName, host: &str) -> Sources {
+        self.hosts.insert(node, host.to_owned());
         self
     }
 

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::account::{self, counted};
 use super::baseline;
-use super::words::{Words, words};
+use super::words::{Targets, Words, words};
 use crate::cli::exit::Exit;
 use crate::cli::foreign;
 use crate::cli::units::time;
@@ -15,14 +15,19 @@ use crate::cli::visit::Answer;
 const SHOWN: usize = 5;
 
 /// Returns the answer for the inspections of one or more nodes.
-pub(super) fn report(inspections: Vec<Inspection>, baseline: Option<&[Load]>) -> Answer {
-    let (text, value, status) = describe(inspections, baseline);
+pub(super) fn report(
+    inspections: Vec<Inspection>,
+    baseline: Option<&[Load]>,
+    targets: &Targets,
+) -> Answer {
+    let (text, value, status) = describe(inspections, baseline, targets);
     Answer::new(text, value).with_status(status)
 }
 
 pub(super) fn describe(
     mut inspections: Vec<Inspection>,
     baseline: Option<&[Load]>,
+    targets: &Targets,
 ) -> (String, Value, Exit) {
     inspections.sort_by(|a, b| a.load.node.cmp(&b.load.node));
     let (mut findings, mut observations, mut loads) = (Vec::new(), Vec::new(), Vec::new());
@@ -34,10 +39,11 @@ pub(super) fn describe(
     let (findings, observations) = (rank(findings), rank(observations));
     let numbered = (1..).zip(&findings).take(2 * SHOWN);
     let mut paragraphs: Vec<_> = numbered
-        .map(|(number, it)| paragraph(&format!("{number}."), "To do", it))
+        .map(|(number, it)| paragraph(&format!("{number}."), "To do", it, targets))
         .collect();
     let noted = observations.iter().take(SHOWN);
-    paragraphs.extend(noted.map(|it| paragraph("Observation:", "If that is unexpected", it)));
+    paragraphs
+        .extend(noted.map(|it| paragraph("Observation:", "If that is unexpected", it, targets)));
     if findings.len() > 2 * SHOWN || observations.len() > SHOWN {
         paragraphs.push("--json lists the others.".to_owned());
     }
@@ -74,8 +80,8 @@ pub(super) fn describe(
     ));
     let mut value = json!({
         "nodes": nodes,
-        "findings": values(&findings),
-        "observations": values(&observations),
+        "findings": values(&findings, targets),
+        "observations": values(&observations, targets),
         "loads": loads,
     });
     if baseline.is_some() {
@@ -84,28 +90,28 @@ pub(super) fn describe(
     (paragraphs.join("\n\n"), value, status)
 }
 
-fn values(findings: &[Finding]) -> Value {
+fn values(findings: &[Finding], targets: &Targets) -> Value {
     let value = |finding: &Finding| {
-        let (mut value, Words { seen, remedy, .. }) = (json!(finding), words(finding));
+        let (mut value, Words { seen, remedy, .. }) = (json!(finding), words(finding, targets));
         (value["seen"], value["remedy"]) = (json!(seen.join("\n")), json!(remedy));
-        value["consequences"] = values(&finding.consequences);
-        value["similar"] = values(&finding.similar);
+        value["consequences"] = values(&finding.consequences, targets);
+        value["similar"] = values(&finding.similar, targets);
         value
     };
     findings.iter().map(value).collect()
 }
 
-fn paragraph(label: &str, advice: &str, finding: &Finding) -> String {
+fn paragraph(label: &str, advice: &str, finding: &Finding, targets: &Targets) -> String {
     let Words {
         title,
         seen,
         remedy,
-    } = words(finding);
+    } = words(finding, targets);
     let mut lines = vec![format!("{label} {title} on {}", finding.node)];
     lines.extend(seen);
     lines.extend(similar(finding));
     for consequence in finding.consequences.iter().take(SHOWN) {
-        let first = words(consequence).seen.into_iter().next();
+        let first = words(consequence, targets).seen.into_iter().next();
         let place = (consequence.node != finding.node).then(|| format!(" on {}", consequence.node));
         let (first, place) = (first.unwrap_or_default(), place.unwrap_or_default());
         lines.push(format!("Also{place}: {first}"));

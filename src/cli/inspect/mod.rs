@@ -71,6 +71,8 @@ pub(crate) struct InspectArgs {
     #[arg(skip)]
     earlier: Option<Vec<Load>>,
     #[arg(skip)]
+    targets: RefCell<words::Targets>,
+    #[arg(skip)]
     named: Option<Process>,
     /// The number of nodes that are being inspected.
     #[arg(skip)]
@@ -99,6 +101,11 @@ impl Command for InspectArgs {
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let _running = Running::begin(&self.running);
+        self.targets.borrow_mut().flags = settings.command_flags.clone();
+        if settings.peer.port.is_some() {
+            let (node, given) = (visitor.peer().to_string(), settings.peer.to_string());
+            self.targets.borrow_mut().with_port.insert(node, given);
+        }
         noting_silence(visitor, self.answer(visitor, settings)).await
     }
 }
@@ -130,6 +137,10 @@ pub(crate) async fn noting_silence<T>(visitor: &Visitor, work: impl Future<Outpu
 }
 
 impl InspectArgs {
+    fn report(&self, inspections: Vec<Inspection>) -> Answer {
+        findings::report(inspections, self.earlier.as_deref(), &self.targets.borrow())
+    }
+
     async fn answer(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let limit = settings.timeout.unwrap_or(AT_ONCE);
         let process: Option<Term> = match &self.named {
@@ -147,7 +158,7 @@ impl InspectArgs {
             None => {
                 let inspection = probe.examine(self.interval).await?;
                 if settings.label.is_none() {
-                    return Ok(findings::report(vec![inspection], self.earlier.as_deref()));
+                    return Ok(self.report(vec![inspection]));
                 }
                 let due = Instant::now() + self.interval + PATIENCE;
                 self.due.update(|earlier| earlier.or(Some(due)));
@@ -209,7 +220,7 @@ impl ForAll for InspectArgs {
         }
         self.due.set(None);
         let all = self.collected.take();
-        (!all.is_empty()).then(|| findings::report(all, self.earlier.as_deref()))
+        (!all.is_empty()).then(|| self.report(all))
     }
 }
 

@@ -1,8 +1,8 @@
-use beamlink::probe::Inspection;
+use beamlink::probe::{Inspection, Load};
 use serde_json::{Value, json};
 
-use super::findings::describe;
-use super::{baseline, process};
+use super::words::Targets;
+use super::{baseline, findings};
 use crate::cli::exit::Exit;
 
 /// Returns an inspection in which every list has `count` entries, with a control code in each name.
@@ -44,6 +44,24 @@ fn inspection(count: u64, gaps: Value) -> Inspection {
         },
     }))
     .unwrap()
+}
+
+fn describe(inspections: Vec<Inspection>, baseline: Option<&[Load]>) -> (String, Value, Exit) {
+    findings::describe(inspections, baseline, &Targets::default())
+}
+
+#[test]
+fn a_printed_command_has_the_address_and_the_flags() {
+    let targets = Targets {
+        with_port: [("a@h".to_owned(), "a@h=there:9000".to_owned())].into(),
+        flags: " --tls-ca=ca.pem".to_owned(),
+    };
+    let (text, ..) = findings::describe(vec![inspection(1, json!([]))], None, &targets);
+    let command = text.replace('\'', "");
+    assert!(
+        command.contains(" a@h=there:9000 --tls-ca=ca.pem"),
+        "{text}"
+    );
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Findings in words: what was seen, and what to do. They are not escaped yet.
 
+use std::collections::BTreeMap;
+
 use beamlink::probe::{Finding, Group, Kind, Problem, ProcessRef, Queue, Resource};
 use beamlink_wire::shell::quoted;
 
@@ -16,8 +18,17 @@ pub(super) struct Words {
     pub(super) remedy: String,
 }
 
-pub(super) fn words(finding: &Finding) -> Words {
-    let (here, problem) = (Here(&finding.node), &finding.problem);
+/// What a printed command needs to reach the nodes in the way that this one has.
+#[derive(Debug, Default)]
+pub(super) struct Targets {
+    /// The argument with the port, by the name of each node that was reached at one.
+    pub(super) with_port: BTreeMap<String, String>,
+    /// Shell words, with a space before each.
+    pub(super) flags: String,
+}
+
+pub(super) fn words(finding: &Finding, targets: &Targets) -> Words {
+    let (here, problem) = (Here(&finding.node, targets), &finding.problem);
     let found = (here.waiting(problem))
         .or_else(|| here.limit(problem))
         .or_else(|| here.work(problem))
@@ -35,7 +46,7 @@ pub(super) fn words(finding: &Finding) -> Words {
 type Parts = (&'static str, Vec<String>, String);
 
 /// The node of a finding.
-struct Here<'a>(&'a str);
+struct Here<'a>(&'a str, &'a Targets);
 
 fn with_stack(head: String, stack: &[String]) -> Vec<String> {
     let frames = stack.iter().take(FRAMES).map(|it| format!("  in {it}"));
@@ -52,19 +63,21 @@ impl Here<'_> {
     }
 
     fn command(&self, name: &str, rest: &str) -> String {
-        format!("`beamlink {name} {}{rest}`", quoted(self.0))
+        let Targets { with_port, flags } = self.1;
+        let target = quoted(with_port.get(self.0).map_or(self.0, String::as_str));
+        format!("`beamlink {name} {target}{flags}{rest}`")
     }
 
     fn inspect(&self, process: &ProcessRef, flags: &str) -> String {
         if process.pid == "unknown" {
-            return Here(&process.node).command("inspect", "");
+            return Here(&process.node, self.1).command("inspect", "");
         }
-        Here(&process.node).command("inspect", &format!(" '{}'{flags}", process.pid))
+        Here(&process.node, self.1).command("inspect", &format!(" '{}'{flags}", process.pid))
     }
 
     fn apply(&self, function: &str, process: &ProcessRef, more: &str) -> String {
         let code = format!("{function}(list_to_pid(\"{}\"){more})", process.pid);
-        Here(&process.node).command("rpc", &format!(" --erlang '{code}'"))
+        Here(&process.node, self.1).command("rpc", &format!(" --erlang '{code}'"))
     }
 
     /// Returns the command that shows one of the first group, or else `top`.

@@ -50,6 +50,12 @@ impl Examine {
         let nodes = nodes.iter().map(|node| peer(node, surroundings));
         let nodes = nodes.collect::<Result<Vec<_>, SettingsError>>()?;
         let peer_port = from.peer_port(nodes.first())?;
+        let hosts = nodes
+            .iter()
+            .filter_map(|peer| Some((&peer.node, peer.host.as_ref()?)));
+        let sources = hosts.fold(Sources::default(), |all, (node, host)| {
+            all.at(node.clone(), host)
+        });
         let nodes = nodes
             .into_iter()
             .map(|peer| (peer.node, peer.port.or(peer_port)));
@@ -61,7 +67,7 @@ impl Examine {
         let (discover, reckon) = from.discover(release)?;
         let sources = discover
             .iter()
-            .fold(Sources::default(), |all, by| by.add_to_sources(all));
+            .fold(sources, |all, by| by.add_to_sources(all));
         let sources = match reckon {
             Some(reckon) => sources.reckon(reckon),
             None => sources,

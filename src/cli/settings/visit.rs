@@ -55,6 +55,10 @@ pub(crate) struct Visit {
     pub(crate) peer: Peer,
     /// Whether the host of the peer was given. Otherwise it is this one.
     pub(crate) names_host: bool,
+    /// Whether another node has listed the peer, which must then answer under exactly this name.
+    pub(crate) is_listed: bool,
+    /// The flags that a printed command needs to reach the same nodes.
+    pub(crate) command_flags: String,
     /// The port of all nodes, if the cluster has no EPMD.
     pub(crate) peer_port: Option<u16>,
     /// The name that stands before each result, if the command runs on several nodes.
@@ -84,7 +88,10 @@ impl Visit {
     ) -> Result<Visit, SettingsError> {
         let mut from = Resolver::new(&flags.flags, surroundings)?;
         let peer = peer(node, surroundings)?;
-        Visit::to(peer, node.contains('@'), &mut from)
+        Ok(Visit {
+            command_flags: flags.flags.for_command(),
+            ..Visit::to(peer, node.contains('@'), &mut from)?
+        })
     }
 
     /// Returns the same settings for another node of the cluster, with its name as the label.
@@ -97,6 +104,7 @@ impl Visit {
                 host: None,
             },
             names_host: true,
+            is_listed: true,
             ..self.clone()
         }
     }
@@ -114,6 +122,8 @@ impl Visit {
         Ok(Visit {
             peer: peer.or_at(peer_port),
             names_host,
+            is_listed: false,
+            command_flags: String::new(),
             peer_port,
             label: None,
             epmd_port: from.with_default(&table::EPMD_PORT, resolve::port)?,

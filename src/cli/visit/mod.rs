@@ -265,9 +265,11 @@ async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
         Some(port) => PeerAddress::Port(port),
         None => PeerAddress::Epmd(settings.epmd_port),
     };
-    let mut visit = Visitor::to(&peer.node, settings.cookie.clone())
-        .setup_time(SETUP_TIME)
-        .any_host();
+    let mut visit = Visitor::to(&peer.node, settings.cookie.clone()).setup_time(SETUP_TIME);
+    // Two listed names that lead to one node, as through a forwarded port, must not both reach it.
+    if !settings.is_listed {
+        visit = visit.any_host();
+    }
     if let Some(host) = &peer.host {
         visit = visit.at(host);
     }

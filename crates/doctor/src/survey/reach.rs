@@ -100,8 +100,8 @@ pub struct Reach {
 #[derive(Debug, Clone)]
 pub(crate) struct Way<'a> {
     pub(crate) node: &'a NodeName,
-    /// The address of its host, if that shall not be resolved here.
-    pub(crate) address: Option<IpAddr>,
+    /// Where it is, if not at the host in its name.
+    pub(crate) host: Option<String>,
     pub(crate) port: Option<u16>,
     pub(crate) epmd_port: u16,
     pub(crate) cookie: &'a Cookie,
@@ -119,10 +119,11 @@ impl Way<'_> {
 
     async fn steps(&self, steps: &mut Steps) -> Option<Visitor> {
         let asked = self.port.unwrap_or(self.epmd_port);
-        let resolved = match self.address {
-            Some(address) => Ok(vec![SocketAddr::new(address, asked)]),
-            None => resolve(self.node, asked, STAGE_LIMIT).await,
-        };
+        let there = self
+            .host
+            .as_ref()
+            .and_then(|host| format!("node@{host}").parse().ok());
+        let resolved = resolve(there.as_ref().unwrap_or(self.node), asked, STAGE_LIMIT).await;
         let resolved = resolved.map_err(|error| match error {
             DialError::Unresolvable { error, .. } => Obstacle::Unresolved(error),
             other => Obstacle::Unresolved(other.to_string()),

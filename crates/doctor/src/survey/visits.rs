@@ -45,6 +45,8 @@ const CLOSING: Duration = Duration::from_millis(500);
 pub(crate) struct Scope {
     /// The nodes to begin with, each with its port if EPMD shall not be asked.
     pub(crate) nodes: Vec<(NodeName, Option<u16>)>,
+    /// The hosts of the nodes that are not at the host in their name.
+    pub(crate) hosts: BTreeMap<NodeName, String>,
     pub(crate) cookie: Cookie,
     pub(crate) access: Access,
     pub(crate) gossip: Gossip,
@@ -191,11 +193,11 @@ impl Visits {
         port: Option<u16>,
     ) -> impl Future<Output = Visit> + use<> {
         let (cookie, access) = (self.scope.cookie.clone(), self.scope.access.clone());
-        let with_stores = self.scope.stores;
+        let (with_stores, host) = (self.scope.stores, self.scope.hosts.get(&node).cloned());
         async move {
             let way = Way {
                 node: &node,
-                address,
+                host: address.map(|address| address.to_string()).or(host),
                 port,
                 epmd_port: access.epmd_port,
                 cookie: &cookie,

@@ -40,7 +40,7 @@ OfFlags = fun
 end,
 Given = fun() ->
     InFile = try ets:lookup(ssl_dist_opts, client) catch error:badarg -> [] end,
-    Default = [{versions, ['tlsv1.2']} || Release < 28],
+    Default = [{versions, ['tlsv1.2']}],
     case {erlang:function_exported(inet_tls_dist, get_ssl_client_options, 0), InFile} of
         {true, _} -> inet_tls_dist:get_ssl_client_options();
         {_, [{_, List}]} when Release < 26 -> List ++ Default;
