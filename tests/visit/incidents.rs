@@ -15,7 +15,12 @@ fn report(ground: &Target, words: &[&str]) -> (Option<i32>, Value) {
         &[&["inspect", "--json", "--interval", "1s"], words].concat(),
         "",
     );
-    let first = said.stdout.lines().next().unwrap_or_default();
+    // With --all, the error of a frozen node may come first.
+    let first = said
+        .stdout
+        .lines()
+        .find(|line| line.contains("\"findings\""));
+    let first = first.unwrap_or_default();
     let told: Value = serde_json::from_str(first).unwrap_or_else(|_| panic!("{said:?}"));
     assert!(told["value"]["findings"].is_array(), "{said:?}");
     (said.status, told["value"].clone())

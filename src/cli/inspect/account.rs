@@ -116,11 +116,13 @@ fn memory(load: &Load) -> Vec<String> {
     ]
     .map(bytes);
     let resident = resident.unwrap_or_default();
+    let is_estimated = load.account.is_estimated;
+    let note = is_estimated.then_some("; the sums of kinds are estimates");
     let mut lines = vec![
-        format!("{total} used{resident}"),
+        format!("{total} used{resident}{}", note.unwrap_or_default()),
         format!("processes {processes}, binaries {binary}, ETS {ets}, code {code}, other {other}"),
     ];
-    let least = (memory.total / 50).max(1_000_000);
+    let least = (memory.total / 50).max(5_000_000);
     let kinds = greatest(&load.account.kinds, 6, least, Kind::bytes).into_iter();
     let kinds = kinds.filter(|kind| kind.group.count > 1).take(3);
     let kinds = kinds.map(|it| (it.memory, it.binaries, group(&it.group)));

@@ -239,10 +239,10 @@ impl Here<'_> {
                 format!("find out why the holder keeps it: {holder}"),
             ),
             Some(server) if queue.holders.is_empty() => {
-                let server = self.inspect(server, " --state");
+                let server = self.inspect(server, "");
                 (
                     "Waiting callers",
-                    format!("find out what they wait for: {server}"),
+                    format!("find out why it puts off its replies: {server}"),
                 )
             }
             Some(_) => (

@@ -25,7 +25,7 @@ Fits = fun
     Fits(_, Left) when Left < 0 -> false;
     Fits([], _) -> true;
     Fits(Terms, Left) ->
-        Part = lists:sublist(Terms, 128),
+        Part = lists:sublist(Terms, 256),
         [Lists, Tuples, Maps, Funs] = ByType(Part),
         Inner = [element(2, erlang:fun_info(Fun, env)) || Fun <- Funs]
             ++ try lists:map(fun erlang:length/1, Lists) of _ -> Lists
@@ -40,7 +40,7 @@ Fits = fun
                 ++ lists:map(fun maps:keys/1, Maps) ++ lists:map(fun maps:values/1, Maps),
             Next = lists:append(ByType(lists:append(Elements))),
             % Each round has a price too, which bounds the time for a deep term.
-            Fits(Next ++ lists:nthtail(length(Part), Terms), Left - max(Count, 500))
+            Fits(Next ++ lists:nthtail(length(Part), Terms), Left - max(Count, 1500))
         end
 end,
 IfSmall = fun(Value) ->
@@ -90,7 +90,7 @@ CopyState = fun(Pid) ->
     lists:any(IsIdle, lists:seq(1, 50)) orelse throw(busy),
     Tag = make_ref(),
     Pid ! StateRequest(Tag, IfSmall),
-    erlang:send_after(2000, self(), {Tag, busy}),
+    erlang:send_after(5000, self(), {Tag, busy}),
     receive
         {Tag, busy} -> throw(busy);
         {Tag, Reply} -> Unwrap(ReadReply(Reply))
