@@ -162,7 +162,7 @@ const VICTIMS: &[(&str, &str, Values)] = &[
         "schedulers",
         &[
             ("/pool", "dirty_cpu"),
-            ("/processes/0/name", "erts_debug:dirty_cpu/2"),
+            ("/processes/0/stack/0", "Fixture.Incident."),
         ],
     ),
 ];

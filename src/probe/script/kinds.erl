@@ -44,6 +44,17 @@ GroupByKind = fun(Pids) ->
     LargestGroups(KindsOf(Some), length(Pids) / max(1, length(Some)))
 end,
 
+% Does the same as KindsOf, but asks only the processes that the previous call did not have. On a
+% busy node, each question waits until the scheduler of that process is free.
+put(kinds, #{}),
+RememberedKinds = fun(Pids) ->
+    Swap = fun(Pairs) -> Select(Pairs, [{{'$1', '$2'}, [], [{{'$2', '$1'}}]}]) end,
+    Earlier = maps:with(Pids, get(kinds)),
+    All = maps:merge(Earlier, maps:from_list(Swap(KindsOf(Pids -- maps:keys(Earlier))))),
+    put(kinds, All),
+    Swap(maps:to_list(All))
+end,
+
 % Returns the kinds that lead by number, memory, binaries or reductions. Each row is {Pid, the
 % number of processes that it stands for, bytes, bytes of binaries, reductions, messages}.
 SumKinds = fun(Rows) ->
@@ -55,7 +66,7 @@ SumKinds = fun(Rows) ->
         Sums = lists:zipwith(fun ets:match_spec_run/2, lists:duplicate(5, Members), Columns),
         list_to_tuple([Kind, Members | lists:map(fun lists:sum/1, Sums)])
     end,
-    Kinds = Collect(Sum, ByKey(KindsOf(maps:keys(ByPid)))),
+    Kinds = Collect(Sum, ByKey(RememberedKinds(maps:keys(ByPid)))),
     Leading = lists:ukeysort(1, lists:append([Greatest(20, At, Kinds) || At <- [3, 4, 5, 6]])),
     Describe = fun({Kind, Members, Count, Bytes, Binaries, Reductions, Messages}) ->
         % The example is the busiest process of a busy kind, and otherwise the largest.

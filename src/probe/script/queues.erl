@@ -16,7 +16,7 @@
 % its stack. So among many, this leaves out those whose stack has no room for a call, and those of
 % proc_lib with just the stack of an idle gen_server.
 MayWait = fun
-    (Pids) when length(Pids) < 4000 -> Pids;
+    (Pids) when length(Pids) < 500 -> Pids;
     (Pids) ->
         Idle = case Try(fun() -> process_info(whereis(kernel_sup), stack_size) end) of
             {_, Words} when Words < 12 -> Words;

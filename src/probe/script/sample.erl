@@ -199,21 +199,18 @@ Active = fun(Least) ->
     HasWorked = [{'orelse', {'=:=', '$3', new}, {'>', {'-', '$2', '$3'}, Least}}],
     ets:select(Known, [{{'$1', '$2', '_', '$3'}, HasWorked, ['$1']}])
 end,
-% Returns the functions in which most of Pids run or wait for a scheduler. A process that
-% waits for a dirty scheduler may not name its NIF, but it has the stack of those that run it.
+% Returns the functions in which most of Pids run or wait for a scheduler. A process that waits for
+% a dirty scheduler may name erlang:apply/2 instead of its NIF. The caller of the NIF says more.
 FindRunning = fun(Pids) ->
-    Ready = [{{'$1', {'_', Status}}, [], [{{Status, '$1'}}]} || Status <- [running, runnable]],
+    Ready = [{{'$1', {'_', Status}}, [], ['$1']} || Status <- [running, runnable]],
     Add = fun(Part, Found) -> Select(AskEach(Part, status), Ready) ++ Found end,
     All = FoldParts(Add, [], Pids),
-    Describe = fun(Status) ->
-        Some = Spread(100, proplists:get_all_values(Status, All)),
-        [{lists:sublist(Stack, 1), Function, Pid}
-         || {Pid, [{_, Function}, {_, Stack}]}
-                <- AskEach(Some, [current_function, current_stacktrace])]
+    Name = fun
+        ({erlang, apply, 2}, [{Module, Function, Arity, _} | _]) -> {Module, Function, Arity};
+        (Current, _) -> Current
     end,
-    Running = Describe(running),
-    Pairs = [{element(2, hd([One || {Same, _, _} = One <- Running, Same =:= Top] ++ [Own])), Pid}
-             || {Top, _, Pid} = Own <- Running ++ Describe(runnable)],
+    Answers = AskEach(Spread(100, All), [current_function, current_stacktrace]),
+    Pairs = [{Name(Current, Stack), Pid} || {Pid, [{_, Current}, {_, Stack}]} <- Answers],
     LargestGroups(Pairs, length(All) / max(1, length(Pairs)))
 end,
 
