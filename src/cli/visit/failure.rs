@@ -132,7 +132,7 @@ impl From<ProbeError> for Failure {
                 Failure::remote("the node cannot evaluate code, because it is not a BEAM")
             }
             ProbeError::Rpc(error) => error.into(),
-            ProbeError::Silent(_) => Failure::new(Exit::Timeout, error),
+            ProbeError::Silent(_) | ProbeError::Stalled(_) => Failure::new(Exit::Timeout, error),
             error => Failure::remote(error),
         }
     }

@@ -199,14 +199,19 @@ Active = fun(Least) ->
     HasWorked = [{'orelse', {'=:=', '$3', new}, {'>', {'-', '$2', '$3'}, Least}}],
     ets:select(Known, [{{'$1', '$2', '_', '$3'}, HasWorked, ['$1']}])
 end,
-% Returns the functions in which most of Pids run or wait for a scheduler.
+% Returns the functions in which most of Pids run or wait for a scheduler. A process that waits for
+% a dirty scheduler may name erlang:apply/2 instead of its NIF. The caller of the NIF says more.
 FindRunning = fun(Pids) ->
     Ready = [{{'$1', {'_', Status}}, [], ['$1']} || Status <- [running, runnable]],
     Add = fun(Part, Found) -> Select(AskEach(Part, status), Ready) ++ Found end,
     All = FoldParts(Add, [], Pids),
-    Some = Spread(200, All),
-    Pairs = Select(AskEach(Some, current_function), [{{'$1', {'_', '$2'}}, [], [{{'$2', '$1'}}]}]),
-    LargestGroups(Pairs, length(All) / max(1, length(Some)))
+    Name = fun
+        ({erlang, apply, 2}, [{Module, Function, Arity, _} | _]) -> {Module, Function, Arity};
+        (Current, _) -> Current
+    end,
+    Answers = AskEach(Spread(100, All), [current_function, current_stacktrace]),
+    Pairs = [{Name(Current, Stack), Pid} || {Pid, [{_, Current}, {_, Stack}]} <- Answers],
+    LargestGroups(Pairs, length(All) / max(1, length(Pairs)))
 end,
 
 % Counts is how often each controller has suspended a process, and Waited for which one each
