@@ -56,6 +56,8 @@ fn every_command_of_the_readme_works() {
         assert!(output.status.success(), "{command}: {said}{complained}");
         if command.starts_with("beamlink doctor") {
             assert!(said.contains("healthy: 1 of 1 nodes answered"), "{said}");
+        } else if let Some(end) = shown.strip_prefix("…\n") {
+            assert!(said.ends_with(end), "{command}: {said}");
         } else if asks || command.starts_with("beamlink term") {
             assert_eq!(without_numbers(&said), without_numbers(&shown), "{command}");
         }

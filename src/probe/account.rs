@@ -6,7 +6,6 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
-use super::load::Usage;
 use super::name::{ProcessRef, frame, name, process_ref};
 use super::sample::{self, Part, Sample};
 use crate::term::Term;
@@ -51,6 +50,15 @@ pub struct Account {
     pub mnesia_apart: Vec<String>,
     /// What was not examined.
     pub gaps: Vec<Gap>,
+}
+
+/// How much of a limit is used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Usage {
+    /// The number in use.
+    pub count: u64,
+    /// The greatest possible number.
+    pub limit: u64,
 }
 
 /// Processes that have something in common.

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::account::{Errors, Gap, Group, Kind, Queue};
-use super::load::{Load, Table, Usage};
+use super::account::{Errors, Gap, Group, Kind, Queue, Usage};
+use super::load::{Load, Table};
 use super::name::ProcessRef;
 
 /// The account of a node, and the verdict on it. See [`Probe::examine`](super::Probe::examine).

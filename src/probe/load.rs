@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::account::Account;
+use super::account::{Account, Usage};
 use super::name::{ProcessRef, local_pid, name};
 use super::sample::{self, Memory, Sample, Socket};
 
@@ -44,15 +44,6 @@ pub struct Load {
     /// The sums and causes behind these figures.
     #[serde(default)]
     pub account: Account,
-}
-
-/// How much of a limit is used.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Usage {
-    /// The number in use.
-    pub count: u64,
-    /// The greatest possible number.
-    pub limit: u64,
 }
 
 /// How many processes and ports are ready to run.

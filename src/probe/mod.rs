@@ -42,11 +42,11 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 
-pub use account::{Account, Errors, Gap, Group, Kind, Queue};
+pub use account::{Account, Errors, Gap, Group, Kind, Queue, Usage};
 pub use activity::{Wait, WaitKind};
 pub use error::ProbeError;
 pub use finding::{Finding, Inspection, Problem, Resource};
-pub use load::{Load, Peer, Process, RunQueues, Table, Usage};
+pub use load::{Load, Peer, Process, RunQueues, Table};
 pub use name::ProcessRef;
 pub use process::ProcessInfo;
 pub use rank::rank;

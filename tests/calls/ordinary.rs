@@ -130,6 +130,7 @@ fn the_question_mark_converts_every_error() {
         otp::registry::RegistryError,
         otp::supervisor::ChildError,
         otp::supervisor::SupervisorError,
+        probe::ProbeError,
         runtime::DialError,
         runtime::DownReason,
         runtime::HandshakeFailure,
@@ -154,10 +155,13 @@ fn the_question_mark_converts_every_error() {
     );
     #[cfg(feature = "eetf")]
     known.extend(convertible!(term::EetfError));
+    #[cfg(feature = "testing")]
+    known.extend(convertible!(testing::TestError));
     let list = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/released-api/released.txt");
     for line in std::fs::read_to_string(list).unwrap().lines() {
         if let Some(error) = line.strip_prefix("impl core::error::Error for beamlink::") {
-            let is_off = error == "term::EetfError" && !cfg!(feature = "eetf");
+            let is_off = error == "term::EetfError" && !cfg!(feature = "eetf")
+                || error == "testing::TestError" && !cfg!(feature = "testing");
             assert!(known.contains(error) || is_off, "add {error} to the list");
         }
     }

@@ -127,7 +127,7 @@ fn data_in_an_exit_reason_stays_on_the_node() {
     with_each("data_in_an_exit_reason_stays_on_the_node", |ground| {
         ground.beam.value(
             "crash = fn -> [] = Enum.to_list([{:alice, \"hunter2\", \"secret\", []}]) end; \
-             :timer.apply_interval(100, :proc_lib, :spawn, [crash])",
+             spawn(fn -> for _ <- Stream.interval(100), do: :proc_lib.spawn(crash) end)",
         );
         let words = ["inspect", PEER, "--json", "--interval", "1s"];
         let said = ground.command(&words, "");

@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 
 use super::{Series, Verdict};
 use crate::probe::account::Group;
+use crate::probe::account::Usage;
 use crate::probe::finding::{Problem, Resource};
-use crate::probe::load::{Load, Usage};
+use crate::probe::load::Load;
 use crate::probe::name::Identity;
 use crate::probe::observation::Observation;
 

@@ -166,7 +166,7 @@ fn a_mailbox_is_judged_by_the_time_that_it_needs() {
     assert_eq!(mailbox([100, 50]), ["mailbox", ""]);
     assert_eq!(mailbox([50_000, -10]), ["mailbox", ""]);
     assert_eq!(mailbox([50_000, -1000]), ["", "mailbox"]);
-    assert_eq!(mailbox([5, 0]), ["", ""]);
+    assert_eq!(mailbox([50, 0]), ["", ""]);
 }
 
 #[test]

@@ -127,8 +127,7 @@ fn has_victims(seen: &Observation, server: &Activity) -> Option<bool> {
         return Some(has_caller || piles_up || messages.least() >= 20);
     }
     let is_behind = messages.least() > callers.saturating_add(5);
-    let is_finding = has_caller && (piles_up || is_behind);
-    (is_finding || is_server && is_behind).then_some(is_finding)
+    (has_caller && (piles_up || is_behind)).then_some(true)
 }
 
 fn blocked(seen: &Observation, end: &Activity, callers: &[&Activity]) -> Problem {

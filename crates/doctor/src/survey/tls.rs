@@ -136,7 +136,8 @@ mod tests {
 
     #[test]
     fn the_options_of_both_roles() {
-        let answer = "{25,1797892856,{[{certfile,\"/a.pem\"},{cacertfile,\"/ca.pem\"},{verify,verify_peer},\
+        let answer = "{25,1797892856,{[{certfile,\"/a.pem\"},{cacertfile,\"/ca.pem\"},\
+            {verify,verify_peer},\
             {versions,['tlsv1.3']}],[{verify,\"verify_none\"},{server_name_indication,disable}]},\
             [{\"/a.pem\",[<<1>>,<<2>>]},{\"/ca.pem\",[<<3>>]}]}";
         let answer = from_term(&Term::parse_erlang(answer).unwrap()).unwrap();

@@ -120,7 +120,8 @@ impl Follower {
             if missing.due.take_if(|due| *due <= now).is_some() {
                 log!(
                     warn,
-                    "not connected to {node} for {PATIENCE:?}: it does not receive our new broadcasts"
+                    "not connected to {node} for {PATIENCE:?}: it does not receive our new \
+                     broadcasts"
                 );
             }
         }

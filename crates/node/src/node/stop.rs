@@ -22,8 +22,9 @@ const POLL: Duration = Duration::from_millis(2);
 
 impl Node {
     /// Stops the node in order and leaves the cluster, as [`Node::stop_within`] does. The time
-    /// limit is 4 s, plus up to 7 s for step 5, and step 4 is a part of step 6. A supervised program has 80% of its `:shutdown`
-    /// for all steps. Work that was cut off is only logged; `stop_within` also returns that.
+    /// limit is 4 s, plus up to 7 s for step 5, and step 4 is a part of step 6. A supervised
+    /// program has 80% of its `:shutdown` for all steps. Work that was cut off is only logged;
+    /// `stop_within` also returns that.
     pub async fn stop(self) {
         self.stop_by(None).await;
     }

@@ -194,8 +194,8 @@ impl Codec {
         self
     }
 
-    /// From now on, our heartbeats name `substitute` or nobody, so that BEAMs do not dial this node yet. Other beamlink nodes
-    /// still read our name in them.
+    /// From now on, our heartbeats name `substitute` or nobody, so that BEAMs do not dial this node
+    /// yet. Other beamlink nodes still read our name in them.
     pub fn hide(&mut self, substitute: Option<&NodeName>) {
         self.plain = guest_heartbeat(&self.own, substitute);
     }

@@ -78,7 +78,7 @@ impl Admission for ExEsdb {
                 return Ok(Unrestricted);
             };
             visibility.restrict(node, &gateways.nodes);
-            // A BEAM may have dialled the guest while nobody could be asked. It is too late to hide.
+            // A BEAM may have dialled the guest while nobody could be asked. Then it cannot hide.
             if visibility.is_listed(node).await {
                 return Ok(Admitted);
             }

@@ -1,8 +1,8 @@
 //! A hidden node beside a visible one, which asks peers while the visible one is not to be seen.
 //!
-//! No monitor of visible nodes hears of a hidden node, and libraries that watch hidden nodes too ignore names that begin
-//! with `remsh`. Where the hidden node is registered with EPMD, it is also the node that our heartbeats name, so that libcluster
-//! nodes dial it.
+//! No monitor of visible nodes hears of a hidden node, and libraries that watch hidden nodes too
+//! ignore names that begin with `remsh`. Where the hidden node is registered with EPMD, it is also
+//! the node that our heartbeats name, so that libcluster nodes dial it.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Mutex;

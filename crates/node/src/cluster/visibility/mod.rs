@@ -244,7 +244,7 @@ impl Visibility {
         }
     }
 
-    /// Asks `peer` again, over a connection of this node, if that is hidden and would rather not be.
+    /// Asks `peer` again over this node's connection, if that is hidden and would rather not be.
     pub(super) async fn ask_again(&self, node: &Runtime, peer: &NodeName) {
         if self.state.borrow().wants_to_reappear() && self.turn.try_lock().is_ok() {
             let _ = self.ask(node, peer).await;

@@ -14,7 +14,7 @@ use crate::runtime::DialError;
 /// How long a node that BEAMs cannot reach waits for a heartbeat of one. By then it has missed a
 /// dozen of each, if there are any, and must let them find it.
 const UNHEARD: Duration = Duration::from_secs(60);
-/// How long a node waits for its turn before it joins as a hidden node. Some forty can be before it.
+/// How long a node waits for its turn before it joins as a hidden node: enough for forty others.
 const PATIENCE: Duration = Duration::from_secs(300);
 /// How long this node may take to connect after it was admitted. Peers keep its place for 10 s.
 const ARRIVAL: Duration = Duration::from_secs(7);
@@ -93,8 +93,8 @@ pub(in crate::cluster) enum Action {
     Reconnect,
 }
 
-/// What follows if a peer refuses the hidden node. It may yet accept this node: `net_kernel:allow/1`
-/// and `erlang:set_cookie/2` can make an exception for its name.
+/// What follows if a peer refuses the hidden node. It may yet accept this node:
+/// `net_kernel:allow/1` and `erlang:set_cookie/2` can make an exception for its name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Refusal {
     /// Report that the cookies differ. Each attempt costs the peer a line in its log.

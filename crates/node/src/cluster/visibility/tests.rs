@@ -1,4 +1,5 @@
-//! The visibility before peers that answer what a BEAM would, lose connections, or refuse the hidden node.
+//! The visibility before peers that answer what a BEAM would, lose connections, or refuse the
+//! hidden node.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -185,7 +186,8 @@ async fn the_hidden_node_knows_what_its_node_learns_later() {
     assert!(ground.visibility.state.borrow().is_decided());
 }
 
-/// The refusal is reported once, whether the hidden node was sent or came for a heartbeat. Then the node tries itself.
+/// The refusal is reported once, whether the hidden node was sent or came for a heartbeat. Then the
+/// node tries itself.
 #[tokio::test]
 async fn a_peer_that_refuses_the_hidden_node_for_its_cookie_may_take_the_node() {
     let ground = Ground::new("other", 1).await;

@@ -121,7 +121,9 @@ proptest! {
                 match action {
                     Action::StartHiddenNode => has_hidden_node = true,
                     Action::StopHiddenNode => has_hidden_node = false,
-                    Action::Hide(event) => assert!(reason.replace(event.clone()).as_ref() != Some(event)),
+                    Action::Hide(event) => {
+                        assert!(reason.replace(event.clone()).as_ref() != Some(event));
+                    }
                     Action::Reconnect => assert!(reason.take().is_some()),
                     Action::Explain(_) => {}
                 }
