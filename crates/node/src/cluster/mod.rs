@@ -79,9 +79,8 @@ mod tests;
 mod visibility;
 
 pub use backoff::Backoff;
-pub use config::MembershipConfig;
+pub use config::{AtGuestLimit, MembershipConfig};
 pub use event::{Action, Direction, DownReason, Event, Refusal, RefusalKind};
-pub use exesdb::verdict::AtGuestLimit;
 #[doc(hidden)]
 pub use libraries::LibrariesInUse;
 pub use libraries::Library;

@@ -9,9 +9,10 @@ use futures_util::future::BoxFuture;
 use rand::seq::IndexedRandom as _;
 use tokio::time::Instant;
 
-use super::verdict::{AtGuestLimit, Verdict, is_quiet, split, verdict};
+use super::verdict::{Verdict, is_quiet, split, verdict};
 use super::{Action, Gateways, ask_one, call};
 use crate::cluster::Event;
+use crate::cluster::config::AtGuestLimit;
 use crate::cluster::visibility::{self, Admission, Visibility};
 use crate::dist::Flags;
 use crate::lock::Lock;

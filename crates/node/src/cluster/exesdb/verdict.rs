@@ -8,29 +8,7 @@
 use super::store::STARTING;
 use super::{Budget, Place, Replicas};
 use crate::NodeName;
-
-/// What a node does if it would be the second visible guest of a cluster whose ExESDB has the
-/// defect that `docs/SAFETY.md` describes.
-///
-/// ```
-/// use beamlink::cluster::AtGuestLimit;
-///
-/// let builder = beamlink::Node::builder("zz_maint_app@host");
-/// let builder = builder.at_guest_limit(AtGuestLimit::HideUntilFree);
-/// ```
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum AtGuestLimit {
-    /// Works as a hidden node until it stops.
-    #[default]
-    Hide,
-    /// Works as a hidden node until the other guest has left or the defect is fixed. Then it closes
-    /// its connections and connects again as a visible node, which breaks links and running calls.
-    HideUntilFree,
-    /// Becomes visible anyway, 7 s after the guest before it. Guests that stop together can then
-    /// erase the store.
-    StayVisible,
-}
+use crate::cluster::config::AtGuestLimit;
 
 /// What the budgets allow.
 #[derive(Debug, Clone, PartialEq, Eq)]
