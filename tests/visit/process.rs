@@ -133,7 +133,9 @@ fn data_in_an_exit_reason_stays_on_the_node() {
         let said = ground.command(&words, "");
         assert_eq!(said.status, Some(1), "{said:?}");
         assert!(!said.stdout.contains("hunter2"), "{said:?}");
-        ground.beam.value("Logger.configure(level: :critical)");
+        ground
+            .beam
+            .value(":logger.set_primary_config(:level, :critical)");
         let said = ground.command(&words, "");
         assert!(said.stdout.contains("is above error"), "{said:?}");
     });
