@@ -6,8 +6,9 @@ use rand::{Rng, RngExt};
 
 /// Exponential backoff with random delays above a minimum.
 ///
-/// The n-th delay (from 0) is drawn evenly from `first ..= min(first × 2^(n+1), max)`. It is never shorter than `first`, so
-/// that a limit can be guaranteed. Above `first` it is random, so that many nodes that lost the same peer do not return together.
+/// Delay number `n`, counted from 0, is chosen uniformly from
+/// `first ..= min(first × 2^(n+1), max)`. It is never shorter than `first`, which limits the rate
+/// of attempts. The randomness keeps nodes that lost the same peer from all reconnecting at once.
 ///
 /// ```
 /// use std::time::Duration;
@@ -29,7 +30,8 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Delays from `first` up to `max`. A `max` below `first` counts as `first`.
+    /// Creates a backoff with delays from `first` to `max`. If `max` is less than `first`, every
+    /// delay is `first`.
     pub const fn new(first: Duration, max: Duration) -> Backoff {
         Backoff {
             first,
@@ -38,7 +40,7 @@ impl Backoff {
         }
     }
 
-    /// Draws the next delay and counts one attempt more.
+    /// Returns the next delay, and increments the number of attempts.
     pub fn next_delay(&mut self, rng: &mut impl Rng) -> Duration {
         self.attempts = self.attempts.saturating_add(1);
         let factor = 1u32.checked_shl(self.attempts).unwrap_or(u32::MAX);
@@ -51,7 +53,7 @@ impl Backoff {
         self.attempts = 0;
     }
 
-    /// Delays drawn since the start or the last [`reset`](Backoff::reset).
+    /// Returns the number of delays generated since creation or the last [`reset`](Backoff::reset).
     pub fn attempts(&self) -> u32 {
         self.attempts
     }

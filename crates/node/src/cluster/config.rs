@@ -4,51 +4,68 @@ use std::time::Duration;
 
 use super::backoff::Backoff;
 
-/// The limits of [`Membership`](super::Membership). Change some with `..Default::default()`.
+/// The delays and limits that decide when a node dials its peers.
 ///
-/// A duration of zero turns that wait off. Each field's default is given in parentheses.
+/// Set the fields that you need, fill in the rest with `..Default::default()`, and pass the result
+/// to [`NodeBuilder::membership`](crate::node::NodeBuilder::membership) or
+/// [`Membership::new`](super::Membership::new).
+///
+/// A duration of zero disables that wait. The [module documentation](crate::cluster) explains the
+/// rules and the terms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MembershipConfig {
-    /// For how long a node must have been seen alive before we dial it. libcluster nodes dial us on our
-    /// first heartbeat, and one that boots must not be met before its Swarm runs (3 s).
+    /// How long a peer must have shown signs of life before it is dialled. The default is 3 s.
+    ///
+    /// This gives libcluster nodes time to connect on their own after this node's first heartbeat,
+    /// and gives a booting peer time to start Swarm.
     pub grace: Duration,
-    /// Dials that the grace would release together are spread evenly over this time, so that many nodes
-    /// that hear one heartbeat do not all dial its sender at once (1 s, and no more than that).
+    /// The maximum random delay that is added to a dial, so that nodes that receive the same
+    /// heartbeat do not all dial its sender at once. The default is 1 s. After the grace period,
+    /// the delay is at most 1 s even if this value is larger.
     pub spread: Duration,
-    /// A node that was neither heard, nor known to a peer, nor found for so long counts as unseen. Four of
-    /// libcluster's longest intervals (20 s).
+    /// How long a sign of life stays valid: a heartbeat, a report by a peer, or a successful EPMD
+    /// lookup. The default is 20 s, four times libcluster's longest heartbeat interval.
     pub expiry: Duration,
-    /// After the loss of a node, the shortest time to our next dial of it (10 s).
+    /// The minimum time between losing a peer and dialling it again. It does not apply to a peer
+    /// that is known to run neither ExESDB nor Swarm. The default is 10 s.
     pub guard: Duration,
-    /// A connection that lived for less leaves the backoff of its node where it was (60 s).
+    /// How long a connection must last to reset the backoff for its peer. The default is 60 s.
     pub stable: Duration,
-    /// For how long a visible node that was connected is looked for after its loss, even if no peer reports it: no BEAM
-    /// dials again by itself (1 h).
+    /// How long the node keeps looking for a visible peer after losing it, even if no other peer
+    /// reports it. A BEAM does not reconnect on its own. The default is 1 hour.
     pub remember: Duration,
     /// The time after the start during which the node neither dials nor sends heartbeats. Set it if
-    /// a node of the same name has just stopped, because a restart is a `nodedown` and a `nodeup`
-    /// at every peer (0).
+    /// a node of the same name has just stopped, because a restart causes a `nodedown` and a
+    /// `nodeup` on every peer. The default is zero.
     pub quiet_start: Duration,
-    /// Waits between attempts where the next may succeed (1 s to 60 s).
+    /// The delays between attempts after a temporary failure. The default is 1 s to 60 s.
     pub retry: Backoff,
-    /// The delays between attempts if each attempt writes a line to a log, and for unknown nodes
-    /// that were not found (30 s to 10 min).
+    /// The delays between attempts after a failure that logs an error each time, such as a wrong
+    /// cookie. They also apply to strangers that were not found. The default is 30 s to 10 min.
     pub quiet_retry: Backoff,
-    /// The maximum number of concurrent dials and lookups. Nodes that failed before get at most
-    /// half of them, and unknown nodes less than half, so that neither delays a healthy node. With
-    /// a limit below 3, they share the slots (8).
+    /// The maximum number of concurrent dials and EPMD lookups. The default is 8.
+    ///
+    /// Nodes that failed before get at most half of these slots, and strangers fewer than half, so
+    /// that neither delays a healthy node. With a limit below 3, no slot is reserved for healthy
+    /// nodes.
     pub dials: usize,
-    /// Nodes remembered that are neither connected nor named by hand (1024).
+    /// The maximum number of remembered nodes that are not connected, configured or listed by a
+    /// strategy. The default is 1,024.
     pub candidates: usize,
-    /// The maximum number of strangers remembered from one address. A stranger is a node whose
-    /// heartbeat was heard, but that was never connected, configured or listed by a peer (64).
+    /// The maximum number of strangers remembered from one address. The default is 64.
+    ///
+    /// A stranger is a node whose heartbeat was heard, but that was never connected, configured or
+    /// listed by a peer.
     pub per_source: usize,
-    /// Strangers are dialled at most once in this time, on average (250 ms).
+    /// The minimum average interval between dials of strangers. The default is 250 ms.
     pub stranger_every: Duration,
-    /// The maximum number of strangers dialled in one burst (16). Reports of their refusals are
-    /// limited in the same way, at an eighth of the rate.
+    /// The maximum number of strangers dialled in one burst. The default is 16.
+    ///
+    /// Events about failed connections with strangers have the same burst limit, and an average
+    /// interval of eight times `stranger_every`.
     pub stranger_burst: u32,
-    /// A refusal for the same reason is reported again after this time at the earliest (10 min).
+    /// The minimum time before the same kind of connection failure is reported again for a node.
+    /// The default is 10 min.
     pub repeat_refused: Duration,
 }
 
@@ -75,8 +92,11 @@ impl Default for MembershipConfig {
     }
 }
 
-/// What a node does if it would be the second visible guest of a cluster whose ExESDB has the
-/// defect that `docs/SAFETY.md` describes.
+/// What a node does if it would be the second visible beamlink node, or *guest*, in a cluster that
+/// tolerates only one.
+///
+/// The limit applies if the cluster runs ExESDB with a defect that erases the store when visible
+/// nodes join or leave in quick succession. `docs/SAFETY.md` describes it.
 ///
 /// ```
 /// use beamlink::cluster::AtGuestLimit;

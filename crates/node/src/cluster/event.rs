@@ -7,15 +7,18 @@ use super::libraries::{self, Library};
 use crate::NodeName;
 use crate::gossip::VerdictKind;
 
-/// An order to the driver. The driver reports the result of each exactly once:
-/// [`Membership::connected`](super::Membership::connected) (outbound) or
-/// [`Membership::dial_failed`](super::Membership::dial_failed) after a [`Dial`](Action::Dial),
-/// [`Membership::found`](super::Membership::found) or `dial_failed` after a [`Look`](Action::Look).
+/// An operation that [`Membership::poll`](super::Membership::poll) asks its caller to perform.
+///
+/// The caller must report each result exactly once. Report a successful [`Dial`](Action::Dial) with
+/// [`Membership::connected`](super::Membership::connected) as outbound, a successful
+/// [`Look`](Action::Look) with [`Membership::found`](super::Membership::found), and a failure of
+/// either with [`Membership::dial_failed`](super::Membership::dial_failed).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     /// Connect to the node: resolve its host, ask EPMD for its port, and run the handshake.
     Dial(NodeName),
-    /// Only ask the EPMD of its host whether it knows the node. A node with a fixed port has no EPMD, and counts as found.
+    /// Check that the node is registered with the EPMD of its host, without connecting to the node.
+    /// A node with a fixed port needs no EPMD, and counts as found.
     Look(NodeName),
 }
 
@@ -28,15 +31,17 @@ pub enum Direction {
     Outbound,
 }
 
-/// What happens in the cluster, for users of the node.
+/// A change or a problem in the cluster, as reported by [`Node::events`](crate::Node::events).
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Event {
-    /// A node is connected. For one node `Up` and [`Down`](Event::Down) alternate, `Up` first.
+    /// A node has connected. For each node, `Up` and [`Down`](Event::Down) alternate, starting with
+    /// `Up`.
     Up {
         /// The node.
         node: NodeName,
-        /// It did not offer `PUBLISHED`, so it is in `nodes(hidden)` and not a member.
+        /// Whether the connection is hidden, so that the node is listed in `Node.list(:hidden)`
+        /// instead of `Node.list()`.
         hidden: bool,
         /// The side that opened the connection.
         direction: Direction,
@@ -45,44 +50,49 @@ pub enum Event {
     Down {
         /// The node.
         node: NodeName,
-        /// As in its `Up`.
+        /// Whether the connection was hidden.
         hidden: bool,
-        /// Why.
+        /// Why the connection was closed.
         reason: DownReason,
     },
-    /// A connection could not be made. Reported when the kind of refusal changes, and otherwise at most once in
-    /// [`repeat_refused`](super::MembershipConfig::repeat_refused).
+    /// A connection attempt failed. For each node, this is reported when the kind of failure
+    /// changes, and otherwise at most once per
+    /// [`repeat_refused`](super::MembershipConfig::repeat_refused) interval.
     Refused {
         /// The node.
         node: NodeName,
-        /// Why, and where.
+        /// The cause of the failure, and the peer's address.
         refusal: Refusal,
     },
-    /// Our own name sorts before that of a connected, visible node. ExESDB makes the lowest name in
-    /// `Node.list()` its coordinator, so a guest's name must sort after all real ones. Reported once for each node, and not for
-    /// other guests (`…_maint_…`).
+    /// This node's name sorts before that of a connected, visible node.
+    ///
+    /// ExESDB chooses the lowest name in `Node.list()` as its coordinator, so this node's name must
+    /// sort after those of all application nodes. This is reported once for each peer, except for
+    /// other guests (names that contain `_maint_`).
     SortsBefore {
         /// The node with the higher name.
         node: NodeName,
     },
-    /// A peer runs a library that gives work to every node of its cluster, and so to this one. Reported once for each library,
-    /// and not at all if the library ignores nodes with our name or visibility.
+    /// A peer runs a library that distributes work to every node of the cluster, including this
+    /// one. This is reported once for each library, unless the library ignores this node because of
+    /// its name or because it is hidden.
     CountsGuests {
         /// The first peer that was found to run it.
         node: NodeName,
         /// The library.
         library: Library,
     },
-    /// The `ClusterMonitor` of ExESDB on a peer crashes at each `nodeup` and `nodedown`, and four
-    /// crashes within 6 s delete its replica. Reported once for each node. The message has the fix
-    /// for the whole cluster.
+    /// A peer has the ExESDB defect: its `ClusterMonitor` crashes on each `nodeup` and `nodedown`,
+    /// and four crashes within 6 s delete its replica. This is reported once for each node. The
+    /// event's `Display` output explains how to fix the whole cluster.
     ExEsdbDefect {
         /// The peer.
         node: NodeName,
     },
-    /// This node works as a hidden node, because it is [beyond the limit](super::AtGuestLimit).
+    /// This node runs as a hidden node, because the cluster
+    /// [tolerates only one visible guest](super::AtGuestLimit).
     Hidden {
-        /// The guest that is visible; `None` if this node has waited for its turn in vain.
+        /// The guest that is visible, or `None` if this node gave up waiting for its turn to join.
         guest: Option<NodeName>,
     },
     /// This node works as a hidden node, because a store of ExESDB is split, and the arrival of a
@@ -94,32 +104,36 @@ pub enum Event {
     },
     /// This node was [hidden](Event::Hidden), and now connects again as a visible node.
     Visible,
-    /// A connection that ended before the other side gave a name. For each address and kind, the first one is reported at
-    /// once, and the number of further ones after ten seconds and then less and less often, up to every ten minutes.
+    /// A connection failed before the other side had sent its node name.
+    ///
+    /// For each address and kind, the first failure is reported immediately. Further ones are
+    /// counted and reported in a summary after ten seconds, and then at growing intervals of up to
+    /// ten minutes.
     Stranger {
-        /// The address of the other side; `None` for many addresses together.
+        /// The remote address, or `None` in a summary of many addresses.
         address: Option<IpAddr>,
         /// Why it was refused.
         kind: RefusalKind,
-        /// The details; `None` when more of the same are counted.
+        /// A description of the failure, or `None` in a summary.
         detail: Option<String>,
-        /// How many.
+        /// The number of failures that this event covers.
         count: u64,
     },
-    /// A datagram on the gossip port that is not a heartbeat for us. Reported as often as strangers are.
+    /// A datagram on the gossip port was not a valid heartbeat for this node. Repetitions are
+    /// summarized as for [`Event::Stranger`].
     HeartbeatRejected {
-        /// Where it came from; `None` for many addresses together.
+        /// The sender's address, or `None` in a summary of many addresses.
         address: Option<IpAddr>,
-        /// What it is.
+        /// Why the datagram was rejected.
         kind: VerdictKind,
-        /// The details; `None` when more of the same are counted.
+        /// A description of the problem, or `None` in a summary.
         detail: Option<String>,
-        /// How many.
+        /// The number of datagrams that this event covers.
         count: u64,
     },
-    /// The receiver of events was too slow, and this many were lost to it.
+    /// Events were dropped because the receiver did not keep up.
     Missed {
-        /// How many.
+        /// The number of dropped events.
         count: u64,
     },
 }
@@ -187,22 +201,26 @@ fn write_counted(
     }
 }
 
-/// Why a connection ended, under OTP's names where it has one (`net_kernel:monitor_nodes/2`).
+/// Why a connection was closed. `Display` uses the names of OTP's `net_kernel:monitor_nodes/2` for
+/// the reasons that OTP also has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum DownReason {
-    /// The peer closed it, or the network did.
+    /// The peer closed the connection, or a network error broke it.
     ConnectionClosed,
-    /// No completed frame for longer than net_ticktime allows.
+    /// No complete frame arrived within the time that
+    /// [`net_ticktime`](crate::node::NodeBuilder::net_ticktime) allows.
     NetTickTimeout,
-    /// The peer sent what the protocol does not allow.
+    /// The peer violated the protocol, a message was too large, or the send queue for the peer
+    /// overflowed.
     ProtocolError,
-    /// The peer came back under the same name and its new connection took the place of the old.
+    /// The peer connected again under the same name, and the new connection replaced the old one.
     Replaced,
-    /// A user of this node asked for it. The node is not looked for any more, only met again when it
-    /// dials us, is heard, or is known to a peer.
+    /// This node was asked to disconnect, and no longer looks for the peer. They connect again only
+    /// if the peer dials this node, sends heartbeats, or is listed by another peer.
     Disconnect,
-    /// TLS 1.2 had to end, because its keys can only be used for so many records. This node connects again.
+    /// A TLS 1.2 connection was closed because its keys may encrypt only a limited number of
+    /// records. This node reconnects.
     KeysUsedUp,
     /// This node has closed a hidden connection, and [connects again](Event::Visible).
     BecomesVisible,
@@ -222,14 +240,15 @@ impl fmt::Display for DownReason {
     }
 }
 
-/// Why a connection was not made: the kind steers the membership, the rest is for people.
+/// Why a connection attempt failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    /// The class of it.
+    /// The kind of failure, which determines how soon the attempt is retried.
     pub kind: RefusalKind,
-    /// Where: the address that was dialled, or that dialled us. `None` when it was not reached so far.
+    /// The remote address, or `None` if the attempt failed before an address was known.
     pub address: Option<SocketAddr>,
-    /// What exactly, in words: which flags, who noticed.
+    /// A human-readable description, such as which flags are missing or which side detected the
+    /// problem.
     pub detail: String,
 }
 
@@ -247,11 +266,11 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// The kinds of refusal that the membership distinguishes.
+/// The ways in which a connection attempt can fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum RefusalKind {
-    /// The host part of the name has no address.
+    /// The host in the node's name could not be resolved.
     Unresolvable,
     /// No EPMD answers on the host.
     EpmdUnreachable,
@@ -259,30 +278,34 @@ pub enum RefusalKind {
     NameUnknown,
     /// EPMD gave a port that is closed.
     PortClosed,
-    /// No answer in time.
+    /// The peer did not answer in time.
     Silent,
-    /// The connection was closed in the middle of the handshake, without a reason that can be read off it.
+    /// The connection was closed during the handshake for an unknown reason.
     Closed,
-    /// `nok` (the peer's own attempt wins) or `alive` (it holds a connection to us). No fault, never an event.
+    /// The peer's own simultaneous attempt takes precedence (handshake status `nok`), or it already
+    /// has a connection to this node (`alive`). This is not an error, and is never reported as an
+    /// event.
     AlreadyConnected,
     /// The cookies differ.
     Cookie,
     /// A mandatory distribution flag is missing on either side.
     Flags,
-    /// `not_allowed` although we offered all flags: the peer has a list of allowed nodes.
+    /// The peer accepts only certain nodes: it answered `not_allowed` although this node offered
+    /// all required flags.
     NotAllowed,
-    /// One of us has a short name and the other a long one.
+    /// One node has a short name and the other a long name.
     NameForm,
     /// Our own name is in use by another node.
     NameTaken,
-    /// What answered does not speak the distribution protocol, or is another node than its name says.
+    /// The other side does not speak the distribution protocol, or is not the expected node.
     Garbage,
-    /// Only one of us uses TLS, or we could not agree on it.
+    /// Only one side uses TLS, or the TLS handshake failed.
     Tls,
 }
 
 impl RefusalKind {
-    /// The kinds of version 0.1. [`RefusalKind::all`] has every one.
+    /// All kinds except [`RefusalKind::Tls`], which was added later. Use [`RefusalKind::all`] to
+    /// get every kind.
     pub const ALL: [RefusalKind; 13] = [
         RefusalKind::Unresolvable,
         RefusalKind::EpmdUnreachable,
@@ -304,7 +327,7 @@ impl RefusalKind {
         RefusalKind::ALL.into_iter().chain([RefusalKind::Tls])
     }
 
-    /// A name for events and metrics, such as `cookie_mismatch`.
+    /// Returns an identifier for use in events and metrics, such as `cookie_mismatch`.
     pub fn as_str(self) -> &'static str {
         match self {
             RefusalKind::Unresolvable => "host_not_resolved",

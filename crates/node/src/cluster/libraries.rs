@@ -23,17 +23,19 @@ pub(super) const AT_ONCE: usize = 32;
 /// How many surveys are kept. When there are more, all are forgotten, and nothing is known of these peers.
 const KEPT: usize = 4096;
 
-/// A library that counts a guest among the nodes of its cluster.
+/// An Elixir library that treats a beamlink node as if it ran the application too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Library {
-    /// Horde with `members: :auto`, which takes every visible node for a member.
+    /// Horde with `members: :auto`, which treats every visible node as a member.
     Horde,
     /// Quantum: the strategies `Random` and `All` with `:cluster` choose among all visible nodes.
     Quantum,
-    /// A managed ring of libring, which with `monitor_nodes: true` gives keys to every connected node.
+    /// A managed ring of libring with `monitor_nodes: true`, which assigns keys to every connected
+    /// node.
     Libring,
-    /// Cachex with `Cachex.Router.Ring`, which with `monitor: true` gives keys to every connected node.
+    /// Cachex with `Cachex.Router.Ring` and `monitor: true`, which assigns keys to every connected
+    /// node.
     Cachex,
     /// Swarm: it asks every connected node whether Swarm runs there, and logs a warning if not.
     Swarm,
@@ -77,7 +79,8 @@ impl Library {
         }
     }
 
-    /// Whether the library, with its default settings, leaves out a node of this name.
+    /// Returns whether the library, with its default settings, ignores a node with the name `own`
+    /// and the given visibility.
     pub fn ignores(self, own: &NodeName, hidden: bool) -> bool {
         let name = own.as_str();
         match self {
@@ -96,7 +99,7 @@ impl Library {
         }
     }
 
-    /// What it does with a guest.
+    /// Returns a human-readable description of how the library treats a beamlink node.
     pub fn effect(self) -> &'static str {
         match self {
             Library::Horde => {
@@ -112,7 +115,7 @@ impl Library {
         }
     }
 
-    /// How a guest prevents it.
+    /// Returns human-readable advice on how to make the library ignore a beamlink node.
     pub fn remedy(self) -> &'static str {
         match self {
             Library::Horde | Library::Quantum => "join as a hidden node (--hidden)",

@@ -16,13 +16,17 @@ use super::record::{Attempt, Link, Next, Queue, Record};
 use super::snapshot::NodeView;
 use crate::{NodeName, is_of_guest};
 
-/// The state machine between discovery and the connection table. It decides which nodes to dial and when, and reports which
-/// nodes came and went. See the [module](super) for what it guarantees.
+/// A state machine that decides which nodes to dial and when, and reports which nodes have joined
+/// and left.
 ///
-/// It never asks the clock: `now` is the time since the driver's start and never goes back. After every
-/// input the driver calls [`poll`](Membership::poll) and [`next_event`](Membership::next_event) until both
-/// return `None`, and it calls them again at [`next_wakeup`](Membership::next_wakeup). Every input and
-/// every returned action takes O(log n).
+/// Every [`Node`](crate::Node) runs one, so you need this type only if you manage connections
+/// yourself. See the [module](super) for its guarantees.
+///
+/// It does no I/O and never reads the clock. Its caller, the *driver*, passes the time since its
+/// own start as `now`, which must never decrease. After every input, the driver calls
+/// [`poll`](Membership::poll) and [`next_event`](Membership::next_event) until both return `None`,
+/// and it calls them again at [`next_wakeup`](Membership::next_wakeup). Every input and every
+/// returned action takes O(log n) time for n known nodes.
 ///
 /// ```
 /// use std::time::Duration;
@@ -55,19 +59,21 @@ pub struct Membership {
     counters: Counters,
 }
 
-/// How often a limit was reached.
+/// Counts how often the limits of [`MembershipConfig`] were reached.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// New names that were not remembered, because there was no room.
+    /// The number of times that a new node was ignored because too many were already remembered.
     pub turned_away: u64,
-    /// Candidates that were forgotten to make room for others.
+    /// The number of unconnected nodes that were forgotten to make room for others.
     pub evicted: u64,
-    /// Refusals by unknown nodes that were not reported as events.
+    /// The number of failed connections with unverified nodes that were not reported as events.
     pub unreported: u64,
 }
 
 impl Membership {
-    /// Makes a membership without nodes. `seed` is that of the random delays: random for a node, fixed for a test.
+    /// Creates the state machine for the node named `own`, with no known peers.
+    ///
+    /// `seed` seeds the random delays. Use a random value in production and a fixed one in tests.
     pub fn new(config: MembershipConfig, own: NodeName, seed: u64) -> Membership {
         Membership {
             own,
@@ -88,7 +94,7 @@ impl Membership {
         }
     }
 
-    /// A valid heartbeat of `node` came from `from`.
+    /// Records that a valid heartbeat of `node` arrived from the address `from`.
     pub fn heard(&mut self, now: Duration, node: &NodeName, from: SocketAddr) {
         if *node == self.own || !self.admit(now, node, Trustworthiness::Stranger, Some(from.ip())) {
             return;
@@ -104,7 +110,8 @@ impl Membership {
         }
     }
 
-    /// `node` was given by hand: it is dialled at once, and looked for as long as we run.
+    /// Adds `node` as a configured peer. It is dialled immediately, and retried without a time
+    /// limit.
     pub fn named(&mut self, now: Duration, node: &NodeName) {
         if *node == self.own {
             return;
@@ -115,9 +122,12 @@ impl Membership {
         self.settle(node);
     }
 
-    /// A trusted source, such as a name server, lists `node`. The node is looked up, and dialled once it has been there for its
-    /// whole grace. It takes no place among the [`candidates`](MembershipConfig::candidates), so the driver limits how many nodes
-    /// are listed.
+    /// Records that a trusted source, such as a name server, lists `node`.
+    ///
+    /// The node is looked up in EPMD, and dialled once it has been registered for the whole
+    /// [`grace`](MembershipConfig::grace) period. It does not count towards
+    /// [`candidates`](MembershipConfig::candidates), so the driver must limit the number of listed
+    /// nodes.
     pub fn listed(&mut self, now: Duration, node: &NodeName) {
         if *node == self.own {
             return;
@@ -128,7 +138,8 @@ impl Membership {
         self.settle(node);
     }
 
-    /// No source lists `node` any more: it has left. A connection to it stays, but it is not looked for any more.
+    /// Records that no source lists `node` any more. An existing connection stays open, but the
+    /// node is no longer looked up.
     pub fn unlisted(&mut self, now: Duration, node: &NodeName) {
         if let Some(record) = self.records.get_mut(node) {
             record.leave_list();
@@ -137,9 +148,12 @@ impl Membership {
         }
     }
 
-    /// The connected peer `by` lists `node` among its visible nodes (`erlang:nodes/0`). The node is dialled if a peer
-    /// reports it again after its grace. So ask peers every few seconds, and at least once in half an
-    /// [`expiry`](MembershipConfig::expiry). Reports of a peer that is not connected are ignored.
+    /// Records that the peer `by` lists `node` among its visible nodes (`erlang:nodes/0`).
+    ///
+    /// The node is dialled if a peer reports it again after the grace period. The driver should
+    /// therefore ask its peers every few seconds, and at least twice per
+    /// [`expiry`](MembershipConfig::expiry) interval. The report is ignored if `by` is not
+    /// connected.
     pub fn known(&mut self, now: Duration, node: &NodeName, by: &NodeName) {
         let told_by_peer = self.is_up(by);
         if *node == self.own
@@ -156,9 +170,11 @@ impl Membership {
         }
     }
 
-    /// A handshake with `node` has ended well. Inbound ones are taken at any time: they are the peer's
-    /// own decision. An inbound one does not end our own dial of the same node, which the driver still
-    /// has to answer (with [`RefusalKind::AlreadyConnected`]) after it has cancelled it.
+    /// Records a successful handshake with `node`.
+    ///
+    /// Inbound connections are accepted at any time, because they are the peer's decision. They do
+    /// not complete a pending dial of the same node. The driver must cancel that dial, and report
+    /// it to [`dial_failed`](Membership::dial_failed) with [`RefusalKind::AlreadyConnected`].
     pub fn connected(
         &mut self,
         now: Duration,
@@ -183,15 +199,19 @@ impl Membership {
         self.settle(node);
     }
 
-    /// The connected `node` was asked what it runs. If it is `robust`, so that guests that come and go do it no harm, then after
-    /// its loss it is dialled again as after any failure, without the [`guard`](MembershipConfig::guard).
+    /// Records whether the connected `node` is `robust`, which means that quick reconnections
+    /// cannot harm the applications that it runs.
+    ///
+    /// If a robust node is lost, it is dialled again after the usual backoff, without the
+    /// [`guard`](MembershipConfig::guard) time. A node that has been connected for less than 5 s is
+    /// not recorded as robust, because it may still be starting its applications.
     pub fn surveyed(&mut self, now: Duration, node: &NodeName, robust: bool) {
         if let Some(record) = self.records.get_mut(node) {
             record.judge(now, robust);
         }
     }
 
-    /// The connection to `node` is gone.
+    /// Records that the connection to `node` was closed.
     pub fn disconnected(&mut self, now: Duration, node: &NodeName, reason: DownReason) {
         let Some(record) = self.records.get_mut(node) else {
             return;
@@ -218,7 +238,7 @@ impl Membership {
         self.trim(now);
     }
 
-    /// The attempt (dial or look-up) for `node` has failed.
+    /// Records that a dial or an EPMD lookup of `node` failed.
     pub fn dial_failed(&mut self, now: Duration, node: &NodeName, refusal: Refusal) {
         let Some(attempt) = self.end_attempt(node) else {
             return;
@@ -233,8 +253,8 @@ impl Membership {
         self.trim(now);
     }
 
-    /// The look-up for `node` has found it registered. It is dialled when look-ups have found it for its
-    /// whole grace.
+    /// Records that a lookup found `node` registered with EPMD. The node is dialled once lookups
+    /// have found it for the whole [`grace`](MembershipConfig::grace) period.
     pub fn found(&mut self, now: Duration, node: &NodeName) {
         if self.end_attempt(node).is_none() {
             return;
@@ -248,8 +268,8 @@ impl Membership {
         self.trim(now);
     }
 
-    /// A node that called itself `node` dialled us and was refused. This is reported, and has no other effect, because the
-    /// name is not proven.
+    /// Records that an inbound connection from a peer that claimed to be `node` was refused. The
+    /// refusal is reported, but does not affect dialling, because the name was not verified.
     pub fn refused(&mut self, now: Duration, node: &NodeName, refusal: Refusal) {
         let source = refusal.address.map(|address| address.ip());
         if !self.admit(now, node, Trustworthiness::Stranger, source) {
@@ -263,7 +283,7 @@ impl Membership {
         }
     }
 
-    /// The next order that is due at `now`. Call it until it returns `None`.
+    /// Returns the next action that is due at `now`. Call this until it returns `None`.
     pub fn poll(&mut self, now: Duration) -> Option<Action> {
         while let Some((queue, node, next)) = self.due_first(now) {
             match next {
@@ -303,13 +323,13 @@ impl Membership {
         None
     }
 
-    /// The next event. Call it until it returns `None`.
+    /// Returns the next event. Call this until it returns `None`.
     pub fn next_event(&mut self) -> Option<Event> {
         self.events.pop_front()
     }
 
-    /// When [`poll`](Membership::poll) is to be called again if nothing happens before. `None`: only
-    /// after the next input.
+    /// Returns the time at which to call [`poll`](Membership::poll) again if no input arrives
+    /// first. Returns `None` if there is nothing to do until the next input.
     pub fn next_wakeup(&self) -> Option<Duration> {
         let wakeup = |queue: Queue| {
             let (at, node) = self.due[queue as usize].first()?;
@@ -327,26 +347,28 @@ impl Membership {
             .min()
     }
 
-    /// Returns until when no heartbeat should be sent. libcluster nodes dial the sender of a heartbeat, so a heartbeat soon
-    /// after a short connection would be the second half of a flap.
+    /// Returns the time before which the driver should send no heartbeats.
+    ///
+    /// libcluster nodes dial the sender of a heartbeat, so a heartbeat right after a short-lived
+    /// connection would make them reconnect too soon.
     pub fn quiet_until(&self) -> Duration {
         self.quiet_until
     }
 
-    /// Whether `node` is connected, hidden or not.
+    /// Returns whether `node` is connected, as a visible or a hidden node.
     pub fn is_up(&self, node: &NodeName) -> bool {
         let record = self.records.get(node);
         record.is_some_and(Record::is_connected)
     }
 
-    /// The visible nodes that are connected, sorted: what `Node.list()` would say.
+    /// Returns the connected visible nodes, as `Node.list()` does, sorted by name.
     pub fn members(&self) -> impl Iterator<Item = &NodeName> {
         let visible = |record: &Record| record.link().is_some_and(|link| !link.hidden);
         let members = self.records.iter();
         members.filter_map(move |(node, record)| visible(record).then_some(node))
     }
 
-    /// All that is known of all nodes, sorted by name.
+    /// Returns the state of every known node, sorted by name.
     pub fn snapshot(&self, now: Duration) -> Vec<NodeView> {
         let records = self.records.iter();
         records
@@ -370,7 +392,7 @@ impl Membership {
         guarded.max(self.config.quiet_start).saturating_sub(now)
     }
 
-    /// How often a limit was reached.
+    /// Returns how often the configured limits were reached.
     pub fn counters(&self) -> Counters {
         self.counters
     }

@@ -1,61 +1,101 @@
-//! Discovery, connections and membership: decides which nodes to dial, and when.
+//! Cluster events, and the rules that decide when a node connects to its peers.
 //!
-//! Every connection of a visible node is a `nodeup` at a real node, and every loss a `nodedown`. Four of them within 6 s make an
-//! ExESDB node empty its store. This module keeps a guest from causing that. Its core, [`Membership`], is a pure state machine:
-//! the driver reports heartbeats and connections to it, and carries out the dials that it orders.
+//! Most programs need only [`Event`], which [`Node::events`](crate::Node::events) yields. The rest
+//! of this page explains why a node sometimes waits before it connects. It gives the default times
+//! and limits, many of which [`MembershipConfig`] can change.
+//!
+//! A peer receives a `nodeup` whenever a visible node connects, and a `nodedown` whenever it
+//! disconnects. The event store ExESDB has a defect: four of these events within 6 s make a node
+//! erase its store. This module keeps beamlink from triggering that defect.
+//!
+//! The documentation of this module uses these terms:
+//! - To *dial* a node is to open a connection to it.
+//! - A *guest* is a beamlink node that has joined a cluster of BEAMs.
+//! - A *heartbeat* is a UDP packet in which a node announces its name; see
+//!   [`gossip`](crate::gossip).
+//! - A *configured* peer is one that the program has added, for example with
+//!   [`NodeBuilder::peer`](crate::node::NodeBuilder::peer).
+//! - A *stranger* is a node known only from its own claims, such as heartbeats, which anybody can
+//!   forge.
+//! - The *driver* does the I/O for [`Membership`], the state machine at the core of this module. It
+//!   reports heartbeats and connections, and carries out the requested dials. Every
+//!   [`Node`](crate::Node) runs a driver.
 //!
 //! # Before the node becomes visible
-//! A visible node sends no heartbeat under its own name and dials no BEAM until it has asked one
-//! over a hidden connection, as a node named `remsh16` to `remsh31` on our host. That peer asks all
-//! nodes that it lists whether they have the defect of ExESDB, or may get it while they boot.
-//! - If none has, this node becomes visible at once.
-//! - Otherwise only one guest is visible at a time, and the next one comes 10 s after its departure
-//!   at the earliest. A further guest [works as a hidden node](AtGuestLimit). The visible one
-//!   arrives and [stops](crate::Node::stop_within) only if no node has come or gone for 6 s.
-//! - If the peer refuses the question, this node waits for [`guard`](MembershipConfig::guard),
-//!   10 s, from its start, or from the stop that a
-//!   [state folder](crate::node::NodeBuilder::state_folder) remembers.
+//! A visible node first asks a BEAM whether it is safe to join. Until then, it neither sends
+//! heartbeats nor dials BEAMs under its own name. It asks through a temporary hidden node on the
+//! same host, whose name is one of `remsh16` to `remsh31`. The BEAM checks whether any node that it
+//! lists has the ExESDB defect, or is still booting and may turn out to have it.
+//! - If no node is affected, this node becomes visible immediately.
+//! - Otherwise only one guest may be visible at a time, and any other
+//!   [joins as a hidden node](AtGuestLimit). After the visible guest leaves, the next one waits for
+//!   at least 10 s. Before the visible guest joins or [stops](crate::Node::stop_within), it waits
+//!   until no node has joined or left for 6 s.
+//! - If the BEAM refuses the request, this node waits for the [`guard`](MembershipConfig::guard)
+//!   time of 10 s. That time counts from its start, or from the end of its previous run if a
+//!   [state directory](crate::node::NodeBuilder::state_folder) has recorded that.
 //!
-//! A node that has met ExESDB asks again whenever it has no visible connection to a BEAM left.
+//! A node that has detected ExESDB asks again whenever it loses its last visible connection to a
+//! BEAM.
 //!
-//! Nodes given by hand are asked first. If no peer is known, our heartbeats contain the name of the hidden node, so that libcluster
-//! nodes dial it and can be asked. With a fixed port or without EPMD they contain no name, and we ask the first nodes whose
-//! heartbeats arrive. A node that is alone stays in this state; other guests find it nevertheless.
+//! The node asks configured peers first. If it knows no peer, its heartbeats announce the temporary
+//! hidden node, so that libcluster nodes connect to that node and can be asked. With a fixed port
+//! or without EPMD, the heartbeats contain no name, and the node asks the first peers whose
+//! heartbeats it receives. A node that is alone stays in this state, but other guests can still
+//! find it.
 //!
-//! BEAMs that dial us meanwhile are refused if a peer's answer makes us wait. If no peer could be asked within 2 s, they are
-//! accepted. Where BEAMs cannot dial the hidden node, they are accepted only after the 10 s.
+//! In the meantime, the node refuses connections from BEAMs if a peer's answer requires it to wait.
+//! It accepts them if it could not ask any peer within 2 s. If BEAMs cannot reach the temporary
+//! hidden node, it accepts them only after the guard time.
 //!
-//! If our heartbeats contain no name and no sender of a heartbeat can be asked, they contain our name after the 10 s, or after a
-//! minute if no heartbeat arrives at all. We still ask each node before we dial it, until one has answered.
+//! If its heartbeats contain no name and it cannot ask any of the nodes that it hears, the node
+//! starts to announce its name after the guard time. If it receives no heartbeats at all, it does
+//! so after a minute. It still asks each peer before dialling it, until one has answered.
 //!
 //! # When a node is dialled
-//! We dial a node if it has shown signs of life for the whole [`grace`](MembershipConfig::grace), 3 s, and has not dialled us by
-//! then. libcluster nodes dial us because of our heartbeat, and we must not connect to a node that is booting before its Swarm runs.
-//! The last sign must be less than a second old, because the node may have crashed since. Signs of life are:
-//! - *heard*: a heartbeat. A single one is easily forged, so it does not lead to a dial. Before the node is forgotten (20 s), its EPMD
-//!   is asked for it once, unless there are more than 64 such nodes;
-//! - *known*: a connected peer lists the node. `global` does not connect a guest with the others, so we dial every node ourselves;
-//! - *found*: EPMD knows the node. We look up nodes that were given by hand, that a [strategy](crate::discovery) such as DNS lists, that
-//!   were heard once, or that were connected within the last hour, because no BEAM dials again by itself. A node that has left all lists is
-//!   not looked up any more.
+//! This node dials a peer that has shown signs of life for the whole
+//! [`grace`](MembershipConfig::grace) period of 3 s, unless the peer has connected by then. It
+//! waits because libcluster nodes connect on their own when they receive a heartbeat, and because a
+//! booting peer must not be dialled before it has started Swarm, a library that ExESDB uses. The
+//! latest sign of life must be less than a second old, because the peer may have crashed since.
+//! There are three kinds:
+//! - *Heard*: a heartbeat of the peer arrived. A single heartbeat is easy to forge, so it does not
+//!   cause a dial. The peer is forgotten after 20 s of silence. Before that, it is looked up once
+//!   in its EPMD, unless there are more than 64 such peers.
+//! - *Known*: a connected node lists the peer. Erlang's `global` does not connect a guest to the
+//!   rest of the cluster, so the guest dials every node itself.
+//! - *Found*: the peer is registered with its EPMD. This node looks up peers that are configured,
+//!   that a [strategy](crate::discovery) such as DNS lists, or that it heard once. Because a BEAM
+//!   does not reconnect on its own, it also looks up those that were connected within the last
+//!   hour. It stops looking up a peer that all strategies have removed from their lists.
 //!
-//! A node given by hand is dialled at once the first time. After a loss or a failed dial, the grace begins again.
+//! The first dial of a configured peer is immediate. The grace period starts again after a lost
+//! connection, and after an attempt that did not reach the peer.
 //!
 //! # Guarantees
 //! - The state machine never closes a visible connection. Other parts of the node can, for example
 //!   when TLS 1.2 keys are almost used up, or at the limits that `docs/OPERATIONS.md` lists.
-//! - After a loss, the next dial of that node comes after [`guard`](MembershipConfig::guard), 10 s, at the earliest. A node that runs neither
-//!   ExESDB nor Swarm is dialled after a second or two. If its connections keep ending early, the waits grow to a minute.
-//! - A driver that sends no heartbeat until [`quiet_until`](Membership::quiet_until) gives a peer cause for at most one `nodeup` and three
-//!   events in any 10 s. Connections that a peer makes are accepted, because that is the peer's decision.
-//!   *Not* covered are dials by a peer's own code, a heartbeat that is on its way while a connection is lost, and a quick restart of a
-//!   node that looks for no peers and is only dialled by them.
-//! - After a failed attempt, the next one comes after 1 s at the earliest, and after 30 s where each attempt is an error line in a log (cookie,
-//!   flags, name form, not allowed, name taken, not an Erlang node).
-//! - At most 8 dials are under way. Unknown nodes are dialled at most 4 times a second, and they share less than half of the 8. Nodes that
-//!   failed before, and those that only a list names and that were not found yet, have half of them.
-//! - At most 1024 nodes are remembered that are neither connected nor given by hand, and 64 unknown ones from one address (one /64 of IPv6).
-//!   Forged heartbeats can displace unknown nodes, and never a node that is or was connected, is listed by a peer, or was given by hand.
+//! - After a connection is lost, the peer is not dialled for at least the
+//!   [`guard`](MembershipConfig::guard) time of 10 s. The exception is a peer that runs neither
+//!   ExESDB nor Swarm, which is dialled after a second or two. If its connections keep closing
+//!   early, the delay grows to a minute.
+//! - This node causes at most one `nodeup`, and three events in total, on a peer in any 10 s,
+//!   provided that the driver sends no heartbeat before [`quiet_until`](Membership::quiet_until).
+//!   Inbound connections are accepted, because they are the peer's decision. The guarantee
+//!   therefore does *not* cover dials by a peer's own code, a heartbeat that is in transit when a
+//!   connection is lost, or a quick restart of a node that only accepts connections and does not
+//!   look for peers.
+//! - A failed attempt is retried after at least 1 s. The minimum is 30 s for failures that log an
+//!   error on every attempt: a wrong cookie, missing flags, mixed short and long names, a node that
+//!   is not allowed, a name that is taken, a TLS mismatch, or a peer that is not an Erlang node.
+//! - At most 8 dials run concurrently. Strangers get fewer than half of these slots, and are
+//!   dialled at most 4 times a second after a burst of 16 dials. At most half of the slots go to
+//!   peers whose earlier attempts failed, and to those that only a strategy lists and that have not
+//!   been found yet.
+//! - This node remembers at most 1,024 peers that are not connected, configured or listed by a
+//!   strategy. Of these, at most 64 are strangers from the same address, or from the same /64 in
+//!   IPv6. Forged heartbeats can evict strangers, but never a node that is or was connected, is
+//!   listed by a peer, or is configured.
 
 mod backoff;
 mod candidates;

@@ -9,31 +9,34 @@ use crate::discovery::StrategyView;
 use crate::gossip::{Tally, Verdict};
 use crate::runtime::PeerAddress;
 
-/// What the driver knows. Times count from its start, as [`Overview::now`] does.
+/// A snapshot of all known nodes and gossip senders, returned by
+/// [`Observer::overview`](crate::node::Observer::overview).
+///
+/// Points in time, such as [`Overview::now`], are measured from the start of the node.
 #[derive(Debug, Clone)]
 pub struct Overview {
     /// The time at which this overview was taken.
     pub now: Duration,
-    /// All nodes that are known of, by name.
+    /// All known nodes, sorted by name.
     pub nodes: Vec<NodeView>,
-    /// What came to the gossip port from each address that is remembered, at most 1,024.
+    /// The gossip traffic from each sender, for at most 1,024 addresses.
     pub sources: Vec<SourceView>,
-    /// The number of datagrams from other addresses.
+    /// The number of datagrams from addresses that are not in `sources`.
     pub unlisted: u64,
-    /// How often a limit was reached.
+    /// How often the limits on remembered nodes and on events were reached.
     pub counters: Counters,
 }
 
-/// What came to the gossip port from one address.
+/// The datagrams that the gossip port has received from one address.
 #[derive(Debug, Clone)]
 pub struct SourceView {
-    /// The address.
+    /// The sender's address.
     pub address: IpAddr,
-    /// How much of each kind.
+    /// The number of datagrams of each kind.
     pub tally: Tally,
-    /// What its last datagram was.
+    /// How the most recent datagram was classified.
     pub last: Verdict,
-    /// How long ago that came.
+    /// The time since the most recent datagram arrived.
     pub ago: Duration,
 }
 

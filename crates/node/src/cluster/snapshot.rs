@@ -7,27 +7,30 @@ use super::event::{Direction, Refusal};
 use super::record::Record;
 use crate::NodeName;
 
-/// What the membership knows of one node. Times count from the start of the driver's clock.
+/// A snapshot of the state of one known node.
+///
+/// Times are measured from the start of the local node, on the clock of its
+/// [`Membership`](super::Membership).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeView {
     /// The node.
     pub node: NodeName,
     /// The state of our connection to it.
     pub state: NodeState,
-    /// Whether it was given by hand.
+    /// Whether the node was explicitly configured as a peer.
     pub named: bool,
     /// When its heartbeat was last heard, and from where.
     pub heard: Option<(Duration, SocketAddr)>,
-    /// When and why it was last refused since it was last connected.
+    /// The time and cause of the last failed connection attempt. A successful connection clears it.
     pub refusal: Option<(Duration, Refusal)>,
 }
 
 /// The state of our connection to a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeState {
-    /// Connected.
+    /// The node is connected.
     Up {
-        /// Since when.
+        /// The time at which the connection was established.
         since: Duration,
         /// Whether it is a hidden node, listed in `nodes(hidden)` only.
         hidden: bool,
@@ -36,20 +39,20 @@ pub enum NodeState {
     },
     /// A dial is under way.
     Dialling {
-        /// Since when.
+        /// The time at which the dial started.
         since: Duration,
     },
-    /// Its EPMD is being asked whether it is there.
+    /// The node is being looked up in the EPMD of its host.
     Looking {
-        /// Since when.
+        /// The time at which the lookup started.
         since: Duration,
     },
-    /// Not to be dialled before a certain moment, because it was lost or refused.
+    /// The next attempt is delayed, because the connection was lost or an attempt failed.
     BackingOff {
-        /// That moment.
+        /// The earliest time of the next attempt.
         until: Duration,
     },
-    /// Known, but not dialled yet: it may dial us first.
+    /// The node is known, but has not been dialled yet. It may connect on its own first.
     Candidate,
 }
 

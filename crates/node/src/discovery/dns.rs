@@ -16,16 +16,18 @@ use crate::{NodeName, NodeNameError};
 /// How long [`Dns::own_address`] may take.
 const OWN_ADDRESS: Duration = Duration::from_secs(5);
 
-/// Finds the nodes behind a name that resolves to the address of each: as `dns_cluster` does, which is in every new Phoenix
-/// application, and libcluster's `DNSPoll` and `Kubernetes.DNS`.
+/// Finds nodes through a DNS name that resolves to their addresses.
 ///
-/// Each node is asked for its full name, so several addresses of one node are one node. Without a
-/// basename, the EPMD of each address says which nodes are there; remote shells (`rem-…`,
-/// `remsh…`) and guests (`…_maint_…`) are left out. The nodes of an EPMD that does not answer
-/// stay listed for two more rounds.
+/// This corresponds to `dns_cluster`, which every new Phoenix application includes, and to
+/// libcluster's `DNSPoll` and `Kubernetes.DNS`.
 ///
-/// A and AAAA records are asked of the name servers in `/etc/resolv.conf`, with its search list. If they do not answer, the last
-/// list stays.
+/// Each node is asked for its full name, so a node with several addresses is listed once. Without a
+/// [basename](Dns::basename), the strategy asks the EPMD at each address for its nodes, and skips
+/// remote shells (`rem-…`, `remsh…`) and beamlink guests (`…_maint_…`). If an EPMD does not answer,
+/// its nodes stay listed for two more polls.
+///
+/// The strategy queries A and AAAA records, using the name servers and the search list in
+/// `/etc/resolv.conf`. It keeps the previous list of nodes if the name servers do not answer.
 ///
 /// ```no_run
 /// use beamlink::discovery::Dns;
@@ -47,11 +49,11 @@ const OWN_ADDRESS: Duration = Duration::from_secs(5);
 #[must_use]
 pub struct Dns(Poll);
 
-/// Finds the nodes on the hosts to which the SRV records of a name point, as libcluster's `Kubernetes.DNSSRV` does for a
-/// `StatefulSet`.
+/// Finds nodes through the SRV records of a DNS name, as libcluster's `Kubernetes.DNSSRV` does for
+/// a `StatefulSet`.
 ///
-/// A node may have the target of a record in its name, or its address. Priority, weight and port of
-/// a record do not matter. All else is as with [`Dns`].
+/// The host in a node's name may be the target of a record or its IP address. The priority, weight
+/// and port of a record are ignored. Otherwise this strategy works like [`Dns`].
 ///
 /// ```no_run
 /// use beamlink::discovery::Srv;
@@ -92,18 +94,20 @@ impl Poll {
 macro_rules! settings {
     ($strategy:ident) => {
         impl $strategy {
-            /// Polls this name. It is completed by the search list, as in other programs; one that ends with a dot is not.
+            /// Creates a strategy that polls the DNS name `query`. The resolver's search list
+            /// applies unless the name ends with a dot.
             pub fn new(query: &str) -> $strategy {
                 $strategy(Poll::new(query))
             }
 
-            /// Sets what stands before the `@` in the name of each node. Unless set, EPMD is asked.
+            /// Sets the part before the `@` in the name of each node. By default, the strategy asks
+            /// the EPMD of each host for its nodes.
             pub fn basename(mut self, basename: &str) -> $strategy {
                 self.0.basename = Some(basename.to_owned());
                 self
             }
 
-            /// Sets the pause between two rounds; 5 s unless set, and at least 100 ms.
+            /// Sets the pause between polls. The default is 5 s, and the minimum is 100 ms.
             pub fn every(mut self, pause: Duration) -> $strategy {
                 self.0.every = pause.max(SHORTEST);
                 self
@@ -116,8 +120,11 @@ settings!(Dns);
 settings!(Srv);
 
 impl Dns {
-    /// Returns the address of this host under which the nodes behind the name reach it, for the name of a node that looks for
-    /// them. `None`: the name has no address to which there is a route, or no name server has answered within 5 s.
+    /// Returns the local address from which this host reaches the nodes that the DNS name points
+    /// to. Use it as the host part of your node's name.
+    ///
+    /// Returns `None` if the name has no address to which there is a route, or if no name server
+    /// answers within 5 s.
     pub async fn own_address(&self) -> Option<IpAddr> {
         let resolved = timeout(OWN_ADDRESS, async {
             let search = Resolver::default().search(&self.0.query, &ADDRESSES).await;

@@ -15,11 +15,12 @@ pub(crate) const EVERY: Duration = Duration::from_secs(5);
 /// The shortest pause that is accepted, so that a mistake in the settings does not keep servers busy.
 pub(crate) const SHORTEST: Duration = Duration::from_millis(100);
 
-/// Finds every node that the EPMDs of some hosts know, as libcluster's `ErlangHosts` and `LocalEpmd` do.
+/// Finds all nodes that are registered with EPMD on a list of hosts, as libcluster's `ErlangHosts`
+/// and `LocalEpmd` do.
 ///
-/// Each node is asked for its full name, so a host may be written in any form that leads to it.
-/// Remote shells (`rem-…`, `remsh…`) and guests (`…_maint_…`) are left out. If an EPMD does
-/// not answer, its nodes stay listed for two more rounds. If none answers, the last list stays.
+/// Each node is asked for its full name, so you can use any name or address of a host. Remote
+/// shells (`rem-…`, `remsh…`) and beamlink guests (`…_maint_…`) are skipped. If an EPMD does not
+/// answer, its nodes stay listed for two more polls. If none answers, the previous list is kept.
 ///
 /// ```no_run
 /// use beamlink::discovery::Hosts;
@@ -44,7 +45,8 @@ pub struct Hosts {
 }
 
 impl Hosts {
-    /// Asks these hosts, each a name or an address. The first 1,024 count.
+    /// Creates a strategy that polls `hosts`, which are host names or IP addresses. Only the first
+    /// 1,024 are used.
     pub fn new(hosts: impl IntoIterator<Item = impl Into<String>>) -> Hosts {
         let hosts = hosts.into_iter().take(MOST_HOSTS).map(Into::into);
         Hosts {
@@ -53,8 +55,11 @@ impl Hosts {
         }
     }
 
-    /// Asks the hosts in the file `.hosts.erlang`, which is read again in each round. As in `net_adm:host_file/0`, it is looked
-    /// for in the working directory, in the home directory and in the root of Erlang/OTP, and each line has one host: `'build1'.`
+    /// Creates a strategy that reads the hosts from the file `.hosts.erlang` before each poll.
+    ///
+    /// Like `net_adm:host_file/0`, it looks for the file in the working directory, the home
+    /// directory and the root directory of Erlang/OTP. Each line names one host, in the form
+    /// `'build1'.`
     pub fn from_file() -> Hosts {
         Hosts {
             hosts: None,
@@ -62,7 +67,7 @@ impl Hosts {
         }
     }
 
-    /// Sets the pause between two rounds; 5 s unless set, and at least 100 ms.
+    /// Sets the pause between polls. The default is 5 s, and the minimum is 100 ms.
     pub fn every(mut self, pause: Duration) -> Hosts {
         self.every = pause.max(SHORTEST);
         self

@@ -1,15 +1,16 @@
-//! Finds the nodes of a cluster: each way to look for them is a [`Strategy`].
+//! Strategies for finding the nodes of a cluster.
 //!
-//! A strategy is a value, such as "the addresses behind this DNS name". A node runs any number of them side by side, and each one
-//! reports what it finds to a [`Reporter`]:
+//! A [`Strategy`] looks for nodes in one place, such as the records of a DNS name. Add one with
+//! [`NodeBuilder::discover`](crate::node::NodeBuilder::discover). A node runs any number of
+//! strategies concurrently, and each passes its results to a [`Reporter`] in one of two ways:
 //!
-//! | evidence | reported by | what follows |
-//! |---|---|---|
-//! | a trusted source lists the node | [`Reporter::listed`] | the node is looked up, and dialled once it has been there for a few seconds |
-//! | something arrived in the node's name | [`Reporter::heard`] | anybody can forge that, so the node is dialled later, and forged names cannot displace others |
+//! - [`Reporter::listed`] reports the nodes that a trusted source lists. Each is looked up in EPMD,
+//!   and dialled once it has been registered there for a few seconds.
+//! - [`Reporter::heard`] reports a packet that claims to come from a node. Anybody can forge such a
+//!   packet, so the node is dialled later, and cannot displace trusted nodes.
 //!
-//! Strategies never dial. When a node is dialled, and how often, is decided by the [membership](crate::cluster), which keeps the same
-//! promises to a cluster whatever the strategy.
+//! Strategies only report nodes. The [membership rules](crate::cluster) decide when and how often
+//! they are dialled, so the same guarantees hold for every strategy.
 //!
 //! # A strategy of your own
 //! This one reads node names from a file, one on each line:

@@ -4,15 +4,19 @@ use tokio::time::Instant;
 
 use crate::NodeName;
 
-/// What a [`Strategy`](super::Strategy) that announces this node, as Gossip does, may tell others at the moment.
+/// Tells a [`Strategy`](super::Strategy) that announces this node, as Gossip does, which name it
+/// may announce and when.
 ///
-/// BEAMs dial the name that is announced, and a visible node that comes and goes can harm a cluster. So the node is announced
-/// under another name until a peer has said that it may be seen, and not at all soon after a short connection.
+/// BEAMs dial the announced name, and a visible node that joins and leaves repeatedly can
+/// [harm a cluster](crate::cluster). A different name is therefore announced until a peer has
+/// confirmed that this node may become visible. Announcements also pause after a short-lived
+/// connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Presence {
-    /// The name that BEAMs may dial now: that of this node, or of a hidden node that asks them whether this one may be
-    /// seen. `None`: nobody may dial us.
+    /// The name to announce, or `None` if no BEAM may dial this node now. It belongs to this node,
+    /// or to the temporary hidden node that asks peers whether this node may become visible.
     pub name: Option<NodeName>,
-    /// Nothing is to be announced before this time. `None`: not until the presence changes.
+    /// The earliest time for an announcement. If it is `None`, announce nothing until the presence
+    /// changes.
     pub silent_until: Option<Instant>,
 }

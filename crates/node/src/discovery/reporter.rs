@@ -11,9 +11,10 @@ use crate::NodeName;
 use crate::gossip::VerdictKind;
 use crate::runtime::Runtime;
 
-/// Through this, a [`Strategy`](super::Strategy) reports what it finds, and learns about its own node.
+/// The handle through which a [`Strategy`](super::Strategy) reports its results, and gets
+/// information about the local node.
 ///
-/// All reports wait while the node is busy with earlier ones.
+/// The reporting methods wait if the node is still busy with earlier reports.
 #[derive(Debug)]
 pub struct Reporter {
     strategy: usize,
@@ -62,7 +63,7 @@ pub(crate) enum Rejection {
     OurName,
 }
 
-/// What a strategy has found.
+/// The current results of a discovery strategy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StrategyView {
@@ -89,12 +90,12 @@ impl Reporter {
         }
     }
 
-    /// The name of the node that runs the strategy.
+    /// Returns the name of the node that runs the strategy.
     pub fn own_name(&self) -> &NodeName {
         &self.surroundings.own
     }
 
-    /// The port of EPMD on all hosts.
+    /// Returns the port on which EPMD listens on all hosts.
     pub fn epmd_port(&self) -> u16 {
         self.surroundings.access.epmd_port
     }
@@ -103,23 +104,27 @@ impl Reporter {
         &self.surroundings
     }
 
-    /// How this node may be announced to others, for strategies that do so.
+    /// Watches when and under which name this node may be announced. Only strategies that send
+    /// announcements need this.
     pub fn presence(&self) -> watch::Receiver<Presence> {
         self.presence.clone()
     }
 
-    /// Reports all nodes that a trusted source lists now. They replace those of the report before: a node that is missing has
-    /// left, and is not dialled any more. A connection to it stays. This node itself is ignored, and so are the nodes beyond
-    /// 1,024 of all strategies together.
+    /// Reports the complete list of nodes from a trusted source, replacing the previous list.
     ///
-    /// If the source does not answer, report that it has [failed](Reporter::failed) instead: the last list stays valid.
+    /// A node that is no longer listed is not dialled any more, but an existing connection to it
+    /// stays open. The local node's own name is ignored. All strategies together can list at most
+    /// 1,024 nodes, and further ones are ignored.
+    ///
+    /// If the source does not answer, call [`failed`](Reporter::failed) instead, which keeps the
+    /// previous list.
     pub async fn listed(&self, nodes: impl IntoIterator<Item = NodeName>) {
         let nodes = nodes.into_iter().collect();
         self.report(Report::Listed(nodes)).await;
     }
 
-    /// Reports that something in the name of `node` arrived from the address `from`. That is a sign of life, but anybody can
-    /// forge it.
+    /// Reports that a packet that claims to come from `node` arrived from the address `from`. It
+    /// counts as an untrusted sign of life, because anybody can forge it.
     pub async fn heard(&self, node: NodeName, from: SocketAddr) {
         self.report(Report::Heard(node, from)).await;
     }

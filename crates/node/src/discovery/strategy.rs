@@ -9,13 +9,14 @@ use super::Reporter;
 
 /// A way to find the nodes of a cluster. See the [module](super) for an example.
 ///
-/// Its value holds the settings. The node starts it once, when it has its name, and stops it when it ends itself.
+/// The implementing type holds the strategy's settings. The node runs the strategy once when it
+/// starts, and cancels it when it stops.
 pub trait Strategy: Send + 'static {
-    /// What it is and where it looks, in a few words for logs: `dns app.internal`.
+    /// Returns a short description of the strategy for logs, such as `dns app.internal`.
     fn name(&self) -> String;
 
-    /// Looks for nodes and reports them. The future is dropped when the node stops. If it returns before, the nodes that it has
-    /// listed stay listed.
+    /// Looks for nodes and reports them. The future is dropped when the node stops. If it completes
+    /// earlier, the nodes that it has listed stay listed.
     fn run(self, reporter: Reporter) -> impl Future<Output = ()> + Send;
 }
 

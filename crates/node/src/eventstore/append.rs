@@ -21,10 +21,11 @@ type Outcome = Result<u64, AppendError>;
 impl Store {
     /// Appends 1 to 1,000 events to `stream`, and returns the version of the last one.
     ///
-    /// The store checks the version and writes the events in one step, unless they are larger than
-    /// 8 MiB together. If no answer comes, the client looks for the ids of the events and sends the
-    /// missing ones again, with the exact version. An append with an exact version also succeeds
-    /// if the same events are in that place already, so the caller can repeat it.
+    /// The store checks the version and writes the events atomically, unless they are larger than
+    /// 8 MiB in total. If the store does not answer, the client checks by their ids which events
+    /// were stored, and resends the rest for the same versions. With [`Expected::Version`] or
+    /// [`Expected::NoStream`], an append also succeeds if the same events are already stored at
+    /// those versions, so it is safe to retry.
     ///
     /// The outcome is unknown if the future is dropped. If this `Store` or a clone repeats an
     /// append of unknown outcome, it returns [`AppendError::Unknown`] until it finds out.

@@ -7,7 +7,7 @@ use crate::NodeName;
 use crate::cluster::exesdb::store::{Side, StoreFault};
 use crate::term::{DeserializeError, SerializeError};
 
-/// Why a store did not serve a request.
+/// Why a request to a store failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
@@ -22,7 +22,7 @@ pub enum StoreError {
         /// The stores that exist.
         known: Vec<String>,
     },
-    /// The store of this name belongs to ReckonDB.
+    /// The store of this name belongs to ReckonDB, which this client does not support.
     #[error("ReckonDB is not supported: the store {0:?} belongs to it, not to ExESDB 0.11")]
     Unsupported(String),
     /// The node lacks a function of ExESDB, khepri or ra that the client calls, or the function has
@@ -35,9 +35,9 @@ pub enum StoreError {
     Incompatible {
         /// The node that was asked.
         node: NodeName,
-        /// The applications that it has, such as `khepri 0.17.2`.
+        /// The node's applications with their versions, such as `khepri 0.17.2`.
         versions: Vec<String>,
-        /// What is missing or has failed, for people.
+        /// A human-readable description of what is missing or has failed.
         reason: String,
     },
     /// Nodes run separate stores of this name, and none of these sides has a majority.
@@ -71,7 +71,7 @@ pub enum StoreError {
     Failed {
         /// The node that was asked.
         node: NodeName,
-        /// What happened, for people.
+        /// A human-readable description of the failure.
         reason: String,
     },
     /// A name is empty, or so long that it would crash the gateway worker. Nothing was sent.
@@ -79,11 +79,11 @@ pub enum StoreError {
     Name {
         /// Its length in characters.
         length: usize,
-        /// The greatest length that works.
+        /// The maximum length in characters.
         most: usize,
     },
-    /// A stream has lost events that a subscription has passed. It has fewer events than the
-    /// position, or the event before the position has another id now.
+    /// A stream has lost events that lie before a subscription's position. Either the stream is now
+    /// too short, or the event just before the position has a different id.
     #[error("the stream {stream:?} {}", loss(*.length, *.position))]
     Shrunk {
         /// The stream.
@@ -119,7 +119,8 @@ impl StoreError {
     }
 }
 
-/// Why an append was not acknowledged. [`AppendError::may_be_stored`] says whether events may be in the stream nevertheless.
+/// Why an append was not acknowledged. Use [`AppendError::may_be_stored`] to check whether events
+/// may have been stored anyway.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum AppendError {
@@ -143,13 +144,15 @@ pub enum AppendError {
         "outcome unknown, the events may be stored now or later ({cause}); append them again with the same ids, and expect {retry}"
     )]
     Unknown {
-        /// The exact version with which the same events can be appended again. None of them is then stored twice.
+        /// The expected version to use when retrying with the same events. It ensures that none of
+        /// them is stored twice.
         retry: Expected,
-        /// What kept the client from finding out.
+        /// The error that kept the client from determining the outcome.
         cause: StoreError,
     },
-    /// The first events are stored, and another client has appended after them. The rest was not
-    /// stored. An earlier append has stored the first ones, or they are larger than 8 MiB.
+    /// Only the first events are stored, and another client has appended after them. This can
+    /// happen if an earlier append stored the first events, or if this append was split because it
+    /// exceeds 8 MiB.
     #[error(
         "only the first {stored} events are stored, and other events follow them; read the stream and decide again"
     )]
@@ -160,7 +163,8 @@ pub enum AppendError {
 }
 
 impl AppendError {
-    /// Returns `false` if it is certain that this call has stored nothing, and that it will store nothing later.
+    /// Returns whether events may have been stored, or may still be stored later. `false`
+    /// guarantees that the failed append has no effect.
     pub fn may_be_stored(&self) -> bool {
         matches!(self, Self::Unknown { .. } | Self::Partial { .. })
     }
@@ -173,10 +177,11 @@ pub enum PayloadError {
     /// The value cannot be expressed as a term.
     #[error("the value cannot be stored as a term: {0}")]
     Serialize(#[from] SerializeError),
-    /// The term has another type than the wanted one.
+    /// The term cannot be converted to the requested type.
     #[error("the stored term does not fit the type: {0}")]
     Deserialize(#[from] DeserializeError),
-    /// The value cannot be expressed as JSON, or the JSON text has another type than the wanted one.
+    /// The value cannot be expressed as JSON, or the JSON cannot be converted to the requested
+    /// type.
     #[error("the value cannot be converted to or from JSON: {0}")]
     Json(#[from] serde_json::Error),
 }

@@ -21,9 +21,10 @@ use crate::term::{Map, Term, from_term, to_term};
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Payload {
-    /// What Elixir code sees. A JSON text is a binary.
+    /// The payload as Elixir code sees it. JSON is stored as a binary.
     pub term: Term,
-    /// [`Payload::TERM`], [`Payload::JSON`], or a number of the application. The store does not interpret it.
+    /// The format of the payload: [`Payload::TERM`], [`Payload::JSON`] or an application-defined
+    /// number. The store does not interpret it.
     pub content_type: i64,
     /// The stored content type, if it is not an integer of 64 bits.
     other_content_type: Option<Box<Term>>,
@@ -72,7 +73,8 @@ impl Payload {
         }
     }
 
-    /// Returns the JSON text, if this is one. Elixir code also stores other terms with the content type of JSON.
+    /// Returns the payload as a string if its content type is JSON and it contains valid JSON.
+    /// Elixir code can also store other terms under that content type.
     pub fn as_json(&self) -> Option<&str> {
         if self.content_type != Payload::JSON {
             return None;
@@ -84,7 +86,7 @@ impl Payload {
     /// Converts the JSON text or the term to a Rust value.
     ///
     /// # Errors
-    /// Fails if it does not fit `T`.
+    /// Fails if the payload cannot be converted to `T`.
     pub fn decode<T: DeserializeOwned>(&self) -> Result<T, PayloadError> {
         match self.as_json() {
             Some(text) => Ok(serde_json::from_str(text)?),
@@ -147,20 +149,21 @@ impl Original {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NewEvent {
-    /// A new UUID of version 7, unless the caller changes it. The client recognizes a stored event by it, so it must be unique.
+    /// The event's id, by default a new version 7 UUID. It must be unique, because the client uses
+    /// it to recognize events that are already stored.
     pub id: String,
     /// The type, such as `order_placed`.
     pub event_type: String,
     /// The data.
     pub data: Payload,
-    /// The metadata; an empty map unless set.
+    /// The metadata. The default is an empty map.
     pub metadata: Payload,
     original_id: Original,
     original_type: Original,
 }
 
 impl NewEvent {
-    /// Makes an event whose data is stored as a term.
+    /// Creates an event whose data is stored as a term.
     ///
     /// # Errors
     /// Fails if `data` cannot be expressed as a term.
@@ -171,7 +174,7 @@ impl NewEvent {
         Ok(NewEvent::from_payload(event_type, Payload::new(data)?))
     }
 
-    /// Makes an event whose data is stored as a JSON text.
+    /// Creates an event whose data is stored as JSON.
     ///
     /// # Errors
     /// Fails if `data` cannot be expressed as JSON.
@@ -182,7 +185,7 @@ impl NewEvent {
         Ok(NewEvent::from_payload(event_type, Payload::json(data)?))
     }
 
-    /// Makes an event with this data.
+    /// Creates an event from an existing payload.
     pub fn from_payload(event_type: &str, data: Payload) -> NewEvent {
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         let millis = now.unwrap_or_default().as_millis() as u64;
@@ -203,8 +206,10 @@ impl NewEvent {
         NewEvent { metadata, ..self }
     }
 
-    /// Sets the id to any term. [`NewEvent::id`] has a term that is not a string as Elixir prints
-    /// it. The term is stored unless the caller changes that field.
+    /// Sets the id to any term.
+    ///
+    /// If the term is not a string, [`NewEvent::id`] holds it in Elixir's notation. The original
+    /// term is stored unless you change that field afterwards.
     ///
     /// ```
     /// # use beamlink::{eventstore::NewEvent, term::Term};
@@ -243,9 +248,9 @@ impl NewEvent {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Event {
-    /// Its stream.
+    /// The name of the stream that contains the event.
     pub stream: String,
-    /// Its number in the stream, from 0.
+    /// The event's index in its stream, starting at 0.
     pub version: u64,
     /// The id that its writer gave it.
     pub id: String,

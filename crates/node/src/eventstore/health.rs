@@ -26,13 +26,14 @@ pub struct Health {
     pub leader: Option<NodeName>,
     /// The members of all sides, sorted by name.
     pub members: Vec<Member>,
-    /// The groups of nodes that replicate the same data. A `leader` leads the first of them.
+    /// The groups of nodes that replicate the same data. If there is a `leader`, it belongs to the
+    /// first group.
     pub sides: Vec<Side>,
     /// The nodes that started less than 30 s ago, and have not joined the store yet.
     pub starting: Vec<NodeName>,
     /// The other visible nodes that did not answer. Any of them may run another side.
     pub silent: Vec<NodeName>,
-    /// What is wrong. `beamlink doctor` reports the same faults, with their remedies.
+    /// The problems that were found. `beamlink doctor` reports the same ones, and how to fix them.
     pub faults: Vec<StoreFault>,
     /// Why a write would fail although there is a leader.
     #[serde(skip)]

@@ -1,4 +1,8 @@
-//! A client for the event store ExESDB: appends, reads, subscriptions and snapshots. `docs/EVENTSTORE.md` is the manual.
+//! A client for the event store ExESDB: appends, reads, subscriptions and snapshots.
+//!
+//! A [`Store`] holds named *streams* of events, and an event's *version* is its index in its
+//! stream. Each *member* node has a copy of the store, its *replica*. One member is the *leader*,
+//! and a write needs a majority of the members, the *quorum*. `docs/EVENTSTORE.md` is the manual.
 //!
 //! ```no_run
 //! use beamlink::eventstore::{Expected, NewEvent, Store};
@@ -13,8 +17,9 @@
 //! # }
 //! ```
 //!
-//! Reads and appends use khepri on the node of the store's leader. Only snapshots are written by
-//! the gateway worker. No public type contains a request or a record of ExESDB.
+//! Reads and appends go directly to khepri, the database underneath ExESDB, on the leader's node.
+//! Only snapshots are written through the *gateway worker*, the ExESDB process that serves Elixir
+//! clients. The public types do not expose ExESDB's internal requests or records.
 
 mod append;
 mod backup;

@@ -47,7 +47,8 @@ impl Selection {
         }
     }
 
-    /// Selects only events of this type. Further calls add types. The store has no index, so the other events are read, too.
+    /// Selects only events of this type. Call it again to add more types. The store has no index by
+    /// type, so the client still reads the other events and discards them.
     pub fn of_type(mut self, event_type: &str) -> Selection {
         self.types.push(event_type.to_owned());
         self
@@ -58,7 +59,9 @@ impl Selection {
     }
 }
 
-/// The version that comes next in each stream. ExESDB has no order across streams, so a position grows with their number.
+/// The progress of a subscription: the next version to deliver from each stream.
+///
+/// ExESDB does not order events across streams, so a position grows with the number of streams.
 ///
 /// A position from a subscription or from [`Store::end`](super::Store::end) also has a digest of
 /// the id of the last event in each stream, by which a subscription notices a store that was reset.
@@ -85,14 +88,15 @@ impl Position {
         Position::default()
     }
 
-    /// Lets `stream` continue with the event of this version, whichever event is before it.
+    /// Sets the next version to deliver from `stream`. A subscription then does not check the id of
+    /// the preceding event.
     #[must_use]
     pub fn with(mut self, stream: &str, next: u64) -> Position {
         self.set(stream, next, None);
         self
     }
 
-    /// Returns the version with which `stream` continues.
+    /// Returns the next version to deliver from `stream`, or 0 if the position has no entry for it.
     pub fn next(&self, stream: &str) -> u64 {
         self.next.get(stream).copied().unwrap_or(0)
     }

@@ -12,7 +12,8 @@ use super::store::Store;
 pub(super) const PAGE: u64 = 200;
 
 impl Store {
-    /// Describes a read of `stream`, forwards from its first event. A stream that does not exist has no pages.
+    /// Returns a reader for `stream`, which by default reads forwards from the first event. A
+    /// stream that does not exist yields no pages.
     pub fn read(&self, stream: &str) -> Pages {
         Pages {
             store: self.clone(),
@@ -28,7 +29,10 @@ impl Store {
     }
 }
 
-/// The events that a stream has when the first page is read. Set the options before that.
+/// Reads the events of a stream page by page. [`Store::read`] returns it.
+///
+/// Set all options before you read the first page. Events that are appended after that are not
+/// included.
 ///
 /// ```no_run
 /// # async fn example(store: beamlink::eventstore::Store) -> Result<(), beamlink::eventstore::StoreError> {
@@ -51,32 +55,37 @@ pub struct Pages {
 }
 
 impl Pages {
-    /// Begins with the event of this version.
+    /// Starts reading at `version`, inclusive.
     pub fn from(mut self, version: u64) -> Pages {
         self.window.start = Some(version);
         self
     }
 
-    /// Reads from newer events to older ones. Begins with the last event unless [`Pages::from`] names an earlier one.
+    /// Reads from newer events to older ones. Begins with the last event unless [`Pages::from`]
+    /// names an earlier one.
     pub fn backwards(mut self) -> Pages {
         self.window.backwards = true;
         self
     }
 
-    /// Ends after so many events.
+    /// Sets the maximum number of events to read in total.
     pub fn limit(mut self, events: u64) -> Pages {
         self.window.limit = events;
         self
     }
 
-    /// Sets the most events in a page: 200 unless set, at least 1 and at most 10,000. A page has
-    /// fewer if they would exceed 1 MiB together. A larger event is a page of its own.
+    /// Sets the maximum number of events per page. The default is 200, and the value is clamped to
+    /// between 1 and 10,000.
+    ///
+    /// A page has fewer events if they would exceed 1 MiB in total. A larger event gets a page of
+    /// its own.
     pub fn page_size(mut self, events: u64) -> Pages {
         self.window.page = events.clamp(1, 10_000);
         self
     }
 
-    /// Returns the next page, which is never empty, or `None` at the end. No event is skipped if the future is dropped.
+    /// Returns the next page, which is never empty, or `None` at the end. No event is skipped if
+    /// the future is dropped.
     ///
     /// # Errors
     /// Fails if no leader answers in time. The next call asks for the same page.

@@ -14,7 +14,8 @@ use crate::term::Term;
 const CHECKS: [u64; 6] = [5, 20, 75, 300, 600, 2000];
 
 impl Store {
-    /// Returns the snapshots of `stream` that belong to `source`, which names a reader or a kind of state.
+    /// Returns a handle to the snapshots of `stream` that belong to `source`. `source` is a name of
+    /// your choice for the reader or the kind of state, such as `balance`.
     pub fn snapshots<'a>(&'a self, source: &'a str, stream: &'a str) -> Snapshots<'a> {
         Snapshots {
             store: self,
@@ -23,9 +24,13 @@ impl Store {
     }
 }
 
-/// The snapshots of one source and stream, by the version of the last event that each includes.
+/// The snapshots of one source and stream.
 ///
-/// Elixir code sees a state as `%{data: state, data_content_type: number}`. A snapshot of another form is loaded whole.
+/// A snapshot is saved state that was computed from a stream's events. It is identified by the
+/// version of the last event that it includes.
+///
+/// Elixir code sees a snapshot as `%{data: state, data_content_type: number}`. If a stored snapshot
+/// has a different form, the whole term is loaded as the state.
 ///
 /// ```no_run
 /// # use beamlink::eventstore::{Payload, Store};
@@ -49,7 +54,8 @@ impl Snapshots<'_> {
     /// Stores or replaces a snapshot, and waits until it can be read.
     ///
     /// # Errors
-    /// Returns [`StoreError::Name`] for a name that is empty or too long. After any other error the snapshot may still be stored.
+    /// Returns [`StoreError::Name`] for a name that is empty or too long. After any other error the
+    /// snapshot may still be stored.
     pub async fn save(self, version: u64, state: &Payload) -> Result<(), StoreError> {
         self.set(version, Some(&snapshot_record(state))).await
     }

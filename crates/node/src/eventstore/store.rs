@@ -24,12 +24,14 @@ const CONCURRENT_APPENDS: usize = 32;
 
 /// A node of this program, through which a [`Store`] is reached.
 pub trait LocalNode {
-    /// Returns its processes and connections.
+    /// Returns the [`Runtime`] that manages the node's processes and connections.
     fn runtime(&self) -> &Runtime;
 }
 
-/// A store of ExESDB. Open it once and clone it: clones take turns when they append to the same stream. It does not keep its node
-/// alive.
+/// A client for one ExESDB store.
+///
+/// Open a store once and clone it: clones take turns when they append to the same stream. A `Store`
+/// does not keep the local node alive.
 ///
 /// ```no_run
 /// # async fn example(node: beamlink::Node) -> Result<(), beamlink::eventstore::StoreError> {
@@ -59,8 +61,11 @@ pub(super) struct Shared {
 }
 
 impl Store {
-    /// Finds the store `name` through the peers of `node`. One member or gateway is enough: a node then connects to the members, and
-    /// a visitor reaches them through its peer. Waits for up to 15 s until a peer knows any store.
+    /// Opens the store `name` through the peers of `node`.
+    ///
+    /// A connection to one member or gateway node is enough. A [`Node`](crate::Node) then connects
+    /// to the members, and a [`Visitor`](crate::node::Visitor) reaches them through its peer. If no
+    /// peer knows any store yet, this waits for up to 15 s.
     ///
     /// # Errors
     /// Returns [`StoreError::NotConnected`] or [`StoreError::NoStore`],
@@ -126,7 +131,8 @@ impl Store {
         self.shared.locator.store.as_str()
     }
 
-    /// Returns a clone with another time limit for each operation, retries included: 15 s unless set, and a day at most.
+    /// Returns a clone with a different time limit for each operation, including its retries. The
+    /// default is 15 s, and the maximum is one day.
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Store {
         Store {
@@ -135,15 +141,19 @@ impl Store {
         }
     }
 
-    /// Asks each node for its own view of the store, and lets a majority confirm the leader, as an
-    /// append does. A member that is silent for 2 s counts as down.
+    /// Checks the health of the store.
+    ///
+    /// Asks each node for its own view of the store, and has a majority confirm the leader, as an
+    /// append does. A member that does not answer within 2 s counts as down.
     pub async fn health(&self) -> Health {
         self.shared.locator.health().await
     }
 
-    /// Returns what the members said when the client last asked them, which it does when it opens
-    /// the store and when it has lost the leader. It sends no request, so unlike
-    /// [`health`](Store::health) it confirms no leader and counts no guests.
+    /// Returns the last known health of the store, without sending a request.
+    ///
+    /// The client updates it when it opens the store and when it loses the leader. Unlike
+    /// [`health`](Store::health), this neither confirms the leader nor checks for
+    /// [too many visible beamlink nodes](super::StoreFault::TooManyGuests).
     pub fn last_health(&self) -> Health {
         self.shared.locator.last_health()
     }
@@ -157,7 +167,8 @@ impl Store {
         Ok(length.await?.checked_sub(1))
     }
 
-    /// Returns each stream whose name is a text, with the version of its last event.
+    /// Returns the name of each stream with the version of its last event. Streams whose names are
+    /// not strings are omitted.
     ///
     /// # Errors
     /// Fails if no leader answers in time.

@@ -42,7 +42,8 @@ impl Store {
         }
     }
 
-    /// Returns the position behind the last event of each selected stream, for a subscription to new events only.
+    /// Returns the position after the last event of each selected stream. Subscribe from it to
+    /// receive only new events.
     ///
     /// # Errors
     /// Fails if no leader answers in time.
@@ -66,8 +67,10 @@ impl Store {
     }
 }
 
-/// Delivers each event once, in the order of its stream. It holds at most 200 events or 1 MiB, or
-/// one larger event, and reads no more until they are taken.
+/// A subscription to the events of a store. [`Store::subscribe`] returns it.
+///
+/// It delivers each event once, in the order of its stream. It buffers at most 200 events or 1 MiB,
+/// or one larger event, and reads no more until you have consumed them.
 ///
 /// ```no_run
 /// # use beamlink::eventstore::{Position, Selection, Store, StoreError};
@@ -104,13 +107,15 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// Sets how often to look for events that the store did not push: every 500 ms unless set, and at least once a minute.
+    /// Sets how often to poll for events for which the store sent no notification. The default
+    /// interval is 500 ms, and the maximum is one minute.
     pub fn poll_interval(mut self, interval: Duration) -> Subscription {
         self.interval = interval.min(LONGEST_WAIT);
         self
     }
 
-    /// Returns the position behind the last delivered event. Store it together with the result of that event.
+    /// Returns the position after the last delivered event. To resume later, save it together with
+    /// the result of handling that event.
     pub fn position(&self) -> &Position {
         &self.position
     }
@@ -125,24 +130,25 @@ impl Subscription {
         position
     }
 
-    /// Returns whether the subscription has delivered each selected event that the store had when
-    /// it last looked. It is `false` before the first look, after an error, and while a stream
-    /// lacks events that the position has passed.
+    /// Returns whether the subscription has delivered all selected events that the store had at the
+    /// last poll. Returns `false` before the first poll, after an error, and while a stream is
+    /// [missing events](StoreError::Shrunk).
     ///
-    /// Only [`Subscription::next`] looks, and skips events of other types. So ask after a call of
-    /// it has returned or has been dropped, for example by a timeout.
+    /// The subscription polls, and skips events of other types, only inside [`Subscription::next`].
+    /// Call this method after `next` has returned or was cancelled, for example by a timeout.
     pub fn is_caught_up(&self) -> bool {
         let is_wanted = |event| self.selection.accepts(event);
         let is_read = self.has_scanned && self.behind.is_empty() && self.shrunk.is_empty();
         is_read && !self.page.iter().any(is_wanted)
     }
 
-    /// Waits for the next event. No event is lost if the future is dropped, so it can be used in `tokio::select!`.
+    /// Waits for the next event. No event is lost if the future is dropped, so it can be used in
+    /// `tokio::select!`.
     ///
     /// # Errors
-    /// Fails if no leader answers in time, and once with [`StoreError::Shrunk`] for each stream that has lost events. The next call
-    /// continues from the same position. It delivers nothing of such a stream until
-    /// the lost events are back.
+    /// Fails if no leader answers in time. Also returns [`StoreError::Shrunk`] once for each stream
+    /// that has lost events, and delivers nothing from that stream until they are restored. After
+    /// any error, the next call continues from the same position.
     pub async fn next(&mut self) -> Result<Event, StoreError> {
         loop {
             if let Some(event) = self.page.pop_front() {

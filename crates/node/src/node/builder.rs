@@ -92,19 +92,20 @@ impl NodeBuilder {
         }
     }
 
-    /// The cookie that all nodes of the cluster share. It must be given.
+    /// Sets the cookie that all nodes of the cluster share. A cookie is required.
     pub fn cookie(mut self, cookie: Cookie) -> NodeBuilder {
         self.cookie = Some(cookie);
         self
     }
 
-    /// Sets another cookie for the connections with one peer, whichever side dials (`erlang:set_cookie/2`).
+    /// Sets a different cookie for connections to and from `peer` (`erlang:set_cookie/2`).
     pub fn peer_cookie(mut self, peer: NodeName, cookie: Cookie) -> NodeBuilder {
         self.peer_cookies.push((peer, cookie));
         self
     }
 
-    /// Finds peers, and is found, by libcluster's Gossip strategy. Without it only named peers are dialled.
+    /// Enables libcluster's Gossip strategy, in which nodes find each other through UDP heartbeats.
+    /// It is off by default.
     pub fn gossip(mut self, gossip: Gossip) -> NodeBuilder {
         self.gossip = Some(gossip);
         self
@@ -117,20 +118,24 @@ impl NodeBuilder {
         self
     }
 
-    /// Looks for peers in this way too; see [`discovery`](crate::discovery) for those that exist, and for how to write one.
-    /// Any number of strategies run side by side.
+    /// Adds a strategy for finding peers. You can add any number of them, and they run
+    /// concurrently.
+    ///
+    /// The [`discovery`](crate::discovery) module lists the built-in strategies, and shows how to
+    /// write your own.
     pub fn discover(mut self, strategy: impl Strategy + Clone + Sync) -> NodeBuilder {
         self.strategies.push(Wanted::new(strategy));
         self
     }
 
-    /// Where names are registered and looked up; [`EpmdMode::Auto`] unless set.
+    /// Sets how the node uses EPMD, the name server in which peers look up its port. The default is
+    /// [`EpmdMode::Auto`].
     pub fn epmd(mut self, mode: EpmdMode) -> NodeBuilder {
         self.epmd_mode = mode;
         self
     }
 
-    /// The port of EPMD, here and on all hosts; 4369 unless set (`ERL_EPMD_PORT`).
+    /// Sets the port of EPMD on every host (`ERL_EPMD_PORT`). The default is 4369.
     pub fn epmd_port(mut self, port: u16) -> NodeBuilder {
         self.epmd_port = port;
         self
@@ -143,34 +148,37 @@ impl NodeBuilder {
         self
     }
 
-    /// The address on which connections from peers are taken; all addresses unless set.
+    /// Sets the address on which the node listens for peers. The default is all addresses.
     pub fn dist_address(mut self, address: IpAddr) -> NodeBuilder {
         self.dist_address = Some(address);
         self
     }
 
-    /// The port on which connections from peers are taken; any free one unless set.
+    /// Sets the port on which the node listens for peers. The default is any free port.
     pub fn dist_port(mut self, port: u16) -> NodeBuilder {
         self.dist_port = port;
         self
     }
 
-    /// The port on which all other nodes listen, in a cluster that uses no EPMD (`-erl_epmd_port`). EPMD is asked for the
-    /// port of each unless set.
+    /// Sets the port on which all other nodes listen, for a cluster without EPMD
+    /// (`-erl_epmd_port`). By default, each peer's port is looked up in EPMD.
     pub fn peer_port(mut self, port: u16) -> NodeBuilder {
         self.peer_port = Some(port);
         self
     }
 
-    /// Makes it a hidden node, which is in no `Node.list()`.
+    /// Sets whether the node is hidden. A hidden node does not appear in the `Node.list()` of its
+    /// peers. The default is `false`.
     pub fn hidden(mut self, hidden: bool) -> NodeBuilder {
         self.hidden = hidden;
         self
     }
 
-    /// Sets whether the node polls for an answer for up to 200 µs after it has sent something, as
-    /// the schedulers of a BEAM do (`erl +sbwt`). It does unless this is set, or the process has no
-    /// core to spare. Polling halves the time of a call, but frequent calls keep one core busy.
+    /// Sets whether the node polls for a reply for up to 200 µs after each send, as the schedulers
+    /// of a BEAM do (`erl +sbwt`).
+    ///
+    /// This is on by default, but the node polls only if the program has a core to spare. Polling
+    /// halves the latency of a call, but frequent calls keep one core busy.
     ///
     /// ```
     /// let builder = beamlink::Node::builder("zz_maint_app@host").busy_wait(false);
@@ -180,40 +188,49 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets what this node does if a second visible guest would endanger an ExESDB store. It works
-    /// as a hidden node unless this is set, and reports [`Event::Hidden`](cluster::Event::Hidden).
+    /// Sets what this node does if the cluster already has a visible beamlink node, and a second
+    /// one would endanger an ExESDB store. By default, it joins as a hidden node and reports
+    /// [`Event::Hidden`](cluster::Event::Hidden).
     pub fn at_guest_limit(mut self, choice: AtGuestLimit) -> NodeBuilder {
         self.at_guest_limit = choice;
         self
     }
 
-    /// A peer to dial, gossip or not; its port is looked up in the EPMD of its host.
+    /// Adds a peer to connect to, in addition to any that are discovered. Its port is looked up in
+    /// the EPMD of its host.
     pub fn peer(mut self, peer: NodeName) -> NodeBuilder {
         self.peers.push((peer, None));
         self
     }
 
-    /// A peer to dial at a known port, without EPMD.
+    /// Adds a peer that listens on `port`. The node connects to it without asking EPMD.
     pub fn peer_at(mut self, peer: NodeName, port: u16) -> NodeBuilder {
         self.peers.push((peer, Some(port)));
         self
     }
 
-    /// A peer to dial at a known port of `host`, a name or an address, and not of the host in its name: for ports that a
-    /// container publishes or a tunnel forwards.
+    /// Adds a peer that is reached at `host` and `port` instead of the host in its name.
+    ///
+    /// `host` is a host name or an IP address. Use this for a port that a container publishes or a
+    /// tunnel forwards.
     pub fn peer_behind(mut self, peer: NodeName, host: &str, port: u16) -> NodeBuilder {
         self.peer_hosts.push((peer.clone(), host.to_owned()));
         self.peer_at(peer, port)
     }
 
-    /// `net_ticktime`: a peer that completes no frame for 1.25 times this long is taken for dead. 60 s unless set,
-    /// as in a BEAM; all nodes of a cluster should have the same. We tick every second, or every quarter of it where that is shorter.
+    /// Sets the time after which a silent peer is considered down (`net_ticktime`).
+    ///
+    /// The node closes a connection on which no complete frame has arrived for 1.25 times `time`.
+    /// The default is 60 s, as in a BEAM, and all nodes of a cluster should use the same value. The
+    /// node sends its own keep-alive ticks every second, or every quarter of `time` if that is
+    /// shorter.
     pub fn net_ticktime(mut self, time: Duration) -> NodeBuilder {
         self.net_ticktime = time;
         self
     }
 
-    /// The time limit for each step of a connection set-up (`net_setuptime`); 7 s unless set.
+    /// Sets the time limit for each step of setting up a connection (`net_setuptime`). The default
+    /// is 7 s.
     pub fn setup_time(mut self, time: Duration) -> NodeBuilder {
         self.setup_time = time;
         self
@@ -223,18 +240,24 @@ impl NodeBuilder {
     /// connection, as in a BEAM (`dist_auto_connect`). This is off by default, because each
     /// connection of a visible node is a `nodeup` for its peers.
     ///
-    /// All callers of the same node wait for the same attempt, and none of them for longer than the
-    /// [set-up time](NodeBuilder::setup_time). A node that was lost a moment ago is not dialled for as long as
-    /// [`MembershipConfig::guard`](cluster::MembershipConfig::guard) says: calls to it fail at once, and [`Node::outage`] says why.
+    /// Concurrent callers of the same node share one connection attempt, and each waits for at most
+    /// the [set-up time](NodeBuilder::setup_time). After a connection is lost, the node waits
+    /// before it reconnects; see [`MembershipConfig::guard`](cluster::MembershipConfig::guard).
+    /// Calls to that peer fail immediately in the meantime, and [`Node::outage`] returns the
+    /// reason.
     pub fn connect_on_demand(mut self, connect: bool) -> NodeBuilder {
         self.connects_on_demand = connect;
         self
     }
 
-    /// Sets a directory in which the node notes that it is alive. It matters only if no peer can be
-    /// asked whether the node may become visible. After a restart, the node then refuses BEAMs
-    /// until its last run is ten seconds ago ([`guard`](cluster::MembershipConfig::guard)). The
-    /// directory must outlive the process, and belong to its user.
+    /// Sets a directory in which the node records when it was last connected, so that it can detect
+    /// a quick restart.
+    ///
+    /// The record matters only if no peer can be asked whether the node may
+    /// [become visible](crate::cluster#before-the-node-becomes-visible). A restarted node then
+    /// refuses connections from BEAMs until 10 s ([`guard`](cluster::MembershipConfig::guard)) have
+    /// passed since its previous run. The directory must persist across restarts, and be owned by
+    /// the user who runs the program.
     pub fn state_folder(mut self, folder: impl Into<PathBuf>) -> NodeBuilder {
         self.state_folder = Some(folder.into());
         self
@@ -317,9 +340,11 @@ impl NodeBuilder {
         Visibility::new(runtime, ExEsdb::new(self.at_guest_limit), config, listen_at)
     }
 
-    /// Starts it: listens, registers the name, and only then lets others know of it. It must be called inside a tokio
-    /// runtime. A [supervised](NodeBuilder::from_stdin) node also connects to its parent,
-    /// and to the parent's cluster.
+    /// Starts the node. This must be called inside a tokio runtime.
+    ///
+    /// The node opens its port and registers its name before it announces itself to other nodes. A
+    /// [supervised](NodeBuilder::from_stdin) node also connects to its parent and to the parent's
+    /// cluster.
     ///
     /// # Errors
     /// See [`StartError`].

@@ -26,10 +26,13 @@ use crate::{Cookie, epmd};
 /// `node` is a long or a short `name@host`, the `name` of a node on this host, or `.` for the only
 /// node of this host. `name@host=port` and `name@host=address:port` bypass EPMD.
 ///
-/// The cookie is the first of [`Connect::cookie`], `BEAMLINK_COOKIE`, the file in
-/// `BEAMLINK_COOKIE_FILE`, `RELEASE_COOKIE` and `EX_ESDB_COOKIE`. Without any of them, it tries the
-/// cookie with which the node was started, if that runs here under our user, and
-/// `~/.erlang.cookie`. Such a node also supplies its certificates.
+/// The cookie comes from the first of these that is set: [`Connect::cookie`], or the environment
+/// variables `BEAMLINK_COOKIE`, `BEAMLINK_COOKIE_FILE` (the path of a file), `RELEASE_COOKIE` and
+/// `EX_ESDB_COOKIE`.
+///
+/// If none is set, `connect` tries the cookie with which the node was started, and
+/// `~/.erlang.cookie`. It can read the node's cookie only if the node runs on this host as the same
+/// user. If such a node uses TLS, `connect` also uses its certificates.
 ///
 /// The program opens no port and does not join the cluster, and many copies can run at once.
 ///
@@ -56,7 +59,7 @@ pub struct Connect {
     via: Option<String>,
 }
 
-/// Why [`connect`] has failed.
+/// An error returned by [`connect`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConnectError {
@@ -66,10 +69,10 @@ pub enum ConnectError {
     /// The node was given as `.`, and none runs on this host.
     #[error("{}", LocateError::NoNode(.0.clone()))]
     NoNode(String),
-    /// The command of [`Connect::via`] does not work.
+    /// The command given to [`Connect::via`] failed.
     #[error(transparent)]
     Via(#[from] ViaError),
-    /// The node was not reached, or has refused us.
+    /// The node could not be reached, or refused the connection.
     #[error(transparent)]
     Dial(#[from] DialError),
 }
@@ -81,7 +84,8 @@ impl Connect {
         self
     }
 
-    /// Asks EPMD at this port. The default is `BEAMLINK_EPMD_PORT`, `ERL_EPMD_PORT` or 4369.
+    /// Sets the port of EPMD. The default is the environment variable `BEAMLINK_EPMD_PORT`, then
+    /// `ERL_EPMD_PORT`, then 4369.
     pub fn epmd_port(mut self, port: u16) -> Connect {
         self.epmd_port = Some(port);
         self
@@ -93,8 +97,10 @@ impl Connect {
         self
     }
 
-    /// Goes through the stdin and stdout of `command`, and looks for the node and its cookie at
-    /// the far end. A shell reads `command`, so do not build it from text that you do not trust.
+    /// Tunnels the connection through the stdin and stdout of `command`, such as `ssh host`.
+    ///
+    /// The node and its cookie are looked up at the far end of the tunnel. A shell interprets
+    /// `command`, so do not build it from untrusted input.
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), beamlink::Error> {

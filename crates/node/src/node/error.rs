@@ -16,10 +16,13 @@ use crate::runtime::{DialError, Exit, NameError, SendError, SpawnError};
 use crate::term::{AtomError, DecodeError, DeserializeError, ParseError, SerializeError, Term};
 use crate::{NodeNameError, dist, epmd, gossip, otp, runtime, term, tls};
 
-/// Any error of a running node. A function that returns it can use `?` on each operation of the library.
+/// Any error of a node. A function that returns this type can use `?` on all operations of the
+/// library.
 ///
-/// A process or server can use it as its exit reason, too: what ended the other side is passed on as it is, and `noproc`, `timeout`
-/// and `{nodedown, Node}` are those of Erlang. Everything else becomes `{rust_error, Text}`.
+/// It also converts into an [`Exit`], so a process or server can exit with it. If the called
+/// process exited, its exit reason is passed on unchanged. A missing process, a timeout and a lost
+/// connection become `noproc`, `timeout` and `{nodedown, Node}`, as in Erlang. Any other error
+/// becomes `{rust_error, Text}`.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -37,13 +40,13 @@ use crate::{NodeNameError, dist, epmd, gossip, otp, runtime, term, tls};
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A text is not a node name.
+    /// A string is not a valid node name.
     #[error(transparent)]
     Name(#[from] NodeNameError),
     /// The node did not start.
     #[error(transparent)]
     Start(#[from] StartError),
-    /// No connection was made.
+    /// Connecting to a peer failed.
     #[error(transparent)]
     Dial(#[from] DialError),
     /// A GenServer call failed.
@@ -64,13 +67,13 @@ pub enum Error {
     /// A process did not join a group.
     #[error(transparent)]
     Join(#[from] JoinError),
-    /// A broadcast was not sent, or a topic not subscribed to.
+    /// A PubSub broadcast or subscription failed.
     #[error(transparent)]
     PubSub(#[from] PubSubError),
-    /// A subscription has missed messages, or got one of another type.
+    /// A subscription missed messages, or received one of an unexpected type.
     #[error(transparent)]
     Subscription(#[from] SubscriptionError),
-    /// A server was not found by its name, or not registered.
+    /// Looking up, calling or registering a `global` or `via` name failed.
     #[error(transparent)]
     Registry(#[from] RegistryError),
     /// A server did not start.
@@ -82,13 +85,13 @@ pub enum Error {
     /// A value cannot be expressed as a term.
     #[error(transparent)]
     Serialize(#[from] SerializeError),
-    /// A term is not of the wanted type.
+    /// A term cannot be converted to the requested Rust type.
     #[error(transparent)]
     Deserialize(#[from] DeserializeError),
-    /// A text is not a term.
+    /// A string cannot be parsed as a term.
     #[error(transparent)]
     Parse(#[from] ParseError),
-    /// An event store did not serve a request.
+    /// A request to an event store failed.
     #[cfg(feature = "eventstore")]
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -100,11 +103,12 @@ pub enum Error {
     #[cfg(feature = "eventstore")]
     #[error(transparent)]
     Backup(#[from] BackupError),
-    /// The data of an event was not converted.
+    /// The payload of an event cannot be converted to or from a Rust value.
     #[cfg(feature = "eventstore")]
     #[error(transparent)]
     Payload(#[from] PayloadError),
-    /// A supervised program got no settings from its parent, or lost it.
+    /// A supervised program received no settings from its parent node, or cannot continue to serve
+    /// it.
     #[error(transparent)]
     Parent(#[from] ParentError),
     /// A supervisor did not start, because one of its children did not.

@@ -19,9 +19,11 @@ use crate::runtime::{Process, SendError};
 use crate::term::{Atom, Term, to_term};
 
 methods_of! { Node, NodeHandle, Observer => {
-    /// Calls `module:function(arguments…)` on `peer`, as `:erpc.call/5` does. Await it to get a
-    /// term, or use [`Rpc::value`] to get a Rust value. The peer must be connected: by gossip,
-    /// [`NodeBuilder::peer`](super::NodeBuilder::peer) or [`Node::connect`].
+    /// Calls `module:function(arguments…)` on `peer`, as `:erpc.call/5` does.
+    ///
+    /// Await the result to get a term, or use [`Rpc::value`] to get a Rust value. The peer must be
+    /// connected, for example through discovery, [`NodeBuilder::peer`](super::NodeBuilder::peer) or
+    /// [`Node::connect`].
     ///
     /// ```no_run
     /// # async fn example(node: beamlink::Node) -> Result<(), Box<dyn std::error::Error>> {
@@ -44,7 +46,8 @@ methods_of! { Node, NodeHandle, Observer => {
 } }
 
 methods_of! { Node, NodeHandle => {
-    /// Finds processes by their `global` names, calls them, and registers processes of this node: `{:global, name}` in Elixir.
+    /// Returns the registry of cluster-wide process names (`{:global, name}` in Elixir). Use it to
+    /// find and call processes, and to register processes of this node.
     ///
     /// ```no_run
     /// # use std::time::Duration;
@@ -57,7 +60,8 @@ methods_of! { Node, NodeHandle => {
         Registry::global(self.runtime())
     }
 
-    /// Finds processes by the names that `module` on `peer` knows, and calls them: `{:via, module, name}` in Elixir.
+    /// Returns the process registry that `module` implements on `peer` (`{:via, module, name}` in
+    /// Elixir). Use it to find and call processes by name.
     pub fn via(&self, peer: &NodeName, module: &str) -> Registry<'_> {
         Registry::via(self.runtime(), peer, module)
     }
@@ -81,7 +85,8 @@ methods_of! { Node, NodeHandle => {
         Eval::erlang(self.runtime(), peer, source)
     }
 
-    /// Calls the same function on all `peers` at the same time. The results are in the order of the peers.
+    /// Calls the same function on all `peers` concurrently. Returns the results in the order of
+    /// `peers`.
     pub async fn multicall(
         &self,
         peers: &[NodeName],
@@ -135,17 +140,19 @@ pub(super) fn encoded(
 }
 
 impl Node {
-    /// Lets peers call `body` as `module:function/arity`, by `:rpc.call`, `:erpc.call`, `Node.spawn/4` and functions that
-    /// use these. The arity is that of the tuple that `body` takes. If it returns an error or panics, the caller gets an
-    /// exception whose stack names this place.
+    /// Exports `body` as `module:function/arity`, so that peers can call it.
     ///
-    /// An argument of another type raises `badarg`. The stack then has a `message` that names the
-    /// argument and the field.
+    /// Peers can use `:rpc.call`, `:erpc.call`, `Node.spawn/4` or any function built on them. The
+    /// arity is the length of the tuple that `body` takes. If `body` returns an error or panics,
+    /// the caller gets an exception whose stack trace points to this call of `export`.
     ///
-    /// Every call runs on a thread of tokio's blocking pool, so `body` may block. At most one call
-    /// of it runs for each core. The change of threads costs some 30 µs, which a function that
-    /// never blocks can save with [`Node::export_async`]. For long work use
-    /// [`Node::export_blocking`], which can be cancelled.
+    /// An argument of the wrong type raises `badarg`. The stack trace then contains a `message`
+    /// that names the argument and the field.
+    ///
+    /// Each call runs on tokio's blocking pool, so `body` may block. At most one call of the
+    /// function per core runs at a time. Switching threads costs about 30 µs; use
+    /// [`Node::export_async`] to avoid that for a function that never blocks. For long-running
+    /// work, use [`Node::export_blocking`], which supports cancellation.
     ///
     /// ```no_run
     /// # fn example(node: &beamlink::Node) {
@@ -154,7 +161,7 @@ impl Node {
     /// ```
     ///
     /// # Panics
-    /// When a name has more than 255 characters.
+    /// Panics if `module` or `function` has more than 255 characters.
     #[track_caller]
     pub fn export<A: FromArguments, R: Serialize>(
         &self,
@@ -181,7 +188,7 @@ impl Node {
     /// it runs, so it can call other processes, receive messages and find its group leader.
     ///
     /// # Panics
-    /// When a name has more than 255 characters.
+    /// Panics if `module` or `function` has more than 255 characters.
     #[track_caller]
     pub fn export_async<A, R, F>(
         &self,

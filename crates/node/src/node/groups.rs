@@ -8,8 +8,8 @@ use crate::runtime::NameError;
 use crate::term::Atom;
 
 methods_of! { Node, NodeHandle => {
-    /// Starts a scope of `pg`, or returns the one that runs already (`pg:start_link/1`). The scope that Erlang's functions without a
-    /// scope use is `pg`.
+    /// Returns the process groups of a `pg` scope, and starts the scope on this node if it is not
+    /// running (`pg:start_link/1`). Erlang's default scope is named `pg`.
     ///
     /// ```no_run
     /// # fn example(node: &beamlink::Node) -> Result<(), Box<dyn std::error::Error>> {
@@ -23,13 +23,13 @@ methods_of! { Node, NodeHandle => {
     /// Fails if another process is registered under the name of the scope.
     ///
     /// # Panics
-    /// When the name has more than 255 characters.
+    /// Panics if `scope` has more than 255 characters.
     pub fn groups(&self, scope: &str) -> Result<Groups, NameError> {
         Groups::start(self.runtime(), &Atom::named(scope))
     }
 
-    /// Returns the PubSub of a Phoenix application, by the name with which the application starts it
-    /// (`{Phoenix.PubSub, name: MyApp.PubSub}`).
+    /// Returns a handle to the PubSub of a Phoenix application. `name` is the name under which the
+    /// application starts it, as in `{Phoenix.PubSub, name: MyApp.PubSub}`.
     ///
     /// ```no_run
     /// # async fn example(node: beamlink::Node) -> Result<(), Box<dyn std::error::Error>> {
@@ -39,7 +39,7 @@ methods_of! { Node, NodeHandle => {
     /// ```
     ///
     /// # Errors
-    /// Fails if the text is not such a name.
+    /// Fails if `name` is not a valid PubSub name.
     pub fn pubsub(&self, name: &str) -> Result<PubSub, PubSubError> {
         PubSub::new(self.runtime(), name)
     }

@@ -8,11 +8,13 @@ use tokio::sync::watch;
 use crate::cluster::{Shared, Visibility};
 use crate::runtime::{PeerAddress, Runtime};
 
-/// Uses a [`Node`](super::Node) from elsewhere: from a web handler, a task, or a [`GenServer`](crate::otp::gen_server::GenServer). Clones use the
-/// same node.
+/// A handle for using a [`Node`](super::Node) from a web handler, a task or a
+/// [`GenServer`](crate::otp::gen_server::GenServer). All clones refer to the same node.
 ///
-/// A handle does not keep the node alive. Once the node has stopped, or was dropped, calls and messages to other nodes fail as if
-/// these nodes were not connected, and [`connect`](NodeHandle::connect) fails with [`DialError::Stopped`](crate::runtime::DialError::Stopped).
+/// A handle does not keep the node alive. Once the node has stopped, or was dropped, calls and
+/// messages to other nodes fail as if these nodes were not connected, and
+/// [`connect`](NodeHandle::connect) fails with
+/// [`DialError::Stopped`](crate::runtime::DialError::Stopped).
 ///
 /// ```no_run
 /// use beamlink::{Error, Node, node::NodeHandle};

@@ -12,11 +12,12 @@ use crate::otp::{Cancel, FromArguments, Raised, blocking, stream};
 use crate::term::{Atom, Term, to_term};
 
 impl Node {
-    /// Does the same as [`Node::export`] for a function that computes or blocks for long.
+    /// Exports a function that computes or blocks for a long time. See also [`Node::export`].
     ///
-    /// Each call runs on a thread of its own. Together, the blocking functions of a program use at
-    /// most one thread for each core, as dirty NIFs do. Further calls wait, and never start if
-    /// their caller is gone by then. A call that has started learns that from [`Cancel`].
+    /// Each call runs on its own thread. Together, the blocking functions of a program use at most
+    /// one thread per core, as Erlang's dirty NIFs do. Further calls are queued, and never start if
+    /// their caller is gone by their turn. A running call can check [`Cancel`] to learn that its
+    /// caller is gone.
     ///
     /// ```no_run
     /// # fn example(node: &beamlink::Node) {

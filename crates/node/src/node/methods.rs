@@ -28,24 +28,30 @@ methods_of! { Node, NodeHandle, Observer => {
 } }
 
 methods_of! { NodeHandle, Observer => {
-    /// Returns what happens from now on. The stream begins with one [`Event::Up`](crate::cluster::Event::Up) for each connected
-    /// node. It takes nothing away from [`Node::events`].
+    /// Returns a stream of the cluster events from now on.
+    ///
+    /// The stream begins with one [`Event::Up`](crate::cluster::Event::Up) for each connected node.
+    /// It is independent of the streams that [`Node::events`] returns.
     pub fn events(&self) -> Events {
         self.inner().shared.events_from_now()
     }
 } }
 
 methods_of! { Node, NodeHandle => {
-    /// Returns the processes and connections of the node.
+    /// Returns the [`Runtime`] that manages the node's processes and connections.
     pub fn runtime(&self) -> &Runtime {
         &self.inner().runtime
     }
 
-    /// Connects to `peer`, whose port is looked up in the EPMD of its host, and returns once the connection stands, whoever
-    /// made it: the peer may dial at the same time. Beside ExESDB, the first connection may have to
-    /// wait for some seconds, or [be a hidden one](crate::cluster::AtGuestLimit). If the connection
-    /// to a visible peer is lost, this node looks for the peer for an hour; for a peer that the
-    /// [builder](super::NodeBuilder::peer) was given, as long as it runs.
+    /// Connects to `peer`. By default, its port is looked up in the EPMD of its host.
+    ///
+    /// Returns once a connection is established, even if the peer opened it by dialling at the same
+    /// time. In a cluster that runs ExESDB, the first connection may be delayed by several seconds,
+    /// or [be hidden](crate::cluster::AtGuestLimit).
+    ///
+    /// If the connection to a visible peer is lost, this node tries to reconnect for an hour. If
+    /// the peer was added with [`NodeBuilder::peer`](super::NodeBuilder::peer), it tries for as
+    /// long as it runs.
     ///
     /// # Errors
     /// See [`DialError`].

@@ -1,4 +1,7 @@
-//! The node: the library's face.
+//! Types for starting a node, and for connecting to a single peer.
+//!
+//! [`Node::builder`] configures a [`Node`] that joins a cluster. A [`Visitor`] is a connection to
+//! one node, for programs that only make calls.
 
 mod builder;
 mod connect;
@@ -36,7 +39,7 @@ pub use handle::NodeHandle;
 pub use observer::Observer;
 pub use parent_error::ParentError;
 pub use serve::serve;
-/// Another name of [`ServerBuilder`].
+/// An alias for [`ServerBuilder`].
 pub use servers::ServerBuilder as Starting;
 pub use servers::{MultiAnswer, ServerBuilder};
 pub use start_error::StartError;
@@ -68,7 +71,8 @@ use crate::{Cookie, GossipSecret, NodeName};
 /// # }
 /// ```
 ///
-/// If it is dropped without [`Node::stop`], it cuts off running calls and leaves at once.
+/// Dropping a node without calling [`Node::stop`] aborts running calls and leaves the cluster
+/// immediately.
 #[derive(Debug)]
 pub struct Node {
     handle: NodeHandle,
@@ -87,7 +91,7 @@ impl Node {
         NodeBuilder::new(name)
     }
 
-    /// The port on which it takes connections.
+    /// Returns the port on which the node listens for peers.
     pub fn dist_port(&self) -> u16 {
         self.dist_port
     }
@@ -96,7 +100,8 @@ impl Node {
         &self.handle
     }
 
-    /// Returns a handle with which other parts of the program use the node. It does not keep the node alive.
+    /// Returns a handle for using the node from other parts of the program. The handle does not
+    /// keep the node alive.
     pub fn handle(&self) -> NodeHandle {
         self.handle.clone()
     }
@@ -108,7 +113,7 @@ impl Node {
         self.handle.shared.events()
     }
 
-    /// How many datagrams of each kind came to the gossip port since the start.
+    /// Returns how many datagrams of each kind the gossip port has received since the node started.
     pub fn datagrams(&self) -> Tally {
         self.handle.shared.traffic().datagrams()
     }
@@ -118,7 +123,7 @@ impl Node {
         Observer::new(&self.handle, self.epmd.state())
     }
 
-    /// The functions that peers may call.
+    /// Returns the exported functions, which peers can call.
     pub fn functions(&self) -> &Functions {
         &self.functions
     }

@@ -12,8 +12,9 @@ use crate::gossip::Tally;
 use crate::otp;
 use crate::runtime::Runtime;
 
-/// A view of a [`Node`](super::Node) that cannot stop or change it. Clones look at the same node. When the node has stopped, they
-/// see a node without peers.
+/// A view of a [`Node`](super::Node) that cannot stop or change it, for health checks and metrics.
+///
+/// All clones observe the same node. After the node has stopped, they report a node without peers.
 ///
 /// ```no_run
 /// # async fn example(node: beamlink::Node) {
@@ -51,27 +52,29 @@ impl Observer {
         self.epmd.borrow().clone()
     }
 
-    /// How many datagrams of each kind came to the gossip port since the start.
+    /// Returns how many datagrams of each kind the gossip port has received since the node started.
     pub fn datagrams(&self) -> Tally {
         self.handle.shared.traffic().datagrams()
     }
 
-    /// All that discovery and membership know now; `None` once the node has stopped.
+    /// Returns a snapshot of all known nodes and gossip senders, or `None` if the node has stopped.
     pub async fn overview(&self) -> Option<Overview> {
         self.handle.shared.overview().await
     }
 
-    /// What each [strategy](crate::discovery) has found; `None` once the node has stopped.
+    /// Returns the current results of each [discovery strategy](crate::discovery), or `None` if the
+    /// node has stopped.
     pub async fn strategies(&self) -> Option<Vec<StrategyView>> {
         self.handle.shared.strategies().await
     }
 
-    /// How many connections were not made for this reason, dialled by either side.
+    /// Returns how many connection attempts, inbound or outbound, have failed for the reason
+    /// `kind`.
     pub fn refused(&self, kind: RefusalKind) -> u64 {
         self.handle.shared.refused(kind)
     }
 
-    /// How many heartbeats went out, and how many did not.
+    /// Returns the number of outgoing gossip heartbeats as `[sent, failed]`.
     pub fn heartbeats(&self) -> [u64; 2] {
         self.handle.shared.traffic().sent()
     }
@@ -82,17 +85,20 @@ impl Observer {
         self.handle.runtime.since_tick()
     }
 
-    /// The names of those of the node's own services, such as `net_kernel`, that do not run at this moment. A service
-    /// that a peer has ended is started again at once, unless that happens again and again.
+    /// Returns the names of the built-in services, such as `net_kernel`, that are not running.
+    ///
+    /// If a peer kills a service, the node restarts it immediately, unless that happens repeatedly.
     pub fn missing_services(&self) -> Vec<&'static str> {
         otp::missing_services(&self.handle.runtime)
     }
 
-    /// The node's processes and connections. Through this handle they can be read, and other nodes can be called.
+    /// Returns a restricted [`Runtime`], with which you can inspect the node's processes and
+    /// connections, and call other nodes.
     ///
-    /// [`stop`](Runtime::stop), [`disconnect`](Runtime::disconnect), [`unregister`](Runtime::unregister),
-    /// [`set_cookie`](Runtime::set_cookie) and [`look_at`](Runtime::look_at) have no effect on it. Use those of
-    /// [`Node::runtime`](super::Node::runtime).
+    /// [`stop`](Runtime::stop), [`disconnect`](Runtime::disconnect),
+    /// [`unregister`](Runtime::unregister), [`set_cookie`](Runtime::set_cookie) and
+    /// [`look_at`](Runtime::look_at) have no effect on it. Call them on
+    /// [`Node::runtime`](super::Node::runtime) instead.
     pub fn runtime(&self) -> &Runtime {
         &self.handle.runtime
     }

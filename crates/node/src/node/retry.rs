@@ -15,9 +15,9 @@ use crate::runtime::{DialError, SendError, SpawnError};
 use crate::term::Term;
 
 impl Error {
-    /// Returns whether the same request may succeed later, as after a timeout or a lost
-    /// connection. It is false if the program or a setting must change first, and for what the
-    /// called code has raised.
+    /// Returns whether the same request may succeed later, for example after a timeout or a lost
+    /// connection. Returns `false` if the program or a setting must change first, or if the called
+    /// code raised an exception.
     ///
     /// Repeat such a request only if it [has had no effect](Error::may_have_acted), or if doing it
     /// twice does no harm.
@@ -32,9 +32,10 @@ impl Error {
         self.class().0
     }
 
-    /// Returns whether the request may have had an effect, or may still have one. False is
-    /// certain, and true is not: a call to a node that is not connected fails in the same way as
-    /// one whose answer was lost.
+    /// Returns whether the request may have had an effect, or may still have one.
+    ///
+    /// `false` guarantees that it has none. `true` means only that an effect cannot be ruled out: a
+    /// call to a node that is not connected fails in the same way as a call whose reply was lost.
     pub fn may_have_acted(&self) -> bool {
         self.class().1
     }

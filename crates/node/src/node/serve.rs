@@ -14,8 +14,8 @@ use crate::stderr_log;
 /// Then it [serves the parent](Node::serve_parent) and [stops the node](Node::stop). The value
 /// that `setup` returns is kept until then, so return handles that must not be dropped.
 ///
-/// Each error is written to stderr and gives the status 1, and so does a stop that cuts off work.
-/// Do not call this inside a tokio runtime: use [`NodeBuilder::from_stdin`] there.
+/// Any error is written to stderr and results in exit status 1. So does a shutdown that interrupts
+/// unfinished work. Do not call this inside a tokio runtime: use [`NodeBuilder::from_stdin`] there.
 ///
 /// ```no_run
 /// fn main() -> std::process::ExitCode {

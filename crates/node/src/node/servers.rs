@@ -48,10 +48,10 @@ impl Node {
     /// Registers the process `pid` under `name`: peers reach it as `{name, Node}`.
     ///
     /// # Errors
-    /// When the name is taken, or the process does not live.
+    /// Fails if the name is already registered, or the process is not alive.
     ///
     /// # Panics
-    /// When the name has more than 255 characters.
+    /// Panics if `name` has more than 255 characters.
     pub fn register(&self, name: &str, pid: &Pid) -> Result<(), NameError> {
         self.runtime().register(&Atom::named(name), pid)
     }
@@ -67,8 +67,10 @@ impl Node {
 }
 
 methods_of! { Node, NodeHandle => {
-    /// Sends `message` to a process, a registered name, or an alias, here or on a peer. It waits while the peer's outbox
-    /// is full. Whether somebody receives it is not known, as in Erlang.
+    /// Sends `message` to a pid, a registered name or a process alias, on this node or on a peer.
+    ///
+    /// Waits while the send queue for the peer is full. As in Erlang, success does not mean that a
+    /// process received the message.
     ///
     /// # Errors
     /// Fails if the node is not connected, or the message cannot be converted to a term.
@@ -84,7 +86,9 @@ methods_of! { Node, NodeHandle => {
             .await
     }
 
-    /// Calls a GenServer, here or on a peer, as `GenServer.call/3` does. A peer must be connected: by gossip,
+    /// Calls a GenServer on this node or on a peer, as `GenServer.call/3` does.
+    ///
+    /// The peer must be connected, for example through discovery,
     /// [`NodeBuilder::peer`](super::NodeBuilder::peer) or [`Node::connect`].
     ///
     /// ```no_run
@@ -125,13 +129,14 @@ methods_of! { Node, NodeHandle => {
         }
     }
 
-    /// Returns why the connection to `peer` was lost, and how long this node waits before it dials the peer again. `None` if the
-    /// peer was not lost, or may be dialled now.
+    /// Returns why the connection to `peer` was lost, and how long this node will wait before it
+    /// reconnects. Returns `None` if no connection was lost, or if the node is not waiting to
+    /// reconnect.
     pub async fn outage(&self, peer: &NodeName) -> Option<Outage> {
         self.inner().shared.outage(peer).await
     }
 
-    /// Casts to a GenServer, as `GenServer.cast/2` does.
+    /// Sends `request` to a GenServer without waiting for a reply, as `GenServer.cast/2` does.
     ///
     /// # Errors
     /// Fails if the node is not connected, or the request cannot be converted to a term.
@@ -143,8 +148,9 @@ methods_of! { Node, NodeHandle => {
         gen_server::cast(self.runtime(), server.into(), &Typed(request)).await
     }
 
-    /// Calls the GenServer registered as `name` on each of `nodes` at once: the answers, and the nodes that gave none
-    /// (`GenServer.multi_call/4`).
+    /// Calls the GenServer registered as `name` on all `nodes` concurrently, as
+    /// `GenServer.multi_call/4` does. Returns the replies, and an error for each node whose call
+    /// failed.
     ///
     /// # Errors
     /// Fails if the request cannot be converted to a term.
@@ -172,10 +178,10 @@ methods_of! { Node, NodeHandle => {
     }
 } }
 
-/// The answers with their nodes, and the nodes that did not answer.
+/// The result of [`Node::multi_call`]: the replies and the errors, each paired with its node.
 pub type MultiAnswer<R> = (Vec<(NodeName, R)>, Vec<(NodeName, CallError)>);
 
-/// A server that is still to be started.
+/// Configures and starts a [`GenServer`]. [`Node::start_server`] returns it.
 #[derive(Debug)]
 #[must_use]
 pub struct ServerBuilder<'a, S> {
@@ -185,34 +191,34 @@ pub struct ServerBuilder<'a, S> {
 }
 
 impl<S: GenServer> ServerBuilder<'_, S> {
-    /// The name under which it is registered.
+    /// Sets the name under which the server is registered.
     ///
     /// # Panics
-    /// When the name has more than 255 characters.
+    /// Panics if `name` has more than 255 characters.
     pub fn name(mut self, name: &str) -> Self {
         self.options.name = Some(Atom::named(name));
         self
     }
 
-    /// The process to which it is linked, and whose exit ends it.
+    /// Links the server to the process `parent`, whose exit then stops the server.
     pub fn parent(mut self, parent: &Pid) -> Self {
         self.options.parent = Some(parent.clone());
         self
     }
 
-    /// The bound of its mailbox.
+    /// Sets the size limit of the server's mailbox, and what happens when it is full.
     pub fn mailbox(mut self, limit: MailboxLimit) -> Self {
         self.options.mailbox = limit;
         self
     }
 
-    /// Lets exit signals come to [`GenServer::handle_info`].
+    /// Makes the server trap exits: exit signals are delivered to [`GenServer::handle_info`].
     pub fn trap_exit(mut self) -> Self {
         self.options.trap_exit = true;
         self
     }
 
-    /// Starts it; its `init` has run when this returns.
+    /// Starts the server, and waits until its `init` has returned.
     ///
     /// # Errors
     /// See [`StartError`].

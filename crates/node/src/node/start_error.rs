@@ -12,7 +12,7 @@ use crate::{NodeName, NodeNameError};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// The text is not a valid node name.
+    /// The name is not a valid node name.
     #[error(transparent)]
     Name(#[from] NodeNameError),
     /// No cookie was given.
@@ -21,20 +21,20 @@ pub enum StartError {
     /// The node cannot listen on the port for connections from peers.
     #[error("cannot listen for peers on {address}: {error}; choose another --dist-port")]
     Listen {
-        /// Where we tried to listen.
+        /// The address that the node tried to bind.
         address: SocketAddr,
-        /// What the system said.
+        /// The underlying I/O error.
         error: std::io::Error,
     },
-    /// The name could not be registered.
+    /// The node's name could not be registered with EPMD.
     #[error(transparent)]
     Epmd(#[from] EpmdError),
     /// Another node already has this name, at an address to which the name's host resolves.
     #[error("name taken: {name} runs at {address}, which is not this node; choose another --name")]
     NameElsewhere {
-        /// The name.
+        /// The name that is already in use.
         name: NodeName,
-        /// Where the other one takes connections.
+        /// The address on which the other node listens.
         address: SocketAddr,
     },
     /// The gossip socket cannot be opened.
@@ -43,12 +43,12 @@ pub enum StartError {
     /// The directory that keeps the node's state between runs cannot be used.
     #[error("{}: {error}; give another --state-dir, or none", folder.display())]
     StateFolder {
-        /// Which folder.
+        /// The path of the directory.
         folder: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         error: std::io::Error,
     },
-    /// The settings of TLS have no certificate, and nodes that dial this one need to see it.
+    /// The TLS settings have no certificate. The node needs one to accept connections.
     #[error(
         "TLS needs a certificate, because other nodes dial this one: give --tls-cert and --tls-key"
     )]

@@ -21,29 +21,34 @@ const QUIET: Duration = Duration::from_secs(7);
 const POLL: Duration = Duration::from_millis(2);
 
 impl Node {
-    /// Stops the node in order and leaves the cluster, as [`Node::stop_within`] does. The time
-    /// limit is 4 s, plus up to 7 s for step 5, and step 4 is a part of step 6. A supervised
-    /// program has 80% of its `:shutdown` for all steps. Work that was cut off is only logged;
-    /// `stop_within` also returns that.
+    /// Shuts the node down gracefully and leaves the cluster, with a default time limit.
+    ///
+    /// It follows the steps of [`Node::stop_within`], except that sent messages are flushed while
+    /// the connections close. The time limit is 4 s, plus up to 7 s if the node has to wait for an
+    /// ExESDB cluster to settle. A supervised program instead gets 80% of its `:shutdown` time for
+    /// all steps.
+    ///
+    /// Interrupted work is only logged. Use `stop_within` if your program needs to know about it.
     pub async fn stop(self) {
         self.stop_by(None).await;
     }
 
-    /// Stops the node in order, and leaves the cluster after `limit` at the latest:
+    /// Shuts the node down gracefully, and leaves the cluster within `limit`. The steps are:
     ///
     /// 1. New calls of exported functions exit with `{:shutdown, :not_started}`.
-    /// 2. Running calls of functions and GenServers may take three quarters of `limit`.
-    /// 3. The servers and supervisors without a parent exit with `shutdown`, the youngest first.
-    ///    Each handles its mailbox before, and a server runs its `terminate`.
-    /// 4. The node [flushes](Node::flush) what it has sent.
-    /// 5. A visible node beside ExESDB with [its defect](crate::cluster::AtGuestLimit) waits until
-    ///    no node has come or gone for 6 s, but no longer than 7 s.
-    /// 6. The node closes all connections together, gives its name back to EPMD, and waits until
+    /// 2. Running calls of functions and GenServers get up to 75% of `limit` to finish.
+    /// 3. Servers and supervisors without a parent exit with `shutdown`, in reverse start order.
+    ///    Each first handles the messages in its mailbox, and a server runs its `terminate`.
+    /// 4. The node [flushes](Node::flush) the messages that it has sent.
+    /// 5. If the node is visible and a peer has [the ExESDB defect](crate::cluster), the node waits
+    ///    until no node has joined or left for 6 s. It waits for at most 7 s.
+    /// 6. The node closes all connections at the same time, unregisters from EPMD, and waits until
     ///    each peer has closed its end.
     ///
-    /// Returns false, and logs a warning, if a call or a server was cut off, or if a peer has not
-    /// confirmed everything in time. A frozen peer therefore costs the whole limit. A peer that was
-    /// lost earlier counts if it was sent messages since the last flush.
+    /// Returns `false` and logs a warning if a call or a server was interrupted, or if a peer did
+    /// not confirm all messages in time. That includes a peer that disconnected earlier, if
+    /// messages were sent to it since the last flush. An unresponsive peer makes the shutdown take
+    /// all of `limit`.
     ///
     /// ```no_run
     /// # async fn example(node: beamlink::Node) {

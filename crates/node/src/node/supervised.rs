@@ -15,17 +15,19 @@ use crate::epmd::EpmdMode;
 use crate::tls::Tls;
 
 impl NodeBuilder {
-    /// Describes the node of a program that Elixir's `Beamlink.Server` has started. The Elixir node is its *parent*.
+    /// Creates a builder for a program that Elixir's `Beamlink.Server` has started. The Elixir node
+    /// is the program's *parent*.
     ///
-    /// Reads name, cookie, peers and the parent's network settings from stdin. Later calls on the builder override them. Call
-    /// it once, and do not read stdin elsewhere. [`start`](NodeBuilder::start) then connects to the parent.
+    /// Reads the node name, the cookie, the peers and the parent's network settings from stdin.
+    /// Later calls on the builder override them. Call this function only once, and do not read
+    /// stdin elsewhere. [`start`](NodeBuilder::start) then connects to the parent.
     ///
-    /// The node also connects to all nodes of the parent's cluster, now and as they join. Functions
-    /// that it calls print and log on the parent. [`serve`](super::serve()) is a shorter way to
-    /// write the example below.
+    /// The node also connects to all nodes of the parent's cluster, including those that join
+    /// later. The output and logs of remote functions that it calls go to the parent.
+    /// [`serve`](super::serve()) is a shorter way to write the example below.
     ///
     /// # Errors
-    /// If stdin has no valid settings, or if the parent's TLS options cannot be used.
+    /// Fails if stdin has no valid settings, or if the parent's TLS options cannot be used.
     ///
     /// ```no_run
     /// use beamlink::node::NodeBuilder;
@@ -84,7 +86,8 @@ fn load(_: TlsFlags) -> Result<Tls, ParentError> {
 }
 
 impl Node {
-    /// Returns the node that started this program, or `None` without [`NodeBuilder::from_stdin`].
+    /// Returns the node that started this program, or `None` if this node was not built with
+    /// [`NodeBuilder::from_stdin`].
     ///
     /// ```no_run
     /// # async fn example(node: beamlink::Node) -> Result<(), beamlink::Error> {
@@ -100,18 +103,21 @@ impl Node {
 
     /// Tells the parent that the program is ready, and waits until stdin ends or SIGTERM arrives.
     ///
-    /// Start servers and export functions first, because the supervisor goes on to its next child now. When this method
-    /// returns, clean up and return from `main`: the program is killed after its `:shutdown` time, 5 s by default.
+    /// Start servers and export functions first, because the Elixir supervisor starts its next
+    /// child as soon as the program is ready. When this method returns, clean up and return from
+    /// `main`: the program is killed after its `:shutdown` time, 5 s by default.
     /// [`NodeBuilder::from_stdin`] has an example.
     ///
     /// Until this method is called, a call of a function that is not exported waits. If `tracing`
     /// has no subscriber by then, this method installs one that writes to the parent's log.
     ///
     /// # Errors
-    /// [`ParentError::Lost`] if the connection to the parent ends first, and
-    /// [`ParentError::Crashed`] if a server crashes. The other servers were then
-    /// [stopped in order](Node::stop_within). [`ParentError::NotSupervised`] if there is no parent,
-    /// and [`ParentError::Io`] if SIGTERM cannot be caught.
+    /// Returns [`ParentError::Lost`] if the connection to the parent is lost first, and
+    /// [`ParentError::Crashed`] if a server crashes. In both cases, the remaining servers are
+    /// [shut down gracefully](Node::stop_within) before this method returns.
+    ///
+    /// Returns [`ParentError::NotSupervised`] if there is no parent, and [`ParentError::Io`] if the
+    /// SIGTERM handler cannot be installed.
     pub async fn serve_parent(&self) -> Result<(), ParentError> {
         self.serve_until_stopped().await
     }

@@ -23,10 +23,12 @@ use crate::{Cookie, NodeName, otp, task};
 
 /// A connection to one node, for calling it. [`connect`](crate::connect) returns it.
 ///
-/// To the peer it is a hidden node that is called `remsh` and a number, as remote shells are. So
-/// it does not appear in `Node.list()`, and libraries give it no work. It opens no port, and does
-/// not reconnect: after [`RpcError::NoConnection`], connect again. [`Visitor::close`] waits for the
-/// last messages, and dropping it does not.
+/// The peer sees a hidden node whose name is `remsh` followed by a number, like a remote shell. It
+/// therefore does not appear in `Node.list()`, and libraries give it no work.
+///
+/// A visitor opens no port and does not reconnect: after [`RpcError::NoConnection`], connect again.
+/// Call [`Visitor::close`] to wait until the peer has read all messages. Dropping a visitor closes
+/// the connection without waiting.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), beamlink::Error> {
@@ -46,7 +48,7 @@ pub struct Visitor {
     ticktime: JoinHandle<()>,
 }
 
-/// A visit that is about to be made.
+/// Configures and connects a [`Visitor`]. [`Visitor::to`] returns it.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct VisitBuilder {
@@ -55,27 +57,32 @@ pub struct VisitBuilder {
 }
 
 impl VisitBuilder {
-    /// Accepts the peer also if it has its name on another host, as when the given name has an alias or an address of the
-    /// host. [`Visitor::peer`] then tells its own name.
+    /// Accepts the peer even if the host part of its name differs from the given one.
+    ///
+    /// Use this if you know the host only by an alias or an IP address. [`Visitor::peer`] returns
+    /// the peer's real name.
     pub fn any_host(mut self) -> VisitBuilder {
         self.route.any_host = true;
         self
     }
 
-    /// Looks for the peer at `host`, a name or an address, and not at the host in its name: for ports that a container
-    /// publishes or a tunnel forwards.
+    /// Connects to `host` instead of the host in the peer's name.
+    ///
+    /// `host` is a host name or an IP address. Use this for a port that a container publishes or a
+    /// tunnel forwards.
     pub fn at(mut self, host: &str) -> VisitBuilder {
         self.route.host = Some(host.to_owned());
         self
     }
 
-    /// The time limit for each step of the connection set-up (`net_setuptime`); 7 s unless set.
+    /// Sets the time limit for each step of setting up the connection (`net_setuptime`). The
+    /// default is 7 s.
     pub fn setup_time(mut self, time: Duration) -> VisitBuilder {
         self.route.setup_time = time;
         self
     }
 
-    /// The host part of our name; that of the peer unless set.
+    /// Sets the host part of the visitor's own node name. The default is the peer's host.
     pub fn host(mut self, host: &str) -> VisitBuilder {
         host.clone_into(&mut self.own_host);
         self
@@ -87,13 +94,14 @@ impl VisitBuilder {
         self
     }
 
-    /// Connects over TLS if there is `tls`, and otherwise without it.
+    /// Connects over TLS if `tls` is `Some`, and over plain TCP otherwise.
     pub fn maybe_tls(mut self, tls: Option<&Tls>) -> VisitBuilder {
         self.route.tls = tls.cloned();
         self
     }
 
-    /// Connects. It must be called inside a tokio runtime.
+    /// Connects to the peer. `address` gives its port, or the port of the EPMD to ask for it. This
+    /// must be called inside a tokio runtime.
     ///
     /// # Errors
     /// See [`DialError`].
@@ -102,10 +110,10 @@ impl VisitBuilder {
         Visitor::start(self.route, self.own_host, None).await
     }
 
-    /// The same over `stream`, which leads to the port of the peer at `address`.
+    /// Runs the handshake over `stream`, which is already connected to the peer at `address`.
     ///
     /// # Errors
-    /// Those of [`DialError`] that come after a connection.
+    /// Returns a [`DialError`] if the TLS handshake or the distribution handshake fails.
     pub async fn over(self, stream: TcpStream, address: SocketAddr) -> Result<Visitor, DialError> {
         Visitor::start(self.route, self.own_host, Some((stream, address))).await
     }
@@ -167,7 +175,7 @@ impl Visitor {
         }
     }
 
-    /// Describes a visit to `peer`.
+    /// Returns a builder for a connection to `peer`.
     pub fn to(peer: &NodeName, cookie: Cookie) -> VisitBuilder {
         VisitBuilder {
             route: Route::new(peer.clone(), cookie),
@@ -175,22 +183,23 @@ impl Visitor {
         }
     }
 
-    /// Our name.
+    /// Returns the visitor's own node name.
     pub fn name(&self) -> &NodeName {
         self.runtime.name()
     }
 
-    /// Returns the node that we visit.
+    /// Returns the name of the node at the other end of the connection.
     pub fn peer(&self) -> &NodeName {
         &self.peer
     }
 
-    /// Returns the route by which the peer was reached. [`Route::to`] leads to its other nodes.
+    /// Returns the route by which the peer was reached. Use [`Route::to`] to derive a route to
+    /// another node of the same cluster.
     pub fn route(&self) -> &Route {
         &self.route
     }
 
-    /// Its processes and its connection.
+    /// Returns the [`Runtime`] that manages the visitor's processes and its connection.
     pub fn runtime(&self) -> &Runtime {
         &self.runtime
     }
@@ -209,7 +218,8 @@ impl Visitor {
         self.runtime.close(limit).await && is_connected
     }
 
-    /// Returns why the connection has ended, if it has. Only the first such call returns it.
+    /// Takes the reason why the connection was closed. Returns `None` if the connection is still
+    /// open, or if the reason was already taken.
     pub fn take_down_reason(&self) -> Option<DownReason> {
         let mut events = self.events.lock().unpoisoned();
         std::iter::from_fn(|| events.try_recv().ok()).find_map(|event| match event {
@@ -229,8 +239,8 @@ impl Visitor {
     /// an Elixir module begins with `Elixir.`.
     ///
     /// # Errors
-    /// Fails if the function raises, takes [too long](Visitor::timeout), or returns another type
-    /// than `T`, and if the connection is lost.
+    /// Fails if the function raises an exception or [times out](Visitor::timeout), if its result
+    /// cannot be converted to `T`, or if the connection is lost.
     pub async fn call<T: DeserializeOwned>(
         &self,
         module: &str,
@@ -245,7 +255,7 @@ impl Visitor {
     /// Evaluates Elixir code on the peer, and returns its value. Use [`Term`] for any value.
     ///
     /// # Errors
-    /// As [`Visitor::call`], and if the code does not compile.
+    /// Fails for the same reasons as [`Visitor::call`], or if the code does not compile.
     pub async fn eval<T: DeserializeOwned>(&self, code: &str) -> Result<T, EvalError> {
         let evaluated = self.eval_elixir(code).without_text().run().await?;
         Ok(from_term(&evaluated.value).map_err(RpcError::Answer)?)
@@ -257,12 +267,12 @@ impl Visitor {
         Rpc::new(&self.runtime, Ok(request)).timeout(self.limit)
     }
 
-    /// Lets the peer evaluate code of Elixir.
+    /// Evaluates Elixir code on the peer.
     pub fn eval_elixir(&self, source: &str) -> Eval<'_> {
         Eval::elixir(&self.runtime, &self.peer, source).timeout(self.limit)
     }
 
-    /// Lets the peer evaluate expressions of Erlang.
+    /// Evaluates Erlang expressions on the peer.
     pub fn eval_erlang(&self, source: &str) -> Eval<'_> {
         Eval::erlang(&self.runtime, &self.peer, source).timeout(self.limit)
     }

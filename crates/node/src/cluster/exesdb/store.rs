@@ -44,13 +44,14 @@ pub enum Replica {
     Unknown,
 }
 
-/// Nodes that replicate the same data. A store that is not split has one side.
+/// A group of nodes that replicate the same data. A healthy store has one side, and a split store
+/// has several.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Side {
-    /// The nodes that run it, sorted.
+    /// The nodes that run the store on this side, sorted by name.
     pub nodes: Vec<NodeName>,
-    /// The members that these nodes name, including those that are down, sorted.
+    /// The members according to these nodes, including members that are down, sorted by name.
     pub members: Vec<NodeName>,
     /// The member that a majority of these members follows.
     pub leader: Option<NodeName>,
@@ -60,8 +61,8 @@ pub struct Side {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StoreFault {
-    /// Nodes accept writes to separate stores of one name. The first side is the largest one that
-    /// has a leader.
+    /// Groups of nodes accept writes to separate stores with the same name. The first side is the
+    /// largest one that has a leader.
     Split(Vec<Side>),
     /// These nodes have a replica, but the nodes that they regard as members run another store.
     Outside(Vec<NodeName>),
@@ -74,7 +75,7 @@ pub enum StoreFault {
     },
     /// These nodes follow no leader that has a majority.
     NoLeader(Vec<NodeName>),
-    /// These nodes name other members than the leader does.
+    /// These nodes have a different list of members than the leader.
     MembersDiffer(Vec<NodeName>),
     /// This member does not answer.
     MemberDown(NodeName),
@@ -83,8 +84,8 @@ pub enum StoreFault {
     /// This node answers gateway requests without running the store, so it tells clients that
     /// streams are empty.
     WorkerWithoutStore(NodeName),
-    /// These guests are visible to a node with ExESDB's defect, which allows only one. They can
-    /// erase the store when they stop.
+    /// These beamlink nodes are all visible to a node with [the ExESDB defect](crate::cluster),
+    /// which tolerates only one. They can erase the store when they stop.
     TooManyGuests(Vec<NodeName>),
 }
 

@@ -9,7 +9,8 @@ use tokio::sync::broadcast::{Receiver, error::RecvError};
 use crate::cluster::Event;
 use crate::stream::Items;
 
-/// What happens in the cluster: a [`Stream`] of what [`Events::recv`] returns.
+/// A [`Stream`] of cluster events, returned by [`Node::events`](crate::Node::events). You can also
+/// read it with [`Events::recv`].
 #[derive(Debug)]
 pub struct Events(Items<Event>);
 

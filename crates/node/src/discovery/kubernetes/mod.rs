@@ -23,11 +23,12 @@ pub use names::{Hosts, usable};
 pub use names::{KubernetesMode, UnknownKubernetesMode};
 pub(crate) use source::Source;
 
-/// Finds the nodes behind a service of Kubernetes, or in pods, by the API.
+/// Finds the nodes of a service, or of a set of pods, through the Kubernetes API.
 ///
-/// It is for nodes that run in the cluster themselves: the service account of their pod must have the right to list
-/// `endpointslices` (`endpoints` suffices, and with [`KubernetesMode::Pods`] it is `pods`). `deploy/kubernetes/beamlink.yaml` has
-/// a role for the first two. Each node is asked for its full name, whatever the mode suggests.
+/// Use it in a program that runs inside the Kubernetes cluster. The service account of its pod
+/// needs permission to list either `endpointslices` or `endpoints`;
+/// `deploy/kubernetes/beamlink.yaml` has a role for them. With [`KubernetesMode::Pods`], it needs
+/// to list `pods` instead. In every mode, each node is asked for its full name.
 ///
 /// The settings are those of libcluster's `Cluster.Strategy.Kubernetes`:
 ///
@@ -64,8 +65,8 @@ pub struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// Looks for the services with these labels, for example `app=web,tier in (front, back)`. Kubernetes copies the labels of a
-    /// service to its endpoints.
+    /// Creates a strategy for the services that match a label selector, such as
+    /// `app=web,tier in (front, back)`. Kubernetes copies the labels of a service to its endpoints.
     pub fn new(selector: &str) -> Kubernetes {
         Kubernetes {
             selector: selector.to_owned(),
@@ -80,52 +81,54 @@ impl Kubernetes {
         }
     }
 
-    /// The form of the nodes' names; [`KubernetesMode::Ip`] unless set.
+    /// Sets the form of the host in the nodes' names. The default is [`KubernetesMode::Ip`].
     pub fn mode(mut self, mode: KubernetesMode) -> Kubernetes {
         self.mode = mode;
         self
     }
 
-    /// What stands before the `@` in the names of all nodes (`kubernetes_node_basename`). The EPMD at each address is asked for
-    /// its nodes unless this is set.
+    /// Sets the part before the `@` in the name of each node (`kubernetes_node_basename`). By
+    /// default, the strategy asks the EPMD at each address for its nodes.
     pub fn basename(mut self, basename: &str) -> Kubernetes {
         self.basename = Some(basename.to_owned());
         self
     }
 
-    /// Where to look; in the namespace of this pod unless set.
+    /// Sets the namespace to search. The default is the namespace of this pod.
     pub fn namespace(mut self, namespace: &str) -> Kubernetes {
         self.namespace = Some(namespace.to_owned());
         self
     }
 
-    /// The service in the names of the hosts, for [`KubernetesMode::Hostname`]. It is the one that lists the address unless set.
+    /// Sets the service name that [`KubernetesMode::Hostname`] uses in host names. The default is
+    /// the service to which each address belongs.
     pub fn service(mut self, service: &str) -> Kubernetes {
         self.service = Some(service.to_owned());
         self
     }
 
-    /// The domain of the cluster; `cluster.local` unless set.
+    /// Sets the DNS domain of the Kubernetes cluster. The default is `cluster.local`.
     pub fn cluster_domain(mut self, domain: &str) -> Kubernetes {
         self.domain = domain.to_owned();
         self
     }
 
-    /// The time from an answer to the next question; 5 s unless set, and at least 100 ms.
+    /// Sets the pause between polls. The default is 5 s, and the minimum is 100 ms.
     pub fn every(mut self, pause: Duration) -> Kubernetes {
         self.every = pause.max(SHORTEST);
         self
     }
 
-    /// The folder with the files `token`, `ca.crt` and `namespace` of a service account;
-    /// `/var/run/secrets/kubernetes.io/serviceaccount` unless set.
+    /// Sets the directory that contains the service account's files `token`, `ca.crt` and
+    /// `namespace`. The default is `/var/run/secrets/kubernetes.io/serviceaccount`.
     pub fn service_account(mut self, folder: impl Into<PathBuf>) -> Kubernetes {
         self.account = folder.into();
         self
     }
 
-    /// The API server. Unless set, it is the one that the variables `KUBERNETES_SERVICE_HOST` and `KUBERNETES_SERVICE_PORT` name,
-    /// and `kubernetes.default.svc` without these.
+    /// Sets the address of the API server. The default comes from the environment variables
+    /// `KUBERNETES_SERVICE_HOST` and `KUBERNETES_SERVICE_PORT`, or is `kubernetes.default.svc` if
+    /// they are not set.
     pub fn server(mut self, host: &str, port: u16) -> Kubernetes {
         self.server = Some((host.to_owned(), port));
         self

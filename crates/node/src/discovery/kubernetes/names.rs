@@ -7,7 +7,8 @@ use std::str::FromStr;
 
 use super::answers::{Endpoint, Object, State};
 
-/// The form of the host in the names of the nodes: libcluster's `mode`, and its `kubernetes_ip_lookup_mode`.
+/// The form of the host in the nodes' names. It combines libcluster's options `mode` and
+/// `kubernetes_ip_lookup_mode`.
 ///
 /// ```
 /// use beamlink::discovery::KubernetesMode;
@@ -17,14 +18,15 @@ use super::answers::{Endpoint, Object, State};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum KubernetesMode {
-    /// `app@10.0.0.7`
+    /// The pod's IP address, as in `app@10.0.0.7`.
     #[default]
     Ip,
-    /// `app@10-0-0-7.default.pod.cluster.local`
+    /// The pod's DNS name, as in `app@10-0-0-7.default.pod.cluster.local`.
     Dns,
-    /// `app@app-0.app.default.svc.cluster.local`, the host name of a pod in a StatefulSet.
+    /// The host name of a pod in a StatefulSet, as in `app@app-0.app.default.svc.cluster.local`.
     Hostname,
-    /// `app@10.0.0.7`, and the selector matches the labels of pods, not those of a service. Pods that are not ready count, too.
+    /// The pod's IP address, as in `app@10.0.0.7`. The selector matches pods instead of services,
+    /// and pods that are not ready are included.
     Pods,
 }
 
@@ -44,7 +46,7 @@ impl fmt::Display for KubernetesMode {
     }
 }
 
-/// The text names no [`KubernetesMode`].
+/// The error returned when a string is not the name of a [`KubernetesMode`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown mode {0:?}: expected ip, dns, hostname or pods")]
 pub struct UnknownKubernetesMode(pub String);

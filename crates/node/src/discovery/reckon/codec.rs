@@ -19,33 +19,34 @@ pub(super) const REMEMBERED: usize = 16_384;
 /// The name of a BEAM that does not take part in distribution.
 const NOT_ALIVE: &str = "nonode@nohost";
 
-/// What a datagram at the port of ReckonDB's gossip is.
+/// The classification of a datagram received on ReckonDB's gossip port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ReckonVerdict {
-    /// This node has our secret, and wants to be connected.
+    /// A valid announcement of the given node, signed with our secret.
     Announced(NodeName),
-    /// We have sent it ourselves.
+    /// The datagram was encoded by this codec.
     OwnEcho,
-    /// It was signed with another secret. The name may be forged.
+    /// The datagram was signed with a different secret. The name may be forged.
     OtherSecret(NodeName),
-    /// It is older than a minute, by our clock.
+    /// The timestamp is more than a minute old, according to the local clock.
     Late {
         /// The node that signed it.
         node: NodeName,
         /// Its age.
         by: Duration,
     },
-    /// Its timestamp is more than a minute in the future, by our clock.
+    /// The timestamp is more than a minute in the future, according to the local clock.
     Early {
         /// The node that signed it.
         node: NodeName,
-        /// How far in the future.
+        /// How far the timestamp is ahead of the local clock.
         by: Duration,
     },
-    /// The same datagram came before.
+    /// The same datagram was already received.
     Replayed(NodeName),
-    /// It has the format of reckon-db 5.0 and before, which contains the cluster's secret. Later releases ignore it.
+    /// The datagram has the format of reckon-db 5.0 and earlier, which contains the cluster's
+    /// secret in clear text. Later releases ignore such datagrams.
     SecretInClear {
         /// The node that sent it. The name may be forged.
         node: NodeName,
@@ -54,7 +55,8 @@ pub enum ReckonVerdict {
     },
     /// The sender is a BEAM that was started without a name, so nobody can connect to it.
     NotAlive,
-    /// It is not ReckonDB's. Heartbeats of libcluster arrive on the same port.
+    /// The datagram is not from ReckonDB. It may be a heartbeat of libcluster, which uses the same
+    /// port.
     NotReckonDb,
 }
 
@@ -95,7 +97,8 @@ impl fmt::Display for ReckonVerdict {
     }
 }
 
-/// Encodes and decodes the datagrams of ReckonDB's gossip. It remembers those of the last minute to recognise repeated ones.
+/// Encodes and decodes ReckonDB's gossip datagrams. It remembers the datagrams of the last minute
+/// to detect replays.
 ///
 /// ```
 /// use std::time::{Duration, SystemTime};
@@ -124,7 +127,7 @@ enum Sender {
 }
 
 impl ReckonCodec {
-    /// A codec for nodes with this secret.
+    /// Creates a codec that signs and verifies datagrams with `secret`.
     pub fn new(secret: GossipSecret) -> ReckonCodec {
         ReckonCodec {
             secret,
@@ -132,9 +135,10 @@ impl ReckonCodec {
         }
     }
 
-    /// The datagram that announces `node` at the time `now`.
+    /// Returns a datagram that announces `node`, with the timestamp `now`.
     ///
-    /// Do not send it for a guest: see [`Reckon`](super::Reckon).
+    /// Do not announce a beamlink node: that can make the members delete their replicas. See
+    /// [`Reckon`](super::Reckon).
     pub fn encode(&mut self, node: &NodeName, now: SystemTime) -> Bytes {
         let now = millis(now);
         let signed = Signed::new(node, now, &self.secret);
@@ -143,7 +147,8 @@ impl ReckonCodec {
         packet
     }
 
-    /// Says what a datagram is that arrived at the time `now`. Accepts what ReckonDB accepts, except for repeated ones.
+    /// Decodes and classifies a datagram that arrived at the time `now`. It accepts the same
+    /// datagrams as ReckonDB, except for replays.
     pub fn decode(&mut self, packet: &[u8], now: SystemTime) -> ReckonVerdict {
         let signed = match Datagram::read(packet) {
             Some(Datagram::Signed(signed)) => signed,

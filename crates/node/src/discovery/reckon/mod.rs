@@ -26,12 +26,13 @@ pub use datagram::{Datagram as ReckonDatagram, millis};
 /// The pause before another attempt to open the socket.
 const REOPEN: Duration = Duration::from_secs(5);
 
-/// Finds the nodes of ReckonDB (reckon-db 5.1 and later), the successor of ExESDB, by the signed datagrams with which they find
-/// each other.
+/// Finds ReckonDB nodes by listening to their signed gossip datagrams. ReckonDB is the successor of
+/// ExESDB, and this strategy needs reckon-db 5.1 or later.
 ///
 /// The strategy only listens, and this node dials the nodes that it hears. It never announces this
 /// node: before reckon-db 5.11, each new name in the gossip makes every member delete its replica
-/// and join the store again. This node's name must have the form of theirs, which is usually long.
+/// and join the store again. This node needs a long name if the members have long names, as they
+/// usually do, and otherwise a short one.
 ///
 /// ```no_run
 /// use beamlink::discovery::Reckon;
@@ -49,8 +50,8 @@ const REOPEN: Duration = Duration::from_secs(5);
 /// # }
 /// ```
 ///
-/// A node that joins a multicast group makes libcluster's nodes on the same host and port hear that group, too. They ignore the
-/// datagrams of ReckonDB.
+/// Once this node joins the multicast group, libcluster nodes on the same host and port also
+/// receive that group's datagrams. They ignore those of ReckonDB.
 #[derive(Clone, Debug)]
 pub struct Reckon {
     secret: GossipSecret,
@@ -97,7 +98,8 @@ impl Reckon {
         &self.secret
     }
 
-    /// The settings of a socket that shares the port with those of libcluster.
+    /// Returns the settings of the socket on which this strategy listens. The socket shares its
+    /// port with libcluster's gossip.
     pub fn group(&self) -> Gossip {
         let mut group = Gossip::default()
             .port(self.port)

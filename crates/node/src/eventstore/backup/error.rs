@@ -10,7 +10,7 @@ use crate::eventstore::error::StoreError;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BackupError {
-    /// The store did not serve a request.
+    /// A request to the store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The input is not a complete export, or a record is too large to be exported.
@@ -19,16 +19,16 @@ pub enum BackupError {
     /// The export cannot be written.
     #[error("cannot write the export: {0}")]
     Write(#[source] io::Error),
-    /// The target of an export exists.
+    /// The file to export to already exists.
     #[error("{} already exists", .0.display())]
     Exists(PathBuf),
-    /// The export has not replaced a file that may have other events, because
-    /// [`Backup::fail_on_loss`](super::Backup::fail_on_loss) is set.
+    /// The existing file was not replaced, because it may contain events that the new export lacks
+    /// and [`Backup::fail_on_loss`](super::Backup::fail_on_loss) is set.
     #[error("{} was not replaced: {reason}", .path.display())]
     Loss {
         /// The file, which is unchanged.
         path: PathBuf,
-        /// What could have been lost, for people.
+        /// A human-readable description of what could have been lost.
         reason: String,
     },
     /// A record that the store had is gone or has changed. The string names it.
@@ -37,8 +37,9 @@ pub enum BackupError {
          the meantime; run `beamlink doctor`, then try again"
     )]
     Reset(String),
-    /// The store has other records in the places of exported ones. The import has left these
-    /// streams and snapshots alone from the first difference on, and has stored everything else.
+    /// Some events or snapshots in the export differ from those that the store has at the same
+    /// versions. The import skipped these snapshots, and each such stream from its first difference
+    /// on. It stored everything else.
     #[error(
         "the store differs from the export in {count} of its streams and snapshots, first in \
          {first}; these are not overwritten or continued, and all others are imported"
@@ -46,7 +47,7 @@ pub enum BackupError {
     Conflict {
         /// The number of streams and snapshots that differ.
         count: u64,
-        /// The first event or snapshot that differs, for people.
+        /// A human-readable description of the first event or snapshot that differs.
         first: String,
     },
 }

@@ -14,7 +14,7 @@ const VERSION: u32 = 1;
 /// The limit for one encoded record, in bytes.
 const LARGEST: u32 = 256 << 20;
 
-/// The size of an export.
+/// The number of streams, events and snapshots in an export.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Counts {
@@ -44,10 +44,10 @@ pub enum FormatError {
     /// The input cannot be read.
     #[error("cannot read the export: {0}")]
     Read(#[from] io::Error),
-    /// The input does not begin with the signature.
+    /// The input does not begin with the signature bytes that identify an export.
     #[error("this is not an export of `beamlink events export`; unpack it if it is compressed")]
     NotAnExport,
-    /// The line ends or the encoding of an export were changed.
+    /// The export was converted as if it were text, which changed its line endings or encoding.
     #[error(
         "the export is binary, but it was converted as text (line endings or encoding); export \
          and copy it without `docker -t`, `ssh -t` or PowerShell's `>`"
@@ -62,12 +62,12 @@ pub enum FormatError {
         /// The number of bytes in the input.
         length: u64,
     },
-    /// The input has been changed.
+    /// The input is corrupt.
     #[error("the export is damaged at byte {offset}: {reason}; use another copy")]
     Damaged {
-        /// Where the damaged record begins.
+        /// The byte offset at which the damaged record begins.
         offset: u64,
-        /// What is wrong, for people.
+        /// A human-readable description of the damage.
         reason: &'static str,
     },
     /// An event or a snapshot is too large for the format. The string names it.

@@ -27,14 +27,14 @@ const REQUEST: usize = 50;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Imported {
-    /// The size of the export. The store now has all of it.
+    /// The number of streams, events and snapshots in the export. The store now has all of them.
     pub counts: Counts,
-    /// The number of events that this import has stored. It found the others in the store.
+    /// The number of events that this import has stored. The others were already in the store.
     pub stored_events: u64,
     /// The number of snapshots that this import has stored.
     pub stored_snapshots: u64,
-    /// Whether the import may have stored more than these two numbers say. A request that is
-    /// repeated, as after a timeout, cannot tell its own records from those that existed before.
+    /// Whether `stored_events` and `stored_snapshots` may be too low. When a request is retried,
+    /// for example after a timeout, records from its first attempt look as if they existed before.
     pub stored_is_lower_bound: bool,
     /// The number of streams and snapshots that differ from those in the store, and that are stored
     /// [under another name](super::Backup::keep_both).

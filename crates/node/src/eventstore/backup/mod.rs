@@ -51,14 +51,14 @@ impl Store {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Saved {
-    /// The size of the export.
+    /// The number of exported streams, events and snapshots.
     pub counts: Counts,
     /// The file that was at the path before, if it was kept.
     pub kept: Option<Kept>,
 }
 
-/// Exports or imports the exact records of a store. The time limit of the [`Store`] applies to each
-/// request, not to the whole work.
+/// Exports or imports the events and snapshots of a store, exactly as they are stored. The time
+/// limit of the [`Store`] applies to each request, not to the whole operation.
 ///
 /// ```no_run
 /// # use beamlink::eventstore::Store;
@@ -90,8 +90,9 @@ impl<'a> Backup<'a> {
         Backup { replace, ..self }
     }
 
-    /// Fails with [`BackupError::Loss`] where [`Backup::replace`] would keep the old file under
-    /// another name. The old file then stays in its place, and the new export is discarded.
+    /// Sets whether to fail with [`BackupError::Loss`] in the cases where [`Backup::replace`] would
+    /// keep the old file under another name. The old file then stays in place, and the new export
+    /// is discarded.
     pub fn fail_on_loss(self, fail_on_loss: bool) -> Backup<'a> {
         Backup {
             fail_on_loss,
@@ -99,8 +100,9 @@ impl<'a> Backup<'a> {
         }
     }
 
-    /// Exports exactly the replica on `node`, whichever side of a split store it is on, and even
-    /// without a leader. The replica of a follower may lack the newest events. Imports ignore this.
+    /// Exports the replica on `node` instead of the leader's. This works on any side of a split
+    /// store, and even without a leader. The replica of a follower may lack the newest events.
+    /// Imports ignore this setting.
     ///
     /// ```no_run
     /// # use beamlink::eventstore::{BackupError, Store};
@@ -117,9 +119,12 @@ impl<'a> Backup<'a> {
         Backup { replica, ..self }
     }
 
-    /// Lets [`Backup::import_file`] keep both versions of a stream that differs from the store's.
-    /// It imports the whole exported stream under the name `STREAM.conflict-N`, with the lowest N
-    /// that has no other events. This needs a regular file, which is read again.
+    /// Lets [`Backup::import_file`] keep both copies of a stream that differs between the export
+    /// and the store.
+    ///
+    /// The whole exported stream is imported as `STREAM.conflict-N`, with the lowest `N` for which
+    /// that stream has no conflicting events. The input must be a regular file, because it is read
+    /// more than once.
     pub fn keep_both(self, keep_both: bool) -> Backup<'a> {
         Backup { keep_both, ..self }
     }
@@ -148,8 +153,9 @@ impl<'a> Backup<'a> {
     /// Writes the events and snapshots that the store has now to `output`, which may block.
     ///
     /// # Errors
-    /// Fails if no leader answers in time, if the store is reset meanwhile, or if `output` fails.
-    /// The output then has no end record, so an import does not take it for complete.
+    /// Fails if no leader answers in time, if the store is reset during the export, or if writing
+    /// to `output` fails. The output then has no end record, so an import detects that it is
+    /// incomplete.
     pub async fn export(self, output: impl Write + Send + 'static) -> Result<Counts, BackupError> {
         let (_, counts) = export::export(&self.source()?, output, &self.progress).await?;
         Ok(counts)
@@ -183,7 +189,8 @@ impl<'a> Backup<'a> {
         Ok(Saved { counts, kept })
     }
 
-    /// Does what [`Backup::save`] does, but logs a warning if it keeps the old file.
+    /// Exports to a file like [`Backup::save`], but returns only the counts. Logs a warning if the
+    /// old file is kept under another name.
     ///
     /// # Errors
     /// Fails as [`Backup::save`] does.
@@ -195,14 +202,17 @@ impl<'a> Backup<'a> {
         Ok(counts)
     }
 
-    /// Stores the records of `input` that the store does not have, as they arrive. `input` may
-    /// block. An import never overwrites a record and never leaves a gap in a stream, so repeating
-    /// it after an interruption completes it.
+    /// Reads an export from `input`, and stores the events and snapshots that the store lacks as
+    /// they arrive. Reading from `input` may block.
+    ///
+    /// An import never overwrites a record and never leaves a gap in a stream, so you can complete
+    /// an interrupted import by running it again.
     ///
     /// # Errors
-    /// Returns [`BackupError::Format`] for incomplete or damaged input, after it has stored the
-    /// intact records before that place. Returns [`BackupError::Conflict`] if the store has other
-    /// records. Fails if no leader answers in time, or if the store is reset meanwhile.
+    /// Returns [`BackupError::Format`] for incomplete or damaged input, after storing the intact
+    /// records before the damage. Returns [`BackupError::Conflict`] if records in the store differ
+    /// from those in the export. Also fails if no leader answers in time, or if the store is reset
+    /// during the import.
     pub async fn import(self, input: impl Read + Send + 'static) -> Result<Imported, BackupError> {
         let progress = |done| (self.progress)(done, None);
         let (imported, conflicts) = import::import(self.store, input, Some, progress).await?;

@@ -21,9 +21,9 @@ const LOCK_WAIT: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Kept {
-    /// Its new path: the old one with `.kept-1`, or with the next number that is free.
+    /// The file's new path: the old path followed by `.kept-1`, or by the next unused number.
     pub path: PathBuf,
-    /// Why it was kept, for people.
+    /// A human-readable explanation of why the file was kept.
     pub reason: String,
 }
 
