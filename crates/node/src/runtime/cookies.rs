@@ -23,7 +23,8 @@ impl Cookies {
 }
 
 impl Runtime {
-    /// Returns the cookie for new handshakes with peers that have no [own one](Runtime::set_peer_cookie).
+    /// Returns the default cookie for new connections. [`Runtime::set_peer_cookie`] overrides it
+    /// for one peer.
     pub fn cookie(&self) -> Cookie {
         self.0.common.cookies.read().unpoisoned().common.clone()
     }
@@ -34,15 +35,17 @@ impl Runtime {
         cookies.peers.get(peer).unwrap_or(&cookies.common).clone()
     }
 
-    /// Sets the cookie for new handshakes. Connections are not affected (`erlang:set_cookie/1`).
+    /// Sets the default cookie for new connections, like `erlang:set_cookie/1`. Existing
+    /// connections are not affected.
     pub fn set_cookie(&self, cookie: Cookie) {
         if !self.refuses("set_cookie") {
             self.0.common.cookies.write().unpoisoned().common = cookie;
         }
     }
 
-    /// Sets the cookie for new handshakes with `peer`, whichever side dials (`erlang:set_cookie/2`). [`Runtime::set_cookie`] does not
-    /// change it. Connections are not affected.
+    /// Sets the cookie for new connections to and from `peer`, like `erlang:set_cookie/2`.
+    ///
+    /// It takes precedence over [`Runtime::set_cookie`]. Existing connections are not affected.
     pub fn set_peer_cookie(&self, peer: &NodeName, cookie: Cookie) {
         if !self.refuses("set_peer_cookie") {
             let mut cookies = self.0.common.cookies.write().unpoisoned();

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use super::{PeerInfo, Runtime};
 
-/// The upper bounds of the latency histogram in seconds.
+/// The upper bounds of the buckets of [`Calls::within`], in seconds.
 pub const LATENCY_BOUNDS: [f64; 10] =
     [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.1, 0.5, 1.0, 5.0];
 
-/// The counts since the start of the runtime.
+/// Statistics on RPCs and keep-alive ticks since the runtime started.
 #[derive(Debug, Default)]
 pub struct Counters {
-    /// Calls of functions of peers by this node.
+    /// The RPCs that this node has made to peers.
     pub made: Calls,
-    /// Calls of functions of this node by peers.
+    /// The RPCs that peers have made to this node.
     pub served: Calls,
     /// See [`Counters::tick_misses`].
     pub(super) tick_misses: AtomicU64,
@@ -23,7 +23,10 @@ pub struct Counters {
 }
 
 impl Counters {
-    /// Returns how many quarters of `net_ticktime` passed without a frame of a connected peer. Those of all peers are added.
+    /// Returns the number of missed keep-alive ticks, summed over all peers.
+    ///
+    /// A tick counts as missed for each quarter of `net_ticktime` in which no frame arrives from a
+    /// connected peer.
     pub fn tick_misses(&self) -> u64 {
         self.tick_misses.load(Ordering::Relaxed)
     }
@@ -35,7 +38,7 @@ impl Counters {
     }
 }
 
-/// How calls ended, and how long they took.
+/// The outcomes and latencies of RPCs.
 #[derive(Debug, Default)]
 pub struct Calls {
     returned: AtomicU64,
@@ -77,7 +80,10 @@ impl Calls {
         Duration::from_micros(self.micros.load(Ordering::Relaxed))
     }
 
-    /// Returns for each of [`LATENCY_BOUNDS`] how many calls took no longer than that. The last number is that of all calls.
+    /// Returns a cumulative latency histogram.
+    ///
+    /// Element `i` counts the calls that took no longer than element `i` of [`LATENCY_BOUNDS`]. The
+    /// last element counts all calls.
     pub fn within(&self) -> [u64; LATENCY_BOUNDS.len() + 1] {
         let mut sum = 0;
         self.within.each_ref().map(|count| {
@@ -98,27 +104,28 @@ pub struct PeerUsage {
     pub sent: u64,
     /// How many bytes wait to be written.
     pub waiting: usize,
-    /// How long ago the last frame of the peer was complete.
+    /// The time since the last complete frame arrived from the peer.
     pub silent: Duration,
 }
 
-/// The messages in the mailboxes of all processes of this node.
+/// Statistics on the mailboxes of all processes of this node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Mailboxes {
     /// The number of processes.
     pub processes: usize,
     /// The number of messages in all mailboxes.
     pub messages: usize,
-    /// Their encoded size, in bytes.
+    /// The total size of the messages in bytes, as counted for the mailbox limits.
     pub bytes: usize,
     /// How many bytes the fullest mailbox has.
     pub fullest: usize,
-    /// How many messages the full mailboxes of living processes have dropped.
+    /// The number of messages that were dropped because a mailbox was full. Processes that have
+    /// exited are not counted.
     pub dropped: u64,
 }
 
 impl Runtime {
-    /// Returns the counts since the start.
+    /// Returns statistics on RPCs and keep-alive ticks since the runtime started.
     pub fn counters(&self) -> &Counters {
         &self.0.counters
     }
@@ -140,7 +147,7 @@ impl Runtime {
         usage.collect()
     }
 
-    /// Returns how many messages wait in all mailboxes.
+    /// Returns statistics on the mailboxes of all processes.
     pub fn mailboxes(&self) -> Mailboxes {
         let mut all = Mailboxes::default();
         for entry in self.entries() {

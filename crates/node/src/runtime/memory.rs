@@ -1,8 +1,9 @@
-//! The memory limit of this process, from which all limits of a node follow.
+//! The memory limit of this program, from which a node derives its default size limits.
 //!
-//! A failed allocation aborts a program, and in a container it may kill the BEAM beside it. So each
-//! queue and each message may take only a share of what `ulimit -v`, `ulimit -d` and the control
-//! group allow. `docs/OPERATIONS.md` lists the shares.
+//! A failed allocation aborts a program, and running out of memory in a container may also kill a
+//! BEAM in that container. Each queue and each message may therefore use only a fraction of the
+//! memory limit, which is the lowest of `ulimit -v`, `ulimit -d` and the cgroup's limit.
+//! `docs/OPERATIONS.md` lists the fractions.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,7 +1,18 @@
 //! The runtime of a node: its processes, and its connections to peers.
 //!
-//! Processes have mailboxes, names, links and monitors, and behave as the chapter "Processes" of the Erlang Reference Manual
-//! says. [`crate::dist`] has the format in which signals are sent to peers.
+//! A [`Process`] is a tokio task with a *mailbox* for incoming messages. Any node can address it by
+//! its *pid*, or by a name that it has registered. Processes behave as the chapter "Processes" of
+//! the Erlang Reference Manual describes.
+//!
+//! A process exits with a [reason](Exit). A [monitor](Process::monitor) reports that exit to
+//! another process as a message. A [link](Process::link) sends an *exit signal* instead, which
+//! makes the other process exit too, unless the reason is `normal` or that process [traps
+//! exits](Process::trap_exit).
+//!
+//! The [`Runtime`] owns all processes and connections. Most programs get it from
+//! [`Node::runtime`](crate::Node::runtime). To *dial* a peer is to open a connection to it, and a
+//! *tick* is the keep-alive message of an idle connection. [`crate::dist`] implements the wire
+//! format.
 
 mod cookies;
 mod counters;
@@ -62,19 +73,21 @@ pub struct RuntimeSettings {
     pub name: NodeName,
     /// The cookie that peers must share, until [`Runtime::set_cookie`] is called.
     pub cookie: Cookie,
-    /// Distinguishes this life of the node from earlier ones with the same name, in pids, references and the handshake. It must be
-    /// greater than 3 and differ at every start.
+    /// A number that distinguishes this run of the node from earlier runs with the same name. It
+    /// appears in pids, references and the handshake. It must be greater than 3 and differ at every
+    /// start.
     pub creation: u32,
-    /// Whether it starts as a hidden node: it is not in `Node.list()` of its peers, and `global`
-    /// and `pg` ignore it. [`Runtime::is_hidden`] tells what it is now.
+    /// Whether the node starts as a hidden node. Peers omit a hidden node from `Node.list()`, and
+    /// `global` and `pg` ignore it. [`Runtime::is_hidden`] returns the current state.
     pub hidden: bool,
-    /// `net_ticktime`: the connection to a peer ends if the peer completes no frame for 1.25 times as long.
+    /// The keep-alive period, Erlang's `net_ticktime`. A connection is closed if no complete frame
+    /// arrives on it for 1.25 times this duration.
     pub net_ticktime: Duration,
     /// The time limit of each stage of a handshake (`net_setuptime`).
     pub setup_time: Duration,
 }
 
-/// An event of the connections of a runtime.
+/// A change in the connections of a [`Runtime`].
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum PeerEvent {
@@ -87,7 +100,7 @@ pub enum PeerEvent {
         /// Why it ended.
         reason: DownReason,
     },
-    /// A node that dialled us was refused.
+    /// An incoming connection was refused, or its handshake failed.
     Refused(HandshakeFailure),
 }
 
@@ -98,7 +111,9 @@ type Admission = Pin<Box<dyn Future<Output = bool> + Send>>;
 /// Whether [`Runtime::stop`] was called.
 type Stopped = bool;
 
-/// The runtime of a node: its processes and connections. Clones share it.
+/// A handle to the processes and connections of a node. Clones refer to the same runtime.
+///
+/// This is not a tokio runtime; it runs on one.
 #[derive(Clone)]
 pub struct Runtime(Arc<Core>, Access);
 
@@ -178,7 +193,9 @@ struct Common {
 }
 
 impl Runtime {
-    /// Starts a runtime, and returns it with the events of its connections. It must be called inside a tokio runtime.
+    /// Starts a runtime, and returns it with a receiver for its connection events.
+    ///
+    /// This function must be called inside a tokio runtime.
     pub fn start(settings: RuntimeSettings) -> (Runtime, UnboundedReceiver<PeerEvent>) {
         let common = Common {
             challenges: Challenges::default(),
@@ -312,9 +329,14 @@ impl Runtime {
         self.0.common.tls.get().cloned()
     }
 
-    /// Closes a connection on which a message has more bytes, or more than a sixteenth as many
-    /// terms. A decoded term takes 40 bytes, even if it arrives in one. The default is an
-    /// eighth of the [`memory`] limit in bytes, and 1/512 of it in terms.
+    /// Sets the maximum size of an incoming message, in bytes.
+    ///
+    /// The node closes a connection on which a message is larger, or contains more than
+    /// `bytes / 16` terms. Terms are limited because a decoded term takes 40 bytes of memory, even
+    /// if it is encoded in a single byte.
+    ///
+    /// By default, the maximum size is the [`memory`] limit divided by 8, and the maximum number of
+    /// terms is that limit divided by 512.
     pub fn limit_messages(&self, bytes: usize) {
         if !self.refuses("limit_messages") {
             self.0.largest_message.store(bytes, Ordering::Relaxed);
@@ -322,7 +344,7 @@ impl Runtime {
         }
     }
 
-    /// Returns the number of bytes that [`Runtime::limit_messages`] has set.
+    /// Returns the maximum size of an incoming message, in bytes. See [`Runtime::limit_messages`].
     pub fn largest_message(&self) -> usize {
         self.0.largest_message.load(Ordering::Relaxed)
     }
@@ -382,7 +404,9 @@ impl Runtime {
         *self.changes()
     }
 
-    /// Sets the service that spawns processes for other nodes. Only the first call counts. Without a service, they get `notsup`.
+    /// Sets the service that handles requests to spawn a process on this node.
+    ///
+    /// Only the first call has an effect. Without a service, such requests fail with `notsup`.
     pub fn serve_spawns(&self, service: Arc<dyn SpawnService>) {
         let _ = self.0.spawner.set(service);
     }

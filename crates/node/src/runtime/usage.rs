@@ -12,7 +12,7 @@ use crate::term::{Atom, Pid};
 pub struct Usage {
     /// Resident memory, in bytes.
     pub resident: u64,
-    /// The CPU time of all its threads.
+    /// The CPU time used by all threads that still exist.
     pub cpu: Duration,
 }
 
@@ -53,11 +53,11 @@ pub struct ProcessInfo {
     pub names: Vec<Atom>,
     /// How many messages wait in its mailbox.
     pub waiting: usize,
-    /// Their encoded size, in bytes.
+    /// The total size of the waiting messages in bytes, as counted for the mailbox limit.
     pub waiting_bytes: usize,
     /// The processes that are linked to it.
     pub links: Vec<Pid>,
-    /// The processes that it monitors.
+    /// The processes that it monitors by pid. Monitors by name are not listed.
     pub monitors: Vec<Pid>,
     /// The processes that monitor it.
     pub monitored_by: Vec<Pid>,

@@ -37,11 +37,13 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Listens on `port` of `address`. Without an address, it listens on all of them, IPv4 and IPv6. If the port is 0, the
-    /// system chooses a free one.
+    /// Binds a listener to `address` and `port`.
+    ///
+    /// If `address` is `None`, it listens on all IPv4 and IPv6 addresses. If `port` is 0, the
+    /// operating system chooses a free port.
     ///
     /// # Errors
-    /// Returns the error of the system, and the address that was tried.
+    /// Returns the address that could not be bound, and the I/O error.
     pub fn bind(
         address: Option<IpAddr>,
         port: u16,
@@ -63,7 +65,8 @@ impl Listener {
         self.port
     }
 
-    /// Accepts peers for `runtime` until the sender of `ended` is dropped.
+    /// Spawns a task that accepts connections for `runtime`. The task stops when the sender of
+    /// `ended` sends a value or is dropped.
     pub fn serve(self, runtime: Runtime, mut ended: watch::Receiver<()>) {
         task::spawn(async move {
             tokio::select! {

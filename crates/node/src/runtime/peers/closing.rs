@@ -72,15 +72,17 @@ impl Runtime {
         }
     }
 
-    /// Waits until all connected peers have received what was sent to them so far. Returns false,
-    /// and logs the name of the peer, if one is lost meanwhile or takes longer than `limit`.
+    /// Waits until all connected peers have received everything that was sent to them so far.
     ///
-    /// A connection may also end between a message and the flush. As with `fsync`, the next flush
-    /// of this node then returns false, once. Calls and replies do not count for that, because
-    /// their callers learn of the loss.
+    /// Returns `false`, and logs the name of the peer, if a peer disconnects during the wait or
+    /// takes longer than `limit`.
     ///
-    /// Nodes in C and Java confirm nothing while they are connected. For them, this only waits
-    /// until the operating system has taken the bytes.
+    /// If a connection was lost earlier with unconfirmed messages, the next flush on this node also
+    /// returns `false`. As with `fsync`, that loss is reported only once. Lost calls and replies
+    /// are not reported this way, because their callers get an error.
+    ///
+    /// C and Java nodes cannot confirm receipt while they are connected. For them, this method only
+    /// waits until the operating system has accepted the bytes.
     #[must_use = "false means that messages may not have arrived"]
     pub async fn flush(&self, limit: Duration) -> bool {
         self.flushed()(limit).await
@@ -142,8 +144,10 @@ impl Runtime {
         self.drain(limit.saturating_sub(begin.elapsed())).await && is_flushed
     }
 
-    /// Does the same as [`Runtime::close`] without the flush, which saves a round trip. That is
-    /// enough after calls, whose answers have confirmed them.
+    /// Like [`Runtime::close`], but skips the flush, which saves a round trip.
+    ///
+    /// Use this if the program has only made calls, because their replies already confirm that they
+    /// arrived.
     pub async fn drain(&self, limit: Duration) -> bool {
         if self.refuses("drain") {
             return false;

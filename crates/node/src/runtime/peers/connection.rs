@@ -23,12 +23,12 @@ use crate::term::Pid;
 /// How many batches in a row a task writes that has something else to do.
 const TURNS: u32 = 8;
 
-/// What the handshake found out about a peer.
+/// Information about a connected peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerInfo {
     /// Its name.
     pub name: NodeName,
-    /// Its creation, which distinguishes the lives of a node with the same name.
+    /// A number that distinguishes this run of the peer from other runs with the same name.
     pub creation: u32,
     /// Whether the peer is a hidden node, or asked for a hidden connection to this node.
     pub hidden: bool,
@@ -36,7 +36,7 @@ pub struct PeerInfo {
     pub flags: Flags,
     /// The address of its end of the connection.
     pub address: SocketAddr,
-    /// Whether we dialled it.
+    /// Whether this node opened the connection, rather than the peer.
     pub dialled: bool,
 }
 
@@ -47,28 +47,31 @@ pub enum DownReason {
     /// The peer or the network closed it.
     #[error("connection_closed: {0}")]
     Closed(String),
-    /// The peer completed no frame for 1.25 times `net_ticktime`.
+    /// No complete frame arrived from the peer for 1.25 times `net_ticktime`.
     #[error("net_tick_timeout: the peer was silent for longer than net_ticktime allows")]
     NetTickTimeout,
-    /// This node ended it.
+    /// This node closed the connection.
     #[error("disconnect: this node closed the connection")]
     Disconnected,
-    /// TLS 1.2 cannot renew its keys, so this node closed the connection before they wore out.
+    /// This node closed a TLS 1.2 connection because its keys were near the limit of messages that
+    /// they can safely encrypt. TLS 1.2 cannot renew keys.
     #[error(
         "keys_used_up: TLS 1.2 must reconnect after a certain number of messages; TLS 1.3 has no \
          such limit"
     )]
     KeysUsedUp,
-    /// The peer had lost its end, and has connected again.
+    /// The peer considered the connection lost, and replaced it with a new one.
     #[error("wait_pending: the peer reconnected")]
     Replaced,
     /// The peer violated the protocol.
     #[error("protocol error: {0}")]
     Protocol(String),
-    /// The peer does not read: more than 64 MiB waited for it.
+    /// Too much data was queued for a peer that was not reading. The limit is 64 MiB, or an eighth
+    /// of the [memory limit](crate::runtime::memory) if that is less.
     #[error("outbox overflow: the peer is not reading the data that it requested")]
     OutboxOverflow,
-    /// The peer sent a message that the memory limit of this process does not allow.
+    /// The peer sent a message that exceeds the [size
+    /// limit](crate::runtime::Runtime::limit_messages).
     #[error("the peer sent a message that is too large for the memory limit of this process")]
     MessageTooLarge,
 }

@@ -32,11 +32,12 @@ pub enum PeerAddress {
     Unknown,
 }
 
-/// Why a dial failed.
+/// The error returned when connecting to a peer fails.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum DialError {
-    /// One node has a short name and the other one a long name. Such nodes cannot connect.
+    /// One node has a short name (`app@db1`) and the other a long name, with a dot in its host
+    /// (`app@10.0.0.7`). Such nodes cannot connect.
     #[error("{peer} has a {} name and we ({own}) have a {} one: all nodes of a cluster need the same form", form(.peer), form(.own))]
     NameForm {
         /// The node that was dialled.
@@ -75,12 +76,13 @@ pub enum DialError {
         peer: NodeName,
         /// The address that was dialled.
         address: SocketAddr,
-        /// The error of the system.
+        /// The error message of the operating system.
         error: String,
         /// Whether there was no answer within the time limit.
         silent: bool,
     },
-    /// The command of [`Route::via`](crate::runtime::Route::via) did not lead to the node.
+    /// The node could not be reached through the command in
+    /// [`Route::via`](crate::runtime::Route::via).
     #[error("{peer}: {error}")]
     Via {
         /// The node that was dialled.
@@ -91,7 +93,7 @@ pub enum DialError {
     /// The handshake failed.
     #[error(transparent)]
     Handshake(#[from] HandshakeFailure),
-    /// The node is connected, or another attempt is running.
+    /// The node is already connected, or another connection attempt is in progress.
     #[error("{peer}: already connected or connecting")]
     AlreadyConnected {
         /// The node that was dialled.
@@ -205,10 +207,11 @@ impl Runtime {
         })
     }
 
-    /// Returns the addresses on which `peer` listens, as the EPMD of its host reports them.
+    /// Resolves the host of `peer`, and returns the socket addresses at which to dial it. With
+    /// [`PeerAddress::Epmd`], the port comes from the EPMD on that host.
     ///
     /// # Errors
-    /// Those of [`DialError`] that can occur before a connection is made.
+    /// Returns [`DialError::NoPort`], [`DialError::Unresolvable`] or [`DialError::Epmd`].
     pub async fn look_up(
         &self,
         peer: &NodeName,
@@ -223,8 +226,10 @@ impl Runtime {
         .await
     }
 
-    /// Sets the host, a name or an address, at which this node dials `peer`. The default is the host in its name. Use this for
-    /// ports that a container publishes or a tunnel forwards.
+    /// Sets the host name or IP address at which this node dials `peer`.
+    ///
+    /// The default is the host part of the peer's name. Override it to reach a port that a
+    /// container publishes or a tunnel forwards.
     pub fn look_at(&self, peer: &NodeName, host: &str) {
         if self.refuses("look_at") {
             return;

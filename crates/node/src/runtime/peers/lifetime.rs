@@ -155,7 +155,7 @@ impl Runtime {
         self.peer_down(connection, DownReason::Disconnected);
     }
 
-    /// Ends the connection to `peer`. Returns false if there is none.
+    /// Closes the connection to `peer`. Returns `false` if the peer is not connected.
     pub fn disconnect(&self, peer: &NodeName) -> bool {
         if self.refuses("disconnect") {
             return false;
@@ -167,8 +167,10 @@ impl Runtime {
         true
     }
 
-    /// Ends all connections, and all processes with the reason `shutdown`. No new connection is made afterwards.
-    /// Unlike [`Runtime::close`], it does not wait for messages that are on their way.
+    /// Closes all connections, and makes all processes exit with the reason `shutdown`.
+    ///
+    /// No new connections are established afterwards. Unlike [`Runtime::close`], this method does
+    /// not wait for messages in transit.
     pub fn stop(&self) {
         if self.refuses("stop") {
             return;

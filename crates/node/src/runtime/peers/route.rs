@@ -13,10 +13,10 @@ use super::stream::Stream;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName, epmd};
 
-/// Says how to reach a node: its name, address, port, cookie and certificates, and the way there.
+/// The settings for connecting to one node: its name, address, cookie, certificates and tunnel.
 ///
-/// [`connect`](crate::connect) finds all of that by itself. A route takes nothing from the
-/// environment.
+/// [`connect`](crate::connect) finds these settings automatically. Use a route to give them
+/// explicitly; it reads nothing from the environment.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), beamlink::Error> {
@@ -45,20 +45,22 @@ pub struct Route {
     pub second_cookie: Option<Cookie>,
     /// The certificates, if the node uses TLS.
     pub tls: Option<Tls>,
-    /// The command whose far end resolves hosts and connects for us.
+    /// A command, such as `ssh`, through which to tunnel the connection. Host names are resolved at
+    /// the remote end of the tunnel.
     pub via: Option<Via>,
-    /// Whether the node may answer with another host in its name, as it does if `node` has an
-    /// alias or an address of its host.
+    /// Whether to accept a node whose name has a different host part than `node`. Set this if
+    /// `node` contains an alias or an IP address of the host.
     pub any_host: bool,
-    /// Whether the node runs on this host, or at the far end of `via`. Loopback is then tried if
-    /// its name does not lead to it.
+    /// Whether the node runs on this host, or on the host at the remote end of `via`. If so, the
+    /// loopback address is tried when the node cannot be reached at its host name.
     pub is_local: bool,
     /// The time limit for each step of the connection set-up. The default is 7 s.
     pub setup_time: Duration,
 }
 
 impl Route {
-    /// Returns the route that a BEAM takes: it asks the EPMD of the host in the name.
+    /// Creates a route with the defaults of a BEAM: the port comes from the EPMD on the host in the
+    /// node's name.
     pub fn new(node: NodeName, cookie: Cookie) -> Route {
         Route {
             node,
@@ -75,8 +77,10 @@ impl Route {
         }
     }
 
-    /// Returns the route to another node of the same cluster. That node must answer under exactly
-    /// this name, so two names never lead to one node.
+    /// Returns a route to another node of the same cluster.
+    ///
+    /// It resets `host`, `port`, `any_host` and `is_local`, and keeps the other settings. The node
+    /// must identify itself by exactly this name, so two names never reach the same node.
     pub fn to(&self, node: NodeName) -> Route {
         Route {
             node,

@@ -39,7 +39,8 @@ pub(crate) fn start(runtime: &Runtime) {
 type Silences = HashMap<NodeName, u32>;
 
 impl Runtime {
-    /// Returns how long ago the timer last looked at all connections.
+    /// Returns the time since the keep-alive timer last checked the connections. The timer runs at
+    /// least every 250 ms, unless the node is overloaded.
     pub fn since_tick(&self) -> Duration {
         let last = Duration::from_millis(self.0.ticked.load(Ordering::Relaxed));
         self.uptime().saturating_sub(last)

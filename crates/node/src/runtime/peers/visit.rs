@@ -22,13 +22,15 @@ use crate::{Cookie, NodeName};
 /// The time between two searches for a free name.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The settings of a visit.
+/// The settings for [`Runtime::visit`], which connects to one peer as a hidden node.
 #[derive(Debug, Clone)]
 pub struct VisitSettings {
     /// The cookie of the peer.
     pub cookie: Cookie,
-    /// The host part of our name. If it is empty, the host of the peer is used. If the peer has a long name and this is a short
-    /// one, the address of our end of the connection is used.
+    /// The host part of this node's name.
+    ///
+    /// If it is empty, the peer's host is used. If it has no dot and the peer has a long name, the
+    /// local IP address of the connection is used.
     pub host: String,
     /// The time limit of each step until the peer is connected.
     pub setup_time: Duration,
@@ -61,10 +63,11 @@ impl Runtime {
         Runtime::visit_by(&route, route.open().await?, &settings.host, None).await
     }
 
-    /// Does the same as [`Runtime::visit`] over `stream`, which is connected to the port of `peer` at `address`.
+    /// Like [`Runtime::visit`], but uses `stream`, which is already connected to `peer` at
+    /// `address`.
     ///
     /// # Errors
-    /// Those of [`DialError`] that can occur after a TCP connection is made.
+    /// Returns a [`DialError`] if the handshake fails, or if a retry cannot connect to `address`.
     pub async fn visit_over(
         stream: TcpStream,
         address: SocketAddr,

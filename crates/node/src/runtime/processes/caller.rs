@@ -7,7 +7,10 @@ use super::process::Process;
 use crate::runtime::Runtime;
 use crate::term::Pid;
 
-/// Makes calls: a [`Process`] under its own pid, or a [`Runtime`] under one pid for all callers that are not processes.
+/// The sender of a call.
+///
+/// A [`Process`] calls under its own pid. Code outside a process passes the [`Runtime`], which uses
+/// one shared pid for all such callers.
 pub trait Caller: Sync {
     /// Returns the runtime that sends the call.
     fn runtime(&self) -> &Runtime;

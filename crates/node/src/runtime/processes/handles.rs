@@ -11,16 +11,19 @@ use super::shrink;
 use crate::lock::Lock;
 use crate::term::{Atom, Pid, Reference};
 
-/// When an alias ends without [`Process::unalias`](crate::runtime::Process::unalias) ("Process Aliases" in the Erlang Reference
-/// Manual; the modes of `erlang:monitor/3`).
+/// Determines when a process alias is deactivated automatically.
+///
+/// An alias is a reference that works as a temporary address of a process. In every mode,
+/// [`Process::unalias`](crate::runtime::Process::unalias) deactivates it. See "Process Aliases" in
+/// the Erlang Reference Manual, and the modes of `erlang:monitor/3`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum AliasMode {
-    /// The alias ends only with its process (`explicit_unalias`).
+    /// The alias stays active until its process exits (`explicit_unalias`).
     Explicit,
-    /// The alias also ends with its monitor (`demonitor`).
+    /// The alias is also deactivated when its monitor fires or is removed (`demonitor`).
     Demonitor,
-    /// The alias also ends with the first message that is sent to it, and its monitor ends then, too (`reply_demonitor`,
-    /// `reply`).
+    /// Like `Demonitor`, but the first message to the alias also deactivates it and removes its
+    /// monitor (`reply_demonitor`, `reply`).
     Reply,
 }
 

@@ -20,21 +20,27 @@ use crate::runtime::memory;
 /// What a mailbox does with a message that does not fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Overflow {
-    /// The process ends with the reason `mailbox_overflow`. Calls of a GenServer never cause this:
-    /// they may fill seven eighths of the mailbox, and further callers exit with `system_limit`.
+    /// The process exits with the reason `mailbox_overflow`.
+    ///
+    /// GenServer calls never cause this. A call that would fill more than 7/8 of the mailbox is
+    /// refused, and its caller exits with `system_limit`.
     #[default]
     End,
     /// The message is dropped, and counted.
     DropNewest,
 }
 
-/// The limit of a mailbox, and what happens there.
+/// The capacity of a mailbox, and its behaviour when it is full.
 #[derive(Debug, Clone, Copy)]
 pub struct MailboxLimit {
-    /// How many bytes of encoded messages may wait. Each message counts for at least 64 bytes. An empty mailbox accepts a message
-    /// of any size. Messages from links and monitors count, too, but are never dropped: they may exceed the limit up to twice its
-    /// size, and then the process ends, whatever `overflow` says. The default is 64 MiB, or an
-    /// eighth of the [`memory`] limit.
+    /// The capacity, in bytes of encoded messages. The default is 64 MiB, or an eighth of the
+    /// [`memory`] limit if that is less.
+    ///
+    /// Each message counts as at least 64 bytes. A `Term` sent by a local process is not measured,
+    /// and counts as 64 bytes. An empty mailbox accepts a message of any size.
+    ///
+    /// Messages from links and monitors count too, but are never dropped. They may fill the mailbox
+    /// to twice its capacity. Beyond that, the process exits regardless of `overflow`.
     pub bytes: usize,
     /// What happens to a message that does not fit.
     pub overflow: Overflow,

@@ -12,9 +12,9 @@ use crate::term::{
 /// The body of a message. It is decoded when the receiver asks for it.
 #[derive(Debug, Clone)]
 pub enum Body {
-    /// It comes from a process of this node.
+    /// A term that needs no decoding, from a process of this node.
     Term(Term),
-    /// It comes from a peer, and is encoded.
+    /// An encoded term, usually from a peer.
     Encoded(Payload),
 }
 
@@ -90,7 +90,7 @@ pub enum SendError {
     Encode(#[from] SerializeError),
 }
 
-/// A process, by its pid or by its registered name.
+/// Identifies a process by its pid or by its registered name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Item {
     /// The pid of a process.
@@ -147,30 +147,34 @@ impl From<(&String, &NodeName)> for Item {
 pub enum Received {
     /// A message that a process sent.
     Message(Body),
-    /// `{'EXIT', From, Reason}`: a linked process has ended, or a process called `exit/2`, and this process traps exits.
+    /// An exit signal, received as a message because this process traps exits. A linked process has
+    /// exited, or a process has called `exit/2`. Erlang's form is `{'EXIT', From, Reason}`.
     Exit {
         /// The process that has ended, or that called `exit/2`.
         from: Pid,
         /// The exit reason.
         reason: Term,
     },
-    /// `{'DOWN', Reference, process, Item, Reason}`: the process that this one monitored has ended, or did not exist.
+    /// A monitored process has exited, or did not exist. Erlang's form is
+    /// `{'DOWN', Reference, process, Item, Reason}`.
     Down {
-        /// The monitor.
+        /// The reference that was returned when the monitor was created.
         reference: Reference,
         /// The pid or name that was monitored.
         item: Item,
         /// The exit reason: `noproc` if the process did not exist, `noconnection` if its node is not connected.
         reason: Term,
     },
-    /// `{nodeup, Node}`, after [`Process::monitor_nodes`](crate::runtime::Process::monitor_nodes).
+    /// A node has connected (`{nodeup, Node}`). Subscribe with
+    /// [`Process::monitor_nodes`](crate::runtime::Process::monitor_nodes).
     NodeUp {
         /// The node that was connected.
         node: Atom,
         /// Whether it is a hidden node.
         hidden: bool,
     },
-    /// `{nodedown, Node}`, after [`Process::monitor_nodes`](crate::runtime::Process::monitor_nodes) or
+    /// A node has disconnected (`{nodedown, Node}`). Subscribe with
+    /// [`Process::monitor_nodes`](crate::runtime::Process::monitor_nodes) or
     /// [`Process::monitor_node`](crate::runtime::Process::monitor_node).
     NodeDown {
         /// The node whose connection has ended.

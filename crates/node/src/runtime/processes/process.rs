@@ -21,7 +21,7 @@ use crate::NodeName;
 use crate::runtime::Runtime;
 use crate::term::{Atom, ExitReason, Pid, Reference, Term};
 
-/// The reason for which a process ended. Its links and monitors get it.
+/// The exit reason of a process, which is sent to all processes that link to it or monitor it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Exit(Term);
 
@@ -31,7 +31,7 @@ impl Exit {
         Exit(Term::atom("normal"))
     }
 
-    /// Makes an exit reason of a term.
+    /// Creates an exit reason from a term.
     pub fn with(reason: Term) -> Exit {
         Exit(reason)
     }
@@ -74,9 +74,9 @@ impl fmt::Display for Exit {
 pub enum Destination {
     /// A process of this node or of a peer.
     Pid(Pid),
-    /// The process that is registered under this name on this node.
+    /// The local process that is registered under this name.
     Name(Atom),
-    /// The process that is registered under this name on that node.
+    /// A registered process on any node. The fields are the process name and the node name.
     Remote(Atom, Atom),
     /// The process that has this alias.
     Alias(Reference),
@@ -130,7 +130,9 @@ pub struct SpawnOptions {
     pub trap_exit: bool,
 }
 
-/// A process of this node, as its own code uses it.
+/// The handle through which a process receives and sends messages, and manages links and monitors.
+///
+/// [`Runtime::spawn`] passes it to the body of the process.
 #[derive(Debug)]
 pub struct Process {
     pub(in crate::runtime) entry: Arc<Entry>,
@@ -142,12 +144,12 @@ impl Process {
         Process { entry, runtime }
     }
 
-    /// Returns its pid.
+    /// Returns the pid of this process.
     pub fn pid(&self) -> &Pid {
         &self.entry.pid
     }
 
-    /// Returns its runtime.
+    /// Returns the runtime that runs this process.
     pub fn runtime(&self) -> &Runtime {
         &self.runtime
     }
@@ -162,7 +164,8 @@ impl Process {
         self.entry.mailbox.try_take()
     }
 
-    /// Waits for the next message that is `wanted`. The others stay in the mailbox.
+    /// Waits for the first message for which `wanted` returns `true`. Other messages stay in the
+    /// mailbox.
     pub async fn receive_where(&mut self, wanted: impl Fn(&Received) -> bool) -> Received {
         self.entry.mailbox.take_where(wanted).await
     }
@@ -188,11 +191,14 @@ impl Process {
         self.entry.mailbox.dropped()
     }
 
-    /// Sends `message`. Waits while 256 KiB are queued for the peer. As in Erlang, a missing receiver is not an error, and
-    /// messages to one receiver arrive in the order in which they were sent.
+    /// Sends `message` to a process.
+    ///
+    /// For backpressure, this method waits while 256 KiB or more are queued for the peer. As in
+    /// Erlang, a missing receiver is not an error, and messages to one receiver arrive in the order
+    /// in which they were sent.
     ///
     /// # Errors
-    /// Fails if the node is not connected, or if a part of the message has more than 4 GiB.
+    /// Fails if the node is not connected, or if a part of the message is larger than 4 GiB.
     pub async fn send(&self, to: impl Into<Destination>, message: Term) -> Result<(), SendError> {
         self.runtime.send(self.pid(), &to.into(), message).await
     }
@@ -205,7 +211,10 @@ impl Process {
         self.runtime.register(name, self.pid())
     }
 
-    /// Sets whether exit signals become messages ([`Received::Exit`]), and returns what was set before.
+    /// Sets whether this process traps exits, and returns the previous setting.
+    ///
+    /// A process that traps exits receives exit signals as [`Received::Exit`] messages, instead of
+    /// exiting.
     pub fn trap_exit(&self, trap: bool) -> bool {
         std::mem::replace(&mut self.entry.lock().trap_exit, trap)
     }
@@ -235,7 +244,7 @@ impl Process {
         self.runtime.link(&self.entry, other);
     }
 
-    /// Removes the link to `other`. No exit signal of it arrives afterwards.
+    /// Removes the link to `other`. The link delivers no exit signal after this call.
     pub fn unlink(&self, other: &Pid) {
         self.runtime.unlink(&self.entry, other);
     }
@@ -245,27 +254,32 @@ impl Process {
         self.runtime.monitor(&self.entry, item, None, false)
     }
 
-    /// Monitors a process as [`Process::monitor`] does, and makes the reference an alias: messages to it
-    /// ([`Destination::Alias`]) arrive here until the alias ends, as `mode` says.
+    /// Like [`Process::monitor`], but the returned reference is also an [alias](Process::alias) of
+    /// this process. `mode` determines when the alias is deactivated.
     pub fn monitor_with_alias(&self, item: Item, mode: AliasMode) -> Reference {
         self.runtime.monitor(&self.entry, item, Some(mode), false)
     }
 
-    /// Makes an alias of this process. Messages to it ([`Destination::Alias`]) arrive here until [`Process::unalias`], or only
-    /// the first one does ([`AliasMode::Reply`]).
+    /// Creates an alias: a reference that works as a temporary address of this process.
+    ///
+    /// Messages to it ([`Destination::Alias`]) are delivered until [`Process::unalias`] is called.
+    /// With [`AliasMode::Reply`], only the first message is delivered.
     pub fn alias(&self, mode: AliasMode) -> Reference {
         let reference = self.new_reference();
         self.runtime.alias(&self.entry, &reference, mode, false);
         reference
     }
 
-    /// Ends an alias. Later messages to it are dropped. Returns false if it had ended before.
+    /// Deactivates an alias, so that later messages to it are dropped. Returns `false` if it was
+    /// not active.
     pub fn unalias(&self, alias: &Reference) -> bool {
         self.runtime.unalias(&self.entry, alias)
     }
 
-    /// Monitors `node`: one [`Received::NodeDown`] arrives when its connection ends, or at once if it is not connected. As with
-    /// `erlang:monitor_node(Node, true)`, one more arrives for each further call.
+    /// Monitors the connection to `node`, like `erlang:monitor_node(Node, true)`.
+    ///
+    /// This process receives a [`Received::NodeDown`] when the node disconnects, or immediately if
+    /// it is not connected. Each call creates a separate monitor, which delivers one message.
     pub fn monitor_node(&self, node: &NodeName) {
         let Some(mut state) = self.entry.alive() else {
             return;
@@ -296,22 +310,26 @@ impl Process {
         }
     }
 
-    /// Monitors all nodes of these kinds: a [`Received::NodeUp`] or [`Received::NodeDown`] arrives when one is connected or lost
-    /// (`net_kernel:monitor_nodes/2`). `None` ends this.
+    /// Subscribes to connection changes, like `net_kernel:monitor_nodes/2`.
+    ///
+    /// This process receives a [`Received::NodeUp`] or [`Received::NodeDown`] whenever a node of
+    /// the given kinds connects or disconnects. Pass `None` to unsubscribe.
     pub fn monitor_nodes(&self, kinds: Option<NodeKinds>) {
         if let Some(mut state) = self.entry.alive() {
             state.tie().node_kinds = kinds;
         }
     }
 
-    /// Returns its group leader, the process that prints its output. This is the process `user` of this node, unless another node
-    /// has spawned this process.
+    /// Returns the group leader of this process, which is the process that handles its output.
+    ///
+    /// The default is the local process named `user`. A process that another node has spawned gets
+    /// its group leader from that node.
     pub fn group_leader(&self) -> Option<Pid> {
         let own = self.entry.lock().ties().group_leader.clone();
         own.or_else(|| self.runtime.whereis(&Atom::from_static("user")))
     }
 
-    /// Sets its group leader. `None` stands for the process `user` of this node.
+    /// Sets the group leader of this process. `None` selects the local process named `user`.
     pub fn set_group_leader(&self, leader: Option<Pid>) {
         if let Some(mut state) = self.entry.alive() {
             state.tie().group_leader = leader;
@@ -328,20 +346,26 @@ impl Process {
         self.runtime.demonitor(&self.entry, reference);
     }
 
-    /// Makes a new reference.
+    /// Creates a unique reference, like Erlang's `make_ref/0`.
     pub fn new_reference(&self) -> Reference {
         self.runtime.new_reference()
     }
 
-    /// Sends an exit signal to `other`, as `exit/2` does.
+    /// Sends an exit signal to `other`, like Erlang's `exit/2`.
+    ///
+    /// The other process exits with `reason`, unless it traps exits or the reason is `normal`. The
+    /// reason `kill` cannot be trapped, and makes the process exit with `killed`.
     pub fn exit(&self, other: &Pid, reason: Term) {
         self.runtime.exit(self.pid(), other, reason);
     }
 }
 
 impl Runtime {
-    /// Starts a process that runs `body`. Its exit reason is what the future returns, or `{panic, Text}` if the future panics. An
-    /// exit signal ends it at its next await.
+    /// Spawns a process that runs `body`, and returns its pid.
+    ///
+    /// The output of the future becomes the exit reason. If the future panics, the reason is
+    /// `{panic, Text}`. An exit signal that stops the process drops the future the next time it
+    /// yields at an `.await`.
     ///
     /// ```no_run
     /// # use beamlink::runtime::{Received, Runtime, SpawnOptions};
@@ -362,7 +386,7 @@ impl Runtime {
         self.spawn_handle(options, body).pid
     }
 
-    /// Starts a process as [`Runtime::spawn`] does, and returns a handle that waits for its end.
+    /// Like [`Runtime::spawn`], but returns a handle to stop the process or wait for its exit.
     pub fn spawn_handle<B, F, E>(&self, options: SpawnOptions, body: B) -> ProcessHandle
     where
         B: FnOnce(Process) -> F,
@@ -406,7 +430,8 @@ impl Runtime {
     }
 }
 
-/// A message that will be sent later. Dropping this does not cancel it.
+/// A handle to a message scheduled by [`Process::send_after`]. Dropping the handle does not cancel
+/// the message.
 #[derive(Debug)]
 pub struct Timer(AbortHandle);
 
@@ -419,7 +444,7 @@ impl Timer {
     }
 }
 
-/// A process, as the code that started it uses it. Dropping this does not end the process.
+/// A handle to stop a process or wait for its exit. Dropping the handle leaves the process running.
 #[derive(Debug)]
 pub struct ProcessHandle {
     pid: Pid,

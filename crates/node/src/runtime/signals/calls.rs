@@ -29,7 +29,7 @@ pub struct OpenCall {
 }
 
 impl OpenCall {
-    /// Waits for the answer, or until none can come any more.
+    /// Waits until the reply arrives or the call fails. There is no timeout.
     pub async fn end(mut self) -> CallEnd {
         let end = (&mut self.end).await;
         // The sender is dropped only if the whole runtime ends.
@@ -57,8 +57,11 @@ impl Drop for OpenCall {
 }
 
 impl Runtime {
-    /// Calls `item`: monitors it and sends it a message, both in one write. `message` makes that message from the pid of the
-    /// caller and the reference of the call. Waits while the outbox of the peer is full.
+    /// Starts a call: monitors the process `item` and sends it a message, both in one write.
+    ///
+    /// The closure `message` builds the message from the caller's pid and the reference that
+    /// identifies the call. This method waits while the send queue for the peer is full. Use
+    /// [`OpenCall::end`] to wait for the reply.
     ///
     /// # Errors
     /// Fails if the peer is not connected, or if the message cannot be encoded.
@@ -114,8 +117,10 @@ impl Runtime {
         Ok(())
     }
 
-    /// Lets `peer` spawn a process that runs `module:function(arguments)`, and monitors it. `arguments` makes the arguments from
-    /// the reference of the monitor. `group_leader` prints the output.
+    /// Asks `peer` to spawn a process that runs `module:function(arguments)`, and monitors it.
+    ///
+    /// The closure `arguments` builds the arguments from the reference of the monitor. The process
+    /// sends its output to `group_leader`.
     ///
     /// # Errors
     /// Fails if the peer is not connected, or if the arguments cannot be encoded.

@@ -34,8 +34,10 @@ impl Process {
         self.link_with(other, true);
     }
 
-    /// Sends `message` to `alias` with priority (`erlang:send(Alias, Message, [priority])`). If the node of the alias does not
-    /// know priority messages, it is an ordinary one.
+    /// Sends `message` to `alias` with priority (`erlang:send(Alias, Message, [priority])`).
+    ///
+    /// It is delivered as an ordinary message unless the alias was created with priority and its
+    /// node supports priority messages (OTP 28 or later).
     ///
     /// # Errors
     /// Fails as [`Process::send`] does.
@@ -54,8 +56,10 @@ impl Process {
         Ok(())
     }
 
-    /// Sends an exit signal to `alias` with priority (`exit(Alias, Reason, [priority])`). It is dropped if the node of the alias is
-    /// older than OTP 28, because such nodes know no exit signals to aliases.
+    /// Sends an exit signal to `alias` with priority (`exit(Alias, Reason, [priority])`).
+    ///
+    /// The signal is dropped if the alias belongs to a node older than OTP 28, because such nodes
+    /// do not support exit signals to aliases.
     pub fn exit_priority(&self, alias: &Reference, reason: Term) {
         let from = self.pid();
         match self.runtime.connection_to(&alias.node) {

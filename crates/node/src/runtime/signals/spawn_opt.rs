@@ -12,15 +12,17 @@ use crate::runtime::processes::{Entry, Handle, Item, Link, NotSpawned, Spawning,
 use crate::runtime::{AliasMode, Process, Runtime, SendError};
 use crate::term::{Atom, Pid, Reference, SerializeError, Term};
 
-/// The ties between a process that is spawned and the one that spawns it.
+/// The options for [`Process::spawn_opt`]: whether to link to the new process, or monitor it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SpawnOpt {
-    /// `link`: when one of them ends, the other one gets an exit signal.
+    /// Whether to link the caller to the new process. When one exits, the other gets an exit
+    /// signal.
     pub link: bool,
-    /// `monitor`: a [`Received::Down`](crate::runtime::Received::Down) arrives when it ends.
+    /// Whether the caller receives a [`Received::Down`](crate::runtime::Received::Down) when the
+    /// new process exits.
     pub monitor: bool,
-    /// `{monitor, [{alias, Mode}]}`: the reference of the monitor is an alias of the process that spawns. This has no effect
-    /// without `monitor`.
+    /// If set, the reference of the monitor is also an alias of the caller
+    /// (`{monitor, [{alias, Mode}]}`). This has no effect without `monitor`.
     pub alias: Option<AliasMode>,
 }
 

@@ -12,10 +12,10 @@ use crate::runtime::processes::{Body, Entry, Exit, Item, Link, Process, Share, S
 use crate::runtime::{Caller, Runtime, SendError};
 use crate::term::{Atom, Pid, Term};
 
-/// The function that a spawned process runs.
+/// A request to run a function in a new process on this node.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SpawnRequest {
-    /// The process that spawns it.
+    /// The process that sent the request.
     pub from: Pid,
     /// The module of the function.
     pub module: Atom,
@@ -117,7 +117,8 @@ impl Runtime {
         entry
     }
 
-    /// Lets `peer` spawn a process that runs `module:function(arguments)`, and does not wait for the reply.
+    /// Asks `peer` to spawn a process that runs `module:function(arguments)`, without waiting to
+    /// learn whether it started. The process sends its output to `group_leader`.
     ///
     /// # Errors
     /// Fails if the peer is not connected, or if the arguments cannot be encoded.
