@@ -5,24 +5,28 @@ use serde::de::DeserializeOwned;
 
 use crate::term::{DeserializeError, SerializeError, Term, from_term, to_term};
 
-/// What can be given to a function on a peer: terms, or a tuple of up to eight values that serde can serialize.
+/// A value that can be passed as the argument list of a remote function.
+///
+/// It is implemented for `Vec<Term>`, and for tuples of up to eight `Serialize` values. Write `()`
+/// for no arguments, and `(value,)` for one.
 pub trait IntoArguments {
-    /// The arguments.
+    /// Converts this value into one term for each argument.
     ///
     /// # Errors
-    /// If a value cannot be expressed as a term.
+    /// Fails if a value cannot be represented as a term.
     fn into_arguments(self) -> Result<Vec<Term>, SerializeError>;
 }
 
-/// What an exported function takes: a tuple of up to eight values that serde can deserialize.
+/// The argument list of an exported function: a tuple of up to eight `Deserialize` values.
 pub trait FromArguments: Sized + Send {
-    /// How many there are.
+    /// The number of arguments.
     const ARITY: usize;
 
-    /// Takes them. There are as many as [`FromArguments::ARITY`] says.
+    /// Deserializes the arguments. The slice must contain [`FromArguments::ARITY`] terms; a shorter
+    /// slice may cause a panic.
     ///
     /// # Errors
-    /// When one is not what is wanted.
+    /// Fails if an argument does not have the expected type.
     fn from_arguments(arguments: &[Term]) -> Result<Self, DeserializeError>;
 }
 

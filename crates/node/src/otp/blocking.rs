@@ -37,10 +37,10 @@ impl Cancel {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Does the same as [`Cancel::is_cancelled`], for use with `?`.
+    /// Like [`Cancel::is_cancelled`], but returns a `Result` for use with `?`.
     ///
     /// # Errors
-    /// Returns the exit reason `cancelled`.
+    /// Returns the exit reason `cancelled` if the call was cancelled.
     pub fn check(&self) -> Result<(), Raised> {
         match self.is_cancelled() {
             true => Err(cancelled()),

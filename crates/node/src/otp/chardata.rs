@@ -1,9 +1,12 @@
-//! Characters as Erlang passes them: lists, to any depth, of code points and binaries (`unicode:chardata()`).
+//! Converts Erlang's chardata to strings.
+//!
+//! Chardata (`unicode:chardata()`) is a binary, or an arbitrarily nested list of code points and
+//! binaries. Many Erlang functions return text in this form.
 
 use crate::term::Term;
 
-/// Returns the text of `chars`, whose binaries are UTF-8; `None` if it is not chardata. A character that is split between
-/// two binaries is joined.
+/// Converts chardata with UTF-8 binaries to a string. Returns `None` if `chars` is not valid
+/// chardata. A character may be split across two binaries.
 ///
 /// ```
 /// use beamlink::{otp::chardata, term::Term};
@@ -28,7 +31,8 @@ pub fn unicode(chars: &Term) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// Returns the text of `chars`, whose bytes and integers are the characters 0 to 255; `None` if it is not that.
+/// Converts Latin-1 chardata, in which each byte or integer is one character, to a string. Returns
+/// `None` if `chars` is not chardata or contains an integer above 255.
 ///
 /// ```
 /// use beamlink::{otp::chardata, term::Term};

@@ -1,4 +1,4 @@
-//! Code of Elixir or Erlang that a peer evaluates.
+//! Evaluates Elixir or Erlang source code on a peer.
 
 #[doc(hidden)]
 pub mod plain;
@@ -15,33 +15,37 @@ use crate::NodeName;
 use crate::runtime::Runtime;
 use crate::term::{Atom, Map, Pid, Term, from_term};
 
-/// A value, and how the peer shows it.
+/// The result of evaluating code on a peer.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Evaluated {
-    /// The value.
+    /// The value of the last expression.
     pub value: Term,
-    /// The value as `inspect/2` of Elixir, or `~tp` of Erlang, shows it. A value of more than 10,000 elements, or of more than 50
-    /// levels, is written here as [`Term::to_elixir`] or [`Term::to_erlang`] does: its text could take the peer a gigabyte.
-    /// In Elixir, the peer still writes each struct that has its own `Inspect`.
-    /// Empty after [`Eval::without_text`].
+    /// The value as formatted by Elixir's `inspect/2` or Erlang's `~tp`. It is empty if
+    /// [`Eval::without_text`] was used.
+    ///
+    /// A value with more than 10,000 elements or 50 levels of nesting is formatted locally, with
+    /// [`Term::to_elixir`] or [`Term::to_erlang`], because the peer could need a gigabyte of memory
+    /// for it. For Elixir code, the peer still formats each struct that has its own `Inspect`
+    /// implementation.
     pub shown: String,
-    /// What the compiler warns of (Elixir 1.15 or later; before that it goes to the peer's stderr).
+    /// The warnings of the Elixir compiler. Before Elixir 1.15, they go to the peer's stderr
+    /// instead.
     pub warnings: Vec<String>,
 }
 
-/// Why code gave no value.
+/// The error returned when evaluating code fails.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EvalError {
-    /// It is not Erlang: what the peer's parser says.
+    /// The Erlang code has a syntax error. The string is the message of the peer's parser.
     #[error("{0}")]
     Syntax(String),
-    /// It raised, or was not run.
+    /// The code raised an exception, or the call to the peer failed.
     #[error(transparent)]
     Rpc(#[from] RpcError),
 }
 
-/// Code that is evaluated once it is [run](Eval::run).
+/// A builder for evaluating code on a peer. Call [`Eval::run`] to evaluate it.
 #[must_use = "nothing is evaluated until it is run"]
 pub struct Eval<'a> {
     code: Code<'a>,
@@ -69,12 +73,12 @@ enum Language {
 }
 
 impl<'a> Eval<'a> {
-    /// Code of Elixir. A dot at its end, as Erlang has it, does no harm.
+    /// Prepares to evaluate Elixir code on `peer`. A trailing dot, as in Erlang, is ignored.
     pub fn elixir(runtime: &'a Runtime, peer: &NodeName, source: &str) -> Eval<'a> {
         Eval::new(runtime, peer, Language::Elixir, source.to_owned())
     }
 
-    /// Expressions of Erlang. The dot at their end may be missing.
+    /// Prepares to evaluate Erlang expressions on `peer`. The final dot is optional.
     pub fn erlang(runtime: &'a Runtime, peer: &NodeName, source: &str) -> Eval<'a> {
         let mut eval = Eval::new(runtime, peer, Language::Erlang, source.to_owned());
         eval.streams.lists = true;
@@ -96,46 +100,51 @@ impl<'a> Eval<'a> {
         Eval { code, streams }
     }
 
-    /// How long it may take; five seconds unless set.
+    /// Sets how long to wait for the value. The default is 5 seconds. Formatting
+    /// [`Evaluated::shown`] can take additional time.
     pub fn timeout(mut self, limit: Duration) -> Eval<'a> {
         self.code.limit = limit;
         self
     }
 
-    /// Hands `print` what the code prints, as it comes. Unless set it goes to the log.
+    /// Passes the code's printed output to `print` as it arrives. By default, the output is logged.
     pub fn output(mut self, print: impl FnMut(&str) + Send + 'static) -> Eval<'a> {
         self.streams.output = Some(Box::new(print));
         self
     }
 
-    /// Hands `log` what the code logs, as it comes: see [`Rpc::log`].
+    /// Passes the code's log events to `log` as they arrive. See [`Rpc::log`].
     pub fn log(mut self, log: impl FnMut(&LogEvent) + Send + 'static) -> Eval<'a> {
         self.streams.log = Some(Box::new(log));
         self
     }
 
-    /// Lets the code read lines from `read`: see [`Rpc::input`].
+    /// Supplies the code's standard input, line by line. See [`Rpc::input`].
     pub fn input(mut self, read: impl FnMut() -> Option<String> + Send + 'static) -> Eval<'a> {
         self.streams.input = Some(Box::new(read));
         self
     }
 
-    /// Lets the peer end the code if this call ends early: see [`Rpc::ends_with_call`].
+    /// Makes the peer stop the code if the call times out, is dropped or loses its connection. See
+    /// [`Rpc::ends_with_call`].
     pub fn ends_with_call(mut self) -> Eval<'a> {
         self.code.is_attended = true;
         self
     }
 
-    /// Leaves [`Evaluated::shown`] empty, which spares the peer the work.
+    /// Skips formatting the value, which saves work on the peer. [`Evaluated::shown`] is then
+    /// empty.
     pub fn without_text(mut self) -> Eval<'a> {
         self.code.is_shown = false;
         self
     }
 
-    /// Evaluates the code. It runs once, whatever it raises.
+    /// Evaluates the code and returns its value. The code never runs twice, even if it raises an
+    /// exception.
     ///
     /// # Errors
-    /// See [`EvalError`]; without Elixir on the peer it is [`RpcError::Undefined`].
+    /// See [`EvalError`]. Elixir code fails with [`RpcError::Undefined`] if the peer does not have
+    /// Elixir.
     pub async fn run(self) -> Result<Evaluated, EvalError> {
         let Eval { mut code, streams } = self;
         let is_own = code.is_attended || streams.is_any();

@@ -1,26 +1,29 @@
-//! Erlang code that runs on a peer within limits, and leaves the peer as it was.
+//! Runs Erlang code on a peer with time and memory limits, and cleans up afterwards.
 //!
-//! The peer evaluates the code, so it needs OTP 25 or later and loads no module of ours. Two
-//! processes run there: a worker, and a guard that never waits for us. The guard kills the worker
-//! and cleans up when the [`Job`] is stopped or dropped, its time is over, or the connection is
-//! lost. [`Rpc::ends_with_call`](super::erpc::Rpc::ends_with_call) uses the same guard.
+//! The peer needs OTP 25 or later. It interprets the code, so no beamlink module is loaded there. A
+//! job uses two processes on the peer: a *worker* that runs the code, and a *guard* that never
+//! waits for this node. The guard kills the worker and cleans up when the [`Job`] is stopped or
+//! dropped, when it times out, or when the connection is lost.
+//! [`Rpc::ends_with_call`](super::erpc::Rpc::ends_with_call) uses the same guard.
 //!
-//! The code can use these variables:
+//! The code can stream terms, called *items*, to [`Job::next`]. It can use these variables:
 //!
-//! | variable | |
+//! | variable | meaning |
 //! |---|---|
-//! | `Send(Items)` | sends a list at once, or drops it and returns `false` if 1 MiB is unread |
+//! | `Send(Items)` | sends a list of items, or drops it and returns `false` if 1 MiB is unread |
 //! | `Dropped(Count)` | adds to the number of dropped items |
-//! | `Receive(Most)` | waits for a message, and returns it with those that wait, quickly |
+//! | `Receive(Most)` | waits for a message, and returns up to `Most`; faster than `receive` |
 //! | `Discard()` | empties the mailbox quickly, and returns the number of messages |
-//! | `OnExit(Fun)` | sets what the guard calls at the end, in place of an earlier `Fun` |
-//! | `Owner` | the pid of our side |
+//! | `OnExit(Fun)` | sets or replaces the clean-up function, which the guard calls |
+//! | `Owner` | the pid of the process on this node that receives the items |
 //! | `Guard` | the pid of the guard |
 //! | `Sender(Pid, Atomics)` | returns a function like `Send` for another process |
 //!
-//! `Fun` runs at high priority. It gets a function that lists the processes with the
-//! [group leader](JobBuilder::group_leader) of the job. An item of more than 8 MiB is always
-//! dropped.
+//! The clean-up function runs at high priority. Its argument is a function that lists the processes
+//! with the job's [group leader](JobBuilder::group_leader).
+//!
+//! `Send` never waits, and always drops an item larger than 8 MiB. This maximum is lower if the
+//! node has a low [message limit](crate::runtime::Runtime::limit_messages).
 //!
 //! Use timers instead of `receive … after`, which can crash OTP 25 when it is evaluated.
 //!
@@ -55,7 +58,7 @@ const START_LIMIT: Duration = Duration::from_secs(30);
 /// The size of the largest item, encoded.
 const LARGEST_ITEM: usize = 8 << 20;
 
-/// Code that runs on a peer. Dropping this stops it.
+/// A handle to Erlang code that runs on a peer. Dropping the handle stops the code.
 #[derive(Debug)]
 pub struct Job {
     runtime: Runtime,
@@ -80,14 +83,14 @@ struct Remote {
     worker: Pid,
 }
 
-/// What a [`Job`] has done next.
+/// An event of a running job, returned by [`Job::next`].
 #[derive(Debug, Clone, PartialEq)]
 pub enum Report {
-    /// It has sent these items.
+    /// The code has sent these items.
     Items(Vec<Term>),
-    /// It has dropped this number of items since the previous report.
+    /// This many items were dropped since the previous report.
     Dropped(u64),
-    /// It has returned this value, and the peer has cleaned up.
+    /// The code has returned this value, and the peer has cleaned up.
     Done(Term),
 }
 
@@ -135,8 +138,9 @@ impl JobBuilder {
     /// Starts the code on `peer`.
     ///
     /// # Errors
-    /// Fails for a syntax error, if the peer is not a connected BEAM or has room for fewer than
-    /// nine processes, and if it does not answer for 30 s or the time limit of the job.
+    /// Fails if the code has a syntax error, if the peer is not a connected BEAM, or if its process
+    /// table has fewer than nine free slots. Also fails if the peer does not answer within 30 s, or
+    /// within the job's timeout if that is shorter.
     pub async fn start(&self, runtime: &Runtime, peer: &NodeName) -> Result<Job, RpcError> {
         let limit = self.timeout.min(START_LIMIT);
         let mut script = self.script.clone();
@@ -184,10 +188,10 @@ impl JobBuilder {
         }
     }
 
-    /// Does the same as [`JobBuilder::run`], and converts the value.
+    /// Like [`JobBuilder::run`], but deserializes the value as `T`.
     ///
     /// # Errors
-    /// Also fails with [`RpcError::Answer`] if the value has another type.
+    /// Fails as `run` does, and with [`RpcError::Answer`] if the value does not match `T`.
     pub async fn value<T: DeserializeOwned>(
         &self,
         runtime: &Runtime,
@@ -242,7 +246,8 @@ async fn parse(
 }
 
 impl Job {
-    /// Describes a job. `source` is one or more Erlang expressions, with a dot after the last.
+    /// Creates a builder for a job. `source` is one or more Erlang expressions, with a dot after
+    /// the last.
     pub fn builder(source: &'static str) -> JobBuilder {
         JobBuilder {
             source: Some(source),
@@ -253,9 +258,11 @@ impl Job {
     /// Waits for the next report. Nothing is lost if the future is dropped.
     ///
     /// # Errors
-    /// Fails if the code raises, its time is over, or the connection is lost. A worker that exceeds
-    /// its heap limit gives [`RpcError::Signal`] with `killed`, and a job that has finished gives
-    /// it with `noproc`. Items that cannot be decoded give [`RpcError::Answer`], and stop the job.
+    /// Fails if the code raises an exception, the job times out, or the connection is lost.
+    ///
+    /// Returns [`RpcError::Signal`] with the reason `killed` if the worker exceeds its heap limit,
+    /// and with `noproc` if the job has already finished. Returns [`RpcError::Answer`] and stops
+    /// the job if items cannot be decoded.
     pub async fn next(&mut self) -> Result<Report, RpcError> {
         self.reports.recv().await.unwrap_or_else(|| Err(gone()))
     }
@@ -265,10 +272,12 @@ impl Job {
         self.send_to(&self.remote.worker, message);
     }
 
-    /// Lets the peer send the output of `process` ahead, so that it no longer waits for the job's
-    /// [group leader](JobBuilder::group_leader) after each line, but only once that is 256 KiB
-    /// behind. This costs the peer a process and a logger filter, and ends after a few seconds
-    /// without output.
+    /// Speeds up the output of `process` by buffering it.
+    ///
+    /// Normally, a process waits for the job's [group leader](JobBuilder::group_leader) to
+    /// acknowledge each line. After this call, it waits only when 256 KiB are unacknowledged.
+    /// Buffering uses an extra process and a logger filter on the peer, and stops after a few
+    /// seconds without output.
     pub fn stream_output(&self, process: Pid) {
         self.send_to(
             &self.remote.guard,

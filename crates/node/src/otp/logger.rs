@@ -1,7 +1,9 @@
-//! Log events of remote code (`lib/kernel/src/logger.erl`).
+//! Log events from code that this node runs on peers.
 //!
-//! A process logs on the node of its group leader: OTP sends the event to `logger_proxy` there, and its own handlers drop it.
-//! So what a function logs that we call comes to us.
+//! OTP forwards a process's log events to the node of its *group leader*, the process that handles
+//! its output. When this node calls a remote function, that function's events therefore arrive
+//! here, at the process `logger_proxy`, and the peer's own handlers drop them. See OTP's
+//! `lib/kernel/src/logger.erl`.
 
 use std::fmt;
 use std::time::Duration;
@@ -18,7 +20,7 @@ use crate::term::{Atom, Map, StructTexts, Term};
 /// The name to which OTP sends log events for another node.
 pub(super) const NAME: &str = "logger_proxy";
 
-/// The target of what is logged here for remote code (crate `tracing`).
+/// The `tracing` target under which events from remote code are logged.
 pub const TARGET: &str = "beamlink::remote";
 
 /// How long a peer may take to format an event.
@@ -91,7 +93,7 @@ impl fmt::Display for Level {
     }
 }
 
-/// What remote code has logged.
+/// An event that code on a peer has logged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LogEvent {

@@ -1,9 +1,14 @@
-//! The processes and functions that a BEAM expects on each node of its cluster, one file for each OTP module.
+//! Rust counterparts of modules in OTP, Erlang's standard library.
 //!
-//! These are processes on the [runtime](crate::runtime). What is not here is answered by the runtime itself:
-//! monitors of absent names by `noproc`, links to absent pids by `noproc`, UNLINK_ID by its acknowledgement.
-//! Messages to names that nobody registered (`aten_sink`, `pg` scopes that were not started, `Elixir.Swarm.Tracker`) are dropped
-//! undecoded, as a BEAM does.
+//! Use [`erpc`] to call functions on other nodes, [`gen_server`] to write and call servers, and
+//! [`supervisor`] to restart them. [`pg`], [`pubsub`] and [`registry`] reach processes across the
+//! cluster.
+//!
+//! This module also provides the system processes that a BEAM expects on every node of its cluster.
+//! They run on the [runtime](crate::runtime), which handles the remaining signals as a BEAM does.
+//! It answers a monitor of an unknown name or a link to an unknown pid with `noproc`, and
+//! acknowledges unlink requests. It drops messages to unregistered names without decoding them,
+//! such as those to `aten_sink`, `Elixir.Swarm.Tracker` or a `pg` scope that was not started.
 
 mod arguments;
 pub(crate) mod blocking;
@@ -45,10 +50,13 @@ use crate::runtime::{NameError, Runtime};
 use services::Service;
 pub(crate) use services::missing as missing_services;
 
-/// Starts all of them on `runtime`; peers may call the functions of the table.
+/// Starts the system processes that a BEAM expects, and allows peers to call `functions`.
+///
+/// The processes are `net_kernel`, `rex`, `user`, `logger_proxy` and `global_name_server`. A
+/// [`Node`](crate::Node) starts them automatically.
 ///
 /// # Errors
-/// When one of the names is registered already.
+/// Fails if one of these names is already registered.
 pub fn install(runtime: &Runtime, functions: &Functions) -> Result<(), NameError> {
     runtime.serve_spawns(Arc::new(erpc::Erpc(functions.clone())));
     let functions = functions.clone();
@@ -61,8 +69,10 @@ pub fn install(runtime: &Runtime, functions: &Functions) -> Result<(), NameError
         .start(runtime)
 }
 
-/// The target of the spans (crate `tracing`, level DEBUG) of functions that are called: `rpc.client` of a peer's, `rpc.server` of
-/// ours. Their fields are those of OpenTelemetry's conventions for rpc; no argument or value is among them.
+/// The `tracing` target of the spans for RPCs, which have the level `DEBUG`.
+///
+/// An outgoing call has a span named `rpc.client`, and an incoming call one named `rpc.server`.
+/// Their fields follow OpenTelemetry's RPC conventions, and contain no arguments or results.
 pub const SPANS: &str = "beamlink::rpc";
 
 #[cfg(test)]

@@ -1,9 +1,13 @@
-//! `user`, and group leaders of our own: what answers the I/O protocol
-//! (the chapter "The Erlang I/O Protocol" of the stdlib User's Guide).
+//! Handles the standard input and output of remote code.
 //!
-//! A request that is not answered hangs the process that made it. Output is answered once it is written, so a process that
-//! prints waits for the reader. Input is refused unless the caller provides it. While one process waits for a line, others can
-//! print.
+//! An Erlang process prints and reads by sending requests to another process, its *group leader*,
+//! and blocks until it gets a reply. See "The Erlang I/O Protocol" in the stdlib User's Guide. This
+//! node's default group leader is named `user`, and logs the output. Use [`group_leader`] to
+//! capture output instead.
+//!
+//! Output is acknowledged after it is written, so a slow consumer slows down the process that
+//! prints. Requests for input fail unless the caller has supplied input. While one process waits
+//! for a line, others can still print.
 
 mod blocking;
 mod input;
@@ -38,8 +42,10 @@ pub(super) async fn run(process: Process) {
     serve(process, Streams::default().into()).await;
 }
 
-/// Starts a group leader: a process that hands `print` everything that the processes print which it leads. It lives until it is
-/// ended by its handle. `print` may block: it runs on a thread for that, a text at a time, and the process that prints waits.
+/// Spawns a group leader that passes all output of its processes to `print`.
+///
+/// The group leader runs until you stop it through the returned handle. `print` may block: it is
+/// called on a blocking thread, with one string at a time, while the printing process waits.
 pub fn group_leader(runtime: &Runtime, print: impl FnMut(&str) + Send + 'static) -> ProcessHandle {
     let streams = Streams {
         output: Some(Box::new(print)),

@@ -21,7 +21,7 @@ use crate::otp::{SPANS, user};
 use crate::runtime::{Caller, Runtime, SendError};
 use crate::term::{Atom, SerializeError, Term, from_term};
 
-/// A call that is made once it is awaited.
+/// A builder for a remote function call. Await it to make the call and get the result as a term.
 #[must_use = "the call does nothing unless it is awaited"]
 pub struct Rpc<'a> {
     runtime: &'a Runtime,
@@ -31,7 +31,8 @@ pub struct Rpc<'a> {
 }
 
 impl<'a> Rpc<'a> {
-    /// Returns the call of `request`, which fails with [`RpcError::Arguments`] if that is an error.
+    /// Creates a call from `request`. If `request` is an error, awaiting the call returns
+    /// [`RpcError::Arguments`].
     pub fn new(runtime: &'a Runtime, request: Result<Request, SerializeError>) -> Rpc<'a> {
         Rpc {
             runtime,
@@ -41,35 +42,41 @@ impl<'a> Rpc<'a> {
         }
     }
 
-    /// How long the answer may take; five seconds unless set.
+    /// Sets how long to wait for the result. The default is 5 seconds.
     pub fn timeout(mut self, limit: Duration) -> Rpc<'a> {
         self.request = self.request.map(|request| request.timeout(limit));
         self
     }
 
-    /// Hands `print` what the function prints, as it comes. Unless set it goes to the log.
+    /// Passes the function's printed output to `print` as it arrives. By default, the output is
+    /// logged.
     pub fn output(mut self, print: impl FnMut(&str) + Send + 'static) -> Rpc<'a> {
         self.streams.output = Some(Box::new(print));
         self
     }
 
-    /// Hands `log` what the function logs, as it comes. Unless set, it is logged here under the target
-    /// [`TARGET`](crate::otp::logger::TARGET).
+    /// Passes the function's log events to `log` as they arrive. By default, they are logged in
+    /// this program under the `tracing` target [`TARGET`](crate::otp::logger::TARGET).
     pub fn log(mut self, log: impl FnMut(&LogEvent) + Send + 'static) -> Rpc<'a> {
         self.streams.log = Some(Box::new(log));
         self
     }
 
-    /// Lets the function read lines from `read`, which returns `None` at the end. Unless set, input is refused with `enotsup`.
+    /// Supplies the function's standard input. `read` returns the next line, or `None` at the end
+    /// of the input. By default, attempts to read fail with `enotsup`.
     pub fn input(mut self, read: impl FnMut() -> Option<String> + Send + 'static) -> Rpc<'a> {
         self.streams.input = Some(Box::new(read));
         self
     }
 
-    /// Lets the peer end the function if this call ends early: by its time limit, because the future is dropped, or because the
-    /// connection is lost. Unless set, the function goes on, as with `:erpc.call/5`. Processes that it has started live on in
-    /// both cases; with this setting, they print and log on their own node after the call. To find
-    /// them, the peer reads the group leader of each of its processes.
+    /// Makes the peer stop the function if the call times out, the future is dropped, or the
+    /// connection is lost.
+    ///
+    /// By default, the function keeps running, as with `:erpc.call/5`.
+    ///
+    /// Processes that the function has spawned keep running in either case. With this option, their
+    /// output and logs go to their own node after the call. To find them, the peer reads the group
+    /// leader of each of its processes.
     pub fn ends_with_call(mut self) -> Rpc<'a> {
         self.is_attended = true;
         self
@@ -175,7 +182,9 @@ async fn execute(caller: &impl Caller, request: Request) -> Result<Term, RpcErro
     execute_plainly(caller, request).await
 }
 
-/// Calls the same function on all `peers` at the same time. The results are in the order of the peers (`erpc:multicall/5`).
+/// Makes concurrent calls to all `peers`, like `erpc:multicall/5`.
+///
+/// `request` builds the request for each peer. The results are in the order of `peers`.
 pub async fn multicall(
     runtime: &Runtime,
     peers: &[NodeName],

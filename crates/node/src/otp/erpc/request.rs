@@ -5,15 +5,16 @@ use std::time::Duration;
 use crate::NodeName;
 use crate::term::{Atom, DeserializeError, Exception, ExitReason, Pid, SerializeError, Term};
 
-/// Why a call of a function on a peer brought no value. What the function raised is displayed as Elixir does:
-/// `** (RuntimeError) …`, `** (exit) …`.
+/// The error returned when a remote function call fails.
+///
+/// Exceptions are displayed in Elixir's format, such as `** (RuntimeError) …` or `** (exit) …`.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RpcError {
-    /// The function threw this.
+    /// The function threw this value with `throw/1`.
     #[error("** (throw) {}", .0.to_elixir().as_in_shell())]
     Throw(Term),
-    /// The function ended by `exit/1` with this reason.
+    /// The function called `exit/1` with this reason.
     #[error("** (exit) {}", ExitReason(.0))]
     Exit(Term),
     /// The function raised this error.
@@ -21,7 +22,7 @@ pub enum RpcError {
     Error {
         /// The reason: `badarith`, an Elixir exception, ….
         reason: Term,
-        /// The stack, as Erlang shows it: `[{Module, Function, ArityOrArguments, Location}]`.
+        /// The stack trace, in Erlang's format: `[{Module, Function, ArityOrArguments, Location}]`.
         stack: Term,
     },
     /// `undef`: there is no such function.
@@ -37,16 +38,16 @@ pub enum RpcError {
         /// How many arguments it was given.
         arity: usize,
     },
-    /// The process that ran it was ended from outside, for this reason.
+    /// An exit signal with this reason killed the process that ran the function.
     #[error("the process that ran the function was killed: {}", ExitReason(.0))]
     Signal(Term),
-    /// The peer did not start it: `notsup`, `system_limit`, ….
+    /// The peer refused to start the function, with a reason such as `notsup` or `system_limit`.
     #[error("the peer did not start the function: {}{}", .0.as_str(), advice(.0))]
     NotStarted(Atom),
-    /// The peer is not a BEAM, and has no `rex` that would run functions.
+    /// The peer cannot run functions: it is not a BEAM, and has no RPC server (`rex`).
     #[error("{0} cannot run code: it is not a BEAM, and its rex does not answer")]
     RunsNoCode(NodeName),
-    /// It did not end in time. It may go on at the peer.
+    /// No result arrived within this timeout. The function may still be running on the peer.
     #[error("timeout: no answer within {0:?}")]
     Timeout(Duration),
     /// There is no connection to the peer, or it ended before the answer came.
@@ -55,7 +56,7 @@ pub enum RpcError {
     /// The arguments cannot be converted to terms.
     #[error("the function was not called: {0}")]
     Arguments(SerializeError),
-    /// The answer cannot be decoded, or has another type than the wanted one.
+    /// The result cannot be decoded, or does not have the expected type.
     #[error("cannot decode the answer: {0}")]
     Answer(DeserializeError),
 }
@@ -95,7 +96,7 @@ impl RpcError {
     }
 }
 
-/// What is to be called, where, and how.
+/// Describes a remote function call: the peer, the function, its arguments and the options.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct Request {
@@ -137,21 +138,24 @@ impl Request {
         Request::new(peer, &module, &function, arguments)
     }
 
-    /// Lets the connected node `relay` pass a [call](super::call) on, for a peer that is not
-    /// connected to this node. The function prints and logs on its own node. The relay dials the
-    /// peer if it has to.
+    /// Routes a [call](super::call) through the connected node `relay`, to reach a peer that is not
+    /// connected to this node.
+    ///
+    /// The relay connects to the peer if necessary. The function's output and logs stay on the
+    /// peer.
     pub fn via(mut self, relay: &NodeName) -> Request {
         self.relay = Some(relay.clone());
         self
     }
 
-    /// How long the answer may take.
+    /// Sets how long to wait for the result. The default is 5 seconds.
     pub fn timeout(mut self, limit: Duration) -> Request {
         self.limit = limit;
         self
     }
 
-    /// The process that gets what the function prints; that of the caller unless set.
+    /// Sets the group leader of the function, which is the process that receives its output. By
+    /// default, the calling node's group leader is used, normally its process `user`.
     pub fn group_leader(mut self, leader: &Pid) -> Request {
         self.group_leader = Some(leader.clone());
         self

@@ -7,8 +7,11 @@ use crate::NodeName;
 use crate::runtime::Runtime;
 use crate::term::{Atom, Term};
 
-/// Reads the monotonic clock of `peer`, which only BEAMs have. `erlang:statistics(wall_clock)` would also reset the time since
-/// its last call, which a program on the peer may rely on. `None`: it does not answer within `limit`, or is not a BEAM.
+/// Returns how long `peer` has been running, or `None` if it is not a BEAM or does not answer
+/// within `limit`.
+///
+/// This function reads the peer's monotonic clock. It avoids `erlang:statistics(wall_clock)`, which
+/// resets a timer that a program on the peer may rely on.
 pub async fn uptime(runtime: &Runtime, peer: &NodeName, limit: Duration) -> Option<Duration> {
     let erlang = Atom::from_static("erlang");
     let ask = |function, arguments| {

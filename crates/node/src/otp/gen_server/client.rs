@@ -11,27 +11,30 @@ use crate::term::{
     Atom, DeserializeError, Encode, ExitReason, Part, Pid, Pieces, Reference, SerializeError, Term,
 };
 
-/// Why a call brought no answer: the reasons with which `GenServer.call/3` exits.
+/// The error returned when a GenServer call fails. It covers the exit reasons of
+/// `GenServer.call/3`.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {
-    /// `noproc`: nobody is registered under this name there, or the process has ended.
+    /// No process is registered under this name, or the process has exited (`noproc`).
     #[error("noproc: no process {} on {}", item_name(.0), .0.node().as_str())]
     NoProcess(Item),
-    /// `{nodedown, Node}`: the node is not connected, or the connection ended while we waited.
-    /// [`Node::outage`](crate::Node::outage) says why, and when it is dialled again.
+    /// The node is not connected, or disconnected during the call (`{nodedown, Node}`).
+    /// [`Node::outage`](crate::Node::outage) returns the cause and the time of the next connection
+    /// attempt.
     #[error("nodedown: {} is not connected", .0.as_str())]
     NodeDown(Atom),
-    /// `timeout`: no answer in time. The server may answer later, and nobody will hear it.
+    /// No reply arrived within this timeout (`timeout`). The server may still handle the request,
+    /// but its reply is discarded.
     #[error("timeout: no answer within {0:?}")]
     Timeout(Duration),
-    /// The server ended before it answered, for this reason.
+    /// The server exited with this reason before it replied.
     #[error("the server exited: {}", ExitReason(.0))]
     Exit(Term),
     /// The request cannot be converted to a term.
     #[error("the request was not sent: {0}")]
     Request(SerializeError),
-    /// The answer cannot be decoded, or has another type than the wanted one.
+    /// The reply cannot be decoded, or does not have the expected type.
     #[error("cannot decode the answer: {0}")]
     Answer(DeserializeError),
 }
@@ -88,7 +91,7 @@ impl Encode for GenCall<'_> {
     }
 }
 
-/// Calls `server` and returns its answer.
+/// Sends `request` to `server`, and waits up to `limit` for the reply.
 ///
 /// # Errors
 /// See [`CallError`].
@@ -137,7 +140,8 @@ pub(crate) async fn labelled(
     in_time.unwrap_or(Err(CallError::Timeout(limit)))
 }
 
-/// Sends `{'$gen_cast', request}`. Whether somebody takes it is not known.
+/// Sends `request` to `server` as a cast (`{'$gen_cast', request}`), which has no reply. Success
+/// does not mean that the server exists or has received it.
 ///
 /// # Errors
 /// Fails if the node is not connected, or the request cannot be converted to a term.
@@ -170,8 +174,10 @@ impl Encode for GenCast<'_> {
 
 const GEN_CAST: [Part<'_>; 2] = [Part::Tuple(2), Part::Word("$gen_cast")];
 
-/// Calls the server registered as `name` on each of `nodes`, all at once, and returns the answers of those who answered
-/// in time, and the nodes that did not (`GenServer.multi_call/4`).
+/// Calls the server registered as `name` on all `nodes` concurrently, like
+/// `GenServer.multi_call/4`.
+///
+/// Returns the replies that arrived within `limit`, and an error for each of the other nodes.
 pub async fn multi_call(
     runtime: &Runtime,
     nodes: &[NodeName],

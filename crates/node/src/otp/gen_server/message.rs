@@ -23,11 +23,13 @@ impl Call {
         &self.from
     }
 
-    /// Sends `{Tag, value}` from the process `pid`: by the caller's alias where the tag has one, so that a reply that
-    /// comes too late is lost and not left in its mailbox.
+    /// Sends `value` as the reply (`{Tag, value}`), with `pid` as the sender.
+    ///
+    /// If the caller supplied an alias, the reply goes to that alias. A late reply is then
+    /// discarded instead of staying in the caller's mailbox.
     ///
     /// # Errors
-    /// When the caller's node is not connected any more, or the value cannot be expressed.
+    /// Fails if the caller's node is no longer connected, or if the value cannot be encoded.
     pub async fn reply(
         &self,
         runtime: &Runtime,
@@ -93,21 +95,21 @@ impl Encode for Tagged<'_> {
 const PAIR: [u8; 2] = [104, 2];
 const TRIPLE: [u8; 2] = [104, 3];
 
-/// A message, as a `gen_server` looks at it.
+/// An incoming message, classified according to the GenServer protocol.
 #[derive(Debug, Clone)]
 pub enum Message {
-    /// `{'$gen_call', {Pid, Tag}, Request}`.
+    /// A request that expects a reply: `{'$gen_call', {Pid, Tag}, Request}`.
     Call(Call, Body),
-    /// `{'$gen_cast', Request}`.
+    /// A request that expects no reply: `{'$gen_cast', Request}`.
     Cast(Body),
-    /// `{system, {Pid, Tag}, Request}`, as the functions of `sys` send it.
+    /// A debugging or control request from OTP's `sys` module: `{system, {Pid, Tag}, Request}`.
     System(Call, Body),
     /// Anything else.
     Info(Body),
 }
 
 impl Message {
-    /// What `body` is.
+    /// Classifies `body`, without decoding the request in it.
     pub fn of(body: Body) -> Message {
         let known = match &body {
             Body::Encoded(payload) => encoded(payload),

@@ -1,5 +1,11 @@
-//! `gen_server`: calls, casts and replies, from both sides (docs/PROTOCOL.md, 4.1; `lib/stdlib/src/gen.erl`,
-//! `lib/stdlib/src/gen_server.erl`).
+//! Clients and servers that are compatible with Elixir's `GenServer` and Erlang's `gen_server`.
+//!
+//! A GenServer is a process that owns some state and handles one request at a time. A *call* waits
+//! for a reply, and a *cast* does not. Implement [`GenServer`] to write a server, and use
+//! [`Node::call`](crate::Node::call) to call one.
+//!
+//! The protocol is described in section 4.1 of `docs/PROTOCOL.md`, and implemented in OTP's
+//! `lib/stdlib/src/gen.erl` and `gen_server.erl`.
 
 mod client;
 mod message;
@@ -16,7 +22,7 @@ pub use client::{CallError, call, cast, multi_call};
 pub(crate) use message::sent;
 pub use message::{Call, Message};
 pub use serve::start;
-/// Another name of [`ReplyTo`]. It hides the trait `From` of the prelude where it is imported.
+/// An alias of [`ReplyTo`]. Importing it shadows the prelude's `From` trait.
 pub use server::ReplyTo as From;
 pub use server::{Answer, Context, GenServer, Info, ReplyTo, ServerOptions, StartError};
 pub(crate) use service::{Asked, answer_system, next, next_sized};

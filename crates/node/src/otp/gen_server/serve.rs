@@ -14,7 +14,7 @@ use crate::runtime::{
 use crate::term::{Atom, DeserializeError, Pid};
 use crate::throttle::log_throttled;
 
-/// Starts `server` and returns once its `init` has.
+/// Starts `server` in a new process, and waits until [`GenServer::init`] has returned.
 ///
 /// # Errors
 /// See [`StartError`].

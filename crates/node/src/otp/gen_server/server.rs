@@ -63,15 +63,16 @@ pub trait GenServer: Sized + Send + 'static {
     type Reply: Serialize + Send + Sync;
     /// The type of cast requests.
     type Cast: DeserializeOwned + Send;
-    /// All other messages.
+    /// The type of messages that are neither calls nor casts.
     type Info: DeserializeOwned + Send;
     /// The type of the value passed to [`Context::continue_with`].
     type Continue: Send;
 
-    /// Runs before anything is received; whoever started the server waits for it.
+    /// Initializes the server before it handles any message. The code that starts the server waits
+    /// for this method to return.
     ///
     /// # Errors
-    /// The server does not start, for this reason.
+    /// Return an error to abort the start. The caller gets its reason in [`StartError::Init`].
     fn init(
         &mut self,
         context: &mut Context<'_, Self>,
@@ -118,14 +119,19 @@ pub trait GenServer: Sized + Send + 'static {
         async {}
     }
 
-    /// Runs last, unless the server is killed: after [`Context::stop`], a panic, `sys:terminate/2`, or an exit of its parent
-    /// if it traps exits. Without a parent, it also runs at [`Node::stop`](crate::Node::stop).
+    /// Cleans up before the server exits with `reason`.
+    ///
+    /// This method runs after [`Context::stop`], a panic in a handler, or `sys:terminate/2`. It
+    /// also runs when the parent exits, if the server traps exits. For a server without a parent,
+    /// it runs during [`Node::stop`](crate::Node::stop). It does not run if the server is killed,
+    /// or if `init` fails.
     fn terminate(&mut self, reason: &Term) -> impl Future<Output = ()> + Send {
         let _ = reason;
         async {}
     }
 
-    /// Its state, for `:sys.get_state/1` and `:sys.get_status/1`.
+    /// Returns the state that `:sys.get_state/1` and `:sys.get_status/1` report for this server.
+    /// The default is the atom `undefined`.
     fn state(&self) -> Term {
         Term::atom("undefined")
     }
@@ -134,13 +140,13 @@ pub trait GenServer: Sized + Send + 'static {
 /// The result of handling a call.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer<R> {
-    /// This is the reply.
+    /// Sends this reply to the caller.
     Reply(R),
     /// The reply will be sent later, through the call's [`ReplyTo`].
     Later,
 }
 
-/// A caller that waits for its reply. It can be sent anywhere, and outlive the server.
+/// A handle for replying to one call. It can be moved to another task, and can outlive the server.
 pub struct ReplyTo<R> {
     call: Call,
     runtime: Runtime,
@@ -198,7 +204,7 @@ impl<R> fmt::Debug for ReplyTo<R> {
     }
 }
 
-/// What comes to a server that is neither call nor cast.
+/// A message or event for [`GenServer::handle_info`]: anything other than a call or a cast.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum Info<T> {
@@ -206,35 +212,35 @@ pub enum Info<T> {
     Message(T),
     /// A monitored process has exited, or did not exist.
     Down {
-        /// The monitor.
+        /// The reference that was returned when the monitor was created.
         reference: Reference,
-        /// What was monitored.
+        /// The pid or name that was monitored.
         item: Item,
-        /// Why it ended.
+        /// The exit reason.
         reason: Term,
     },
-    /// A linked process ended, and this one traps exits.
+    /// An exit signal has arrived, usually from a linked process, and this server traps exits.
     Exit {
-        /// The process that ended.
+        /// The process that exited or sent the signal.
         from: Pid,
-        /// Why.
+        /// The exit reason.
         reason: Term,
     },
-    /// A node has come ([`Process::monitor_nodes`]).
+    /// A node has connected. Subscribe with [`Process::monitor_nodes`].
     NodeUp {
         /// Its name.
         node: Atom,
         /// Whether it is a hidden node.
         hidden: bool,
     },
-    /// A node is gone.
+    /// A monitored node has disconnected.
     NodeDown {
         /// Its name.
         node: Atom,
         /// Whether it was a hidden node.
         hidden: bool,
     },
-    /// Nothing came for the time that [`Context::idle_timeout`] set.
+    /// No message arrived within the time set by [`Context::idle_timeout`].
     Timeout,
 }
 
@@ -263,22 +269,24 @@ impl<C> Default for Wants<C> {
 }
 
 impl<S: GenServer> Context<'_, S> {
-    /// The process that it runs as: for links, monitors, timers, calls of others.
+    /// Returns the server's process, which can create links, monitors and timers, and make calls.
     pub fn process(&mut self) -> &mut Process {
         self.process
     }
 
-    /// Its pid.
+    /// Returns the pid of the server.
     pub fn pid(&self) -> &Pid {
         self.process.pid()
     }
 
-    /// [`GenServer::handle_continue`] runs with this before the next message is received.
+    /// Schedules [`GenServer::handle_continue`] to run with `what` before the next message is
+    /// handled.
     pub fn continue_with(&mut self, what: S::Continue) {
         self.wants.go_on = Some(what);
     }
 
-    /// Ends the server once the present function has returned; the reply of a call is still sent.
+    /// Stops the server with `reason` after the current callback returns. If that callback returns
+    /// a reply, the reply is still sent.
     pub fn stop(&mut self, reason: impl Into<Exit>) {
         self.wants.stop = Some(reason.into());
     }
@@ -289,7 +297,7 @@ impl<S: GenServer> Context<'_, S> {
         self.wants.idle = Some(time);
     }
 
-    /// Sends itself `message` after a while.
+    /// Sends `message` to this server after `delay`. The returned timer can cancel it.
     pub fn send_after(&self, delay: Duration, message: Term) -> crate::runtime::Timer {
         let own = Destination::Pid(self.process.pid().clone());
         self.process.send_after(delay, own, message)
@@ -305,13 +313,15 @@ impl<S: GenServer> fmt::Debug for Context<'_, S> {
 /// The options for starting a server.
 #[derive(Debug, Clone, Default)]
 pub struct ServerOptions {
-    /// The name under which it is registered.
+    /// The name under which to register the server on this node.
     pub name: Option<Atom>,
-    /// Its parent. The server is linked to it, and ends if the parent does.
+    /// The parent process, usually a supervisor. The server is linked to it, and exits when it
+    /// does. If the parent's exit reason is `normal`, that requires `trap_exit`.
     pub parent: Option<Pid>,
-    /// The bound of its mailbox.
+    /// The capacity of the server's mailbox.
     pub mailbox: MailboxLimit,
-    /// Whether exit signals come to [`GenServer::handle_info`].
+    /// Whether exit signals are passed to [`GenServer::handle_info`] instead of stopping the
+    /// server. An exit signal from the parent still stops it.
     pub trap_exit: bool,
 }
 
@@ -322,7 +332,7 @@ pub enum StartError {
     /// `already_started`: the name is taken.
     #[error("the name {} is already registered", .0.as_str())]
     NameTaken(Atom),
-    /// `init` refused, panicked, or the parent has ended.
+    /// `init` returned an error or panicked, or the parent has exited. The term is the exit reason.
     #[error("init failed: {}", ExitReason(.0))]
     Init(Term),
 }

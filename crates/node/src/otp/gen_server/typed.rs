@@ -74,7 +74,8 @@ impl Process {
     }
 }
 
-/// The futures contain the process and not the context. Otherwise [`GenServer::Continue`] would have to be `Sync`.
+/// Methods for sending requests and messages to other processes. Their futures are `Send` even if
+/// [`GenServer::Continue`] is not `Sync`.
 impl<S: GenServer> Context<'_, S> {
     /// Calls another GenServer, here or on a peer, as `GenServer.call/3` does. This server receives nothing meanwhile, so two
     /// servers that call each other wait until one of the calls times out.

@@ -1,7 +1,8 @@
-//! `pg`: groups of processes in the whole cluster (`lib/kernel/src/pg.erl`).
+//! Named groups of processes across the cluster, compatible with Erlang's `pg` module.
 //!
-//! A group belongs to a scope, and a scope has one process on each node. [`Groups`] is a scope on this node. Its members are in
-//! the groups of all connected nodes that run the same scope, and theirs are in ours.
+//! Each group belongs to a *scope*, an independent namespace that is managed by one process on each
+//! node. [`Groups`] runs a scope on this node, and exchanges members with all connected nodes that
+//! run the same scope. See OTP's `lib/kernel/src/pg.erl`.
 //!
 //! ```no_run
 //! use beamlink::runtime::{Process, Received};
@@ -22,8 +23,8 @@
 //! # }
 //! ```
 //!
-//! A process can be in a group several times, as in `pg`. A member that ends leaves all groups. `pg` does not forward: a node sees
-//! only the members on nodes that it is connected to.
+//! A process can join a group several times, as in `pg`. A member that exits leaves all groups. A
+//! node sees only the members on nodes to which it is directly connected.
 
 mod members;
 mod process;
@@ -51,23 +52,25 @@ pub use watch::{GroupEvent, GroupEvents};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum JoinError {
-    /// The process lives on another node. Only that node can let it join.
+    /// The process runs on the given remote node. Only that node can add it to a group.
     #[error("the process runs on {}, and only that node can add it to a group", .0.as_str())]
     NotLocal(Atom),
-    /// The name of the group has a function, a record of OTP 29, or -0.0 in it. Releases differ in whether two of them are
-    /// equal, and a scope of OTP 25 or 27 ends when it disagrees with us about that.
+    /// The group name contains a function, an OTP 29 record, or `-0.0`. OTP releases compare these
+    /// terms differently, which can crash the scope process of an OTP 25 or 27 peer.
     #[error(
         "a group name must not contain a function, a record or -0.0, because OTP releases compare \
          these differently; use an atom, a string or a tuple of them"
     )]
     Name,
-    /// This node did not answer [`Groups::ready`] in time.
+    /// The given node did not answer in time during [`Groups::ready`].
     #[error("{} has not confirmed the members: it is slow or unreachable", .0.as_str())]
     Unconfirmed(Atom),
 }
 
-/// A scope of `pg` on this node, as `pg:start_link(Scope)` starts it. Clones share it, and it ends with the last of them. Then the
-/// other nodes forget its members.
+/// A handle to a `pg` scope on this node, the counterpart of `pg:start_link(Scope)`.
+///
+/// Clones refer to the same scope. The scope stops when the last handle is dropped, and the other
+/// nodes then remove this node's members from their groups.
 #[derive(Clone)]
 pub struct Groups(Arc<Held<Handle>>);
 
@@ -102,7 +105,7 @@ impl Groups {
         &self.0.scope
     }
 
-    /// Adds a process of this node to a group. It leaves when it ends.
+    /// Adds a local process to a group. The process leaves the group automatically when it exits.
     ///
     /// # Errors
     /// See [`JoinError`].
@@ -118,8 +121,8 @@ impl Groups {
         Ok(())
     }
 
-    /// Removes a process of this node from a group. Returns false if it is not a member. A process that has joined several times
-    /// is still a member afterwards.
+    /// Removes a local process from a group. Returns `false` if it is not a member. A process that
+    /// has joined several times must leave as many times.
     pub fn leave(&self, group: impl Into<Term>, pid: &Pid) -> bool {
         let group = group.into();
         self.0.core.update(|state| state.scope.leave(&group, pid))
@@ -145,7 +148,8 @@ impl Groups {
         self.0.core.read(groups)
     }
 
-    /// Returns a stream of the processes that join and leave (`pg:monitor_scope/1`). It begins with those that are members now.
+    /// Returns a stream of membership changes in this scope, like `pg:monitor_scope/1`. The stream
+    /// begins with [`GroupEvent::Joined`] events for the current members.
     pub fn monitor(&self) -> GroupEvents {
         self.0.core.update(|state| {
             let groups = state.scope.groups().into_iter();
@@ -154,8 +158,10 @@ impl Groups {
         })
     }
 
-    /// Sends a message to all members of a group, and returns how many there are. Waits while 256 KiB are queued for one of their
-    /// nodes. A member that ends meanwhile does not get the message.
+    /// Sends a message to all members of a group, and returns the number of messages sent.
+    ///
+    /// This method waits while 256 KiB or more are queued for a member's node. A member that exits
+    /// or disconnects in the meantime does not get the message.
     ///
     /// # Errors
     /// Fails if the message cannot be encoded.

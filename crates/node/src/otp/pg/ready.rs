@@ -10,12 +10,14 @@ use crate::runtime::Runtime;
 use crate::term::Atom;
 
 impl Groups {
-    /// Waits until all connected nodes know the processes that have joined here, and this node
-    /// knows their members. [`Node::serve_parent`](crate::Node::serve_parent) does this by itself.
-    /// The [module](super) has an example.
+    /// Waits until this node and all connected nodes have exchanged their group members.
+    ///
+    /// [`Node::serve_parent`](crate::Node::serve_parent) does this automatically. The
+    /// [module](super) has an example.
     ///
     /// # Errors
-    /// [`JoinError::Unconfirmed`] if a node does not answer within 5 s. The members stay.
+    /// Returns [`JoinError::Unconfirmed`] if a node does not answer within 5 s. The local processes
+    /// remain in their groups.
     pub async fn ready(&self) -> Result<(), JoinError> {
         self.synchronize().await.map_err(JoinError::Unconfirmed)
     }

@@ -14,7 +14,7 @@ use crate::term::{Pid, Term};
 /// How many bytes of events may wait for a reader.
 const LIMIT: usize = 4 * 1024 * 1024;
 
-/// A change in a scope.
+/// A change in the members of a group.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum GroupEvent {
@@ -32,13 +32,14 @@ pub enum GroupEvent {
         /// The processes.
         pids: Vec<Pid>,
     },
-    /// The reader was too slow, and so many events were dropped. [`Groups::members`](super::Groups::members) is exact.
+    /// This many events were dropped because the stream was read too slowly. Call
+    /// [`Groups::members`](super::Groups::members) to get the current members.
     Missed(u64),
 }
 
-/// The changes in a scope, from [`Groups::monitor`](super::Groups::monitor) on.
+/// A [`Stream`] of membership changes, returned by [`Groups::monitor`](super::Groups::monitor).
 ///
-/// It is a [`Stream`] of what [`GroupEvents::recv`] returns.
+/// It yields the same events as [`GroupEvents::recv`].
 #[derive(Debug)]
 pub struct GroupEvents(Items<GroupEvent>);
 

@@ -1,4 +1,7 @@
-//! Servers under names that other nodes know: `{:global, name}` and `{:via, module, name}`.
+//! Finds, calls and registers processes by `{:global, name}` and `{:via, module, name}`.
+//!
+//! `global` is OTP's cluster-wide registry of process names. A `:via` name is looked up by another
+//! module, such as Elixir's `Registry`.
 //!
 //! ```no_run
 //! # use std::time::Duration;
@@ -12,7 +15,9 @@
 //! # }
 //! ```
 //!
-//! A guest that freezes would hold up all registrations if it were a member of `global`. So this node only asks members.
+//! The nodes that maintain the `global` registry are its *members*. This node is not one, because a
+//! frozen member blocks all registrations in the cluster. It sends its requests to the members
+//! instead.
 
 mod keeper;
 mod lookup;
@@ -32,11 +37,11 @@ use crate::term::{Atom, AtomError, Pid, Reference, Term, Typed};
 /// The time limit for each question.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Why a name led nowhere, or was not registered.
+/// The error returned by the methods of [`Registry`].
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RegistryError {
-    /// `noproc`: nobody is registered under this name.
+    /// No process is registered under this name (`noproc`).
     #[error("noproc: no process is registered as {}", .0.to_elixir())]
     NotRegistered(Term),
     /// Another process has this name.
@@ -45,21 +50,21 @@ pub enum RegistryError {
     /// `global` refused the process, although the name is free. A process can have only one global name.
     #[error("{} was not registered: its process may have another global name, and can have only one", .0.to_elixir())]
     Refused(Term),
-    /// No node is connected that could be asked.
+    /// No connected node runs the `global` registry.
     #[error("no member of global is connected")]
     NoMember,
-    /// The node that was asked did not answer.
+    /// The request to the registry failed.
     #[error(transparent)]
     Rpc(#[from] RpcError),
-    /// The process was found, and the call brought no answer.
+    /// The process was found, but the call failed.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// The process was found, and the message was not sent.
+    /// The process was found, but the message could not be sent.
     #[error(transparent)]
     Send(#[from] SendError),
 }
 
-/// The name of a server in a registry: any term. A string stands for an atom.
+/// The name of a process in a registry. It can be any term; a string is converted to an atom.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ServerName(Result<Term, AtomError>);
 
@@ -93,7 +98,8 @@ impl From<Term> for ServerName {
     }
 }
 
-/// An atom and a binary, as in `{MyApp.Registry, "room 1"}`: a name in Elixir's `Registry`.
+/// Converts the pair to an atom and a binary, such as `{MyApp.Registry, "room 1"}`. Elixir's
+/// `Registry` uses names of this form.
 impl From<(&str, &str)> for ServerName {
     fn from((registry, key): (&str, &str)) -> ServerName {
         let pair = |registry| Term::tuple([Term::Atom(registry), Term::from(key)]);
@@ -101,7 +107,7 @@ impl From<(&str, &str)> for ServerName {
     }
 }
 
-/// Finds servers by name, and calls them: by `global`, or by a module that `{:via, module, name}` names.
+/// A client for a registry of process names: `global`, or the module in `{:via, module, name}`.
 #[derive(Debug, Clone)]
 pub struct Registry<'a> {
     from: Asker<'a>,
@@ -139,25 +145,29 @@ impl Caller for Asker<'_> {
 }
 
 impl Process {
-    /// Finds processes by their `global` names, and registers them.
+    /// Returns a client for the cluster-wide `global` registry, with this process as the caller.
     pub fn global(&self) -> Registry<'_> {
         Registry::global(self)
     }
 
-    /// Finds processes by the names that `module` on `peer` knows, as `{:via, module, name}` does there.
+    /// Returns a client for the registry `module` on `peer`, with this process as the caller. Names
+    /// resolve as `{:via, module, name}` does on that peer.
     pub fn via(&self, peer: &NodeName, module: &str) -> Registry<'_> {
         Registry::via(self, peer, module)
     }
 }
 
 impl<'a> Registry<'a> {
-    /// Returns the registry `global`, as `caller` uses it.
+    /// Creates a client for the `global` registry, which sends its requests from `caller`.
     pub fn global(caller: &'a impl Caller) -> Registry<'a> {
         Registry::new(caller, None, "global")
     }
 
-    /// Returns the registry `module` of `peer`, as `caller` uses it. For Elixir's `Registry`, that
-    /// is `Elixir.Registry`, with names such as `{MyApp.Registry, key}`.
+    /// Creates a client for the registry `module` on `peer`, which sends its requests from
+    /// `caller`.
+    ///
+    /// For Elixir's `Registry`, pass `Elixir.Registry`, and use names such as
+    /// `{MyApp.Registry, key}`.
     pub fn via(caller: &'a impl Caller, peer: &NodeName, module: &str) -> Registry<'a> {
         Registry::new(caller, Some(peer.clone()), module)
     }
@@ -229,7 +239,8 @@ impl<'a> Registry<'a> {
         Ok(sent.await?)
     }
 
-    /// Lets `process` monitor the process that has this name now, as [`Process::monitor`] does.
+    /// Makes `process` monitor the process that is currently registered as `name`. See
+    /// [`Process::monitor`].
     ///
     /// # Errors
     /// Fails if there is no such process.

@@ -16,13 +16,17 @@ use crate::runtime::{Destination, Process, SpawnOptions};
 use crate::term::{Atom, Pid, Term};
 
 impl Registry<'_> {
-    /// Registers `pid` under `name`. With `global`, it then is a process of this node that all nodes reach by `{:global, name}`, until it
-    /// ends or [`unregister`](Registry::unregister) is called. This node connects to all members for that, and they to it.
+    /// Registers `pid` under `name`.
     ///
-    /// A process can have only one global name. If another process gets the name while this node is
-    /// not connected to all members, one of the two is killed, as in OTP. A frozen member delays a
-    /// registration, also as in OTP. Most modules for `{:via, module, name}` register only
-    /// processes of their own node.
+    /// With `global`, all nodes can then reach the local process `pid` as `{:global, name}`, until
+    /// it exits or [`unregister`](Registry::unregister) is called. Registering connects this node
+    /// with all members of `global`.
+    ///
+    /// A process can have only one global name. If another process takes the name while this node
+    /// is disconnected from some members, one of the two processes is killed. A frozen member
+    /// delays the registration. OTP behaves the same way in both cases.
+    ///
+    /// Most modules for `{:via, module, name}` register only processes of their own node.
     ///
     /// # Errors
     /// Fails if another process has the name, or if no node answers.
@@ -72,7 +76,7 @@ impl Registry<'_> {
         Ok(())
     }
 
-    /// Gives `name` up. Nothing happens if nobody has it.
+    /// Removes the registration of `name`. Does nothing if the name is not registered.
     ///
     /// # Errors
     /// Fails if no node answers. The name may then still be registered.

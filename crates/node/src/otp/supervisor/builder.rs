@@ -14,7 +14,7 @@ use crate::log;
 use crate::runtime::{Exit, Process, ProcessHandle, Runtime, SpawnOptions};
 use crate::term::{Atom, Pid, Term};
 
-/// A supervisor that is still to be started. See the [module](super) for an example.
+/// A builder for a supervisor. See the [module](super) for an example.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct Supervisor {
@@ -48,7 +48,7 @@ impl Supervisor {
         }
     }
 
-    /// The name under which it is registered.
+    /// Sets the name under which the supervisor is registered on this node.
     pub fn name(mut self, name: Atom) -> Supervisor {
         self.name = Some(name);
         self
@@ -61,40 +61,46 @@ impl Supervisor {
         self
     }
 
-    /// Sets what it does when it must start a child again; [`Strategy::OneForOne`] unless set.
+    /// Sets which children are restarted when one exits. The default is [`Strategy::OneForOne`].
     pub fn strategy(mut self, strategy: Strategy) -> Supervisor {
         self.strategy = strategy;
         self
     }
 
-    /// Sets whether it ends with its [significant](ChildSpec::significant) children; [`AutoShutdown::Never`] unless set.
+    /// Sets whether the supervisor stops when its [significant](ChildSpec::significant) children
+    /// exit. The default is [`AutoShutdown::Never`].
     pub fn auto_shutdown(mut self, auto_shutdown: AutoShutdown) -> Supervisor {
         self.auto_shutdown = auto_shutdown;
         self
     }
 
-    /// It gives up when more than `restarts` happen within `period`.
+    /// Sets the restart limit: the supervisor exits if more than `restarts` restarts are needed
+    /// within `period`. The default is 3 restarts in 5 seconds.
     pub fn intensity(mut self, restarts: usize, period: Duration) -> Supervisor {
         self.intensity = restarts;
         self.period = period;
         self
     }
 
-    /// Adds a child. Children are started in this order, and ended in the opposite one.
+    /// Adds a child. Children start in the order in which they were added, and stop in reverse
+    /// order.
     pub fn child(mut self, child: ChildSpec) -> Supervisor {
         self.children.push(child);
         self
     }
 
-    /// Starts it and its children. When it gives up, its process ends with `shutdown`, and the log has an error.
+    /// Starts the supervisor and its children.
+    ///
+    /// If the [restart limit](Supervisor::intensity) is exceeded later, the supervisor logs an
+    /// error and exits with the reason `shutdown`.
     ///
     /// # Errors
-    /// When a child does not start, or the name is taken.
+    /// Fails if a child does not start, or if the name is taken.
     pub async fn start(self, runtime: &Runtime) -> Result<ProcessHandle, ChildError> {
         Ok(self.launch(runtime).await?.0)
     }
 
-    /// Starts it as [`Supervisor::start`] does, and returns a handle that can also start and end children.
+    /// Like [`Supervisor::start`], but returns a handle that can also start and stop children.
     ///
     /// # Errors
     /// Fails if a child does not start, or if the name is taken.
@@ -180,7 +186,10 @@ impl Supervisor {
 }
 
 impl ChildSpec {
-    /// A supervisor that `make` makes anew for each start. Its parent is the supervisor that starts it.
+    /// Describes a child that is itself a supervisor.
+    ///
+    /// `make` is called at every start and restart. The parent of the new supervisor is set to the
+    /// supervisor that starts it.
     pub fn supervisor(
         id: Atom,
         make: impl Fn() -> Supervisor + Send + Sync + 'static,

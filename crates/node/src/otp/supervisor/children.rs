@@ -14,14 +14,14 @@ use crate::term::{Atom, Pid, Term};
 /// The place of a child in the order in which children were added.
 pub(super) type Key = u64;
 
-/// The process of a child.
+/// The state of a supervisor's child.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ChildState {
-    /// It runs.
+    /// The child is running with this pid.
     Running(Pid),
-    /// It did not start again, and is about to be started once more.
+    /// A restart has failed, and the supervisor is about to try again.
     Restarting,
-    /// There is none.
+    /// The child is not running.
     Ended,
 }
 
@@ -31,7 +31,7 @@ pub enum ChildState {
 pub struct Child {
     /// Its id.
     pub id: Atom,
-    /// Its process.
+    /// Whether the child is running, and its pid if so.
     pub state: ChildState,
     /// Whether it is a supervisor.
     pub is_supervisor: bool,
@@ -41,20 +41,20 @@ pub struct Child {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct ChildCounts {
-    /// All, whether they run or not.
+    /// The number of children, whether they are running or not.
     pub specs: usize,
-    /// Those that run.
+    /// The number of running children.
     pub active: usize,
-    /// Those that are supervisors.
+    /// The number of children that are supervisors.
     pub supervisors: usize,
-    /// All others.
+    /// The number of children that are not supervisors.
     pub workers: usize,
 }
 
 /// A child, by its id or its pid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ChildRef {
-    /// The child with this id. With [`Strategy::SimpleOneForOne`] there is none.
+    /// The child with this id. Ids cannot be used with [`Strategy::SimpleOneForOne`].
     Id(Atom),
     /// The child that runs as this process.
     Pid(Pid),

@@ -2,13 +2,14 @@
 
 use crate::term::{Atom, Pid, Term};
 
-/// A child could not be started, so neither was the supervisor.
+/// The error returned when a supervisor fails to start, usually because one of its children did.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error("the child {child} was not started: {}", .reason.to_elixir().without_captures())]
 pub struct ChildError {
-    /// Its id.
+    /// The id of the child that failed. It is the supervisor's name if that name was taken, and
+    /// `supervisor` if the supervisor was killed while starting.
     pub child: Atom,
-    /// Why.
+    /// The reason for the failure.
     pub reason: Term,
 }
 
@@ -19,7 +20,7 @@ pub enum SupervisorError {
     /// The supervisor has ended.
     #[error("noproc: the supervisor has exited")]
     NoProcess,
-    /// A child with this id runs.
+    /// A child with this id is already running, with the given pid.
     #[error("already_started: a child with this id runs as {}", Term::Pid(.0.clone()).to_elixir())]
     AlreadyStarted(Pid),
     /// There is a child with this id that does not run. Restart or delete it.
@@ -34,8 +35,9 @@ pub enum SupervisorError {
     /// The child is about to be started again. Terminate it first.
     #[error("restarting: the child is about to be restarted; terminate it first")]
     Restarting,
-    /// With [`Strategy::SimpleOneForOne`](super::Strategy::SimpleOneForOne), children are found by their pids, and forgotten when
-    /// they end.
+    /// The operation is not supported with
+    /// [`Strategy::SimpleOneForOne`](super::Strategy::SimpleOneForOne), whose children are
+    /// identified only by pid, and are removed when they stop.
     #[error(
         "simple_one_for_one: children of this supervisor have no ids, and are forgotten when they \
          exit"

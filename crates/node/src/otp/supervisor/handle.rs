@@ -10,10 +10,13 @@ use super::spec::ChildSpec;
 use crate::runtime::{Exit, ProcessHandle};
 use crate::term::{Pid, Term};
 
-/// A running supervisor. Clones are the same one; dropping them does not end it.
+/// A handle to a running supervisor.
 ///
-/// Each function waits until the supervisor is done. A supervisor handles one request after the other, as in OTP, so a child must
-/// not call these functions while it starts or ends.
+/// Clones refer to the same supervisor, and dropping them does not stop it.
+///
+/// Each async method waits until the supervisor has completed the request. As in OTP, a supervisor
+/// handles one request at a time, so a child must not call these methods while it is starting or
+/// stopping.
 #[derive(Clone)]
 pub struct SupervisorHandle {
     pid: Pid,
@@ -34,7 +37,8 @@ impl SupervisorHandle {
         &self.pid
     }
 
-    /// Starts a child, which is then the youngest (`supervisor:start_child/2`).
+    /// Adds a child after the existing ones, starts it, and returns its pid
+    /// (`supervisor:start_child/2`).
     ///
     /// # Errors
     /// Fails if there is a child with this id, or if the child does not start.
@@ -43,7 +47,8 @@ impl SupervisorHandle {
             .await?
     }
 
-    /// Ends a child. It is not started again by itself, and a temporary one is forgotten (`supervisor:terminate_child/2`).
+    /// Stops a child (`supervisor:terminate_child/2`). This does not trigger a restart. A temporary
+    /// child is also removed from the supervisor.
     ///
     /// # Errors
     /// Fails if there is no such child.
@@ -53,7 +58,7 @@ impl SupervisorHandle {
             .await?
     }
 
-    /// Starts a child that has ended (`supervisor:restart_child/2`).
+    /// Restarts a stopped child, and returns its new pid (`supervisor:restart_child/2`).
     ///
     /// # Errors
     /// Fails if there is no such child, if it runs, or if it does not start.
@@ -63,7 +68,7 @@ impl SupervisorHandle {
             .await?
     }
 
-    /// Forgets a child that has ended (`supervisor:delete_child/2`).
+    /// Removes a stopped child from the supervisor (`supervisor:delete_child/2`).
     ///
     /// # Errors
     /// Fails if there is no such child, or if it runs.
@@ -73,7 +78,7 @@ impl SupervisorHandle {
             .await?
     }
 
-    /// Returns all children, the youngest first (`supervisor:which_children/1`).
+    /// Returns all children, the most recently added first (`supervisor:which_children/1`).
     ///
     /// # Errors
     /// Fails if the supervisor has ended.
@@ -106,8 +111,9 @@ impl SupervisorHandle {
         result.await.map_err(|_| SupervisorError::NoProcess)
     }
 
-    /// Ends the children and then the supervisor, and returns its exit reason (`Supervisor.stop/2`). This is `reason`, unless the
-    /// supervisor ended before.
+    /// Stops the children and then the supervisor, like `Supervisor.stop/2`.
+    ///
+    /// Returns the supervisor's exit reason, which is `reason` unless it had already exited.
     pub async fn stop(&self, reason: Term) -> Exit {
         let stop = self.ask(|running| Box::pin(async { running.stop(reason) }));
         // If this fails, the supervisor has ended already.

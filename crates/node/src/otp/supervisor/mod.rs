@@ -1,5 +1,7 @@
-//! `supervisor`: starts processes, and starts them again when they end (`lib/stdlib/src/supervisor.erl`). If they end too
-//! often, the supervisor gives up and ends, and its own supervisor or the program decides what to do.
+//! Supervisors, which start child processes and restart them when they exit.
+//!
+//! If the children need too many restarts, the supervisor itself exits, and its own supervisor or
+//! your program decides what to do. The behaviour follows OTP's `lib/stdlib/src/supervisor.erl`.
 //!
 //! ```no_run
 //! use beamlink::otp::supervisor::{ChildSpec, Restart, Strategy, Supervisor};
@@ -30,8 +32,9 @@
 //! # }
 //! ```
 //!
-//! BEAM nodes can ask it, too: `Supervisor.which_children({:uplink, :"rust@host"})`, and the same for `count_children`,
-//! `terminate_child`, `restart_child` and `delete_child`. They cannot start new children, because these are Rust functions.
+//! BEAM nodes can manage the supervisor with `Supervisor.which_children({:uplink, :"rust@host"})`,
+//! and likewise with `count_children`, `terminate_child`, `restart_child` and `delete_child`. They
+//! cannot add children, because children are defined by Rust functions.
 
 mod builder;
 mod children;

@@ -10,15 +10,15 @@ use crate::otp::gen_server::{self, GenServer, ServerOptions};
 use crate::runtime::{Exit, Process, Runtime, SpawnOptions, is_orderly};
 use crate::term::{Atom, Pid, Term};
 
-/// When a child that ended is started again.
+/// Determines whether a child is restarted when it exits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Restart {
-    /// Always.
+    /// The child is always restarted.
     #[default]
     Permanent,
-    /// When it ended for another reason than `normal`, `shutdown` and `{shutdown, _}`.
+    /// The child is restarted unless its exit reason is `normal`, `shutdown` or `{shutdown, _}`.
     Transient,
-    /// Never.
+    /// The child is never restarted.
     Temporary,
 }
 
@@ -47,7 +47,10 @@ pub struct ChildSpec {
 }
 
 impl ChildSpec {
-    /// A [`GenServer`] that `make` makes anew for each start. The options' parent is the supervisor.
+    /// Describes a child that runs a [`GenServer`].
+    ///
+    /// `make` creates the server at every start and restart. `options.parent` is replaced by the
+    /// pid of the supervisor.
     pub fn server<S: GenServer>(
         id: Atom,
         options: ServerOptions,
@@ -64,7 +67,8 @@ impl ChildSpec {
         })
     }
 
-    /// A process that runs `body`, which is called anew for each start.
+    /// Describes a child process that runs `body`. The closure is called at every start and
+    /// restart.
     pub fn process<F, E>(
         id: Atom,
         options: SpawnOptions,
@@ -100,23 +104,26 @@ impl ChildSpec {
         }
     }
 
-    /// When it is started again; [`Restart::Permanent`] unless set.
+    /// Sets when the child is restarted. The default is [`Restart::Permanent`].
     #[must_use]
     pub fn restart(mut self, restart: Restart) -> ChildSpec {
         self.restart = restart;
         self
     }
 
-    /// How long the child may take to end when its supervisor ends it, before it is killed: 5 s unless set, and without limit for a
-    /// supervisor. A child with no time at all is killed at once (`brutal_kill`).
+    /// Sets how long the supervisor waits for the child to stop before it kills the child.
+    ///
+    /// The default is 5 seconds, or no limit if the child is a supervisor. With a duration of zero,
+    /// the child is killed immediately (`brutal_kill`).
     #[must_use]
     pub fn shutdown(mut self, time: Duration) -> ChildSpec {
         self.shutdown = time;
         self
     }
 
-    /// Whether the end of this child can end its supervisor, as [`AutoShutdown`](super::AutoShutdown) says. The child must not be
-    /// permanent.
+    /// Sets whether the exit of this child can stop its supervisor; see
+    /// [`AutoShutdown`](super::AutoShutdown). The default is `false`. A significant child must not
+    /// be [`Restart::Permanent`].
     #[must_use]
     pub fn significant(mut self, significant: bool) -> ChildSpec {
         self.significant = significant;

@@ -4,34 +4,38 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
-/// What a supervisor does when it must start a child again.
+/// Determines which children a supervisor restarts when one of them needs a restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub enum Strategy {
-    /// Starts only this child again.
+    /// Restarts only the child that exited.
     #[default]
     OneForOne,
-    /// Ends all other children, the youngest first, and starts all again.
+    /// Stops all other children in reverse start order, and then restarts all children except
+    /// temporary ones.
     OneForAll,
-    /// Ends the children that were started after this one, the youngest first, and starts this one and those again.
+    /// Stops the children that were added after the one that exited, in reverse order. Then
+    /// restarts that child and the stopped children, except temporary ones.
     RestForOne,
-    /// As `OneForOne`, for any number of children that come and go, as with Elixir's `DynamicSupervisor`. Their ids need not differ:
-    /// each child is found by its pid. A child that is not started again is forgotten, and all end at the same time when the
-    /// supervisor does.
+    /// Like `OneForOne`, but for children that are added and removed at run time, as with Elixir's
+    /// `DynamicSupervisor`.
+    ///
+    /// Children are identified by pid, so their ids need not be unique. A child that is not
+    /// restarted is removed. When the supervisor stops, it stops all children concurrently.
     SimpleOneForOne,
 }
 
-/// Whether the supervisor ends when its [significant](super::ChildSpec::significant) children have ended and are not started
-/// again.
+/// Determines whether a supervisor stops when its [significant](super::ChildSpec::significant)
+/// children exit without being restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub enum AutoShutdown {
-    /// It does not.
+    /// The supervisor keeps running. It cannot have significant children.
     #[default]
     Never,
-    /// It ends with the first of them.
+    /// The supervisor stops when any significant child has exited.
     AnySignificant,
-    /// It ends with the last of them.
+    /// The supervisor stops when all significant children have exited.
     AllSignificant,
 }
 
