@@ -2,7 +2,8 @@
 //! Elixir and Erlang nodes, calls them, and is called by them. It runs on tokio, and needs no
 //! Erlang on its host.
 //!
-//! The default features are for the command, so turn them off. To depend on a checkout, write:
+//! The default features are for the command-line tool, so turn them off. To depend on a checkout,
+//! write:
 //!
 //! ```toml
 //! [dependencies]
@@ -80,9 +81,10 @@
 //!
 //! # Low-level modules
 //!
-//! [`dist`], [`epmd`] and [`gossip`] are the three wire protocols, for programs that speak them without a [`Node`]. They are pure,
-//! except for the files that own a socket. Decoders treat all bytes as hostile: they do not recurse, allocate in proportion to what
-//! arrived, and return errors with their offset.
+//! [`dist`], [`epmd`] and [`gossip`] implement the three wire protocols, for programs that use them
+//! without a [`Node`]. Their encoders, decoders and state machines perform no I/O. Decoders treat
+//! all input as untrusted: they do not recurse, they allocate only in proportion to the input, and
+//! their errors include the byte offset.
 //!
 #![doc = concat!("[The guide]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/LIBRARY.md")]
 #![doc = concat!("[whole programs]: ", env!("CARGO_PKG_REPOSITORY"), "/tree/HEAD/examples")]

@@ -20,14 +20,14 @@ use crate::term::Term;
 pub struct Account {
     /// The time of the sample, in seconds since 1970 by the clock of this host.
     pub measured_at: u64,
-    /// The kinds that are among the top 20 by number of processes, memory, binaries or reductions.
-    /// The kind with most [bytes](Kind::bytes) comes first.
+    /// Totals for each [`Kind`] of process that is among the top 20 by number of processes, memory,
+    /// binaries or reductions. The kind with the most [bytes](Kind::bytes) comes first.
     pub kinds: Vec<Kind>,
-    /// Whether the kinds are estimated from a part of the processes, because there are over 4,000.
+    /// Whether `kinds` is estimated from a subset of the processes, because there are over 4,000.
     pub is_estimated: bool,
-    /// The bytes of memory that the operating system has given the node.
+    /// The resident memory of the node, in bytes.
     pub resident: Option<u64>,
-    /// The bytes of all persistent terms.
+    /// The memory used by `persistent_term`, OTP's store for global constants, in bytes.
     pub persistent_terms: u64,
     /// The share of the time in which the dirty CPU schedulers worked, from 0 to 1.
     pub dirty_cpu: Option<f64>,
@@ -41,18 +41,20 @@ pub struct Account {
     /// The listening sockets at which connections wait. Only the node's 1,000 oldest ports are
     /// read, and no sockets of the `socket` module.
     pub backlogs: Vec<Backlog>,
-    /// The open file descriptors, against `ulimit -n`.
+    /// The number of open file descriptors, and their limit (`ulimit -n`).
     pub descriptors: Option<Usage>,
-    /// The kinds of process that own most ports, if the node has over 50 ports. Here
-    /// [`Group::count`] is the number of ports.
+    /// The kinds of process that own the most Erlang ports, such as sockets, if the node has over
+    /// 50 ports. Here [`Group::count`] is the number of ports.
     pub port_owners: Vec<Group>,
     /// The anonymous memory of the node's cgroup in bytes, if that has a limit.
     pub container_memory: Option<Usage>,
-    /// The share of the periods in which the cgroup used up its CPU quota, if it has one.
+    /// The fraction of scheduling periods in which the node's cgroup used up its CPU quota, if it
+    /// has one.
     pub throttled: Option<f64>,
     /// Crashes and other error events by kind of process, the most frequent first.
     pub errors: Vec<Errors>,
-    /// The connected members of Mnesia's cluster that run Mnesia apart from this node.
+    /// The nodes that are partitioned from this node in Mnesia, OTP's database. They are connected
+    /// and run Mnesia in the same cluster, but do not replicate with this node.
     pub mnesia_apart: Vec<String>,
     /// What was not examined.
     pub gaps: Vec<Gap>,
@@ -73,19 +75,20 @@ pub struct Usage {
 pub struct Group {
     /// What they have in common, which is usually their initial call.
     pub name: String,
-    /// Their number. A large number is an estimate.
+    /// The number of processes in the group. A large number is an estimate.
     pub count: u64,
-    /// One of them.
+    /// One process of the group.
     pub example: ProcessRef,
-    /// The innermost functions of the example.
+    /// The top stack frames of `example`.
     pub stack: Vec<String>,
 }
 
-/// The sums of all processes with the same initial call.
+/// Totals for all processes that started with the same function, their *initial call*.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Kind {
-    /// The processes. The example is the busiest of a busy kind, and otherwise the largest.
+    /// The processes of this kind. Its example is the busiest process if the kind is busy, and
+    /// otherwise the largest.
     #[serde(flatten)]
     pub group: Group,
     /// The bytes of their heaps, stacks and mailboxes.
@@ -104,7 +107,7 @@ pub struct Kind {
 pub struct Queue {
     /// The process that they have called, or `None` if they wait for a lock.
     pub server: Option<ProcessRef>,
-    /// `global` or `mnesia`, or `None` for a server.
+    /// The type of the lock, `global` or `mnesia`. It is `None` if the processes wait for a server.
     pub lock: Option<String>,
     /// The number of waiting processes.
     pub count: u64,
@@ -135,11 +138,11 @@ pub struct Errors {
     pub name: String,
     /// The rate of crashes, averaged over the interval.
     pub crashes_per_second: f64,
-    /// The events of the level `error` or above that report no crash.
+    /// The rate of log events at level `error` or above, excluding crash reports.
     pub events_per_second: f64,
     /// The exception or the first atom of the most frequent exit reason.
     pub reason: Option<String>,
-    /// The function that has raised it, or that has logged most events.
+    /// The function that raised `reason`, or that logged the most events.
     pub function: Option<String>,
 }
 

@@ -35,12 +35,12 @@ pub enum WaitKind {
 }
 
 impl Probe {
-    /// Returns who waits for whom at this moment.
+    /// Returns which processes are currently waiting for which other processes.
     ///
-    /// It begins with the 100 callers that have the longest mailboxes, and follows their calls,
-    /// also to other nodes over the node's own connections. It leaves out a caller whose server is
-    /// idle, because that server has put off its reply. On distant nodes it stops after six round
-    /// trips.
+    /// The probe begins with the 100 callers that have the longest mailboxes, and follows their
+    /// calls. It follows calls to other nodes over the inspected node's own connections, and stops
+    /// after six round trips if those nodes are distant. A caller whose server is idle is omitted,
+    /// because that server has deferred its reply.
     ///
     /// # Errors
     /// See [`Probe`].

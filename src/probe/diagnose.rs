@@ -18,12 +18,12 @@ use super::{Gap, Probe, ProbeError};
 use crate::term::Term;
 
 impl Probe {
-    /// Takes two samples `interval` apart, and returns the account of the node with a verdict.
+    /// Takes two samples `interval` apart, and returns the measurements and the problems found.
     ///
-    /// Three seconds are enough for most incidents. If something grows, it watches that for a
-    /// second interval. To tell restarts from other starts, it sends a system message to each
-    /// supervisor that has worked meanwhile. If native code holds the schedulers, it returns after
-    /// about eight seconds with only that finding.
+    /// Three seconds are enough for most incidents. If something is growing, the probe watches it
+    /// for a second interval. To distinguish restarts from other starts, it sends a system message
+    /// to each supervisor that was active during the interval. If native code blocks the
+    /// schedulers, this method returns after about eight seconds with only that finding.
     ///
     /// # Errors
     /// See [`Probe`].

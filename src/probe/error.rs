@@ -5,7 +5,7 @@ use crate::NodeName;
 use crate::otp::erpc::RpcError;
 use crate::term::{Atom, Term, from_term};
 
-/// Why a [`Probe`](super::Probe) or a [`Trace`](super::Trace) has no answer.
+/// The error returned by a [`Probe`](super::Probe) or a [`Trace`](super::Trace).
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ProbeError {
@@ -30,13 +30,14 @@ pub enum ProbeError {
     /// The process has a `max_heap_size`, which measuring its state could exceed.
     #[error("measuring the state could exceed the max_heap_size of the process, and kill it")]
     HeapLimit,
-    /// The process does not wait in the loop of a GenServer or gen_statem.
+    /// The process is busy, or is not a GenServer or `gen_statem`, so its state cannot be read.
     #[error(
         "only a GenServer or gen_statem that is idle for a moment can tell its state. Before \
          OTP 28, an Agent that hibernates is not recognized as one"
     )]
     Busy,
-    /// The node has this OTP release, which lacks trace sessions.
+    /// The node is too old for tracing, which needs the trace sessions of OTP 27. The string is its
+    /// OTP release.
     #[error("{0} runs OTP {1}, but tracing needs the trace sessions of OTP 27 or later")]
     NoTraceSessions(NodeName, String),
     /// The module is not loaded.

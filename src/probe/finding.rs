@@ -6,16 +6,16 @@ use super::account::{Backlog, Errors, Gap, Group, Kind, Queue, Usage};
 use super::load::{Load, Table};
 use super::name::ProcessRef;
 
-/// The account of a node, and the verdict on it. See [`Probe::examine`](super::Probe::examine).
+/// The measurements and findings that [`Probe::examine`](super::Probe::examine) returns.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Inspection {
     /// The problems that make processes wait or crash, and the limits that are near, the most
     /// serious first. A part of the inspection that has failed is a finding, too.
     pub findings: Vec<Finding>,
-    /// What is only large, busy or growing.
+    /// Things that are large, busy or growing, but were not seen to cause harm.
     pub observations: Vec<Finding>,
-    /// What the node did meanwhile.
+    /// The measurements taken during the inspection.
     pub load: Load,
 }
 
@@ -23,12 +23,13 @@ pub struct Inspection {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Finding {
-    /// The node of the culprit. A call can lead there from the inspected node.
+    /// The node on which the cause is. It can differ from the inspected node if the probe has
+    /// followed a call to another node.
     pub node: String,
     /// What is wrong.
     #[serde(flatten)]
     pub problem: Problem,
-    /// What follows from it, and what else was seen of the same process.
+    /// The problems that this one causes, and other findings about the same process.
     #[serde(default)]
     pub consequences: Vec<Finding>,
     /// The same problem in other processes or on other nodes.
@@ -44,7 +45,7 @@ pub enum Problem {
     /// Processes wait for each other.
     #[non_exhaustive]
     Deadlock {
-        /// Each waits for the next, and the last for the first.
+        /// The deadlocked processes. Each waits for the next, and the last for the first.
         cycle: Vec<ProcessRef>,
     },
     /// At least 80% of a limit are used, or steady growth reaches it within ten minutes.
@@ -96,31 +97,33 @@ pub enum Problem {
         memory: u64,
         /// The growth in messages, which is negative if the mailbox shrinks.
         per_second: f64,
-        /// The innermost functions of the process.
+        /// The top stack frames of the process.
         stack: Vec<String>,
         /// The process that it waits for.
         waits_for: Option<ProcessRef>,
-        /// Whether the process has done next to no work meanwhile.
+        /// Whether the process did almost no work during the inspection.
         #[serde(default)]
         is_stuck: bool,
         /// The number of callers that wait for it.
         #[serde(default)]
         waiting: u64,
     },
-    /// An occupied server keeps several callers waiting or leaves its messages unread, a child's
-    /// `init` or a node does not answer, or a supervisor has not answered for six seconds. One long
-    /// call that nobody else waits for is an observation.
+    /// A process keeps others waiting.
+    ///
+    /// This is a finding if a busy server keeps several callers waiting or leaves its messages
+    /// unread, if a child's `init` or a node does not answer, or if a supervisor has not answered
+    /// for six seconds. A single long call that delays no other process is an observation.
     #[non_exhaustive]
     Blocked {
-        /// The process at the end of the chain.
+        /// The process that all the callers are waiting for, directly or indirectly.
         process: ProcessRef,
-        /// Its innermost functions.
+        /// The top stack frames of the process.
         stack: Vec<String>,
         /// Whether its node does not answer.
         is_silent: bool,
         /// The longest chain of callers. Each waits for the next, and the last for `process`.
         callers: Vec<ProcessRef>,
-        /// Whether the process has done next to no work meanwhile.
+        /// Whether the process did almost no work during the inspection.
         #[serde(default)]
         is_stuck: bool,
         /// The number of its unread messages.
@@ -130,19 +133,24 @@ pub enum Problem {
         #[serde(default)]
         queue: Option<Queue>,
     },
-    /// An observation: a process holds 50 MB of binaries and a fifth of the node's memory, or 20 MB
-    /// that grow steadily by 1 MB a second.
+    /// An observation: a process holds a large or growing amount of binaries.
+    ///
+    /// They take at least 50 MB and at least 20% of the node's memory, or they take at least 20 MB
+    /// and grow steadily by 1 MB per second or more.
     #[non_exhaustive]
     Binaries {
-        /// The holder.
+        /// The process that holds the binaries.
         process: ProcessRef,
         /// The bytes of its binaries.
         bytes: u64,
         /// The growth of that size.
         bytes_per_second: f64,
     },
-    /// An observation: an ETS table holds 50 MB and a fifth of the node's memory, has 10 MB and
-    /// grows steadily by 100 objects or 100 kB a second, or grows with the node's binaries.
+    /// An observation: an ETS table is large or growing.
+    ///
+    /// A table is large if it takes at least 50 MB and at least 20% of the node's memory. It is
+    /// growing if it takes at least 10 MB and steadily gains 100 objects or 100 kB per second, or
+    /// if it grows together with the node's memory for binaries.
     #[non_exhaustive]
     Table {
         /// The table and its owner.
@@ -160,13 +168,14 @@ pub enum Problem {
         /// The supervisor.
         supervisor: ProcessRef,
     },
-    /// Several processes wait long for a lock or a pool, or fail while they wait.
+    /// Several processes wait a long time for a lock or a pool, or fail while they wait.
     ///
-    /// It is only an observation if they are served quickly, or may be waiting on purpose: as idle
-    /// workers do for a job, long polls for news, and a few standby processes for a `global` lock.
+    /// This is only an observation if they are served quickly, or may be waiting on purpose.
+    /// Examples are idle workers that wait for a job, long polls, and a few standby processes that
+    /// wait for a `global` lock.
     #[non_exhaustive]
     Queue {
-        /// Who waits, and who holds what they wait for.
+        /// The waiting processes, and the processes that hold the resource.
         queue: Queue,
         /// The longest wait that was seen. It may have begun earlier.
         waited_seconds: f64,
@@ -174,16 +183,17 @@ pub enum Problem {
     /// New work waits 100 ms or more for a scheduler, most of the time.
     #[non_exhaustive]
     Schedulers {
-        /// `normal`, `dirty_cpu` or `dirty_io`.
+        /// The type of scheduler: `normal`, `dirty_cpu` or `dirty_io`.
         pool: String,
         /// The length of the pool's run queues.
         queued: u64,
         /// Whether native code holds the schedulers for so long that the probe cannot run.
         is_stuck: bool,
-        /// The processes that take most of their time.
+        /// The processes that use most of the schedulers' time.
         processes: Vec<Group>,
     },
-    /// A full connection keeps several senders suspended, or one while nothing is sent.
+    /// The send buffer of a connection is full. Either several senders are suspended, or one is
+    /// suspended and no data is being sent.
     #[non_exhaustive]
     Connection {
         /// The node that does not read fast enough.
@@ -202,12 +212,13 @@ pub enum Problem {
     /// At least 80% of the file descriptors are open.
     #[non_exhaustive]
     Descriptors {
-        /// Their number, against `ulimit -n`.
+        /// The number of open file descriptors, and their limit (`ulimit -n`).
         usage: Usage,
         /// The kinds of process that own most ports.
         owners: Vec<Group>,
     },
-    /// The container uses 90% of its memory, or half of it and grows to the limit in ten minutes.
+    /// The container uses at least 90% of its memory limit, or uses at least 50% and will reach the
+    /// limit within ten minutes at its current growth.
     #[non_exhaustive]
     MemoryLimit {
         /// The used memory and its limit, in bytes.
@@ -215,8 +226,11 @@ pub enum Problem {
         /// The time until the limit is reached, if the node grows steadily.
         seconds_left: Option<f64>,
     },
-    /// Processes of one kind have crashed three times, and at least once in two seconds. Fewer
-    /// crashes, and one other error event a second, are an observation.
+    /// Processes of one kind crash or log errors.
+    ///
+    /// This is a finding if there were at least three crashes, at a rate of at least one every two
+    /// seconds. It is an observation if there were fewer crashes, or at least one other error event
+    /// per second.
     #[non_exhaustive]
     Errors {
         /// The kind, and how it fails.
@@ -228,7 +242,8 @@ pub enum Problem {
         /// The nodes on the other side.
         apart: Vec<String>,
     },
-    /// An observation: the node keeps at least most of one scheduler busy.
+    /// An observation: the node's work takes at least 70% of one scheduler. Either a single process
+    /// does that much work, or the schedulers are at least 80% busy on average.
     #[non_exhaustive]
     Busy {
         /// The number of schedulers that this work would fill.
@@ -236,13 +251,15 @@ pub enum Problem {
         /// The kind with most reductions. It is `None` if the living processes do little.
         processes: Option<Kind>,
     },
-    /// An observation: the container has used up its CPU quota in a quarter of the periods.
+    /// An observation: the container used up its CPU quota in at least 25% of the scheduling
+    /// periods.
     #[non_exhaustive]
     Throttled {
         /// The share of those periods, from 0 to 1.
         share: f64,
     },
-    /// An observation: one process, or those of one kind, hold 50 MB and a fifth of the memory.
+    /// An observation: one process, or all processes of one kind, use at least 50 MB and at least
+    /// 20% of the node's memory.
     #[non_exhaustive]
     Memory {
         /// The processes.
@@ -250,7 +267,8 @@ pub enum Problem {
         /// Their share of the node's memory, from 0 to 1.
         share: f64,
     },
-    /// An observation: 100 MB and half of the memory belong to no process, table, binary or module.
+    /// An observation: much of the node's memory belongs to no process, table, binary or module.
+    /// That part is at least 100 MB and at least half of the total.
     #[non_exhaustive]
     OtherMemory {
         /// See [`Memory::other`](super::Memory::other).
@@ -260,7 +278,8 @@ pub enum Problem {
         /// The limit of ports. The node allocates about 16 bytes for each when it starts.
         port_limit: u64,
     },
-    /// An observation: the node's resident memory is twice its used memory, and 200 MB more.
+    /// An observation: the node's resident memory is at least twice the memory that it uses, and
+    /// the difference is at least 200 MB.
     #[non_exhaustive]
     UnusedMemory {
         /// The bytes that the operating system has given the node.

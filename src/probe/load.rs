@@ -20,11 +20,11 @@ pub struct Load {
     pub uptime_seconds: f64,
     /// The time between the two samples.
     pub interval_seconds: f64,
-    /// The number of processes.
+    /// The number of processes, and its limit.
     pub process_table: Usage,
-    /// The number of ports.
+    /// The number of Erlang ports, such as sockets, and its limit.
     pub port_table: Usage,
-    /// The number of atoms.
+    /// The number of atoms, and its limit.
     pub atom_table: Usage,
     /// The memory of the whole node, or `None` if its allocators are turned off (`+Mea min`).
     pub memory: Option<Memory>,
@@ -32,16 +32,17 @@ pub struct Load {
     pub schedulers: Vec<f64>,
     /// The work that waits for a scheduler.
     pub run_queues: RunQueues,
-    /// Whether suspensions are counted. They are not if another process is the system monitor.
+    /// Whether [`Peer::suspensions`] is available. Counting needs the node's only system monitor
+    /// (`erlang:system_monitor/2`), so this is `false` if another process uses that.
     pub counts_suspensions: bool,
-    /// The 50 greatest processes by heap, by binaries, by reductions and by messages, and up to
-    /// 100 suspended ones, in no order.
+    /// The top 50 processes by each of heap size, binaries, reductions and mailbox length, and up
+    /// to 100 suspended processes. The list is not sorted.
     pub processes: Vec<Process>,
-    /// The 50 greatest ETS tables by memory, by objects and by growth, the largest first.
+    /// The top 50 ETS tables by each of memory, object count and growth, the largest first.
     pub tables: Vec<Table>,
     /// Its connections, except that of the probe.
     pub peers: Vec<Peer>,
-    /// The sums and causes behind these figures.
+    /// A breakdown of these figures by kind of process, with queues, errors and system limits.
     #[serde(default)]
     pub account: Account,
 }
@@ -50,11 +51,11 @@ pub struct Load {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RunQueues {
-    /// The queue of each scheduler.
+    /// The length of the run queue of each normal scheduler.
     pub normal: Vec<u64>,
-    /// The queue of the dirty CPU schedulers.
+    /// The length of the run queue of the dirty CPU schedulers.
     pub dirty_cpu: u64,
-    /// The queue of the dirty I/O schedulers.
+    /// The length of the run queue of the dirty I/O schedulers.
     pub dirty_io: u64,
 }
 
@@ -68,7 +69,7 @@ pub struct Process {
     pub name: String,
     /// The function that it runs.
     pub current_function: String,
-    /// As `process_info/2` returns it, such as `waiting` or `running`.
+    /// Its status according to `process_info/2`, such as `waiting` or `running`.
     pub status: String,
     /// The bytes of its heap, stack and mailbox.
     pub memory: u64,
@@ -82,11 +83,11 @@ pub struct Process {
     /// The growth of its mailbox, which is negative if it shrinks. It is `None` if the process was
     /// not among those of the previous sample.
     pub messages_per_second: Option<i64>,
-    /// The peer whose full connection has suspended the process.
+    /// The peer that the process was sending to when a full send buffer suspended it.
     pub waited_for: Option<String>,
 }
 
-/// An ETS table.
+/// A table in ETS, the BEAM's in-memory key-value store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Table {
@@ -115,7 +116,7 @@ pub struct Peer {
     pub sent_bytes_per_second: Option<u64>,
     /// The bytes that the node has not handed to its kernel yet.
     pub waiting_bytes: Option<u64>,
-    /// How often the full connection has suspended a process during the interval.
+    /// How often a process was suspended during the interval because the send buffer was full.
     pub suspensions: Option<u64>,
 }
 

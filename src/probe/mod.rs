@@ -127,8 +127,8 @@ impl Probe {
     /// Starts a probe on `node`, to which `runtime` must be connected.
     ///
     /// # Errors
-    /// Fails if the node is not a BEAM, is not connected, or has room for fewer than nine
-    /// processes.
+    /// Fails if the node is not a BEAM or is not connected, or if its process table has fewer than
+    /// nine free slots.
     pub async fn start(runtime: &Runtime, node: &NodeName) -> Result<Probe, ProbeError> {
         let (job, stall) = tokio::select! {
             job = start_job(runtime, node) => (Some(job?), None),

@@ -15,7 +15,8 @@ const UNKNOWN: &str = "unknown";
 pub struct ProcessRef {
     /// The node that it runs on.
     pub node: String,
-    /// As that node prints it, such as `<0.85.0>`, or `unknown` if the node did not answer.
+    /// Its pid as its own node prints it, such as `<0.85.0>`, or `unknown` if the node did not
+    /// answer.
     pub pid: String,
     /// Its registered name, its label or its initial call, or `unknown`.
     pub name: String,

@@ -15,9 +15,9 @@ pub struct ProcessInfo {
     pub process: ProcessRef,
     /// The function with which it began.
     pub initial_call: String,
-    /// As `process_info/2` returns it, such as `waiting` or `running`.
+    /// Its status according to `process_info/2`, such as `waiting` or `running`.
     pub status: String,
-    /// Its innermost functions with their lines, usually eight. A tail call leaves no entry.
+    /// Its top stack frames with line numbers, usually eight. A tail call leaves no frame.
     pub stack: Vec<String>,
     /// The bytes of its heap, stack and mailbox.
     pub memory: u64,
@@ -37,7 +37,8 @@ pub struct ProcessInfo {
     pub monitor_count: u64,
     /// The number of monitors on it.
     pub monitored_by_count: u64,
-    /// Its own wait, that of the process that it waits for, and so on.
+    /// The chain of waits that begins at this process: which process it waits for, which process
+    /// that one waits for, and so on.
     pub waits: Vec<Wait>,
 }
 
@@ -61,7 +62,8 @@ impl Probe {
     /// string such as `"<0.85.0>"`.
     ///
     /// # Errors
-    /// Fails with [`ProbeError::NoProcess`] or [`ProbeError::Silent`], and see [`Probe`].
+    /// Fails with [`ProbeError::NoProcess`], [`ProbeError::Silent`], or an error listed for
+    /// [`Probe`].
     pub async fn process(&mut self, process: impl Into<Term>) -> Result<ProcessInfo, ProbeError> {
         let described: Described = self.ask(request("process", process.into())).await?;
         let own = described.activities.0.first();
@@ -86,19 +88,22 @@ impl Probe {
         })
     }
 
-    /// Returns the state of a GenServer or gen_statem on this node, including what `format_status`
-    /// and `Inspect` hide. The process measures its state before it copies it.
+    /// Returns the state of a GenServer or `gen_statem` on the inspected node.
+    ///
+    /// The state includes data that `format_status` and `Inspect` would hide. The process checks
+    /// the size of its state before it copies it.
     ///
     /// # Errors
-    /// Fails with [`ProbeError::TooLarge`] or [`ProbeError::Busy`], and see [`Probe::process`].
+    /// Fails with [`ProbeError::TooLarge`], [`ProbeError::HeapLimit`], [`ProbeError::Busy`], or an
+    /// error of [`Probe::process`].
     pub async fn state(&mut self, process: impl Into<Term>) -> Result<Term, ProbeError> {
         self.ask(request("state", process.into())).await
     }
 
-    /// Returns the 20 oldest messages in a mailbox. They stay there.
+    /// Returns up to 20 of the oldest messages in the mailbox of `process`, without removing them.
     ///
     /// # Errors
-    /// Fails with [`ProbeError::TooLarge`], and see [`Probe::process`].
+    /// Fails with [`ProbeError::TooLarge`], or an error of [`Probe::process`].
     pub async fn messages(&mut self, process: impl Into<Term>) -> Result<Vec<Term>, ProbeError> {
         self.ask(request("messages", process.into())).await
     }

@@ -7,10 +7,10 @@ use super::account::{Group, Queue};
 use super::finding::{Finding, Problem, Resource};
 use super::name::ProcessRef;
 
-/// Sorts the findings of several nodes, the gravest first.
+/// Merges the findings of several nodes, and sorts them with the most serious first.
 ///
-/// It removes those that a second node has found too, moves consequences into
-/// [`Finding::consequences`] of their cause, and equal ones into [`Finding::similar`].
+/// Duplicates are removed. A finding that another one explains moves into [`Finding::consequences`]
+/// of its cause, and findings of the same problem are grouped in [`Finding::similar`].
 pub fn rank(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.sort_by_key(|finding| gravity(&finding.problem));
     let mut causes: Vec<Finding> = Vec::new();

@@ -28,11 +28,11 @@ const MOST_SEARCHED: u32 = 100_000;
 /// Stands for any function, or any arguments.
 const ANY: &str = "_";
 
-/// The calls of some functions on a node with OTP 27 or later. Dropping this stops the trace.
+/// A running trace of function calls on a node with OTP 27 or later. Dropping it stops the trace.
 ///
-/// It uses a trace session, so other tracers go on. The node enforces the limits. While a batch
-/// of calls is unread, further ones are not traced, so the calls of a busy function have gaps.
-/// [`Trace::coverage`] counts the calls in them.
+/// The trace has its own trace session, so other tracers keep working. The node enforces the
+/// limits. Tracing pauses while a batch of calls is unread, so some calls of a busy function are
+/// missed. [`Trace::coverage`] counts them.
 ///
 /// ```no_run
 /// use beamlink::probe::{ProbeError, Trace};
@@ -64,11 +64,12 @@ pub struct Trace {
     error: Option<ProbeError>,
 }
 
-/// The functions, the filters and the limits of a [`Trace`].
+/// A builder that sets the functions, filters and limits of a [`Trace`].
 ///
-/// The node applies the filters for arguments and for a process before it traces a call, so they
-/// find a rare call of a busy function. The filters for exceptions and for a duration select among
-/// the traced calls, and the trace ends after 100,000 of those, or the count if that is higher.
+/// The node applies the argument and process filters before it traces a call, so they can find a
+/// rare call of a busy function. The exception and duration filters apply after a call was traced.
+/// With either of those, the trace stops after 100,000 traced calls, or after
+/// [`count`](TraceBuilder::count) calls if that is higher.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct TraceBuilder {
@@ -88,16 +89,19 @@ impl TraceBuilder {
         self
     }
 
-    /// Traces only this arity of the function that was named last. The default is all of them.
+    /// Restricts the most recently added function to calls with `arity` arguments. By default, all
+    /// arities are traced.
     pub fn arity(self, arity: u8) -> TraceBuilder {
         self.matching(vec![Term::atom(ANY); arity.into()])
     }
 
-    /// Traces the function that was named last only if its arguments match these patterns, one for
-    /// each argument. This replaces an [arity](TraceBuilder::arity). A whole module has neither.
+    /// Restricts the most recently added function to calls whose arguments match `patterns`.
     ///
-    /// The patterns are the head of a match specification: the atom `_` matches any term, atoms
-    /// such as `$1` are variables, and a map matches each map that has its pairs.
+    /// Give one pattern for each argument. This replaces an earlier [arity](TraceBuilder::arity).
+    /// Both settings are ignored when a whole module is traced.
+    ///
+    /// The patterns are the head of an Erlang match specification: the atom `_` matches any term,
+    /// atoms such as `$1` are variables, and a map matches any map that contains its entries.
     pub fn matching(mut self, patterns: Vec<Term>) -> TraceBuilder {
         if let Some((_, function, arguments)) = self.functions.last_mut()
             && function.as_str() != ANY
@@ -138,8 +142,10 @@ impl TraceBuilder {
         self
     }
 
-    /// Also reports arguments and results. The traced process copies them, without their sharing,
-    /// and up to ten such copies wait on the node.
+    /// Also reports arguments and results.
+    ///
+    /// The traced process copies these values, and up to ten copies can be queued on the node. A
+    /// copy can be larger than the original, because shared subterms are duplicated.
     pub fn with_arguments(mut self) -> TraceBuilder {
         self.with_arguments = true;
         self
@@ -196,8 +202,10 @@ impl TraceBuilder {
 }
 
 impl Trace {
-    /// Describes a trace of `module:function`, which may be private. The function `_` stands for
-    /// the whole module, without `module_info`, `__info__` and `__struct__`.
+    /// Creates a builder for tracing `module:function`, which may be a private function.
+    ///
+    /// The function name `_` selects all functions of the module, except `module_info`, `__info__`
+    /// and `__struct__`.
     pub fn of(module: Atom, function: Atom) -> TraceBuilder {
         TraceBuilder {
             functions: vec![(module, function, None)],
@@ -209,8 +217,10 @@ impl Trace {
         }
     }
 
-    /// Waits until the next call has finished. Returns `None` when the trace is over, after the
-    /// calls that were still running. Nothing is lost if the future is dropped.
+    /// Waits for the next traced call to finish, and returns it.
+    ///
+    /// When the trace is over, this method returns the calls that were still running, and then
+    /// `None`. Nothing is lost if the future is dropped.
     ///
     /// # Errors
     /// Fails if the node is gone, and with [`ProbeError::Dropped`] if this method was not called

@@ -14,7 +14,7 @@ pub struct Supervised {
     pub process: ProcessRef,
     /// 0 for a root, 1 for its children, and so on.
     pub depth: usize,
-    /// The application of a root.
+    /// The OTP application that the tree belongs to. It is set only for a root.
     pub application: Option<String>,
     /// Whether it is a supervisor.
     pub is_supervisor: bool,
@@ -42,9 +42,10 @@ struct Described {
 impl Probe {
     /// Returns the processes of all supervision trees, each before its children.
     ///
-    /// No supervisor is called, so this works while one is stuck. It therefore lacks child ids,
-    /// children that do not run, and those that another process has spawned. It lists 100 children
-    /// of a supervisor, and no further children after 5,000 processes.
+    /// The probe does not call the supervisors, so this works even if one is stuck. As a result, it
+    /// cannot report child ids, stopped children, or children that another process has spawned. It
+    /// lists at most 100 children for each supervisor, and no further children after 5,000
+    /// processes.
     ///
     /// # Errors
     /// See [`Probe`].
@@ -52,7 +53,8 @@ impl Probe {
         self.ask(Term::atom("trees")).await.map(supervised)
     }
 
-    /// Does the same for the tree below one process of this node.
+    /// Like [`Probe::supervision_trees`], but returns only the tree below `root`, a process on the
+    /// inspected node.
     ///
     /// # Errors
     /// See [`Probe::process`].

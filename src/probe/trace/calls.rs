@@ -18,9 +18,10 @@ pub struct Call {
     pub process: ProcessRef,
     /// The function with its arity.
     pub function: String,
-    /// The function and the line that it returns to. `None` if that is the end of the process.
+    /// The function and line that the call returns to, or `None` if the process exits when the call
+    /// returns.
     pub caller: Option<String>,
-    /// `None` unless they were [asked for](super::TraceBuilder::with_arguments).
+    /// The arguments, or `None` unless they were [requested](super::TraceBuilder::with_arguments).
     pub arguments: Option<Vec<Value>>,
     /// How long it took. `None` if it did not return.
     pub microseconds: Option<u64>,
@@ -34,7 +35,7 @@ pub struct Call {
 pub enum Value {
     /// The term.
     Term(Term),
-    /// It has this many bytes, and only 30 kB are sent.
+    /// The size in bytes of a value that was omitted, because it exceeds the limit of 30 kB.
     TooLarge(u64),
 }
 
@@ -43,13 +44,14 @@ pub enum Value {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Outcome {
-    /// It returned, or raised an exception that was caught. Only a trace with arguments tells more.
+    /// The call returned, or raised an exception that was caught. To find out which, trace [with
+    /// arguments](super::TraceBuilder::with_arguments).
     Finished,
     /// It returned this value.
     Returned(Value),
     /// It raised an exception of this class (`error`, `exit` or `throw`) and with this reason.
     Raised(Atom, Value),
-    /// Its process exited first.
+    /// The process exited before the call returned.
     Exited,
     /// It was still running when the trace stopped.
     Running,
@@ -89,7 +91,7 @@ impl Filter {
     }
 }
 
-/// What a [`Trace`](super::Trace) has seen, and what it has not.
+/// Reports how complete a [`Trace`](super::Trace) is.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Coverage {
@@ -114,9 +116,11 @@ pub enum Cut {
     Reloaded(Atom),
     /// The one traced process exited.
     ProcessExited,
-    /// A search for exceptions or slow calls has traced the most calls that it may.
+    /// A trace that filters by exception or duration has reached its limit of traced calls. See
+    /// [`TraceBuilder`](super::TraceBuilder).
     TooManyCalls,
-    /// The wait in [`Trace::stop`](super::Trace::stop) was given up, so the last calls are unknown.
+    /// The future of [`Trace::stop`](super::Trace::stop) was dropped, so the last calls are
+    /// unknown.
     Abandoned,
 }
 
