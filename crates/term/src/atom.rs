@@ -11,18 +11,20 @@ use super::tag;
 /// The longest atom that a BEAM accepts, in Unicode code points.
 pub(crate) const MAX_ATOM_CHARS: usize = 255;
 
-/// Why a text is not an atom.
+/// The error returned when a string is not a valid atom.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AtomError {
-    /// The text has more than 255 code points, which every BEAM refuses.
+    /// The string has more than 255 code points, the limit of the BEAM. Contains their number.
     #[error("an atom can have at most {MAX_ATOM_CHARS} characters, but this string has {0}")]
     TooLong(usize),
-    /// The bytes are not UTF-8.
+    /// The bytes are not valid UTF-8. Contains the offset of the first invalid byte.
     #[error("an atom must be valid UTF-8, but byte {0} is invalid")]
     NotUtf8(usize),
 }
 
-/// An Erlang atom: at most 255 Unicode code points, ordered by them.
+/// An Erlang atom: a named constant such as `:ok`.
+///
+/// The name has at most 255 Unicode code points. Atoms are ordered by their code points.
 ///
 /// ```
 /// use beamlink::term::Atom;
@@ -72,10 +74,10 @@ thread_local! {
 }
 
 impl Atom {
-    /// Makes an atom of `text`.
+    /// Creates an atom with the name `text`.
     ///
     /// # Errors
-    /// [`AtomError::TooLong`].
+    /// Returns [`AtomError::TooLong`] if `text` has more than 255 code points.
     pub fn new(text: &str) -> Result<Atom, AtomError> {
         Atom::from_utf8(text.as_bytes())
     }
@@ -107,10 +109,10 @@ impl Atom {
         Ok(Atom(Arc::new(Text::new(text))))
     }
 
-    /// Makes an atom from a literal.
+    /// Creates an atom from a string literal.
     ///
     /// # Panics
-    /// When the literal is longer than 255 code points.
+    /// Panics if `text` has more than 255 code points.
     pub fn from_static(text: &'static str) -> Atom {
         Atom::new(text).expect("a literal atom of at most 255 characters")
     }
@@ -125,7 +127,7 @@ impl Atom {
         Atom::new(name).expect("a name has at most 255 characters")
     }
 
-    /// The text.
+    /// Returns the atom's name.
     pub fn as_str(&self) -> &str {
         self.0.wire.get(self.0.at..).unwrap_or_default()
     }

@@ -4,7 +4,9 @@ use std::cmp::Ordering;
 
 use bytes::{Bytes, BytesMut};
 
-/// A bitstring of at least one bit whose last byte has only 1 to 7 bits, the highest ones; the others are 0.
+/// A bitstring whose length is not a multiple of eight bits.
+///
+/// Only the 1 to 7 highest bits of the last byte belong to the bitstring. The others are 0.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Bits {
     bytes: Bytes,
@@ -12,8 +14,9 @@ pub struct Bits {
 }
 
 impl Bits {
-    /// The bits of `bytes`, of which the last has only `last` (1 to 7). `None` when there is no byte, or `last` is none
-    /// of these.
+    /// Creates a bitstring from `bytes`, using only the `last` highest bits of the final byte.
+    ///
+    /// Returns `None` if `bytes` is empty or `last` is not in `1..=7`.
     pub fn new(bytes: Bytes, last: u8) -> Option<Bits> {
         if !(1..=7).contains(&last) {
             return None;
@@ -37,12 +40,12 @@ impl Bits {
         &self.bytes
     }
 
-    /// How many bits of the last byte count, 1 to 7.
+    /// Returns the number of bits that are used in the last byte, from 1 to 7.
     pub fn bits_in_last(&self) -> u8 {
         self.last
     }
 
-    /// How many bits there are.
+    /// Returns the length in bits.
     pub fn bit_length(&self) -> usize {
         (self.bytes.len() - 1) * 8 + usize::from(self.last)
     }

@@ -15,10 +15,11 @@ const INFLATED_PER_BYTE: usize = 64;
 /// Memory that a term may take which expands to more: its bytes and the terms that are made of them.
 const INFLATED: usize = 64 << 20;
 
-/// Decodes `bytes`, which begin with the version byte and hold one term and nothing else.
+/// Decodes exactly one term from `bytes`, which must begin with the version byte (131).
 ///
-/// A compressed term may expand to 64 times its size. Beyond that it is taken if it needs at most 64 MiB of memory: so much
-/// holds a binary of that size, or a list of 1.6 million numbers. [`Decoder::versioned_up_to`] sets another limit.
+/// A compressed term may always expand to 64 times its size. If it expands further, it is accepted
+/// only if it needs at most 64 MiB of memory. That is enough for a binary of about that size, or a
+/// list of 1.6 million numbers. Use [`Decoder::versioned_up_to`] to set another limit.
 ///
 /// # Errors
 /// See [`DecodeError`].
@@ -41,10 +42,10 @@ pub fn decode(bytes: Bytes) -> Result<Term, DecodeError> {
     }
 }
 
-/// Takes terms off the front of some bytes. Binaries share the memory of the input.
+/// Decodes consecutive terms from a buffer. Decoded binaries share the buffer's memory.
 ///
-/// Memory stays below 64 bytes for each byte received. Compressed terms, which only [`Decoder::versioned`] takes, have a
-/// limit of their own: see [`decode`].
+/// Decoding uses less than 64 bytes of memory per byte of input. Compressed terms are accepted only
+/// after a version byte, and have a separate limit: see [`decode`].
 #[derive(Debug, Clone)]
 pub struct Decoder {
     bytes: Bytes,
@@ -52,25 +53,25 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// A decoder of `bytes`.
+    /// Creates a decoder that starts at the beginning of `bytes`.
     pub fn new(bytes: Bytes) -> Decoder {
         Decoder { bytes, at: 0 }
     }
 
-    /// How many bytes were taken.
+    /// Returns the number of bytes consumed so far.
     pub fn position(&self) -> usize {
         self.at
     }
 
-    /// The bytes that are left.
+    /// Returns the bytes that have not been consumed yet.
     pub fn remaining(&self) -> Bytes {
         self.bytes.slice(self.at..)
     }
 
-    /// Takes a term with the version byte in front of it.
+    /// Decodes the next term, which must begin with the version byte (131).
     ///
     /// # Errors
-    /// See [`DecodeError`]; nothing is taken then.
+    /// Returns a [`DecodeError`] and consumes nothing if the term is invalid or expands too far.
     pub fn versioned(&mut self) -> Result<Term, DecodeError> {
         let mut cursor = Cursor::new(&self.bytes, self.at);
         if cursor.u8()? != tag::VERSION {
@@ -82,11 +83,11 @@ impl Decoder {
         }
     }
 
-    /// Like [`Decoder::versioned`], but a compressed term may expand to so many bytes. The terms that are made of them may take
-    /// up to 64 bytes of memory for each.
+    /// Like [`Decoder::versioned`], but a compressed term may expand to at most `inflated` bytes.
+    /// The decoded term may use up to 64 bytes of memory per expanded byte.
     ///
     /// # Errors
-    /// See [`DecodeError`]; nothing is taken then.
+    /// Returns a [`DecodeError`] and consumes nothing if the term is invalid or expands too far.
     pub fn versioned_up_to(&mut self, inflated: usize) -> Result<Term, DecodeError> {
         match self.bytes.get(self.at..) {
             Some([tag::VERSION, tag::COMPRESSED, ..]) => self.compressed(Some(inflated)),
@@ -94,10 +95,10 @@ impl Decoder {
         }
     }
 
-    /// Takes a term without a version byte.
+    /// Decodes the next term, which must not have a version byte.
     ///
     /// # Errors
-    /// See [`DecodeError`]; nothing is taken then.
+    /// Returns a [`DecodeError`] and consumes nothing if the term is invalid.
     pub fn term(&mut self) -> Result<Term, DecodeError> {
         self.term_at(self.at)
     }

@@ -16,23 +16,23 @@ use super::{
 /// How deep a term may be nested.
 const DEEPEST: u32 = 128;
 
-/// A term that only one of beamlink and `eetf` can express.
+/// The error returned when a term cannot be converted to or from a term of the `eetf` crate.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EetfError {
-    /// It is nested more than 128 levels deep: `eetf` recurses.
+    /// The term is nested more than 128 levels deep. The limit exists because `eetf` recurses.
     #[error("the term is nested more than {DEEPEST} levels deep")]
     Depth,
-    /// `eetf` has no records of OTP 29.
+    /// The term contains an OTP 29 native record, which `eetf` does not support.
     #[error("eetf does not support records")]
     Record,
-    /// Two keys of a map are one on the other side: `0.0` and `-0.0` in `eetf`; here an integer that `eetf` has as a
-    /// small and as a large one.
+    /// Two keys of a map would become equal. `eetf` does not distinguish `0.0` from `-0.0`, and
+    /// beamlink does not distinguish the small and the big representation of an integer.
     #[error("two keys of a map become equal in the conversion")]
     Keys,
-    /// A text is too long for an atom.
+    /// A string is too long for an atom.
     #[error(transparent)]
     Atom(#[from] AtomError),
-    /// A float is infinite, or no number.
+    /// A float is infinite or NaN.
     #[error("a float is not finite")]
     Float,
     /// A reference has no words, or more than five.
@@ -41,10 +41,10 @@ pub enum EetfError {
     /// The last byte of a bitstring has no bits, or more than eight.
     #[error("the last byte of a bitstring has one to eight bits, not {0}")]
     Bits(u8),
-    /// A fun of a release before OTP 23, which no node takes any more, or one that is malformed.
+    /// A fun is malformed, or has the obsolete format that nodes reject since OTP 23.
     #[error("a fun is malformed or has an obsolete format")]
     Fun,
-    /// Something is longer than the format can count.
+    /// A length exceeds the 32-bit limit of the External Term Format.
     #[error(transparent)]
     Length(#[from] EncodeError),
 }

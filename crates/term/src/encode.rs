@@ -14,18 +14,18 @@ use super::{Atom, EncodeError, Pid, Reference, SerializeError, Term, tag};
 pub use pieces::Pieces;
 pub use pieces::append;
 
-/// A value that can be written as a term, straight to the wire.
+/// A value that can be encoded directly in the External Term Format.
 pub trait Encode: Sync {
-    /// Adds the term to `out`, without the version byte.
+    /// Appends the encoded value to `out`, without the version byte.
     ///
     /// # Errors
-    /// When it cannot be expressed; `out` then holds a part of it.
+    /// Fails if the value cannot be represented as a term. `out` may then contain a partial term.
     fn encode_to(&self, out: &mut BytesMut) -> Result<(), SerializeError>;
 
-    /// As [`Encode::encode_to`]; large binaries in it need not be copied.
+    /// Like [`Encode::encode_to`], but may share large binaries with `out` instead of copying them.
     ///
     /// # Errors
-    /// As [`Encode::encode_to`].
+    /// See [`Encode::encode_to`].
     fn encode_in_pieces(&self, out: &mut Pieces) -> Result<(), SerializeError> {
         self.encode_to(out.buffer())
     }
@@ -61,10 +61,10 @@ impl Encode for Term {
 }
 
 impl Term {
-    /// The term with the version byte in front: what `binary_to_term/1` takes.
+    /// Encodes the term with a leading version byte, as Erlang's `binary_to_term/1` expects it.
     ///
     /// # Errors
-    /// When something in it is longer than the format can count.
+    /// Fails if a length exceeds the format's 32-bit limit.
     ///
     /// ```
     /// use beamlink::term::Term;
@@ -78,10 +78,10 @@ impl Term {
         Ok(out.freeze())
     }
 
-    /// Adds the term to `out`, without the version byte.
+    /// Appends the encoded term to `out`, without the version byte.
     ///
     /// # Errors
-    /// When something in it is longer than the format can count; `out` then holds a part of it.
+    /// Fails if a length exceeds the format's 32-bit limit. `out` may then contain a partial term.
     pub fn encode(&self, out: &mut BytesMut) -> Result<(), EncodeError> {
         self.encode_into(out)
     }

@@ -4,33 +4,33 @@ use std::fmt;
 
 use super::{Atom, AtomError};
 
-/// Bytes that are not a term.
+/// The error returned when bytes cannot be decoded as a term.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{fault}, at byte {offset}")]
 pub struct DecodeError {
     /// The position of the error, in bytes from the start of the input.
     pub offset: usize,
-    /// What is wrong there.
+    /// The kind of error.
     pub fault: Fault,
 }
 
-/// What is wrong with the bytes of a term.
+/// The kind of a [`DecodeError`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Fault {
     /// The input ends inside a term.
     #[error("the term is truncated")]
     Truncated,
-    /// There are bytes behind the term.
+    /// There are extra bytes after the term.
     #[error("there are bytes after the term")]
     Trailing,
     /// The version byte is not 131.
     #[error("a term must begin with 131")]
     Version,
-    /// No term begins with this tag, or none that may come from outside.
+    /// The tag is unknown, or is not allowed in a term from another node.
     #[error("tag {0} is unknown")]
     Tag(u8),
-    /// A length promises more than there is input left.
+    /// A declared length exceeds the remaining input.
     #[error("a length of {0} is more than the input can hold")]
     Length(u64),
     /// A float is infinite or NaN.
@@ -39,7 +39,7 @@ pub enum Fault {
     /// An atom is not UTF-8, or too long.
     #[error("an atom is not UTF-8, or has more than 255 characters")]
     Atom,
-    /// Where an atom must stand, there is something else.
+    /// An atom was expected, but another term was found.
     #[error("expected an atom")]
     NoAtom,
     /// A map has a key twice.
@@ -62,46 +62,47 @@ pub enum Fault {
     Inflated(u64),
 }
 
-/// A term that cannot be expressed: the format counts bytes and elements in 32 bits.
+/// The error returned when a term is too large to encode. The format stores lengths in 32 bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{what} of length {length} is too long for the External Term Format")]
 pub struct EncodeError {
-    /// What is too long.
+    /// A description of the value that is too long.
     pub what: &'static str,
-    /// How long it is, in bytes or elements.
+    /// The length of that value, in bytes or elements.
     pub length: usize,
 }
 
-/// A value of Rust that no term can express.
+/// The error returned when a Rust value cannot be represented as a term.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SerializeError {
     /// A float is infinite or NaN, which the BEAM does not support. Send an `Option` or an atom.
     #[error("a float is not finite, which the BEAM does not support")]
     Float,
-    /// The name of a field, variant or struct, or a text that should be an atom, is too long for one.
+    /// A string, or the name of a field, variant or struct, is too long for an atom.
     #[error(transparent)]
     Atom(#[from] AtomError),
-    /// A map has a key twice (as when what is flattened into a struct has a key that the struct has as a field), which
-    /// a BEAM does not accept: it would close the connection.
+    /// A map has a duplicate key, for example because a flattened field repeats a key of the outer
+    /// struct. A BEAM that received the map would close the connection.
     #[error("a map has a duplicate key")]
     DuplicateKey,
-    /// Something is longer than the format can count.
+    /// A length exceeds the 32-bit limit of the External Term Format.
     #[error(transparent)]
     Length(#[from] EncodeError),
     /// A tuple has more or fewer elements than its `Serialize` announced.
     #[error("a tuple of {announced} elements was announced, and {written} were written")]
     Arity {
-        /// How many were announced.
+        /// The declared number of elements.
         announced: usize,
-        /// How many came.
+        /// The number of elements that were written.
         written: usize,
     },
-    /// A helper was put on a field whose type it does not fit.
+    /// A `#[serde(with = "…")]` helper or a wrapper was used with a type that it does not support.
+    /// Contains a description of the expected type.
     #[error("the helper on a field expects {0}")]
     Helper(&'static str),
-    /// There is a record of OTP 29 in it, and this peer is of an earlier release: it would end the connection. Send a tuple
-    /// or a map.
+    /// The value contains an OTP 29 native record, but the named peer does not support records and
+    /// would close the connection. Send a tuple or a map instead.
     #[error(
         "an OTP 29 record was not sent to {}, which does not support records and would close the \
          connection; send a tuple or a map",

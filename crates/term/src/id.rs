@@ -5,12 +5,12 @@ use std::hash::{Hash, Hasher};
 
 use super::Atom;
 
-/// Identifies a process in one incarnation of a node.
+/// A process identifier. It is valid for one incarnation of a node, that is, until it restarts.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Pid {
-    /// The node that it lives on.
+    /// The node on which the process runs.
     pub node: Atom,
-    /// Its number there.
+    /// The number of the process on its node.
     pub id: u32,
     /// How often the process numbers have wrapped around.
     pub serial: u32,
@@ -18,12 +18,13 @@ pub struct Pid {
     pub creation: u32,
 }
 
-/// Identifies a port in one incarnation of a node.
+/// Identifies an Erlang port (a handle to a socket, a driver or an external program) in one
+/// incarnation of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Port {
-    /// The node that has it.
+    /// The node that owns the port.
     pub node: Atom,
-    /// Its number there.
+    /// The number of the port on its node.
     pub id: u64,
     /// Identifies the incarnation of the node.
     pub creation: u32,
@@ -40,12 +41,13 @@ enum Words {
     Five,
 }
 
-/// A unique value created by one incarnation of a node. It has one to five words: three for a plain
-/// reference, five for an alias. References that differ only in trailing zero words are equal, even
-/// by `=:=`.
+/// A unique value created by one incarnation of a node, as by Erlang's `make_ref/0`.
+///
+/// Its ID has one to five 32-bit words: three for a plain reference, five for an alias. References
+/// that differ only in trailing zero words are equal, even by Erlang's `=:=`.
 #[derive(Debug, Clone)]
 pub struct Reference {
-    /// The node that made it.
+    /// The node that created the reference.
     pub node: Atom,
     /// Identifies the incarnation of the node.
     pub creation: u32,
@@ -54,7 +56,7 @@ pub struct Reference {
 }
 
 impl Reference {
-    /// A reference of three words, as a node makes them. The first has 18 bits.
+    /// Creates a plain reference from three ID words. A BEAM uses only 18 bits of the first word.
     pub fn new(node: Atom, creation: u32, words: [u32; 3]) -> Reference {
         let [first, second, third] = words;
         Reference {
@@ -65,7 +67,7 @@ impl Reference {
         }
     }
 
-    /// A reference of one to five words; `None` for any other number.
+    /// Creates a reference from one to five ID words. Returns `None` for any other number of words.
     pub fn from_words(node: Atom, creation: u32, words: &[u32]) -> Option<Reference> {
         let length = match words.len() {
             1 => Words::One,
@@ -85,7 +87,7 @@ impl Reference {
         })
     }
 
-    /// Its words, in the order of the wire.
+    /// Returns the ID words, in the order in which they are encoded.
     pub fn words(&self) -> &[u32] {
         &self.words[..self.length as usize]
     }

@@ -1,27 +1,30 @@
-//! The External Term Format: terms, their bytes, their order and their text
-//! ("External Term Format" in the ERTS User's Guide).
+//! Erlang values (*terms*): encoding, decoding, comparing, printing, and conversion with serde.
 //!
-//! Terms come from strangers, so nothing here recurses over their depth: decoding, encoding, dropping, cloning,
-//! comparing, hashing and printing work on a list of their own, and a million levels need no more stack than one.
+//! A [`Term`] holds any Erlang value. Nodes exchange terms in the External Term Format, which the
+//! ERTS User's Guide describes. A standalone encoded term begins with the *version byte*, 131.
+//!
+//! Terms may come from untrusted peers, so deep nesting cannot overflow the stack. Decoding,
+//! encoding, dropping, cloning, comparing, hashing and printing use a bounded amount of stack, even
+//! for a million levels.
 //!
 //! # Typed values
 //!
-//! [`serialize`] and [`deserialize`] carry values of Rust by serde straight to and from the wire, [`to_term`] and
-//! [`from_term`] to and from a [`Term`].
+//! [`serialize`] and [`deserialize`] use serde to convert Rust values directly to and from encoded
+//! bytes. [`to_term`] and [`from_term`] convert them to and from a [`Term`].
 //!
 //! | Rust | Elixir | read also from |
 //! |---|---|---|
 //! | struct | map with atom keys | binary keys; unknown keys are ignored |
 //! | struct with `#[serde(rename = "Elixir.MyApp.User")]` | `%MyApp.User{}`: `__struct__` is written, and must match | |
 //! | unit struct, unit variant | atom of its name | |
-//! | newtype struct | what is in it | |
+//! | newtype struct | the inner value | |
 //! | newtype, tuple, struct variant | `{tag, value}`, `{tag, a, b}`, `{tag, %{…}}` | |
 //! | `Result` | `{:ok, value}`, `{:error, reason}`; `Ok(())` is `:ok`, `Err(())` is `:error` | `{:ok, nil}` |
 //! | `Option` | `nil` or the value | |
 //! | … with [`undefined`] | `:undefined` or the value | |
 //! | `()` | `nil` | `:ok` |
 //! | `bool` | `true`, `false` | |
-//! | integers to 128 bits | integer | |
+//! | integers of up to 128 bits | integer | |
 //! | [`BigInt`] with [`as_integer`] | integer | |
 //! | `f32`, `f64`, finite | float | integer |
 //! | `char`, `&str`, `String` | binary in UTF-8 | most atoms |
@@ -30,14 +33,14 @@
 //! | [`Bytes`](bytes::Bytes), `Vec<u8>` with [`as_binary`] | binary | |
 //! | `Vec`, also `Vec<u8>` | list | |
 //! | tuple, tuple struct, array | tuple | |
-//! | `HashMap`, `BTreeMap` | map, with the keys as they are here: `String`s are binaries | |
+//! | `HashMap`, `BTreeMap` | map; keys convert like other values, so `String`s are binaries | |
 //! | … with [`atom_keys`] | map with atom keys | |
 //! | map, struct or `Vec` of pairs with [`keyword`] | keyword list | |
 //! | [`Term`], [`Atom`], [`Pid`], [`Reference`], [`Port`] | itself | |
 //!
 //! [`elixir`] has dates, `Decimal`, `MapSet`, ranges, keyword options, records and iodata.
 //!
-//! Lists, atoms and numbers are read from all forms of the format. An atom such as a node name can
+//! Lists, atoms and numbers are accepted in all of their encodings. An atom such as a node name can
 //! be read as a `String`, except `nil`, `:undefined`, `:null`, `true`, `false`, `:ok` and `:error`:
 //! functions return these when they have no string. Read an [`Atom`] to accept all of them. A
 //! charlist is not a `String`, and `nil` is not `:undefined`.
@@ -78,19 +81,25 @@
 //! ```
 //!
 //! Limits that come from serde itself:
-//! - `Some` of what is `nil` by itself (`Some(())`, an [`Atom`] `nil`, `Some(None)`) is read as `None`.
-//! - A struct with a `flatten` in it comes as a map without a name: its keys are binaries, unless it stands under
-//!   [`atom_keys`], and `__struct__` is neither written nor checked.
-//! - The tag of `#[serde(tag = "type")]` is written as a binary, and read from that or an atom. With
-//!   `#[serde(tag = "__struct__")]` it is an atom, which makes an enum of Elixir's structs.
-//! - In what serde keeps before it knows the type (untagged and internally tagged enums, what is flattened, and the
-//!   content of an adjacently tagged enum where its key sorts before that of the tag), an atom is also read as a `String`
-//!   (put an [`Atom`] variant first), a list as a tuple, a struct by its fields alone; enums with values, integers beyond
-//!   64 bits (but [`as_integer`] works), [`keyword`], numbers as keys of what is flattened, and borrowed texts are refused
-//!   there, and so are lists and tuples by a [`Term`].
+//! - A `Some` whose content is written as `nil` is read back as `None`. This affects `Some(())`,
+//!   `Some(None)` and `Some` of the [`Atom`] `nil`.
+//! - serde treats a struct with a `#[serde(flatten)]` field as an unnamed map. Its keys are
+//!   binaries unless you use [`atom_keys`], and `__struct__` is neither written nor checked.
+//! - The tag of `#[serde(tag = "type")]` is written as a binary, and read from a binary or an atom.
+//!   With `#[serde(tag = "__struct__")]` it is an atom, so each variant can be an Elixir struct.
 //!
-//! To types that ask whether the format is for humans, it is: a `Uuid` or a date of other crates is a text, as Elixir's
-//! libraries have it. Values may be nested 128 levels deep, a [`Term`] in them any number.
+//! serde buffers some values before it knows their type: untagged and internally tagged enums,
+//! flattened fields, and the content of an adjacently tagged enum if its key sorts before the tag's
+//! key. Inside a buffered value:
+//! - An atom also matches a `String`, so declare an [`Atom`] variant first.
+//! - A list also matches a tuple, and a struct is matched by its fields alone.
+//! - Enum variants with data, [`keyword`], borrowed strings and numeric keys of a flattened map
+//!   cannot be read. Integers of more than 64 bits need [`as_integer`].
+//! - A [`Term`] cannot be read from a list or a tuple.
+//!
+//! The format reports itself to serde as human-readable. A `Uuid` or a date from another crate
+//! therefore becomes a string, as in Elixir's libraries. Values may be nested up to 128 levels
+//! deep; a [`Term`] inside them may have any depth.
 
 mod atom;
 mod bits;

@@ -10,12 +10,12 @@ use num_bigint::{BigInt, Sign};
 pub struct Float(f64);
 
 impl Float {
-    /// `None` for infinities and NaN: no BEAM has them.
+    /// Creates a float. Returns `None` for infinities and NaN, which the BEAM does not support.
     pub fn new(value: f64) -> Option<Float> {
         value.is_finite().then_some(Float(value))
     }
 
-    /// The value.
+    /// Returns the value as an `f64`.
     pub fn get(self) -> f64 {
         self.0
     }

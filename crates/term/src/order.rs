@@ -14,7 +14,8 @@ use super::number::{big_with_float, integer_with_float};
 use super::{Float, Term, bits};
 
 impl Term {
-    /// Erlang's `==`: as the operator of Rust, but numbers are equal by value, except in keys of maps.
+    /// Tests for equality like Erlang's `==`, so `1` equals `1.0`. Map keys must still match
+    /// exactly. Apart from numbers, the result is the same as with Rust's `==`.
     ///
     /// ```
     /// use beamlink::term::Term;
@@ -25,7 +26,8 @@ impl Term {
         compare(self, other, false).is_eq()
     }
 
-    /// Erlang's `<`: as the order of Rust, but numbers compare by value, except in keys of maps.
+    /// Compares like Erlang's `<`: integers and floats are ordered by value, except in map keys.
+    /// Apart from numbers, the order is the same as with [`Ord`].
     pub fn cmp_numeric(&self, other: &Term) -> Ordering {
         compare(self, other, false)
     }

@@ -10,7 +10,7 @@ use super::{DecodeError, Fault, tag};
 /// in a map.
 ///
 /// # Errors
-/// If the bytes are not a term.
+/// Fails if `bytes` does not begin with a valid term.
 ///
 /// ```
 /// use beamlink::term::skip;
@@ -21,7 +21,11 @@ pub fn skip(bytes: &[u8]) -> Result<usize, DecodeError> {
     skip_from(bytes, 0, 0)
 }
 
-/// How many terms there are in the one at the begin of `bytes`, itself and the characters of texts included.
+/// Counts the terms in the encoded term at the start of `bytes` (without version byte). The count
+/// includes the term itself and each character of a charlist.
+///
+/// # Errors
+/// Fails if `bytes` does not begin with a valid term.
 pub fn count(bytes: &[u8]) -> Result<u64, DecodeError> {
     let mut cursor = Cursor::new(bytes, 0);
     let (mut owed, mut counted) = (1, 1);

@@ -13,12 +13,14 @@ pub use seq::{ImproperList, List, Tuple};
 
 /// Any Erlang term.
 ///
-/// `==`, [`Hash`] and [`Ord`] are exact (`=:=`; `1` and `1.0` differ, and integers sort before floats, as keys of maps
-/// do). What Erlang's `==` and `<` say is in [`Term::eq_numeric`] and [`Term::cmp_numeric`].
+/// `==`, [`Hash`] and [`Ord`] are exact, like Erlang's `=:=`: `1` and `1.0` differ, and integers
+/// sort before floats, as they do in map keys. For the behaviour of Erlang's `==` and `<`, use
+/// [`Term::eq_numeric`] and [`Term::cmp_numeric`].
 pub enum Term {
-    /// An integer of up to 64 bits.
+    /// An integer that fits in an `i64`.
     Int(i64),
-    /// An integer beyond that; made by [`Term::integer`], which never leaves a smaller one here.
+    /// An integer that does not fit in an `i64`. Create it with [`Term::integer`], which chooses
+    /// the right variant.
     Big(BigInt),
     /// A float.
     Float(Float),
@@ -26,15 +28,15 @@ pub enum Term {
     Atom(Atom),
     /// A reference.
     Ref(Reference),
-    /// A fun with its environment: opaque.
+    /// A fun (a closure) with the values that it has captured, kept in encoded form.
     Fun(Opaque),
-    /// `fun Module:Function/Arity`.
+    /// A reference to an exported function: `fun Module:Function/Arity`.
     Export(Box<Export>),
     /// A port.
     Port(Port),
     /// A pid.
     Pid(Pid),
-    /// A record of OTP 29: opaque.
+    /// An OTP 29 native record, kept in encoded form.
     Record(Opaque),
     /// A tuple.
     Tuple(Tuple),
@@ -50,7 +52,8 @@ pub enum Term {
     Bits(Box<Bits>),
 }
 
-/// A term that is carried but not understood: its bytes, from the tag on, which are sent on as they came.
+/// A term that beamlink does not interpret. It keeps the encoded bytes, including the tag, and
+/// sends them on unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Opaque(pub(super) Bytes);
 
@@ -61,7 +64,7 @@ impl Opaque {
     }
 }
 
-/// `fun Module:Function/Arity`.
+/// A reference to an exported function: `fun Module:Function/Arity`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Export {
     /// The module.
@@ -73,10 +76,10 @@ pub struct Export {
 }
 
 impl Term {
-    /// Makes an atom from a literal.
+    /// Creates an atom from a string literal.
     ///
     /// # Panics
-    /// When the literal is longer than 255 code points.
+    /// Panics if `text` has more than 255 code points.
     pub fn atom(text: &'static str) -> Term {
         Term::Atom(Atom::from_static(text))
     }
@@ -86,7 +89,7 @@ impl Term {
         Term::List(List::default())
     }
 
-    /// An integer of any size.
+    /// Creates an integer: a `Term::Int` if `value` fits in an `i64`, and otherwise a `Term::Big`.
     pub fn integer(value: BigInt) -> Term {
         match i64::try_from(&value) {
             Ok(small) => Term::Int(small),
@@ -94,22 +97,23 @@ impl Term {
         }
     }
 
-    /// A float; `None` for infinities and NaN.
+    /// Creates a float. Returns `None` for infinities and NaN.
     pub fn float(value: f64) -> Option<Term> {
         Float::new(value).map(Term::Float)
     }
 
-    /// A tuple of `terms`.
+    /// Creates a tuple from `terms`.
     pub fn tuple(terms: impl IntoIterator<Item = Term>) -> Term {
         Term::Tuple(terms.into_iter().collect())
     }
 
-    /// A list of `terms`.
+    /// Creates a proper list from `terms`.
     pub fn list(terms: impl IntoIterator<Item = Term>) -> Term {
         Term::List(terms.into_iter().collect())
     }
 
-    /// The list `[terms… | tail]`, proper or not, as the tail makes it.
+    /// Creates the list `[terms… | tail]`, which is proper only if `tail` is a proper list. Returns
+    /// `tail` itself if `terms` is empty.
     pub fn list_with_tail(terms: impl IntoIterator<Item = Term>, tail: Term) -> Term {
         let mut all: Vec<Term> = terms.into_iter().collect();
         match tail {
@@ -129,7 +133,7 @@ impl Term {
         }
     }
 
-    /// A list of the code points of `text`: what Erlang calls a string, and Elixir a charlist.
+    /// Creates a list of the code points of `text`: an Erlang string, or an Elixir charlist.
     pub fn charlist(text: &str) -> Term {
         Term::list(
             text.chars()
@@ -137,7 +141,7 @@ impl Term {
         )
     }
 
-    /// The text of an atom.
+    /// Returns the name if the term is an atom.
     pub fn as_atom(&self) -> Option<&str> {
         match self {
             Term::Atom(atom) => Some(atom.as_str()),
@@ -145,7 +149,7 @@ impl Term {
         }
     }
 
-    /// An integer of up to 64 bits.
+    /// Returns the value if the term is an integer that fits in an `i64`.
     pub fn as_int(&self) -> Option<i64> {
         match self {
             Term::Int(value) => Some(*value),
@@ -153,7 +157,7 @@ impl Term {
         }
     }
 
-    /// The bytes of a binary.
+    /// Returns the bytes if the term is a binary.
     pub fn as_binary(&self) -> Option<&Bytes> {
         match self {
             Term::Binary(bytes) => Some(bytes),
@@ -161,7 +165,7 @@ impl Term {
         }
     }
 
-    /// The elements of a tuple.
+    /// Returns the elements if the term is a tuple.
     pub fn as_tuple(&self) -> Option<&[Term]> {
         match self {
             Term::Tuple(tuple) => Some(tuple),
@@ -169,7 +173,7 @@ impl Term {
         }
     }
 
-    /// The elements of a proper list.
+    /// Returns the elements if the term is a proper list.
     pub fn as_list(&self) -> Option<&[Term]> {
         match self {
             Term::List(list) => Some(list),
@@ -177,7 +181,7 @@ impl Term {
         }
     }
 
-    /// A pid.
+    /// Returns the pid if the term is a pid.
     pub fn as_pid(&self) -> Option<&Pid> {
         match self {
             Term::Pid(pid) => Some(pid),
@@ -185,7 +189,7 @@ impl Term {
         }
     }
 
-    /// A reference.
+    /// Returns the reference if the term is a reference.
     pub fn as_reference(&self) -> Option<&Reference> {
         match self {
             Term::Ref(reference) => Some(reference),
@@ -259,14 +263,14 @@ impl From<bool> for Term {
 }
 
 impl From<&str> for Term {
-    /// A binary, as Elixir's strings are.
+    /// Creates a binary, which is how Elixir represents strings.
     fn from(text: &str) -> Term {
         Term::Binary(Bytes::copy_from_slice(text.as_bytes()))
     }
 }
 
 impl From<String> for Term {
-    /// A binary, as Elixir's strings are.
+    /// Creates a binary, which is how Elixir represents strings.
     fn from(text: String) -> Term {
         Term::Binary(text.into())
     }

@@ -7,19 +7,19 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::term::{Atom, Term};
 
-/// Why a text is not a node name.
+/// The error returned when a string is not a valid node name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NodeNameError {
     /// There must be exactly one `@`.
     #[error("node name {0:?} must have exactly one '@', as in name@host")]
     At(String),
-    /// Both sides of the `@` must be there.
+    /// The part before or after the `@` is empty.
     #[error("node name {0:?} needs a name before and a host after the '@'")]
     Empty(String),
-    /// Longer than an atom may be.
+    /// The name has more than 255 characters, the limit for atoms. Contains their number.
     #[error("node name of {0} characters: at most 255 are allowed")]
     TooLong(usize),
-    /// It has a character that no BEAM accepts there.
+    /// The name contains a character that a BEAM does not accept in that position.
     #[error(
         "node name {0:?}: only 0-9, A-Z, a-z, '_' and '-' are allowed before the '@', and no \
          spaces after it"
@@ -27,8 +27,10 @@ pub enum NodeNameError {
     Character(String),
 }
 
-/// The full name of a node, `name@host`: exactly one `@`, and both parts non-empty. Before the `@` stand letters and digits of
-/// ASCII, `_` and `-`: a BEAM neither connects to a node with another name nor lets it connect.
+/// The full name of a node, `name@host`.
+///
+/// It has exactly one `@`, and neither part is empty. The part before the `@` may contain only
+/// ASCII letters, digits, `_` and `-`, because a BEAM refuses connections to and from other names.
 ///
 /// ```
 /// use beamlink::NodeName;
@@ -50,7 +52,7 @@ impl NodeName {
             .collect()
     }
 
-    /// Checks `text` and makes a node name of it.
+    /// Parses and validates a node name.
     pub fn new(text: &str) -> Result<NodeName, NodeNameError> {
         let Some((name, host)) = text.split_once('@') else {
             return Err(NodeNameError::At(text.into()));
@@ -74,17 +76,17 @@ impl NodeName {
         }
     }
 
-    /// The part before the `@`: what EPMD knows.
+    /// Returns the part before the `@`, under which the node registers with EPMD.
     pub fn name(&self) -> &str {
         self.as_str().split_once('@').map_or("", |(name, _)| name)
     }
 
-    /// The part after the `@`: what is resolved to an address.
+    /// Returns the part after the `@`: a host name or an IP address.
     pub fn host(&self) -> &str {
         self.as_str().split_once('@').map_or("", |(_, host)| host)
     }
 
-    /// Whether a BEAM would call this a long name: its host has a dot.
+    /// Returns whether this is a long name: its host contains a dot, or a colon as in IPv6.
     pub fn is_long(&self) -> bool {
         self.host().contains('.') || self.host().contains(':')
     }
@@ -102,7 +104,9 @@ impl NodeName {
         is_of_visitor(self.name())
     }
 
-    /// Returns whether the name is neither that of a visitor nor that of a guest.
+    /// Returns whether the name looks like that of a regular cluster member. This excludes
+    /// [short-lived clients](NodeName::is_visitor) and guests such as beamlink, which are
+    /// recognized by `_maint_` before the `@`.
     pub fn is_of_member(&self) -> bool {
         !self.is_visitor() && !is_of_guest(self.name())
     }

@@ -14,18 +14,18 @@ macro_rules! secret {
         pub struct $name(Zeroizing<Vec<u8>>);
 
         impl $name {
-            /// Takes the secret's bytes.
+            /// Creates a secret from its bytes.
             pub fn new(bytes: impl Into<Vec<u8>>) -> $name {
                 $name(Zeroizing::new(bytes.into()))
             }
 
-            /// The bytes themselves: for digests and keys only, never for output.
+            /// Returns the secret bytes. Use them only for digests and keys; never print them.
             pub fn expose(&self) -> &[u8] {
                 &self.0
             }
 
-            /// The first four bytes of the SHA-256 of the secret, in hex: enough to see whether two
-            /// places hold the same secret, not enough to find it.
+            /// Returns the first four bytes of the secret's SHA-256 hash, in hexadecimal. Use it to
+            /// compare secrets without showing them.
             pub fn fingerprint(&self) -> String {
                 let digest = Sha256::digest(&*self.0);
                 digest[..4].iter().map(|byte| format!("{byte:02x}")).collect()

@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 
 use crate::lock::Lock;
 
-/// The time within which a [`Throttle`] lets its number of lines pass.
+/// The period to which the limit of a [`Throttle`] applies.
 pub const WINDOW: Duration = Duration::from_secs(10);
 
 /// Enough for every neighbour of a small cluster that is set up wrongly.
 const MOST: u32 = 10;
 
-/// Lets the first few lines of every [`WINDOW`] pass and counts the others. One throttle is for one kind of line.
+/// A rate limiter for log lines. It allows a fixed number per [`WINDOW`], and counts the rest. Use
+/// one throttle for each kind of line.
 ///
 /// ```
 /// use beamlink::throttle::Throttle;
@@ -52,8 +53,10 @@ impl Throttle {
         }
     }
 
-    /// Returns `None` if the line must not be logged now. Otherwise returns how many were withheld since the last line that
-    /// passed, or `Some(None)` if there were none: as a field of `tracing`, that leaves no trace.
+    /// Decides whether a line may be logged now, and returns `None` if not.
+    ///
+    /// Otherwise returns `Some(Some(n))` if `n` lines were suppressed since the last allowed one,
+    /// and `Some(None)` if none were. The inner value suits a `tracing` field, which omits `None`.
     pub fn pass(&self) -> Option<Option<u64>> {
         self.pass_at(Instant::now())
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
 use super::ValueError;
 
-/// `%Date{}`. A date that does not exist is neither written nor read.
+/// An Elixir `%Date{}`. Serializing or deserializing a date that does not exist fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Date {
     /// The year; 0 is 1 BC.
@@ -18,7 +18,8 @@ pub struct Date {
     pub day: u8,
 }
 
-/// `%Time{}`. Conversions from other types cut nanoseconds off, and set the precision to 6.
+/// An Elixir `%Time{}`. Conversions from other types truncate to microseconds and set the precision
+/// to 6.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Time {
     /// 0 to 23.
@@ -29,7 +30,7 @@ pub struct Time {
     pub second: u8,
     /// 0 to 999,999.
     pub microsecond: u32,
-    /// How many digits of the microseconds count: 0 to 6. Ecto's `:utc_datetime` requires 0.
+    /// The number of significant fractional digits, 0 to 6. Ecto's `:utc_datetime` requires 0.
     pub precision: u8,
 }
 
@@ -59,18 +60,18 @@ pub struct DateTime {
     pub date: Date,
     /// The time in the time zone.
     pub time: Time,
-    /// For example `Europe/Berlin`.
+    /// The name of the time zone, such as `Europe/Berlin`.
     pub time_zone: String,
-    /// For example `CEST`.
+    /// The abbreviation of the time zone, such as `CEST`.
     pub zone_abbr: String,
     /// How many seconds the standard time of the zone is ahead of UTC.
     pub utc_offset: i32,
-    /// How many seconds daylight saving time adds to that.
+    /// How many seconds daylight saving time adds to `utc_offset`.
     pub std_offset: i32,
 }
 
 impl DateTime {
-    /// Returns this date and time in UTC.
+    /// Creates a `DateTime` by interpreting the given date and time as UTC.
     pub fn utc(NaiveDateTime { date, time }: NaiveDateTime) -> DateTime {
         DateTime {
             date,
@@ -301,7 +302,7 @@ impl<'de> Deserialize<'de> for DateTime {
     }
 }
 
-/// As `Date.to_iso8601/1`.
+/// Formats the date like Elixir's `Date.to_iso8601/1`.
 impl fmt::Display for Date {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.year < 0 { "-" } else { "" };
@@ -310,7 +311,7 @@ impl fmt::Display for Date {
     }
 }
 
-/// As `Time.to_iso8601/1`.
+/// Formats the time like Elixir's `Time.to_iso8601/1`.
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:02}:{:02}:{:02}", self.hour, self.minute, self.second)?;
@@ -321,14 +322,14 @@ impl fmt::Display for Time {
     }
 }
 
-/// As `NaiveDateTime.to_iso8601/1`.
+/// Formats the value like Elixir's `NaiveDateTime.to_iso8601/1`.
 impl fmt::Display for NaiveDateTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}T{}", self.date, self.time)
     }
 }
 
-/// As `DateTime.to_iso8601/1`.
+/// Formats the value like Elixir's `DateTime.to_iso8601/1`.
 impl fmt::Display for DateTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (naive, offset) = (self.to_naive(), self.offset());

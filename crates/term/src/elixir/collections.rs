@@ -146,7 +146,7 @@ impl<T: Serialize + DeserializeOwned + Ord> AsElixir for BTreeSet<T> {
     }
 }
 
-/// `first..last//step`.
+/// An Elixir range, `first..last//step`.
 ///
 /// ```
 /// use beamlink::term::elixir::Range;
@@ -160,7 +160,7 @@ pub struct Range {
     pub first: i64,
     /// The limit, which is included.
     pub last: i64,
-    /// A range with the step 0 is neither written nor read.
+    /// The increment. Serializing or deserializing a range fails if its step is 0.
     pub step: i64,
 }
 

@@ -99,7 +99,7 @@ impl<'de> Deserialize<'de> for Decimal {
     }
 }
 
-/// As `Decimal.to_string/1`.
+/// Formats the number like Elixir's `Decimal.to_string/1`.
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.is_negative { "-" } else { "" })?;
@@ -124,7 +124,7 @@ impl fmt::Display for Decimal {
     }
 }
 
-/// As `Decimal.new/1`: `-1.50`, `1e-3`, `NaN`, `Infinity`.
+/// Parses a string like Elixir's `Decimal.new/1`, such as `-1.50`, `1e-3`, `NaN` or `Infinity`.
 impl FromStr for Decimal {
     type Err = ValueError;
 

@@ -14,7 +14,7 @@ pub trait AsElixir: Sized {
     /// Reads the counterpart.
     ///
     /// # Errors
-    /// Fails for another term, and if this type cannot hold the value.
+    /// Fails if the term has another type, or if this type cannot hold the value.
     fn deserialize_as_elixir<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error>;
 }
 
@@ -29,12 +29,13 @@ pub fn serialize<T: AsElixir, S: Serializer>(value: &T, to: S) -> Result<S::Ok, 
 /// Reads a field that has `#[serde(with = "beamlink::term::elixir")]`.
 ///
 /// # Errors
-/// Fails for another term, and if `T` cannot hold the value.
+/// Fails if the term has another type, or if `T` cannot hold the value.
 pub fn deserialize<'de, T: AsElixir, D: Deserializer<'de>>(from: D) -> Result<T, D::Error> {
     T::deserialize_as_elixir(from)
 }
 
-/// An argument or a result that travels as its counterpart in Elixir.
+/// A wrapper that serializes and deserializes a value as its Elixir counterpart. Use it for the
+/// arguments and results of calls.
 ///
 /// ```
 /// use beamlink::term::{Term, elixir::Elixir, to_term};

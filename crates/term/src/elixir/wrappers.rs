@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use crate::Term;
 use crate::typed::{Inner, Kind, name};
 
-/// A keyword list, as a struct, a map or a `Vec` of pairs.
+/// A wrapper that converts a struct, a map or a `Vec` of pairs to and from a keyword list.
 ///
 /// If a key occurs twice, a struct or map gets the first value, as `Keyword.get/2` does. A field
 /// may be missing if it is an `Option` or has `#[serde(default)]`.
@@ -26,7 +26,8 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Keyword<T> {
     }
 }
 
-/// A struct as an Erlang record: a tuple of the name of the struct and its fields, in their order.
+/// A wrapper that converts a struct to and from an Erlang record: a tuple of the struct's name
+/// followed by its fields, in order of declaration.
 ///
 /// ```
 /// use beamlink::term::{elixir::Record, to_term};
@@ -62,7 +63,8 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Record<T> {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Charlist(#[serde(with = "crate::charlist")] pub String);
 
-/// Bytes that are read from any iodata, and written as a binary.
+/// Bytes that are read from any iodata (a binary, or a nested list of bytes and binaries), and
+/// written as a binary.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct IoData(pub Bytes);
 

@@ -24,7 +24,7 @@ pub fn append(out: &mut BytesMut, bytes: &[u8]) {
     }
 }
 
-/// Written terms, in pieces. Large binaries in them share the memory of the terms that they come from.
+/// An output buffer for encoded terms that shares large binaries instead of copying them.
 #[derive(Debug, Default)]
 pub struct Pieces {
     buffer: BytesMut,
@@ -48,19 +48,19 @@ impl Pieces {
         written
     }
 
-    /// What is written next, and the pieces before, if it is to be written in one piece.
+    /// Returns the buffer to append to. It holds all output so far, except the shared binaries.
     pub fn buffer(&mut self) -> &mut BytesMut {
         &mut self.buffer
     }
 
-    /// How many bytes were written.
+    /// Returns the number of bytes written, including the shared binaries.
     #[allow(clippy::len_without_is_empty, reason = "nobody asks")]
     pub fn len(&self) -> usize {
         let shared: usize = self.shared.iter().map(|(_, bytes)| bytes.len()).sum();
         self.buffer.len() + shared
     }
 
-    /// Forgets what was written, and keeps the buffer for what will be.
+    /// Removes all output, but keeps the buffer's capacity.
     pub fn clear(&mut self) {
         self.buffer.clear();
         self.shared.clear();

@@ -93,7 +93,7 @@ fn next<'a>(reason: &'a Term, f: &mut fmt::Formatter<'_>) -> Result<Option<&'a T
     Ok(None)
 }
 
-/// An error and its stack, displayed as `** (RuntimeError) …`.
+/// An error reason and its stacktrace, displayed as in Elixir: `** (RuntimeError) …`.
 pub struct Exception<'a>(pub &'a Term, pub &'a Term);
 
 impl fmt::Display for Exception<'_> {

@@ -2,8 +2,10 @@
 
 use unicode_properties::{GeneralCategory, UnicodeGeneralCategory as _};
 
-/// Whether a terminal acts on `letter`, or shows nothing for it. Terms are written with such characters escaped. The two
-/// joiners are part of how some languages and emoji are written, and are not hidden.
+/// Returns whether `letter` is a control character or is invisible in a terminal.
+///
+/// Such characters are escaped when a term is printed. The joiners U+200C and U+200D do not count
+/// as hidden, because some languages and emoji need them.
 ///
 /// ```
 /// use beamlink::term::{Term, is_hidden};

@@ -29,7 +29,8 @@ enum Syntax {
     Elixir,
 }
 
-/// A term that is displayed in the syntax of one language.
+/// Displays a term in Erlang or Elixir syntax. Returned by [`Term::to_erlang`] and
+/// [`Term::to_elixir`].
 #[derive(Clone, Copy)]
 pub struct Text<'a> {
     term: &'a Term,
@@ -40,7 +41,7 @@ pub struct Text<'a> {
 }
 
 impl<'a> Text<'a> {
-    /// Writes these strings in place of their structs.
+    /// Replaces each struct that has an entry in `structs` with the string from that entry.
     #[must_use]
     pub fn with(self, structs: &'a StructTexts) -> Self {
         let structs = Some(structs);
@@ -52,13 +53,13 @@ impl Text<'_> {
     /// Writes what Erlang's shell or IEx would show. In both, lists of printable characters are text. In Elixir, structs,
     /// dates, times, ranges and sets have their own syntax, too.
     ///
-    /// Only the module of a struct knows in which order IEx shows its fields, and which it hides: here all of them are
-    /// shown, in the order of their names.
+    /// All fields of a struct are shown, sorted by name. IEx may reorder or hide fields, but that
+    /// needs the code of the struct's module.
     ///
-    /// The text is read again as the same term, with three exceptions. A fun is written without the
-    /// values that it has captured. Nothing reads `#DateTime<…>`, a time in another zone than UTC.
-    /// A `MapSet` comes back as Elixir has it since 1.17, without the field `version` of older
-    /// releases.
+    /// The output parses back to the same term, with three exceptions:
+    /// - A fun is written without the values that it has captured.
+    /// - `#DateTime<…>`, a time in a zone other than UTC, cannot be parsed.
+    /// - A `MapSet` is parsed to the form of Elixir 1.17 and later, without the `version` field.
     ///
     /// ```
     /// use beamlink::term::Term;
@@ -107,7 +108,7 @@ impl fmt::Debug for Text<'_> {
 }
 
 impl Term {
-    /// The term as Erlang writes it.
+    /// Returns a value that displays the term in Erlang syntax.
     ///
     /// ```
     /// use beamlink::term::Term;
@@ -124,7 +125,8 @@ impl Term {
         }
     }
 
-    /// The term as Elixir's `inspect/1` writes it, with charlists as lists and structs as maps.
+    /// Returns a value that displays the term like Elixir's `inspect/1`, but with charlists as
+    /// lists and structs as maps.
     ///
     /// ```
     /// use beamlink::term::Term;
@@ -141,22 +143,22 @@ impl Term {
         }
     }
 
-    /// Reads a term that is written as in Erlang; a full stop may follow.
+    /// Parses a term in Erlang syntax. A trailing full stop is optional.
     ///
     /// # Errors
-    /// Where it is none, or nested deeper than 128 levels.
+    /// Fails if `text` is not a valid term, or is nested more than 128 levels deep.
     pub fn parse_erlang(text: &str) -> Result<Term, ParseError> {
         parse::parse(text, Syntax::Erlang)
     }
 
-    /// Reads a term that is written as in Elixir: literals only, nothing is evaluated.
+    /// Parses a term in Elixir syntax. Only literals are accepted; no code is evaluated.
     ///
-    /// Ranges, `MapSet.new([…])`, structs, and the sigils `~c`, `~s`, `~w`, `~D`, `~T`, `~N` and `~U` are literals here. A
-    /// struct `%User{name: "Ada"}` has the fields that are written and no others: the defaults of the others are known to
-    /// its module alone.
+    /// Ranges, `MapSet.new([…])`, structs, and the sigils `~c`, `~s`, `~w`, `~D`, `~T`, `~N` and
+    /// `~U` count as literals. A struct such as `%User{name: "Ada"}` gets only the fields that you
+    /// write, because the defaults are defined in its Elixir module.
     ///
     /// # Errors
-    /// Where it is none, or nested deeper than 128 levels.
+    /// Fails if `text` is not a valid term, or is nested more than 128 levels deep.
     pub fn parse_elixir(text: &str) -> Result<Term, ParseError> {
         parse::parse(text, Syntax::Elixir)
     }

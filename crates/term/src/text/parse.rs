@@ -11,13 +11,13 @@ use super::Syntax;
 use crate::value::Export;
 use crate::{Atom, Bits, Map, Term};
 
-/// Text that is not a term.
+/// The error returned when a string cannot be parsed as a term.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid term at character {offset}: expected {expected}")]
 pub struct ParseError {
-    /// Where, in bytes from the begin of the text.
+    /// The position of the error, in bytes from the start of the input.
     pub offset: usize,
-    /// What would have been right there.
+    /// A description of what the parser expected at that position.
     pub expected: &'static str,
 }
 

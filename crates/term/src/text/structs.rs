@@ -6,8 +6,10 @@ use std::collections::HashMap;
 use super::{calendar, special};
 use crate::{Atom, Map, Pid, Term};
 
-/// The strings for some structs of a term. They are found by address, so the term must neither
-/// move nor change.
+/// Strings to display in place of individual structs in a term. Pass them to
+/// [`Text::with`](crate::Text::with).
+///
+/// Structs are identified by their address in memory, so do not move or change the term meanwhile.
 #[derive(Debug, Default)]
 pub struct StructTexts {
     texts: HashMap<usize, String>,
@@ -16,8 +18,8 @@ pub struct StructTexts {
 }
 
 impl StructTexts {
-    /// Returns no strings for structs yet. The pids of this node are written as it writes them:
-    /// `#PID<0.85.0>` or `<0.85.0>`.
+    /// Creates an empty set of strings for terms from the node `name`. The pids of that node are
+    /// displayed as the node itself would display them: `#PID<0.85.0>` or `<0.85.0>`.
     pub fn of_node(name: &Atom, creation: u32) -> StructTexts {
         let (texts, node) = (HashMap::new(), Some((name.clone(), creation)));
         StructTexts { texts, node }
@@ -30,7 +32,7 @@ impl StructTexts {
     }
 
     /// Returns the outermost structs in `terms` whose module `is_wanted` accepts. Dates, times,
-    /// ranges and sets hide nothing, and are passed over.
+    /// ranges and sets are not returned, because they have no fields to hide.
     pub fn find(terms: &[Term], mut is_wanted: impl FnMut(&Atom) -> bool) -> Vec<&Map> {
         let mut found = Vec::new();
         let mut open = vec![terms.iter()];

@@ -6,18 +6,18 @@ use serde::de::{Expected, Unexpected};
 
 use crate::{DecodeError, Fault, Term};
 
-/// Bytes that are not a term, or not the term that a Rust type expects.
+/// The error returned when the input is not a valid term, or does not match the Rust type.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeserializeError {
-    /// Where, counted from the begin of the input: of what was read when the fault was found, the begin.
+    /// The position of the value that could not be read, in bytes from the start of the input.
     pub offset: usize,
-    /// Where, by keys and places in lists and tuples, as `users[3].name`; empty when it is the whole.
+    /// The path to that value, such as `users[3].name`. It is empty for the outermost value.
     pub path: String,
-    /// What is wrong there.
+    /// The kind of error.
     pub fault: DeserializeFault,
 }
 
-/// What is wrong with a term that should be a value.
+/// The kind of a [`DeserializeError`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum DeserializeFault {
@@ -30,7 +30,8 @@ pub enum DeserializeFault {
     /// The tail of a list is not a list.
     #[error("the list is improper")]
     Improper,
-    /// The term is another one than is wanted: what came and what is wanted, as serde says it.
+    /// The term does not match the Rust type. Contains serde's message about what was found and
+    /// what was expected.
     #[error("{0}")]
     Mismatch(Box<str>),
 }

@@ -52,7 +52,7 @@ pub(crate) mod name {
 /// What a helper for keyword lists takes.
 const KEYWORD: &str = "a list of pairs, a map or a struct (keyword)";
 
-/// What serde can serialize, as a term.
+/// A wrapper that implements [`Encode`] for a value that implements serde's `Serialize`.
 #[derive(Debug)]
 pub struct Typed<'a, T: ?Sized>(pub &'a T);
 
@@ -66,7 +66,7 @@ impl<T: Serialize + Sync + ?Sized> Encode for Typed<'_, T> {
 /// types](super#typed-values).
 ///
 /// # Errors
-/// See [`SerializeError`]; the buffer is then as it was.
+/// See [`SerializeError`]. On error, `buffer` is left unchanged.
 ///
 /// ```
 /// use beamlink::term::{deserialize, serialize};
@@ -89,7 +89,7 @@ pub fn serialize<T: Serialize + ?Sized>(
     written
 }
 
-/// Reads the one term, without the version byte, that `bytes` are.
+/// Deserializes a `T` from `bytes`, which must hold exactly one term without the version byte.
 ///
 /// # Errors
 /// See [`DeserializeError`].
@@ -97,7 +97,7 @@ pub fn deserialize<T: DeserializeOwned>(bytes: &Bytes) -> Result<T, DeserializeE
     source::reading(bytes.clone(), || read(bytes))
 }
 
-/// As [`deserialize`], for a `T` that borrows texts and bytes from `bytes`.
+/// Like [`deserialize`], but `T` may borrow strings and byte slices from `bytes`.
 ///
 /// # Errors
 /// See [`DeserializeError`].
@@ -117,7 +117,7 @@ fn read<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, DeserializeErro
     }
 }
 
-/// `value` as a term.
+/// Converts a Rust value to a [`Term`].
 ///
 /// # Errors
 /// See [`SerializeError`].
@@ -129,10 +129,10 @@ pub fn to_term<T: Serialize + ?Sized>(value: &T) -> Result<Term, SerializeError>
     term.map_err(serde::ser::Error::custom)
 }
 
-/// What `term` says.
+/// Converts a [`Term`] to a Rust value.
 ///
 /// # Errors
-/// See [`DeserializeError`]; its offset is that in the bytes of the term.
+/// See [`DeserializeError`]. Its `offset` refers to the encoded form of `term`.
 pub fn from_term<T: DeserializeOwned>(term: &Term) -> Result<T, DeserializeError> {
     let mut buffer = BytesMut::new();
     if let Err(error) = term.encode(&mut buffer) {

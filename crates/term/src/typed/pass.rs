@@ -29,19 +29,21 @@ impl Serialize for Carried<'_> {
 }
 
 impl Serialize for Term {
-    /// As itself by [`serialize`](super::serialize). By other formats as a text in Elixir's syntax, or, when the format
-    /// is not for humans, as its bytes without the version byte.
+    /// Writes the term unchanged when used with [`serialize`](super::serialize). Other serde
+    /// formats get a string in Elixir syntax if they are human-readable, and otherwise the encoded
+    /// term without the version byte.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_newtype_struct(name::TERM, &Carried(self))
     }
 }
 
 impl<'de> Deserialize<'de> for Term {
-    /// Any term by [`deserialize`](super::deserialize). By other formats what they were given.
+    /// Reads any term when used with [`deserialize`](super::deserialize). With other serde formats,
+    /// reads the representation that the `Serialize` implementation writes.
     ///
-    /// Where serde keeps a value for later (untagged and internally tagged enums, `flatten`), lists and tuples are not
-    /// told apart any more, and a `Term` there refuses them; wrap the whole as a `Term` instead, and use
-    /// [`from_term`](super::from_term).
+    /// Fails on lists and tuples inside untagged enums, internally tagged enums and flattened
+    /// fields, because serde's buffering loses the difference between the two. Read the whole value
+    /// as a `Term` instead, and then use [`from_term`](super::from_term).
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Term, D::Error> {
         deserializer.deserialize_newtype_struct(name::TERM, TermVisitor)
     }
@@ -200,14 +202,14 @@ impl<'de, T> Visitor<'de> for KindVisitor<T> {
 macro_rules! pass {
     ($($type:ident, $variant:ident, $at_once:expr, $what:literal);*) => {
         $(impl Serialize for $type {
-            /// As [`Term`] does.
+            /// Serializes the value in the same way as a [`Term`].
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 Term::from(self.clone()).serialize(serializer)
             }
         }
 
         impl<'de> Deserialize<'de> for $type {
-            /// As [`Term`] does.
+            /// Deserializes the value in the same way as a [`Term`].
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<$type, D::Error> {
                 let visitor = KindVisitor {
                     at_once: $at_once,
@@ -230,14 +232,14 @@ pass!(
 );
 
 impl Serialize for Atom {
-    /// As an atom by [`serialize`](super::serialize), and as its text by other formats.
+    /// Writes an atom with [`serialize`](super::serialize), and a string with other serde formats.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_newtype_struct(name::ATOM, self.as_str())
     }
 }
 
 impl<'de> Deserialize<'de> for Atom {
-    /// From an atom by [`deserialize`](super::deserialize), and from its text by other formats.
+    /// Reads an atom with [`deserialize`](super::deserialize), and a string with other formats.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Atom, D::Error> {
         deserializer.deserialize_newtype_struct(name::ATOM, OwnAtomVisitor)
     }

@@ -12,16 +12,17 @@ use super::pass::AtomVisitor;
 use super::source::{is_reading, share};
 use crate::{BigInt, Term};
 
-/// `Option` ↔ the atom `undefined` or a value, as Erlang's records have it; without this, `None` is `nil`.
+/// A `#[serde(with)]` helper that represents `None` as the atom `undefined` instead of `nil`, as
+/// Erlang records do.
 ///
-/// A field that may be missing needs `#[serde(default)]` beside it.
+/// Add `#[serde(default)]` if the field may be missing.
 pub mod undefined {
     use super::*;
 
-    /// `None` as `undefined`.
+    /// Writes `None` as `undefined`, and `Some` as its content.
     ///
     /// # Errors
-    /// Those of the value.
+    /// Fails if the content cannot be serialized.
     pub fn serialize<T: Serialize, S: Serializer>(
         value: &Option<T>,
         serializer: S,
@@ -32,10 +33,10 @@ pub mod undefined {
         }
     }
 
-    /// `undefined` as `None`, and only that.
+    /// Reads `undefined` as `None`, and any other term as `Some`.
     ///
     /// # Errors
-    /// Those of the value.
+    /// Fails if the term is neither `undefined` nor a valid `T`.
     pub fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<Option<T>, D::Error> {
@@ -88,14 +89,15 @@ pub mod undefined {
     }
 }
 
-/// `String` ↔ a list of code points: what Erlang calls a string, and Elixir a charlist.
+/// A `#[serde(with)]` helper that represents a `String` as a list of code points, which Erlang
+/// calls a string and Elixir a charlist.
 pub mod charlist {
     use super::*;
 
-    /// A text as a list of its code points.
+    /// Writes a string as a list of code points.
     ///
     /// # Errors
-    /// When it is longer than the format can count.
+    /// Fails if the length exceeds the format's 32-bit limit.
     pub fn serialize<T: AsRef<str>, S: Serializer>(
         text: &T,
         serializer: S,
@@ -103,10 +105,10 @@ pub mod charlist {
         serializer.serialize_newtype_struct(name::CHARLIST, text.as_ref())
     }
 
-    /// A list of code points as a text.
+    /// Reads a list of code points as a string.
     ///
     /// # Errors
-    /// When it is no such list.
+    /// Fails if the term is not a list of code points.
     pub fn deserialize<'de, T: From<String>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<T, D::Error> {
@@ -151,16 +153,19 @@ pub mod charlist {
     }
 }
 
-/// Pairs, a map or a struct ↔ a keyword list `[{atom, value}]`. Keys are texts or [`Atom`](crate::Atom)s; what is
-/// to keep its order, or may have a key twice, is a `Vec<(String, V)>`. A struct
-/// gets the first value of such a key.
+/// A `#[serde(with)]` helper that represents pairs, a map or a struct as a keyword list,
+/// `[{atom, value}]`.
+///
+/// Keys are strings or [`Atom`](crate::Atom)s. Use a `Vec<(String, V)>` to preserve order and
+/// duplicate keys. A struct gets the first value of a duplicate key.
 pub mod keyword {
     use super::*;
 
     /// Writes pairs as a keyword list.
     ///
     /// # Errors
-    /// Those of the values. The value must have pairs, and each key must be an atom.
+    /// Fails if `pairs` does not consist of pairs, a key cannot be an atom, or a value cannot be
+    /// serialized.
     pub fn serialize<T: Serialize, S: Serializer>(
         pairs: &T,
         serializer: S,
@@ -168,10 +173,10 @@ pub mod keyword {
         serializer.serialize_newtype_struct(name::KEYWORD, pairs)
     }
 
-    /// A keyword list as pairs.
+    /// Reads a keyword list as pairs, a map or a struct.
     ///
     /// # Errors
-    /// Those of the values, and when it is no such list.
+    /// Fails if the term is not a keyword list, or a value cannot be deserialized.
     pub fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<T, D::Error> {
@@ -179,15 +184,17 @@ pub mod keyword {
     }
 }
 
-/// A map with texts as keys ↔ a map with atoms as keys; also what has a `flatten` in it, which serde hands over as such a
-/// map. Atoms are never freed by a BEAM: keys must not come from strangers.
+/// A `#[serde(with)]` helper that represents the string keys of a map as atoms.
+///
+/// It also works for a struct with a flattened field, which serde treats as a map. Do not use it
+/// with untrusted keys, because a BEAM never frees atoms.
 pub mod atom_keys {
     use super::*;
 
     /// Writes a map with atoms as keys.
     ///
     /// # Errors
-    /// Those of the values. Each key must be an atom.
+    /// Fails if a key cannot be an atom, or a value cannot be serialized.
     pub fn serialize<T: Serialize, S: Serializer>(
         map: &T,
         serializer: S,
@@ -198,7 +205,7 @@ pub mod atom_keys {
     /// Reads a map whose keys are atoms.
     ///
     /// # Errors
-    /// Those of the values. Each key must be an atom.
+    /// Fails if a key is not an atom, or a value cannot be deserialized.
     pub fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<T, D::Error> {
@@ -227,14 +234,16 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Inner<T> {
     }
 }
 
-/// A text ↔ an atom. Atoms are never freed by a BEAM: the text must not come from strangers.
+/// A `#[serde(with)]` helper that represents a string as an atom.
+///
+/// Do not use it with untrusted strings, because a BEAM never frees atoms.
 pub mod as_atom {
     use super::*;
 
-    /// A text as an atom.
+    /// Writes a string as an atom.
     ///
     /// # Errors
-    /// When it has more than 255 characters.
+    /// Fails if the string has more than 255 characters.
     pub fn serialize<T: AsRef<str>, S: Serializer>(
         text: &T,
         serializer: S,
@@ -242,10 +251,10 @@ pub mod as_atom {
         serializer.serialize_newtype_struct(name::ATOM, text.as_ref())
     }
 
-    /// Reads an atom as text.
+    /// Reads an atom as a string.
     ///
     /// # Errors
-    /// If it is not an atom.
+    /// Fails if the term is not an atom.
     pub fn deserialize<'de, T: From<String>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<T, D::Error> {
@@ -254,14 +263,16 @@ pub mod as_atom {
     }
 }
 
-/// `Bytes`, `Vec<u8>` ↔ a binary. A `Bytes` that is read shares the memory of the input; without this it is copied.
+/// A `#[serde(with)]` helper that represents `Bytes` or `Vec<u8>` as a binary.
+///
+/// With this helper, a deserialized `Bytes` shares the memory of the input instead of copying it.
 pub mod as_binary {
     use super::*;
 
-    /// Bytes as a binary.
+    /// Writes bytes as a binary.
     ///
     /// # Errors
-    /// When they are longer than the format can count.
+    /// Fails if the length exceeds the format's 32-bit limit.
     pub fn serialize<T: AsRef<[u8]>, S: Serializer>(
         bytes: &T,
         serializer: S,
@@ -272,7 +283,7 @@ pub mod as_binary {
     /// Reads a binary as bytes.
     ///
     /// # Errors
-    /// If it is not a binary.
+    /// Fails if the term is not a binary.
     pub fn deserialize<'de, T: From<Bytes>, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<T, D::Error> {
@@ -318,22 +329,22 @@ pub mod as_binary {
     }
 }
 
-/// [`BigInt`] ↔ an integer of any size.
+/// A `#[serde(with)]` helper that represents a [`BigInt`] as an integer of any size.
 pub mod as_integer {
     use super::*;
 
-    /// An integer.
+    /// Writes a `BigInt` as an integer.
     ///
     /// # Errors
-    /// When it is longer than the format can count.
+    /// Fails if the integer's length in bytes exceeds the format's 32-bit limit.
     pub fn serialize<S: Serializer>(value: &BigInt, serializer: S) -> Result<S::Ok, S::Error> {
         Term::integer(value.clone()).serialize(serializer)
     }
 
-    /// An integer.
+    /// Reads an integer of any size.
     ///
     /// # Errors
-    /// When it is none.
+    /// Fails if the term is not an integer.
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BigInt, D::Error> {
         match Term::deserialize(deserializer)? {
             Term::Int(value) => Ok(value.into()),

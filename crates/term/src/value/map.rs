@@ -46,24 +46,24 @@ impl Map {
         self.flat.as_chunks().0
     }
 
-    /// How many pairs there are.
+    /// Returns the number of key-value pairs.
     pub fn len(&self) -> usize {
         self.flat.len() / 2
     }
 
-    /// Whether there are none.
+    /// Returns whether the map is empty.
     pub fn is_empty(&self) -> bool {
         self.flat.is_empty()
     }
 
-    /// The value of `key`.
+    /// Returns the value for `key`, if there is one.
     pub fn get(&self, key: &Term) -> Option<&Term> {
         let pairs = self.pairs();
         let at = pairs.binary_search_by(|[known, _]| known.cmp(key)).ok()?;
         pairs.get(at).map(|[_, value]| value)
     }
 
-    /// The value of the atom `key`.
+    /// Returns the value whose key is the atom named `key`, if there is one.
     pub fn get_atom(&self, key: &str) -> Option<&Term> {
         let pairs = self.pairs();
         let at = pairs.binary_search_by(|[known, _]| match known {
@@ -74,7 +74,7 @@ impl Map {
         pairs.get(at.ok()?).map(|[_, value]| value)
     }
 
-    /// Sets the value of `key` and returns the one that it had.
+    /// Sets the value for `key`, and returns the previous value if there was one.
     pub fn insert(&mut self, key: Term, value: Term) -> Option<Term> {
         match self.pairs().binary_search_by(|[known, _]| known.cmp(&key)) {
             Ok(at) => Some(mem::replace(&mut self.flat[2 * at + 1], value)),
@@ -85,7 +85,7 @@ impl Map {
         }
     }
 
-    /// The pairs, in the order of their keys.
+    /// Returns an iterator over the key-value pairs, sorted by key.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Term, &Term)> {
         self.pairs().iter().map(|[key, value]| (key, value))
     }
@@ -100,7 +100,7 @@ impl Drop for Map {
 }
 
 impl FromIterator<(Term, Term)> for Map {
-    /// Of pairs with equal keys the last counts.
+    /// Collects pairs into a map. If a key occurs more than once, its last value is kept.
     fn from_iter<I: IntoIterator<Item = (Term, Term)>>(pairs: I) -> Map {
         let mut pairs: Vec<(Term, Term)> = pairs.into_iter().collect();
         // Stable, and reversed: the last of equal ones comes first and is the one that stays.

@@ -52,12 +52,12 @@ macro_rules! sequence {
                 $name(terms)
             }
 
-            /// The elements, taken out.
+            /// Returns the elements as a `Vec`. An improper list has its tail at the end.
             pub fn into_vec(mut self) -> Vec<Term> {
                 mem::take(&mut self.0)
             }
 
-            /// The elements.
+            /// Returns the elements as a slice. An improper list has its tail at the end.
             pub fn as_slice(&self) -> &[Term] {
                 &self.0
             }
@@ -128,7 +128,7 @@ impl ImproperList {
         self.0.split_last().map_or(&[], |(_, elements)| elements)
     }
 
-    /// What stands behind the bar.
+    /// Returns the tail: the term after the `|` in `[a, b | tail]`.
     pub fn tail(&self) -> Option<&Term> {
         self.0.last()
     }

@@ -16,16 +16,17 @@ use element::Element;
 pub use spawn_reply::Spawned;
 pub use spawn_request::Spawn;
 
-/// Why a term is not a control message. A BEAM closes the connection in each of these cases, and so do we.
+/// The error returned when a term is not a valid control message. Like a BEAM, beamlink closes the
+/// connection in each of these cases.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ControlError {
-    /// It is not a tuple that begins with a small integer.
+    /// The term is not a tuple that begins with a small integer.
     #[error("a control message must be a tuple that begins with its operation")]
     Shape,
-    /// No release knows this operation, or none sends it any more (5).
+    /// The operation code is unknown, or is the obsolete code 5.
     #[error("operation {0} is unknown")]
     Operation(i64),
-    /// The operation is known, but its elements are not those that it takes.
+    /// The operation is known, but its arguments are invalid.
     #[error("operation {0} has invalid arguments")]
     Arguments(i64),
 }
@@ -68,8 +69,10 @@ macro_rules! controls {
                 $(+ $special_payload:ident)?;
         )*}
     ) => {
-        /// A control message. Tokens of sequential tracing are ignored and never sent. Large fields are boxed, because each message
-        /// is moved several times on its way.
+        /// A control message: the part of a signal that gives its type, sender and recipient.
+        ///
+        /// Sequential trace tokens (`seq_trace`) are ignored and never sent. Large fields are boxed
+        /// to keep the message cheap to move.
         #[derive(Debug, Clone, PartialEq)]
         #[allow(missing_docs, reason = "the fields are those of the protocol's description")]
         pub enum Control {
@@ -93,7 +96,7 @@ macro_rules! controls {
             #[cfg(test)]
             pub(super) const NAMES: &[&str] = &[$(stringify!($name),)* $(stringify!($special)),*];
 
-            /// Whether a term follows the message.
+            /// Returns whether a payload follows this control message.
             pub fn has_payload(&self) -> bool {
                 match self {
                     $(Control::$name { .. } => is_given!($($payload)?),)*
@@ -137,7 +140,7 @@ macro_rules! controls {
             /// Writes the message without the version byte.
             ///
             /// # Errors
-            /// As [`Term::encode`]. Only a reason inside the message can cause one.
+            /// See [`Term::encode`]. Only an exit reason in the message can cause an error.
             pub fn encode(&self, out: &mut BytesMut) -> Result<(), EncodeError> {
                 match self {
                     $(Control::$name { $($field),* } => {
@@ -187,7 +190,7 @@ controls! {
         Link { from: Pid, to: Pid } = (1, from, to);
         /// SEND: a message that does not name its sender.
         Send { to: Pid } = (2, _, to) | (12, _, to, _) + message;
-        /// EXIT: a process ended, and `to` is linked to it.
+        /// EXIT: `from` exited, and `to` is linked to it.
         Exit { from: Pid, to: Pid, reason: Box<Term> } = (3, from, to, reason) | (13, from, to, _, reason);
         /// REG_SEND: a message to a registered name.
         RegSend { from: Pid, to: Atom } = (6, from, _, to) | (16, from, _, to, _) + message;
@@ -197,18 +200,18 @@ controls! {
         Exit2 { from: Pid, to: Pid, reason: Box<Term> } = (8, from, to, reason) | (18, from, to, _, reason);
         /// MONITOR_P: `from` monitors `to`.
         MonitorP { from: Pid, to: Target, reference: Box<Reference> } = (19, from, to, reference);
-        /// DEMONITOR_P: `from` monitors `to` no more.
+        /// DEMONITOR_P: `from` stops monitoring `to`.
         DemonitorP { from: Pid, to: Target, reference: Box<Reference> } = (20, from, to, reference);
-        /// MONITOR_P_EXIT: the monitored `from` ended.
+        /// MONITOR_P_EXIT: the monitored process `from` exited.
         MonitorPExit { from: Target, to: Pid, reference: Box<Reference>, reason: Box<Term> } =
             (21, from, to, reference, reason);
         /// SEND_SENDER: a message to a process.
         SendSender { from: Pid, to: Pid } = (22, from, to) | (23, from, to, _) + message;
-        /// PAYLOAD_EXIT: a process ended, and `to` is linked to it.
+        /// PAYLOAD_EXIT: `from` exited, and `to` is linked to it.
         PayloadExit { from: Pid, to: Pid } = (24, from, to) | (25, from, to, _) + reason;
         /// PAYLOAD_EXIT2: `from` called `exit/2`.
         PayloadExit2 { from: Pid, to: Pid } = (26, from, to) | (27, from, to, _) + reason;
-        /// PAYLOAD_MONITOR_P_EXIT: the monitored `from` ended.
+        /// PAYLOAD_MONITOR_P_EXIT: the monitored process `from` exited.
         PayloadMonitorPExit { from: Target, to: Pid, reference: Box<Reference> } = (28, from, to, reference) + reason;
         /// ALIAS_SEND: a message to an alias.
         AliasSend { from: Pid, to: Reference } = (33, from, to) | (34, from, to, _) + message;
@@ -218,7 +221,7 @@ controls! {
     special {
         /// SPAWN_REQUEST: asks for a new process.
         SpawnRequest(request: Box<Spawn>) = 29 | 30 by spawn_request + arguments;
-        /// SPAWN_REPLY: how a [`Control::SpawnRequest`] ended.
+        /// SPAWN_REPLY: the result of a [`Control::SpawnRequest`].
         SpawnReply { reference: Box<Reference>, to: Pid, link: bool, monitor: bool, result: Spawned } = 31 | 32 by spawn_reply;
         /// UNLINK_ID: `from` removes its link to `to`. With the id 0 it is UNLINK, which has no id and is not acknowledged. Nodes
         /// without the flag UNLINK_ID send it.

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::{BitAnd, BitOr};
 
-/// A set of distribution flags.
+/// A set of distribution flags: the capabilities that a node announces in the handshake.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Flags(pub u64);
 
@@ -18,68 +18,71 @@ macro_rules! flags {
 }
 
 flags! {
-    /// The node is visible. A connection on which one side lacks it is a hidden one.
+    /// The node is visible. A connection is hidden if either side lacks this flag.
     PUBLISHED = 0x1;
     /// Obsolete.
     ATOM_CACHE = 0x2;
-    /// References of more than one word.
+    /// The node supports references of more than one word.
     EXTENDED_REFERENCES = 0x4;
-    /// Monitors. Peers send none without it, and calls of absent servers then last until their timeout.
+    /// The node supports monitors. Without this flag, peers do not monitor its processes, so a call
+    /// to a server that does not exist waits until it times out.
     DIST_MONITOR = 0x8;
-    /// Funs have a tag of their own.
+    /// The node supports a separate tag for funs.
     FUN_TAGS = 0x10;
-    /// Monitors of registered names.
+    /// The node supports monitors of registered names.
     DIST_MONITOR_NAME = 0x20;
     /// Obsolete.
     HIDDEN_ATOM_CACHE = 0x40;
-    /// NEW_FUN_EXT.
+    /// The node supports the `NEW_FUN_EXT` encoding of funs.
     NEW_FUN_TAGS = 0x80;
-    /// Pids and ports of more than 18 bits.
+    /// The node supports pids and ports of more than 18 bits.
     EXTENDED_PIDS_PORTS = 0x100;
-    /// EXPORT_EXT.
+    /// The node supports the `EXPORT_EXT` encoding of exported functions.
     EXPORT_PTR_TAG = 0x200;
-    /// Bit strings.
+    /// The node supports bitstrings.
     BIT_BINARIES = 0x400;
-    /// NEW_FLOAT_EXT.
+    /// The node supports the `NEW_FLOAT_EXT` encoding of floats.
     NEW_FLOATS = 0x800;
-    /// `io` in Unicode.
+    /// The node supports Unicode in Erlang's I/O protocol.
     UNICODE_IO = 0x1000;
-    /// A header before each signal with the atoms that it uses, and a cache of them. Never offered: it forces
-    /// strict order and a table for each connection.
+    /// The node supports an atom cache, which a header before each signal updates. beamlink never
+    /// offers it, because it requires strict ordering and a table for each connection.
     DIST_HDR_ATOM_CACHE = 0x2000;
-    /// SMALL_ATOM_EXT.
+    /// The node supports the `SMALL_ATOM_EXT` encoding of atoms.
     SMALL_ATOM_TAGS = 0x4000;
-    /// Atoms in UTF-8.
+    /// The node supports atoms in UTF-8.
     UTF8_ATOMS = 0x10000;
-    /// Maps.
+    /// The node supports maps.
     MAP_TAG = 0x20000;
-    /// Creations of 32 bits.
+    /// The node supports 32-bit creations.
     BIG_CREATION = 0x40000;
     /// Messages to pids name their sender.
     SEND_SENDER = 0x80000;
-    /// Labels of sequential traces are terms.
+    /// The node accepts any term as the label of a sequential trace.
     BIG_SEQTRACE_LABELS = 0x100000;
-    /// Exit reasons are payloads.
+    /// Exit reasons are sent as payloads instead of inside the control message.
     EXIT_PAYLOAD = 0x400000;
-    /// Large signals come in fragments, between which others fit. It changes the form of every frame.
+    /// Large signals are split into fragments, which may be interleaved with other signals. This
+    /// flag changes the format of every frame.
     FRAGMENTS = 0x800000;
-    /// Version 6 of the handshake.
+    /// The node supports version 6 of the handshake, which OTP 23 introduced.
     HANDSHAKE_23 = 0x1000000;
     /// Unlinks have ids and are acknowledged.
     UNLINK_ID = 0x2000000;
     /// A short form of all flags that OTP 25 made mandatory.
     MANDATORY_25_DIGEST = 0x4000000;
-    /// SPAWN_REQUEST, on which `erpc` stands.
+    /// The node supports SPAWN_REQUEST, which `erpc` requires.
     SPAWN = 0x1_0000_0000;
-    /// The dialler asks to be given a name.
+    /// The connecting node asks its peer to assign it a name.
     NAME_ME = 0x2_0000_0000;
-    /// Pids of 64 bits, larger ports and references.
+    /// The node supports 64-bit pids, and larger ports and references.
     V4_NC = 0x4_0000_0000;
-    /// Messages to aliases.
+    /// The node supports messages to process aliases.
     ALIAS = 0x8_0000_0000;
-    /// ALTACT_SIG_SEND (OTP 28).
+    /// The node supports the control message ALTACT_SIG_SEND (OTP 28).
     ALTACT_SIG = 0x20_0000_0000;
-    /// RECORD_EXT (OTP 29). It is sent to us whether we offer it or not.
+    /// The node supports native records (`RECORD_EXT`, OTP 29). Peers send them whether or not this
+    /// flag is offered.
     NATIVE_RECORDS = 0x40_0000_0000;
 }
 
@@ -102,10 +105,10 @@ const MANDATORY_25: Flags = Flags(
 const MANDATORY_26: Flags = Flags(Flags::V4_NC.0 | Flags::UNLINK_ID.0);
 
 impl Flags {
-    /// What we ask of every peer.
+    /// The flags that beamlink requires of every peer.
     pub const MANDATORY: Flags = MANDATORY_25;
 
-    /// What a hidden node offers.
+    /// The flags that a hidden beamlink node offers.
     pub const OFFERED_HIDDEN: Flags = Flags(
         MANDATORY_25.0
             | MANDATORY_26.0
@@ -124,15 +127,15 @@ impl Flags {
             | Flags::NATIVE_RECORDS.0,
     );
 
-    /// What a visible node offers.
+    /// The flags that a visible beamlink node offers.
     pub const OFFERED: Flags = Flags(Flags::OFFERED_HIDDEN.0 | Flags::PUBLISHED.0);
 
-    /// Whether all of `other` are in it.
+    /// Returns whether this set contains all flags of `other`.
     pub fn contains(self, other: Flags) -> bool {
         self & other == other
     }
 
-    /// With what MANDATORY_25_DIGEST stands for.
+    /// Returns this set, plus the flags that `MANDATORY_25_DIGEST` implies if that flag is set.
     pub fn expanded(self) -> Flags {
         if self.contains(Flags::MANDATORY_25_DIGEST) {
             self | MANDATORY_25
@@ -141,7 +144,7 @@ impl Flags {
         }
     }
 
-    /// The flags of `wanted` that are not in it.
+    /// Returns the flags of `wanted` that are not in this set.
     pub fn missing(self, wanted: Flags) -> Flags {
         Flags(wanted.0 & !self.0)
     }

@@ -15,7 +15,7 @@ use crate::term::{
     DecodeError, Decoder, Encode, EncodeError, Pieces, SerializeError, Term, append,
 };
 
-/// A tick: a frame without content, which only shows that we are alive.
+/// An encoded tick: an empty frame that tells the peer that this node is alive.
 pub const TICK: [u8; 4] = [0; 4];
 
 const VERSION: u8 = 131;
@@ -24,17 +24,18 @@ const HEADER: u8 = b'D';
 const FIRST_FRAGMENT: u8 = b'E';
 const NEXT_FRAGMENT: u8 = b'F';
 
-/// The form of all frames of a connection, in both directions.
+/// The frame format of a connection. It is the same in both directions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Framing {
-    /// `p`, and each term with its version byte.
+    /// A frame begins with the byte `p`, and each term has a version byte.
     PassThrough,
-    /// `131 D 0`, and terms without version bytes; large signals in fragments.
+    /// A frame begins with the header `131, 'D', 0`, and terms have no version byte. Large signals
+    /// are split into fragments.
     Header,
 }
 
 impl Framing {
-    /// What the negotiated flags ask for.
+    /// Returns the format that the negotiated `flags` require.
     pub fn of(flags: Flags) -> Framing {
         if flags.contains(Flags::FRAGMENTS) {
             Framing::Header
@@ -44,7 +45,7 @@ impl Framing {
     }
 }
 
-/// The term behind a control message, not decoded.
+/// The encoded term that follows a control message, such as a message or an exit reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Payload {
     bytes: Bytes,
@@ -52,7 +53,7 @@ pub struct Payload {
 }
 
 impl From<Bytes> for Payload {
-    /// A payload without the version byte.
+    /// Wraps an encoded term that has no version byte.
     fn from(bytes: Bytes) -> Payload {
         Payload {
             bytes,
@@ -62,16 +63,17 @@ impl From<Bytes> for Payload {
 }
 
 impl Payload {
-    /// Its length in bytes.
+    /// Returns the length in bytes.
     #[allow(clippy::len_without_is_empty, reason = "no term is empty")]
     pub fn len(&self) -> usize {
         self.bytes.len()
     }
 
-    /// The term.
+    /// Decodes the payload.
     ///
     /// # Errors
-    /// When it is none. The connection is sound all the same: only this message is lost.
+    /// Fails if the payload is not a valid term. Only this message is lost; the connection remains
+    /// usable.
     pub fn decode(self) -> Result<Term, DecodeError> {
         let mut decoder = Decoder::new(self.bytes);
         if self.versioned {
@@ -81,10 +83,10 @@ impl Payload {
         }
     }
 
-    /// What `value` is as the payload of a message.
+    /// Encodes `value` as a payload.
     ///
     /// # Errors
-    /// When it cannot be expressed.
+    /// Fails if `value` cannot be represented as a term.
     pub fn of(value: &dyn Encode) -> Result<Payload, SerializeError> {
         let mut bytes = BytesMut::new();
         value.encode_to(&mut bytes)?;
@@ -94,7 +96,7 @@ impl Payload {
         })
     }
 
-    /// Its bytes, without the version byte.
+    /// Returns the encoded term, without the version byte.
     pub fn bytes(&self) -> Bytes {
         if self.versioned {
             // A payload in this form begins with it. Anything else is not a term.
@@ -104,7 +106,8 @@ impl Payload {
         }
     }
 
-    /// The same in memory of its own, when it has up to `limit` bytes: it keeps no larger buffer alive.
+    /// Copies the payload into its own allocation if it has at most `limit` bytes, so that it does
+    /// not keep a larger receive buffer alive. Returns a longer payload unchanged.
     pub fn compact(self, limit: usize) -> Payload {
         if self.bytes.len() <= limit {
             Payload {
@@ -117,18 +120,18 @@ impl Payload {
     }
 }
 
-/// One frame, understood.
+/// A decoded frame.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Frame {
-    /// The peer lives.
+    /// An empty frame, which shows that the peer is alive.
     Tick,
-    /// A part of a signal: the peer lives.
+    /// A fragment of a signal that is still incomplete. It also shows that the peer is alive.
     Part,
-    /// A whole signal.
+    /// A complete signal: its control message, and its payload if it has one.
     Signal(Control, Option<Payload>),
 }
 
-/// Takes frames off what was received.
+/// Splits received bytes into frames, and reassembles fragmented signals.
 #[derive(Debug)]
 pub struct FrameDecoder {
     framing: Framing,
@@ -137,7 +140,7 @@ pub struct FrameDecoder {
 }
 
 impl FrameDecoder {
-    /// A decoder for a connection that has just been made.
+    /// Creates a decoder for a connection that has just completed its handshake.
     pub fn new(framing: Framing, limits: FrameLimits) -> FrameDecoder {
         FrameDecoder {
             framing,
@@ -146,10 +149,11 @@ impl FrameDecoder {
         }
     }
 
-    /// The next complete frame at the front of `buffer`, which is taken off; `None` while there is none.
+    /// Removes the next frame from the front of `buffer` and decodes it. Returns `None` if more
+    /// bytes are needed.
     ///
     /// # Errors
-    /// See [`FrameError`]: the connection must end.
+    /// See [`FrameError`]. The caller must close the connection.
     pub fn next(&mut self, buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
         if let Some((bytes, missing)) = self.assembly.missing() {
             let part = buffer.split_to(missing.min(buffer.len()));
@@ -180,26 +184,30 @@ impl FrameDecoder {
         self.frame(frame).map(Some)
     }
 
-    /// Returns where the next bytes belong, if not in the buffer of [`FrameDecoder::next`], and how many may be appended
-    /// there. Call [`FrameDecoder::arrived`] afterwards. In this way the larger part of a large signal is not copied.
+    /// Returns the reassembly buffer and the number of bytes that may be appended to it, if a
+    /// fragment has arrived only in part.
+    ///
+    /// Reading directly into this buffer, instead of the one for [`FrameDecoder::next`], avoids
+    /// copying most of a large signal. Call [`FrameDecoder::arrived`] afterwards.
     pub fn missing(&mut self) -> Option<(&mut BytesMut, usize)> {
         self.assembly.missing()
     }
 
-    /// Records that `length` bytes were written where [`FrameDecoder::missing`] asked for them.
+    /// Records that `length` bytes were appended to the buffer from [`FrameDecoder::missing`].
     ///
     /// # Errors
-    /// See [`FrameError`]: the connection must end.
+    /// See [`FrameError`]. The caller must close the connection.
     pub fn arrived(&mut self, length: usize) -> Result<(), FrameError> {
         self.assembly.arrived(length)
     }
 
-    /// Returns the bytes of all signals of which fragments are missing.
+    /// Returns the number of bytes buffered for incomplete signals.
     pub fn held(&self) -> usize {
         self.assembly.held()
     }
 
-    /// Whether fragments of large signals are still to come: heads are worth to be read alone, then.
+    /// Returns whether more fragments are expected. If so, the caller can avoid a copy by reading
+    /// only the next header, and the rest through [`FrameDecoder::missing`].
     pub fn expects_fragments(&self) -> bool {
         self.assembly.is_waiting()
     }
@@ -294,10 +302,11 @@ fn signal(bytes: Bytes, versioned: bool) -> Result<Frame, FrameError> {
     Ok(Frame::Signal(control, payload))
 }
 
-/// Adds one signal to `out` as one complete frame, of any size.
+/// Appends a signal to `out` as a single frame, without fragmenting it.
 ///
 /// # Errors
-/// When a term cannot be expressed; `out` is then as it was.
+/// Fails if a term cannot be encoded, or if the frame's length does not fit in 32 bits. On error,
+/// `out` is left unchanged.
 pub fn encode_frame(
     framing: Framing,
     control: &Control,
@@ -309,10 +318,10 @@ pub fn encode_frame(
     })
 }
 
-/// As [`encode_frame`]; large binaries in it are not copied.
+/// Like [`encode_frame`], but may share large binaries with `out` instead of copying them.
 ///
 /// # Errors
-/// As [`encode_frame`].
+/// See [`encode_frame`].
 pub fn encode_in_pieces(
     framing: Framing,
     control: &Control,
@@ -363,9 +372,13 @@ fn write_frame(
     payload.encode_in_pieces(pieces)
 }
 
-/// Cuts a frame, a whole one in the form [`Framing::Header`], into fragments of [`FRAGMENT_SIZE`]: a head and a body each,
-/// which shares the frame's memory. The frame may itself come in pieces. `sequence` must differ from that of all signals
-/// that are under way on the connection. The control message must fit into the first fragment.
+/// Splits a frame into fragments whose bodies have at most [`FRAGMENT_SIZE`] bytes.
+///
+/// Yields the header and the body of each fragment. The bodies share the frame's memory.
+///
+/// `frame` must be one complete frame in the format [`Framing::Header`], in any number of chunks.
+/// Its control message must fit in the first fragment. `sequence` must be unique among the signals
+/// that are being sent on the connection.
 pub fn fragments(
     frame: impl IntoIterator<Item = Bytes>,
     sequence: u64,

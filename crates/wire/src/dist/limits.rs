@@ -3,17 +3,17 @@
 use super::control::ControlError;
 use crate::term::DecodeError;
 
-/// A signal larger than this is sent in fragments, as `ERTS_DIST_FRAGMENT_SIZE` says.
+/// The size in bytes above which a signal is fragmented. It equals OTP's `ERTS_DIST_FRAGMENT_SIZE`.
 pub const FRAGMENT_SIZE: usize = 64 * 1024;
 
-/// What a peer may make us hold.
+/// Limits on the data that is buffered for one peer.
 #[derive(Debug, Clone, Copy)]
 pub struct FrameLimits {
-    /// The longest frame, in bytes.
+    /// The maximum length of a frame, in bytes. Defaults to 512 MiB.
     pub frame: usize,
-    /// All fragments of unfinished signals together, in bytes.
+    /// The maximum total size of incomplete fragmented signals, in bytes. Defaults to 1 GiB.
     pub fragments: usize,
-    /// Unfinished signals.
+    /// The maximum number of incomplete fragmented signals. Defaults to 4,096.
     pub sequences: usize,
 }
 
@@ -27,33 +27,33 @@ impl Default for FrameLimits {
     }
 }
 
-/// Why a connection must end. `offset` counts from the begin of the frame's payload.
+/// An error in a received frame, after which the connection must be closed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// Longer than we take.
+    /// The frame exceeds [`FrameLimits::frame`]. Contains its length in bytes.
     #[error("a frame of {0} bytes exceeds the size limit")]
     TooLong(usize),
-    /// Not the form that was negotiated.
+    /// The frame does not have the negotiated format. Contains its first bytes.
     #[error("a frame begins with {0:02x?}, which is not the form that was negotiated")]
     Form(Vec<u8>),
-    /// The control message cannot be decoded.
+    /// The control message cannot be decoded. The error's `offset` excludes the frame's header.
     #[error("the control message cannot be decoded: {0}")]
     Term(#[from] DecodeError),
-    /// The control message has no meaning.
+    /// The term is not a valid control message.
     #[error(transparent)]
     Control(#[from] ControlError),
-    /// The control message must be followed by a term, or must not.
+    /// The control message lacks a required payload, or has an unexpected one.
     #[error("a control message has an unexpected payload, or lacks a required one")]
     Payload,
-    /// A fragment that does not continue what came before.
+    /// A fragment is out of order, is a duplicate, or belongs to an unknown signal.
     #[error("fragment {fragment} of sequence {sequence} is out of order, unknown or duplicated")]
     Fragment {
-        /// The signal that it belongs to.
+        /// The sequence ID of the fragmented signal.
         sequence: u64,
-        /// Its number, which counts down to 1.
+        /// The fragment's number. Fragments count down to 1.
         fragment: u64,
     },
-    /// More unfinished signals than we hold.
+    /// The incomplete signals exceed [`FrameLimits::fragments`] or [`FrameLimits::sequences`].
     #[error("too many or too large fragmented signals are incomplete")]
     TooMuch,
 }

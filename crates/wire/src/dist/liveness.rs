@@ -8,18 +8,18 @@ const LONGEST_SILENCE: Duration = Duration::from_secs(1);
 /// `net_tickintensity`: how often within `net_ticktime` a node makes itself heard.
 const INTENSITY: u32 = 4;
 
-/// What is to be done about a connection.
+/// The result of checking a connection with [`LivenessClock::judge`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Liveness {
-    /// Nothing.
+    /// No action is needed.
     Quiet,
-    /// We were silent long enough: a tick must go out.
+    /// This node has sent nothing for a tick interval, and must send a tick.
     TickDue,
     /// The peer was silent for too long.
     Dead,
 }
 
-/// The times that follow from `net_ticktime`.
+/// Decides when to send a tick and when to consider a peer dead, based on `net_ticktime`.
 #[derive(Debug, Clone, Copy)]
 pub struct LivenessClock {
     tick: Duration,
@@ -27,7 +27,8 @@ pub struct LivenessClock {
 }
 
 impl LivenessClock {
-    /// Ticks four times in `net_ticktime`, and at least every second; a peer is dead after 1.25 times `net_ticktime`.
+    /// Creates a clock whose tick interval is a quarter of `net_ticktime`, but at most one second.
+    /// A peer counts as dead after a silence of 1.25 times `net_ticktime`.
     pub fn new(net_ticktime: Duration) -> LivenessClock {
         LivenessClock {
             tick: (net_ticktime / INTENSITY).min(LONGEST_SILENCE),
@@ -35,8 +36,10 @@ impl LivenessClock {
         }
     }
 
-    /// Judges a connection at `now`, on which a frame was last completed at `heard` and something last written at
-    /// `written`, all on one clock.
+    /// Returns the state of a connection at the time `now`.
+    ///
+    /// `heard` is when the last complete frame arrived, and `written` is when this node last wrote.
+    /// All three times must be measured from the same starting point.
     ///
     /// ```
     /// use std::time::Duration;

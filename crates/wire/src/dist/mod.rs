@@ -1,5 +1,11 @@
-//! Low-level: the distribution protocol, with its handshake, frames and control messages. All of it is pure: bytes in, bytes and
-//! events out. `beamlink::runtime` owns the sockets.
+//! The low-level Erlang distribution protocol: handshake, frames and control messages.
+//!
+//! A connection begins with a handshake between an [`Initiator`] and an [`Acceptor`]. The nodes
+//! then exchange *signals*, such as messages, links and exits, in length-prefixed frames. A signal
+//! consists of a [`Control`] message and an optional [`Payload`].
+//!
+//! This module does no I/O: it converts between bytes and events. `beamlink::runtime` owns the
+//! sockets.
 
 mod assembly;
 mod control;

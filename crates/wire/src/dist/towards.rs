@@ -32,10 +32,11 @@ pub enum Outgoing {
 }
 
 impl Control {
-    /// Returns what goes to a peer with these flags for this signal and its payload.
+    /// Adapts this signal to a peer that supports `flags`. The result says whether to send the
+    /// signal unchanged, in an older form, or not at all.
     ///
     /// # Errors
-    /// When the payload, which becomes a part of the control message, cannot be expressed.
+    /// Fails if the older form includes the payload, and the payload cannot be encoded.
     pub fn towards(
         &self,
         flags: Flags,

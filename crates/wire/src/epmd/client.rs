@@ -15,8 +15,9 @@ use super::codec::{CodecError, CodecFault, MAX_NAME, NodeEntry, Request};
 use super::reply::{AliveReply, NamesReply, PortReply};
 use super::server::MAX_NODES;
 
-/// A sensible limit for each question: a live EPMD answers within a millisecond, and a BEAM that connects gives
-/// up as a whole after 7 s.
+/// A recommended timeout for EPMD requests.
+///
+/// A working EPMD answers within a millisecond. A BEAM allows 7 s for a whole connection attempt.
 pub const TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// The longest NAMES reply that is read: what an [`EpmdServer`](super::EpmdServer) can send, with the most nodes and the longest
@@ -26,19 +27,20 @@ const MAX_NAMES_REPLY: usize = 4 + MAX_NODES * (4 * MAX_NAME + "name  at port 65
 /// The longest PORT2_RESP or ALIVE2_RESP that is read; none that decodes is longer.
 const MAX_REPLY: usize = 4096;
 
-/// Why an EPMD gave no answer that can be used.
+/// The error returned when a request to EPMD gets no usable reply.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AskError {
-    /// It cannot be reached. With [`ErrorKind::ConnectionRefused`]: no EPMD runs there, and no BEAM has
-    /// started on that host since it ended.
+    /// The connection to EPMD failed. [`ErrorKind::ConnectionRefused`] means that no EPMD is
+    /// running there. The next BEAM node to start on that host normally starts one.
     #[error("EPMD at {epmd} cannot be reached: {kind}; is one running there?")]
     Unreachable {
         /// The address asked.
         epmd: SocketAddr,
-        /// What the kernel said.
+        /// The error from the operating system.
         kind: ErrorKind,
     },
-    /// No answer in time: a firewall, a stopped process, or something else on that port.
+    /// EPMD did not reply in time. Possible causes are a firewall, a suspended process, or another
+    /// program on that port.
     #[error("EPMD at {epmd} did not answer within {limit:?}")]
     Silent {
         /// The address asked.
@@ -46,7 +48,7 @@ pub enum AskError {
         /// How long we waited.
         limit: Duration,
     },
-    /// It closed the connection instead of an answer, as EPMD does with requests that it does not allow.
+    /// EPMD closed the connection without replying, as it does for requests that it does not allow.
     #[error("EPMD at {epmd} closed the connection without an answer")]
     Closed {
         /// The address asked.
@@ -112,7 +114,7 @@ pub enum RegisterError {
         /// The address asked.
         epmd: SocketAddr,
     },
-    /// No EPMD accepts such an entry, so it was not asked.
+    /// The entry is invalid, so no request was sent.
     #[error("cannot register the node {name:?} with EPMD: {error}")]
     BadEntry {
         /// The name of the entry.
@@ -122,7 +124,7 @@ pub enum RegisterError {
     },
 }
 
-/// A registered name. It is ours until this is dropped or the EPMD ends.
+/// A node's registration with EPMD. It lasts until this value is dropped or EPMD exits.
 #[derive(Debug)]
 pub struct Registration {
     creation: u32,
@@ -131,24 +133,25 @@ pub struct Registration {
 }
 
 impl Registration {
-    /// The creation that EPMD gave this life of the node.
+    /// Returns the creation that EPMD assigned. It distinguishes this run of the node from others.
     pub fn creation(&self) -> u32 {
         self.creation
     }
 
-    /// The EPMD that holds the name.
+    /// Returns the address of the EPMD that holds the registration.
     pub fn epmd(&self) -> SocketAddr {
         self.epmd
     }
 
-    /// Waits until EPMD ends the registration, which it does by its own end.
+    /// Waits until the connection to EPMD closes, which happens when EPMD exits.
     pub async fn lost(&mut self) {
         let mut ignored = [0; 16];
         while matches!(self.stream.read(&mut ignored).await, Ok(1..)) {}
     }
 }
 
-/// Asks the EPMD at `epmd` for the node whose name has `name` before the `@` (PORT_PLEASE2).
+/// Looks up a node in the EPMD at `epmd` (PORT_PLEASE2), waiting at most `limit`. `name` is the
+/// part of the node's name before the `@`.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), beamlink::epmd::LookupError> {
@@ -178,7 +181,8 @@ pub async fn lookup(
     }
 }
 
-/// Asks the EPMD at `epmd` for all its nodes: names and ports, in its order (NAMES).
+/// Lists the names and ports of all nodes in the EPMD at `epmd` (NAMES), waiting at most `limit`.
+/// The nodes are in the order of EPMD's reply.
 pub async fn names(epmd: SocketAddr, limit: Duration) -> Result<Vec<(String, u16)>, AskError> {
     const REQUEST: [u8; 3] = [0, 1, b'n'];
     let reply = |bytes: &[u8], ended: bool| ended.then(|| NamesReply::decode(bytes));
@@ -186,7 +190,8 @@ pub async fn names(epmd: SocketAddr, limit: Duration) -> Result<Vec<(String, u16
     Ok(reply.nodes)
 }
 
-/// Registers a node with the EPMD at `epmd`, which must be on this host (ALIVE2).
+/// Registers a node with the EPMD at `epmd` (ALIVE2), waiting at most `limit`. The EPMD must be on
+/// this host.
 pub async fn register(
     epmd: SocketAddr,
     entry: NodeEntry,

@@ -1,12 +1,13 @@
 //! Encodes and decodes the requests to an EPMD, and has the errors of all EPMD messages. [`super::reply`] has the replies.
 
-/// The longest request, without its two bytes of length: an ALIVE2 with the longest name and extra.
+/// The maximum length of a request in bytes, excluding its two-byte length prefix. This is the
+/// length of an ALIVE2 request with the longest name and `extra` field.
 pub const MAX_REQUEST: usize = ALIVE2_FIXED + 2 * MAX_FIELD;
 
-/// The longest name, in Unicode code points: a node's name is an atom.
+/// The maximum length of a name in Unicode code points, which is the limit for atoms.
 pub const MAX_NAME: usize = 255;
 
-/// The most bytes that `extra` may have (`MAXSYMLEN` in `epmd_int.h`).
+/// The maximum length of [`NodeEntry::extra`] in bytes (`MAXSYMLEN` in OTP's `epmd_int.h`).
 pub const MAX_EXTRA: usize = MAX_FIELD;
 
 const MAX_FIELD: usize = 4 * MAX_NAME;
@@ -24,13 +25,13 @@ mod tag {
     pub(super) const STOP: u8 = b's';
 }
 
-/// Bytes that are not an EPMD request or reply, or a value that cannot be encoded.
+/// The error returned when an EPMD message cannot be decoded or encoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{fault} (at byte {offset})")]
 pub struct CodecError {
-    /// Where the fault is: bytes from the start of the message, a request's length not counted.
+    /// The byte offset of the error in the message, excluding a request's length prefix.
     pub offset: usize,
-    /// What is wrong there.
+    /// The kind of error.
     pub fault: CodecFault,
 }
 
@@ -40,25 +41,26 @@ pub enum CodecFault {
     /// The message ends within a field.
     #[error("the message ends too early")]
     Truncated,
-    /// No message begins with this byte.
+    /// The message begins with an unknown tag.
     #[error("no EPMD message begins with the byte {0:#04x}")]
     Tag(u8),
-    /// A message of this length is not possible.
+    /// The message has an invalid length.
     #[error("invalid message length of {0} bytes")]
     Length(usize),
-    /// A name must have at least one character.
+    /// The name is empty.
     #[error("the name is empty")]
     NameEmpty,
-    /// A name has at most [`MAX_NAME`] code points.
+    /// The name has more than [`MAX_NAME`] code points.
     #[error("the name has {0} characters, but at most {MAX_NAME} are allowed")]
     NameLength(usize),
-    /// A name is UTF-8.
+    /// The name is not valid UTF-8.
     #[error("the name is not UTF-8")]
     NameEncoding,
-    /// A name has no control characters: NUL ends it in C, a line feed would forge a line of NAMES.
+    /// The name contains a control character. A NUL would truncate it in C, and a line feed could
+    /// forge a line in a NAMES reply.
     #[error("the name has a control character")]
     NameCharacter,
-    /// `extra` has at most [`MAX_EXTRA`] bytes.
+    /// The `extra` field has more than [`MAX_EXTRA`] bytes.
     #[error("the extra field has {0} bytes, but at most {MAX_EXTRA} are allowed")]
     ExtraLength(usize),
     /// A line of a NAMES reply is not `name NAME at port PORT`.
@@ -106,7 +108,7 @@ impl From<NodeType> for u8 {
     }
 }
 
-/// What EPMD knows of a node.
+/// A node's entry in EPMD.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeEntry {
     /// The part of the node's name before the `@`.
@@ -115,7 +117,7 @@ pub struct NodeEntry {
     pub port: u16,
     /// The type that it has registered with.
     pub node_type: NodeType,
-    /// The transport: 0 is TCP over IPv4, and what every BEAM says, IPv6 or not.
+    /// The transport protocol. 0 means TCP over IPv4, but BEAMs also send 0 when they use IPv6.
     pub protocol: u8,
     /// The highest version of the distribution protocol: 6 since OTP 23.
     pub highest_version: u16,
@@ -126,7 +128,7 @@ pub struct NodeEntry {
 }
 
 impl NodeEntry {
-    /// A node as OTP 25 and later register: TCP, versions 5 to 6, no extra.
+    /// Creates an entry as OTP 25 and later do: TCP, protocol versions 5 to 6, and empty `extra`.
     ///
     /// ```
     /// use beamlink::epmd::{NodeEntry, NodeType, Request};
@@ -192,7 +194,7 @@ impl NodeEntry {
     }
 }
 
-/// What is asked of an EPMD.
+/// A request to EPMD.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
     /// ALIVE2: register this node for as long as the connection stays open.
@@ -201,16 +203,16 @@ pub enum Request {
     PortPlease2(String),
     /// NAMES: all registered names and ports.
     Names,
-    /// DUMP: the same, with file descriptors and past names.
+    /// DUMP: like NAMES, but also lists file descriptors and formerly registered names.
     Dump,
-    /// KILL: end the daemon.
+    /// KILL: stop the daemon.
     Kill,
     /// STOP: unregister the node with this name by force.
     Stop(String),
 }
 
 impl Request {
-    /// The length of the request that the two first bytes of a connection announce.
+    /// Decodes a request's length prefix. Fails if the length is 0 or exceeds [`MAX_REQUEST`].
     pub fn length(header: [u8; 2]) -> Result<usize, CodecError> {
         match usize::from(u16::from_be_bytes(header)) {
             length @ 1..=MAX_REQUEST => Ok(length),
@@ -218,8 +220,7 @@ impl Request {
         }
     }
 
-    /// Reads a request, without its two bytes of length. What follows a complete request is ignored, as
-    /// `epmd_srv.c` does.
+    /// Decodes a request without its length prefix. Like OTP's `epmd`, it ignores trailing bytes.
     pub fn decode(body: &[u8]) -> Result<Request, CodecError> {
         let mut bytes = Reader { bytes: body, at: 0 };
         match bytes.u8()? {
@@ -233,7 +234,7 @@ impl Request {
         }
     }
 
-    /// The bytes to send, the length in front. Fails on a name or an extra that no EPMD takes.
+    /// Encodes the request with its length prefix. Fails if the name or `extra` is invalid.
     pub fn encode(&self) -> Result<Vec<u8>, CodecError> {
         let mut body = Vec::with_capacity(64);
         match self {

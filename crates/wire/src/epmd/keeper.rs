@@ -40,14 +40,14 @@ const START_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum EpmdMode {
-    /// That of the host, or our own if there is none.
+    /// Uses the host's EPMD, or starts an embedded one if none is running.
     #[default]
     Auto,
-    /// That of the host. It is an error if there is none.
+    /// Uses the host's EPMD, and fails if none is running.
     External,
-    /// Our own. It is an error if the port is taken.
+    /// Starts an EPMD inside this process, and fails if the port is in use.
     Embedded,
-    /// None: all nodes have fixed ports, which are given by hand.
+    /// Uses no EPMD. All nodes need fixed ports, which you configure yourself.
     None,
 }
 
@@ -67,7 +67,7 @@ impl fmt::Display for EpmdMode {
     }
 }
 
-/// The text names no [`EpmdMode`].
+/// The error returned when a string is not the name of an [`EpmdMode`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown EPMD mode {0:?}: expected auto, external, embedded or none")]
 pub struct UnknownMode(pub String);
@@ -85,11 +85,12 @@ impl FromStr for EpmdMode {
 /// What an [`EpmdKeeper`] registers, and where.
 #[derive(Debug, Clone)]
 pub struct EpmdSettings {
-    /// Which EPMD.
+    /// Which EPMD to register with.
     pub mode: EpmdMode,
-    /// The EPMD's port on this host: [`DEFAULT_PORT`], or what `ERL_EPMD_PORT` says.
+    /// The EPMD port on this host, usually [`DEFAULT_PORT`] or the value of `ERL_EPMD_PORT`.
     pub port: u16,
-    /// Where to listen, besides loopback, when we serve (`ERL_EPMD_ADDRESS`). None: on all addresses.
+    /// The addresses on which an embedded EPMD listens besides loopback, as in `ERL_EPMD_ADDRESS`.
+    /// If empty, it listens on all addresses.
     pub addresses: Vec<IpAddr>,
     /// Our node's name.
     pub name: NodeName,
@@ -100,7 +101,7 @@ pub struct EpmdSettings {
 }
 
 impl EpmdSettings {
-    /// A visible node, mode `auto`, the usual port, all addresses.
+    /// Creates settings for a visible node, with mode `auto`, EPMD port 4369 and all addresses.
     pub fn new(name: NodeName, dist_port: u16) -> EpmdSettings {
         EpmdSettings {
             mode: EpmdMode::Auto,
@@ -158,10 +159,10 @@ impl EpmdSettings {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EpmdError {
-    /// EPMD did not register us; [`RegisterError::NameTaken`] among the reasons.
+    /// The registration failed, for example with [`RegisterError::NameTaken`].
     #[error(transparent)]
     Register(#[from] RegisterError),
-    /// We could not serve ourselves.
+    /// The embedded EPMD could not be started.
     #[error("cannot serve as EPMD: {0}")]
     Serve(#[from] ServeError),
 }
@@ -171,11 +172,11 @@ pub enum EpmdError {
 pub enum EpmdState {
     /// We are registered with the EPMD at this address.
     RegisteredWith(SocketAddr),
-    /// We are the EPMD, on this port.
+    /// The node runs an embedded EPMD on this port.
     Serving(u16),
     /// We are not registered, so no node can find us, and we keep trying. Existing connections continue.
     Lost(EpmdError),
-    /// Mode `none`.
+    /// The node uses no EPMD ([`EpmdMode::None`]).
     Off,
 }
 
@@ -216,11 +217,12 @@ impl ActiveRegistration {
     }
 }
 
-/// Keeps our node registered until it is stopped or dropped, either of which unregisters it at once.
+/// Keeps a node registered with EPMD. Stopping or dropping the keeper unregisters the node.
 ///
-/// If the EPMD that we registered with ends, we register with the next one on that port. In mode `auto` we serve as EPMD if
-/// none comes within a second. BEAMs also register again, every 2 s, so they find us. (An `epmd -daemon` that a starting
-/// `erl` runs ends by itself if we hold the port.)
+/// If EPMD exits, the keeper registers with the next EPMD on that port. In mode `auto`, it starts
+/// an embedded EPMD if no other appears within a second. BEAMs retry their registration every 2 s,
+/// so they register with the embedded one. While it holds the port, the `epmd -daemon` that a new
+/// `erl` starts exits by itself.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -260,13 +262,13 @@ impl EpmdKeeper {
         })
     }
 
-    /// The creation of this life of the node: the first one that it was given, as in a BEAM, whatever a later
-    /// EPMD says. None in mode `none`.
+    /// Returns the creation from the first registration, or `None` in mode `none`. As in a BEAM,
+    /// registering again with a later EPMD does not change it.
     pub fn creation(&self) -> Option<u32> {
         self.creation
     }
 
-    /// Returns the state of the registration as it changes.
+    /// Returns a receiver that tracks the state of the registration.
     pub fn state(&self) -> watch::Receiver<EpmdState> {
         self.state.clone()
     }
@@ -278,7 +280,7 @@ impl EpmdKeeper {
         }
     }
 
-    /// Unregisters. When this returns, the name is given up, and the port if we served.
+    /// Unregisters the node, and waits until the name and an embedded EPMD's port are released.
     pub async fn stop(mut self) {
         if let Some(task) = self.task.take() {
             task.abort();

@@ -1,9 +1,13 @@
-//! Low-level: the protocol of the Erlang Port Mapper Daemon (EPMD), which knows the ports of the nodes on its host.
+//! A low-level client and server for the Erlang Port Mapper Daemon (EPMD), which maps the node
+//! names of a host to ports.
 //!
-//! [`lookup`], [`names`] and [`register`] ask an EPMD. [`EpmdServer`] is one, for hosts without Erlang. [`EpmdKeeper`] keeps a
-//! node registered for as long as it runs, whichever EPMD there is. The protocol is described in the
-//! [ERTS documents](https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html#epmd-protocol), the
-//! behaviour follows `erts/epmd/src/epmd_srv.c` and `lib/kernel/src/erl_epmd.erl` of OTP.
+//! [`lookup`], [`names`] and [`register`] send requests to EPMD. [`EpmdServer`] implements EPMD for
+//! hosts without Erlang. [`EpmdKeeper`] keeps a node registered, even if EPMD restarts. Each
+//! registration gets a *creation*, a number that distinguishes runs of a node with the same name.
+//!
+//! The [protocol](https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html#epmd-protocol) is
+//! described in the ERTS User's Guide. The behaviour follows OTP's `erts/epmd/src/epmd_srv.c` and
+//! `lib/kernel/src/erl_epmd.erl`.
 
 mod client;
 mod codec;

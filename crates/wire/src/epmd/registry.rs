@@ -12,7 +12,7 @@ const MAX_PAST: usize = 1000;
 /// Creations below this are those of the time when they had two bits.
 const FIRST_CREATION: u32 = 4;
 
-/// The name is registered, and its owner is still there.
+/// The error returned when a name is already registered.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the name {0:?} is already registered")]
 pub struct NameInUse(pub String);
@@ -47,8 +47,9 @@ struct Slot {
 impl Registry {
     /// Registers a node for `owner` (any number that tells connections apart) and returns its creation.
     ///
-    /// As in `node_reg2` of `epmd_srv.c`: a name that was here before gets its last creation plus one, a
-    /// new one begins after `seed`; one that speaks no version 6 gets a creation of 1 to 3.
+    /// A name that was registered before gets its previous creation plus one, and a new name gets
+    /// `seed` plus one, but at least 4. A node that does not support protocol version 6 gets a
+    /// creation from 1 to 3. This follows `node_reg2` in OTP's `epmd_srv.c`.
     pub fn register(&mut self, entry: NodeEntry, owner: u64, seed: u32) -> Result<u32, NameInUse> {
         if self.active.contains_key(&entry.name) {
             return Err(NameInUse(entry.name));
@@ -70,7 +71,7 @@ impl Registry {
         Ok(granted)
     }
 
-    /// Forgets the node, if it is `owner` who registered it.
+    /// Removes the node `name` if `owner` registered it.
     pub fn unregister(&mut self, name: &str, owner: u64) {
         if self.active.get(name).is_none_or(|slot| slot.owner != owner) {
             return;
@@ -85,7 +86,7 @@ impl Registry {
         self.active.is_empty()
     }
 
-    /// The node that has this name.
+    /// Returns the entry for `name`, if it is registered.
     pub fn lookup(&self, name: &str) -> Option<&NodeEntry> {
         self.active.get(name).map(|slot| &slot.entry)
     }

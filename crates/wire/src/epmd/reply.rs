@@ -18,7 +18,7 @@ pub struct AliveReply {
 }
 
 impl AliveReply {
-    /// The name is taken. The creation that comes with it means nothing, and is the one that epmd sends.
+    /// Creates the reply for a name that is taken. Its creation is the placeholder of OTP's `epmd`.
     pub fn refused(wide: bool) -> AliveReply {
         AliveReply {
             result: 1,
@@ -48,7 +48,7 @@ impl AliveReply {
         })
     }
 
-    /// The bytes to send, in **one** write: `erl_epmd.erl` takes a part of them for garbage.
+    /// Encodes the reply. Send it in **one** write, because OTP's `erl_epmd` rejects a partial one.
     pub fn encode(&self) -> Vec<u8> {
         if self.wide {
             let mut out = vec![ALIVE2_X_RESP, self.result];
@@ -67,7 +67,7 @@ impl AliveReply {
 pub enum PortReply {
     /// The node that has this name.
     Found(NodeEntry),
-    /// Nobody has; the result on the wire, which is not 0.
+    /// No node has this name. Contains the nonzero result code.
     Unknown(u8),
 }
 
@@ -85,7 +85,7 @@ impl PortReply {
         }
     }
 
-    /// The bytes to send. Fails on an entry that cannot have been registered.
+    /// Encodes the reply. Fails if the entry's name or `extra` field is invalid.
     pub fn encode(&self) -> Result<Vec<u8>, CodecError> {
         match self {
             PortReply::Found(entry) => {
@@ -98,18 +98,19 @@ impl PortReply {
     }
 }
 
-/// The answer to NAMES; the end of the connection is its end.
+/// The reply to NAMES. It has no length prefix, and ends when the connection closes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NamesReply {
-    /// The port that the EPMD itself listens on. `erl_epmd:names/0` refuses any other than it asked.
+    /// The port on which EPMD listens. `erl_epmd:names/0` rejects the reply unless this is the port
+    /// that it connected to.
     pub epmd_port: u16,
     /// Name and port of each node, the last one registered first.
     pub nodes: Vec<(String, u16)>,
 }
 
 impl NamesReply {
-    /// Reads the whole reply. A name that is not UTF-8 is read with replacement characters: one odd
-    /// neighbour must not hide the others.
+    /// Decodes a complete reply. Invalid UTF-8 in a name is replaced with U+FFFD, so that one bad
+    /// name does not hide the other nodes.
     pub fn decode(bytes: &[u8]) -> Result<NamesReply, CodecError> {
         let port = Reader::new(bytes).u32()?;
         let epmd_port = u16::try_from(port).map_err(|_| CodecFault::Line.at(0))?;
@@ -129,7 +130,7 @@ impl NamesReply {
         Ok(NamesReply { epmd_port, nodes })
     }
 
-    /// The bytes to send, after which the connection is closed.
+    /// Encodes the reply. Close the connection after sending it.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::from(u32::from(self.epmd_port).to_be_bytes());
         for (name, port) in &self.nodes {

@@ -43,25 +43,32 @@ pub(super) const MAX_NODES: usize = 16_384;
 /// The most connections from other hosts unless the settings say otherwise.
 const MAX_REMOTE: usize = 256;
 
-/// How an [`EpmdServer`] serves.
+/// The settings of an [`EpmdServer`].
 #[derive(Debug, Clone)]
 pub struct ServerSettings {
     /// The port to listen on; 0 takes a free one.
     pub port: u16,
-    /// The addresses to listen on besides loopback, as in `ERL_EPMD_ADDRESS`. None: all of this host.
+    /// The addresses to listen on besides loopback, as in `ERL_EPMD_ADDRESS`. If empty, the server
+    /// listens on all addresses.
     pub addresses: Vec<IpAddr>,
-    /// How long a connection may last that has registered nothing; 2 s at most when it is from another host.
+    /// How long a connection may stay open without registering a node. Connections from other hosts
+    /// get at most 2 s.
     pub idle_limit: Duration,
-    /// The most open connections from this host, registrations among them. One more ends the oldest that has registered
-    /// nothing. If there is none, it is closed at once. The default is at most a quarter of the files that this process may open.
+    /// The maximum number of open connections from this host, including registrations.
+    ///
+    /// At the limit, a new connection replaces the oldest one without a registration, or is closed
+    /// if there is none. The default of 16,384 is capped at a quarter of the open-file limit.
     pub max_local: usize,
-    /// The most open connections from other hosts, apart from those of this one. One more ends the oldest. The
-    /// default is at most an eighth of the files that this process may open.
+    /// The maximum number of open connections from other hosts.
+    ///
+    /// At the limit, a new connection replaces the oldest one. The default of 256 is capped at an
+    /// eighth of the open-file limit.
     pub max_remote: usize,
 }
 
 impl Default for ServerSettings {
-    /// Port 4369 on all addresses, 60 s as epmd, 16,384 and 256 connections.
+    /// Returns settings for port 4369 on all addresses, with an idle limit of 60 s as in OTP's
+    /// `epmd`, and up to 16,384 local and 256 remote connections.
     fn default() -> ServerSettings {
         ServerSettings {
             port: DEFAULT_PORT,
@@ -73,7 +80,7 @@ impl Default for ServerSettings {
     }
 }
 
-/// Why we cannot serve.
+/// The error returned when an [`EpmdServer`] cannot listen.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ServeError {
     /// Something listens there already, most likely another EPMD.
@@ -82,18 +89,20 @@ pub enum ServeError {
         /// The address that is taken.
         address: SocketAddr,
     },
-    /// The address is not of this host, the port is privileged, or the like.
+    /// Listening failed, for example because the address is not local or the port is privileged.
     #[error("cannot listen on {address}: {kind}")]
     Listen {
         /// The address that failed.
         address: SocketAddr,
-        /// What the kernel said.
+        /// The error from the operating system.
         kind: io::ErrorKind,
     },
 }
 
-/// An EPMD. It listens from [`bind`](EpmdServer::bind) on and answers while [`run`](EpmdServer::run) runs;
-/// dropping either frees the port and ends all registrations.
+/// An EPMD server.
+///
+/// [`bind`](EpmdServer::bind) opens the port, and [`run`](EpmdServer::run) answers requests.
+/// Dropping the server or the future from `run` frees the port and removes all registrations.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), beamlink::epmd::ServeError> {
@@ -131,7 +140,7 @@ struct Shared {
 }
 
 impl EpmdServer {
-    /// Listens on all the addresses, or on none. Must be called within a tokio runtime.
+    /// Opens the listening sockets. On error, none stays open. Must be called in a Tokio runtime.
     pub fn bind(settings: ServerSettings) -> Result<EpmdServer, ServeError> {
         let mut port = settings.port;
         let mut listeners = Vec::new();
@@ -173,14 +182,14 @@ impl EpmdServer {
         self.shared.port
     }
 
-    /// Registers a node of this very process, for as long as the server lives, and returns its creation.
+    /// Registers a node that runs in this process until the server stops, and returns its creation.
     pub fn register(&self, entry: NodeEntry) -> Result<u32, NameInUse> {
         self.shared
             .registry()
             .register(entry, OURSELVES, rand::random())
     }
 
-    /// Answers until dropped.
+    /// Serves requests until the returned future is dropped.
     pub async fn run(self) -> ! {
         let mut open = Open::default();
         loop {

@@ -4,7 +4,7 @@ use super::codec::{CodecError, CodecFault, Request};
 use super::registry::Registry;
 use super::reply::{AliveReply, PortReply};
 
-/// The client.
+/// The client that sent a request to EPMD.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Asker {
     /// Whether the request comes from this host; only then may it change anything.
@@ -16,17 +16,18 @@ pub struct Asker {
 /// What to do with the connection that brought a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// Write these bytes and close: BEAMs wait for the end of the connection, up to 7 s.
+    /// Write these bytes and close the connection. A BEAM waits up to 7 s for it to close.
     Reply(Vec<u8>),
-    /// Write these bytes in one segment and keep the connection: when it ends, or brings one byte more,
-    /// the name must be unregistered.
+    /// Send the reply in one write, and keep the connection open. Unregister the name when the
+    /// client closes the connection or sends more data.
     Registered {
         /// The bytes to write.
         reply: Vec<u8>,
         /// The name that now belongs to the connection.
         name: String,
     },
-    /// The name has another owner: write these bytes, and keep the connection no longer than one without a request.
+    /// The name is already registered. Send the reply, and then treat the connection as idle: close
+    /// it no later than one that has sent no request.
     Taken {
         /// The bytes to write.
         reply: Vec<u8>,
@@ -40,21 +41,25 @@ pub enum Answer {
 /// Why a request is not answered.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// It is not a request.
+    /// The bytes are not a valid request.
     #[error("sent something other than an EPMD request: {0}")]
     Malformed(#[from] CodecError),
-    /// It is reserved to this host.
+    /// The named request came from another host, but only local clients may send it.
     #[error("requested {0} from another host, but only this host may do that")]
     OffHost(&'static str),
-    /// STOP is for an epmd that was started with `-relaxed_command_check`; we have no such mode.
+    /// The request is STOP, which is not supported. OTP's `epmd` accepts it only with
+    /// `-relaxed_command_check`.
     #[error("asked to stop the node {0:?}, which this EPMD does not support")]
     Stop(String),
 }
 
-/// Answers one request to an EPMD that listens on `epmd_port`. `body` comes without its two bytes of length. `seed` is
-/// random: the first creation of a new name begins there.
+/// Handles one request to an EPMD that listens on `epmd_port`.
 ///
-/// The answer to KILL is always `NO`, as that of epmd while a node is registered, because this process is a node itself.
+/// `body` is the request without its two-byte length prefix. `seed` is a random number, from which
+/// the first creation of a new name is derived.
+///
+/// The reply to KILL is always `NO`, because this process is itself a node. OTP's `epmd` replies
+/// the same while a node is registered.
 pub fn answer(
     registry: &mut Registry,
     body: &[u8],

@@ -46,7 +46,7 @@ pub enum Malformed {
     /// The body is not an external term: it does not begin with the version byte 131.
     #[error("the body begins with byte {first}, but an Erlang term begins with 131")]
     NotATerm {
-        /// The byte in the place of the version.
+        /// The byte that was found instead of the version byte.
         first: u8,
     },
     /// The term is compressed, which libcluster never does.
@@ -55,7 +55,7 @@ pub enum Malformed {
     /// The term is not a map.
     #[error("the term has tag {tag}, but a map has tag 116")]
     NotAMap {
-        /// The tag in the place of the map's.
+        /// The tag that was found instead.
         tag: u8,
     },
     /// The datagram ends inside the term.
@@ -81,7 +81,7 @@ pub enum Malformed {
     /// The value of `node` is not an atom; libcluster ignores such a heartbeat.
     #[error("the value of node has tag {tag}: it must be an atom")]
     NotAnAtom {
-        /// The tag in the place of the atom's.
+        /// The tag that was found instead.
         tag: u8,
     },
     /// The sender is a BEAM that was started without a name (`nonode@nohost`): nobody can connect to it.
@@ -100,13 +100,13 @@ pub enum NameFault {
     /// There must be exactly one `@`.
     #[error("must have exactly one '@', as in name@host")]
     At,
-    /// Both sides of the `@` must be there.
+    /// The part before or after the `@` is empty.
     #[error("needs a name before and a host after the '@'")]
     Empty,
-    /// An atom has at most 255 characters.
+    /// The name has more than 255 characters, the limit for atoms.
     #[error("has more than 255 characters")]
     TooLong,
-    /// A node name cannot contain control characters and spaces.
+    /// The name contains an invalid character, such as a space or a control character.
     #[error("has a character that a node name cannot contain")]
     Character,
     /// The atom claims to be UTF-8 and is not.

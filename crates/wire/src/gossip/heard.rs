@@ -18,12 +18,12 @@ const SWEEP_EVERY: Duration = Duration::from_secs(5);
 pub struct Tally([u64; VerdictKind::ALL.len()]);
 
 impl Tally {
-    /// Datagrams of this kind.
+    /// Returns the number of datagrams of this kind.
     pub fn of(&self, kind: VerdictKind) -> u64 {
         self.0[kind as usize]
     }
 
-    /// Datagrams of all kinds.
+    /// Returns the total number of datagrams.
     pub fn total(&self) -> u64 {
         self.0.iter().sum()
     }
@@ -33,18 +33,18 @@ impl Tally {
     }
 }
 
-/// The datagrams of one address.
+/// Statistics about the datagrams from one IP address.
 #[derive(Clone, Debug)]
 pub struct Source {
     /// The number of datagrams of each kind.
     pub tally: Tally,
-    /// The kind of its last datagram.
+    /// The result of decoding the most recent datagram.
     pub last: Verdict,
     /// When its last datagram came.
     pub at: Instant,
 }
 
-/// Counts datagrams by kind, in all and for each source address, in bounded memory.
+/// Counts datagrams by kind, in total and per source address, in bounded memory.
 #[derive(Debug, Default)]
 pub struct Heard {
     totals: Tally,
@@ -54,7 +54,9 @@ pub struct Heard {
 }
 
 impl Heard {
-    /// Counts a datagram. Returns true if this address sends this kind for the first time, which is when to report it.
+    /// Counts a datagram. Returns `true` for the first datagram of its kind from this address, so
+    /// that the caller can report it once. Returns `false` if the address does not fit in the
+    /// table.
     pub fn note(&mut self, from: IpAddr, verdict: &Verdict, now: Instant) -> bool {
         let kind = verdict.kind();
         self.totals.add(kind);
@@ -78,12 +80,12 @@ impl Heard {
         &self.totals
     }
 
-    /// The sources that are remembered, at most 1,024, in no order.
+    /// Returns the tracked source addresses, at most 1,024, in arbitrary order.
     pub fn sources(&self) -> impl Iterator<Item = (IpAddr, &Source)> {
         self.sources.iter().map(|(from, source)| (*from, source))
     }
 
-    /// The datagrams of sources that are not remembered, because the table was full.
+    /// Returns the number of datagrams whose source was not tracked because the table was full.
     pub fn unlisted(&self) -> u64 {
         self.unlisted
     }

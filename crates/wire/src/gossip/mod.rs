@@ -1,4 +1,6 @@
-//! Low-level, except for the settings in [`Gossip`]: the heartbeats over UDP by which libcluster's nodes find each other.
+//! libcluster's Gossip protocol, in which nodes discover each other through UDP heartbeats.
+//!
+//! Most programs need only the settings in [`Gossip`]. The other items are low-level.
 //!
 //! A heartbeat is the text `heartbeat::` and the term `#{node => Name}`, plain or encrypted with
 //! AES-256-CBC under the SHA-256 of a shared secret (`lib/strategy/gossip.ex` of libcluster 1.0 to 3.5).

@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 /// Why the gossip socket could not be opened. Nothing is left open, and a later attempt may succeed.
 #[derive(Debug, thiserror::Error)]
 pub enum GossipError {
-    /// Another program holds the port and does not share it, as libcluster and beamlink do.
+    /// Another program has bound the port exclusively. libcluster and beamlink both share it.
     #[error(
         "UDP port {0} is held by a program that does not share it: stop it (ss -lunp shows it), or use another gossip port on all nodes"
     )]
@@ -20,7 +20,7 @@ pub enum GossipError {
     Refused {
         /// Where it should have been bound.
         at: SocketAddrV4,
-        /// What the system said.
+        /// The error from the operating system.
         source: io::Error,
     },
 }
@@ -33,13 +33,13 @@ pub enum SendError {
         "no route to {0}: if_addr (for a group, also multicast_if) can select the interface to use"
     )]
     NoRoute(SocketAddrV4),
-    /// The system forbids it.
+    /// The operating system forbids sending to this address, for example because of a firewall.
     #[error("the system forbids sending to {0}: check its firewall")]
     Refused(SocketAddrV4),
-    /// Any other answer of the system.
+    /// The operating system reported another error.
     #[error("sending to {to} failed: {}", io::Error::from_raw_os_error(*code))]
     Failed {
-        /// Where it should have gone.
+        /// The destination of the heartbeat.
         to: SocketAddrV4,
         /// The system's error number.
         code: i32,
@@ -49,7 +49,7 @@ pub enum SendError {
 /// What [`GossipSocket::refresh`](super::GossipSocket::refresh) reports, once for each change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// Heartbeats to the group are now heard on the interface with this address.
+    /// The multicast group was joined on the interface with this address.
     Joined(Ipv4Addr),
     /// The interface with this address is gone.
     Left(Ipv4Addr),
@@ -62,15 +62,18 @@ pub enum Notice {
     },
     /// No interface has the address that `multicast_if` or `if_addr` names.
     NoSuchInterface(Ipv4Addr),
-    /// `broadcast_only` is false and `multicast_addr` a broadcast address: there is no group to join, and none is
-    /// needed. (libcluster asks for it, the kernel says EINVAL, and broadcast works all the same.)
+    /// `multicast_addr` is a broadcast address, so no group is joined although `broadcast_only` is
+    /// false. This is harmless. (libcluster tries to join, gets `EINVAL`, and still works.)
     BroadcastAddress(Ipv4Addr),
-    /// `broadcast_only` is true and `multicast_addr` a group, which is not joined: other hosts are not heard.
+    /// `multicast_addr` is a multicast group, but `broadcast_only` prevents joining it. Heartbeats
+    /// from other hosts are not received.
     GroupNotJoined(Ipv4Addr),
-    /// `multicast_addr` is neither a group nor a broadcast address here: one host at most hears us.
+    /// `multicast_addr` is neither a multicast group nor a broadcast address of this host. At most
+    /// one host receives this node's heartbeats.
     UnicastAddress(Ipv4Addr),
-    /// `if_addr` is this one address. A libcluster node so configured hears no group and no broadcast (Linux
-    /// gives those to sockets bound to 0.0.0.0 or to the destination); we listen on a second socket.
+    /// `if_addr` is a specific address. With this setting, a libcluster node receives no multicast
+    /// or broadcast, because Linux delivers those only to sockets bound to 0.0.0.0 or to the
+    /// destination. beamlink still receives them, on a second socket.
     BoundToOneAddress(Ipv4Addr),
 }
 

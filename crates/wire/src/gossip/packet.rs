@@ -15,15 +15,15 @@ use super::body::{
 };
 use crate::{GossipSecret, NodeName};
 
-/// The longest datagram that is read, in bytes: what fits into an Ethernet frame. The longest heartbeat
-/// that libcluster can make has 1,072.
+/// The maximum length of an accepted datagram in bytes, which is what fits in an Ethernet frame.
+/// libcluster's longest heartbeat has 1,072 bytes.
 pub const MAX_PACKET: usize = 1472;
 
 /// The shortest encrypted heartbeat: the IV and two blocks (`heartbeat::` and a map take 28 bytes or more).
 const MIN_ENCRYPTED: usize = 3 * BLOCK;
 const BLOCK: usize = 16;
 
-/// What a received datagram is.
+/// The result of decoding a received datagram.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// A peer's heartbeat: this node exists and wants to be connected.
@@ -40,9 +40,10 @@ pub enum Verdict {
         /// Length of the datagram in bytes.
         length: usize,
     },
-    /// A plain heartbeat of this node, and we have a secret: libcluster ignores it, so do we.
+    /// An unencrypted heartbeat from the named node, although a secret is configured here. It is
+    /// ignored, as in libcluster.
     PlainButSecret(NodeName),
-    /// No heartbeat at all.
+    /// The datagram is not a valid heartbeat.
     Malformed(Malformed),
 }
 
@@ -89,7 +90,7 @@ impl VerdictKind {
 }
 
 impl Verdict {
-    /// The verdict without its particulars.
+    /// Returns the kind of this verdict.
     pub fn kind(&self) -> VerdictKind {
         match self {
             Verdict::Heartbeat(_) => VerdictKind::Heartbeat,
@@ -159,7 +160,7 @@ const PLAIN: u8 = 1;
 const EMPTY: u8 = 2;
 
 impl Codec {
-    /// A codec for the node `own`, which encrypts and decrypts when there is a secret.
+    /// Creates a codec for the node `own`. With a `secret`, it encrypts and decrypts heartbeats.
     pub fn new(own: &NodeName, secret: Option<&GossipSecret>) -> Codec {
         Codec {
             own: own.clone(),
@@ -170,8 +171,8 @@ impl Codec {
         }
     }
 
-    /// Takes heartbeats under `secret` too, and [`Codec::encode_all`] makes ours under it too: for a cluster that moves
-    /// from one secret to another, node by node.
+    /// Adds a secret, for a cluster that changes its secret one node at a time. The codec accepts
+    /// heartbeats encrypted with it, and [`Codec::encode_all`] returns a heartbeat for it too.
     #[must_use]
     pub fn also(mut self, secret: &GossipSecret) -> Codec {
         self.ciphers.push(cipher(secret));
@@ -179,8 +180,11 @@ impl Codec {
         self
     }
 
-    /// With the empty secret, takes plain heartbeats too, and lets [`Codec::encode_all`] answer in the form that was heard.
-    /// It changes nothing with another secret or with none: a cluster with the secret `""` is then another one.
+    /// Accepts unencrypted heartbeats too, if the secret is the empty string.
+    ///
+    /// [`Codec::encode_all`] then uses the forms that it has received from peers. This method has
+    /// no effect with a nonempty secret or with none: nodes with the secret `""` then count as a
+    /// different cluster.
     ///
     /// An empty variable gives libcluster the secret `""`, under which it encrypts; only without a secret (`nil`) does it
     /// send plain heartbeats. Users seldom know which of the two their cluster does.
@@ -194,18 +198,19 @@ impl Codec {
         self
     }
 
-    /// From now on, our heartbeats name `substitute` or nobody, so that BEAMs do not dial this node
-    /// yet. Other beamlink nodes still read our name in them.
+    /// Makes future heartbeats announce `substitute`, or no node, so that BEAMs do not dial this
+    /// node yet. Other beamlink nodes can still read this node's name from them.
     pub fn hide(&mut self, substitute: Option<&NodeName>) {
         self.plain = guest_heartbeat(&self.own, substitute);
     }
 
-    /// From now on our heartbeats name us, as those of a [new](Codec::new) codec do.
+    /// Makes future heartbeats announce this node again, as those of a [new](Codec::new) codec do.
     pub fn show(&mut self) {
         self.plain = plain_heartbeat(&self.own);
     }
 
-    /// Our heartbeat under each secret, or the one plain one. Each takes an `iv` of its own, as for [`Codec::encode`].
+    /// Encodes this node's heartbeat once for each secret, or once unencrypted if there is none.
+    /// Calls `iv` for each encrypted heartbeat; see [`Codec::encode`] for the requirements.
     pub fn encode_all(&self, mut iv: impl FnMut() -> [u8; 16]) -> Vec<Vec<u8>> {
         if let Some(EitherForm { cipher, heard }) = &self.either
             && let heard = heard.load(Relaxed)
@@ -224,7 +229,10 @@ impl Codec {
         }
     }
 
-    /// Our heartbeat. `iv` must come fresh from a secure source each time; a plain heartbeat leaves it unused.
+    /// Encodes this node's heartbeat.
+    ///
+    /// The initialization vector `iv` must be new for each call, and come from a cryptographically
+    /// secure random source. It is ignored if there is no secret.
     pub fn encode(&self, iv: [u8; 16]) -> Vec<u8> {
         match self.ciphers.first() {
             Some(cipher) => self.encrypted(cipher, iv),
@@ -238,8 +246,8 @@ impl Codec {
         [iv.as_slice(), &body].concat()
     }
 
-    /// Judges a datagram. Accepts what `lib/strategy/gossip.ex` accepts, save for compressed terms and
-    /// names that are none.
+    /// Decodes a datagram. Accepts the same heartbeats as libcluster's `lib/strategy/gossip.ex`,
+    /// except those with compressed terms or invalid node names.
     pub fn decode(&self, packet: &[u8]) -> Verdict {
         let length = packet.len();
         if length > MAX_PACKET {
@@ -279,7 +287,9 @@ impl Codec {
         }
     }
 
-    /// Returns whether a datagram was encrypted with one of our secrets, even if it is cut off: its first block shows it.
+    /// Returns whether a datagram begins like a heartbeat encrypted with one of this codec's
+    /// secrets, or like an unencrypted one if there is no secret. Only the first block is checked,
+    /// so the datagram may be truncated.
     pub fn fits(&self, packet: &[u8]) -> bool {
         if self.ciphers.is_empty() {
             return packet.starts_with(PREFIX);

@@ -7,7 +7,7 @@ use super::SendError;
 /// The longest pause between two heartbeats.
 pub const MAX_PAUSE: Duration = Duration::from_millis(5000);
 
-/// The times of our heartbeats, and whether the last one went out.
+/// Tracks when the next heartbeat is due, and whether the last one was sent successfully.
 ///
 /// ```
 /// use std::time::{Duration, Instant};
@@ -24,19 +24,19 @@ pub struct Schedule {
     failing: Option<SendError>,
 }
 
-/// A change of success to failure or back, which is reported once and not with each heartbeat.
+/// A change in whether heartbeats can be sent. Each change is reported once.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Turn {
-    /// Heartbeats do not go out any more, or for another reason than before.
+    /// Sending has started to fail, or now fails with a different error.
     #[error("cannot send heartbeats: {0}")]
     Failing(SendError),
-    /// Heartbeats go out again.
+    /// Sending works again.
     #[error("sending heartbeats works again")]
     Recovered,
 }
 
 impl Schedule {
-    /// The first heartbeat is due at once.
+    /// Creates a schedule whose first heartbeat is due at `now`.
     pub fn new(now: Instant) -> Schedule {
         Schedule {
             due: now,
@@ -54,8 +54,10 @@ impl Schedule {
         self.due = now;
     }
 
-    /// Takes the outcome of a heartbeat sent at `now` and sets the next one, failed or not, by the chance in
-    /// `random`.
+    /// Records the outcome of sending a heartbeat at `now`, and schedules the next one.
+    ///
+    /// `random` is a random number that selects a pause from 1 ms to [`MAX_PAUSE`], also after a
+    /// failure. Returns a [`Turn`] if the outcome differs from the previous one.
     pub fn sent(
         &mut self,
         outcome: Result<(), SendError>,

@@ -6,10 +6,10 @@ use if_addrs::Ifv4Addr;
 
 use crate::GossipSecret;
 
-/// The default multicast group of ExESDB. [`Gossip::default`] has that of libcluster.
+/// ExESDB's default multicast group. [`Gossip::default`] uses libcluster's group instead.
 pub const EXESDB_GROUP: Ipv4Addr = Ipv4Addr::new(239, 255, 0, 1);
 
-/// Where and how heartbeats are sent: libcluster's configuration, key for key.
+/// The settings for gossip discovery. The fields are named after libcluster's configuration keys.
 ///
 /// ```
 /// use beamlink::{GossipSecret, gossip::Gossip};
@@ -21,20 +21,25 @@ pub const EXESDB_GROUP: Ipv4Addr = Ipv4Addr::new(239, 255, 0, 1);
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gossip {
-    /// The UDP port of the whole cluster: each node listens on it and sends to it.
+    /// The UDP port that all nodes of the cluster listen on and send to. Defaults to 45892.
     pub port: u16,
-    /// The address to bind to. A specific one also picks the interface that heartbeats leave by.
+    /// The address to bind to. A specific address also selects the interface for outgoing
+    /// heartbeats. Defaults to `0.0.0.0`.
     pub if_addr: Ipv4Addr,
-    /// The address of the interface that multicast leaves by and is heard on; without it, the routing table
-    /// decides, as for libcluster. Nodes of one host that are to hear each other need the same one.
+    /// The address of the interface on which multicast is sent and received. By default the routing
+    /// table decides, as in libcluster. Nodes on the same host must use the same interface to
+    /// receive each other's heartbeats.
     pub multicast_if: Option<Ipv4Addr>,
-    /// Where heartbeats go: a multicast group, the limited broadcast address or that of a subnet.
+    /// The destination of heartbeats: a multicast group, `255.255.255.255`, or the broadcast
+    /// address of a subnet. Defaults to `233.252.1.32`.
     pub multicast_addr: Ipv4Addr,
-    /// How many networks multicast may cross; 1 keeps it in the local one.
+    /// The time to live of multicast packets. The default, 1, keeps them in the local network.
     pub multicast_ttl: u8,
-    /// Joins no group. A broadcast address works with and without it.
+    /// Whether to skip joining the multicast group. Defaults to `false`. A broadcast address works
+    /// with either value.
     pub broadcast_only: bool,
-    /// Encrypts heartbeats, and takes only those encrypted with the same secret.
+    /// The secret that encrypts heartbeats. If it is set, received heartbeats must be encrypted
+    /// with it too. Defaults to `None`.
     pub secret: Option<GossipSecret>,
     /// A second secret while the cluster changes its secret: heartbeats with either secret are accepted, and ours are sent with
     /// each of them.
@@ -57,7 +62,7 @@ impl Default for Gossip {
 }
 
 impl Gossip {
-    /// All its secrets, that of our own heartbeats first.
+    /// Returns `secret` and then `old_secret`, as far as they are set.
     pub fn secrets(&self) -> impl Iterator<Item = &GossipSecret> {
         self.secret.iter().chain(&self.old_secret)
     }

@@ -19,12 +19,12 @@ use crate::lock::Lock;
 /// not hold up its caller.
 const PASSED_OVER: usize = 64;
 
-/// A datagram that came in.
+/// A received and decoded datagram.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Received {
-    /// Where it came from.
+    /// The sender's address.
     pub from: SocketAddr,
-    /// What it is.
+    /// The result of decoding the datagram.
     pub verdict: Verdict,
 }
 
@@ -40,18 +40,21 @@ pub struct GossipSocket {
 }
 
 impl GossipSocket {
-    /// Opens the socket as libcluster does, and joins the group where libcluster does. Needs no network: what
-    /// is missing now comes with a later [`GossipSocket::refresh`]. With port 0 the system picks the port.
+    /// Opens the socket and joins the multicast group in the same way as libcluster.
+    ///
+    /// The network may still be down: a later [`GossipSocket::refresh`] joins the group when the
+    /// interface appears. With port 0, the operating system picks a port.
     pub fn open(settings: &Gossip) -> Result<GossipSocket, GossipError> {
         let socket = GroupSocket::open(settings, Reach::Libcluster)?;
         Ok(GossipSocket::of(socket, Vec::new()))
     }
 
-    /// The same, but it also sends and receives at each of the addresses `also`, for a cluster that may use any of them.
+    /// Like [`GossipSocket::open`], but also sends and receives at each address in `also`. Use it
+    /// if the cluster may use any of these addresses.
     ///
-    /// If a BEAM of this host uses the port, no group is joined. At most one of the groups is that of the cluster, and Linux would
-    /// deliver the heartbeats of the others to the BEAM, too, which would dial their senders. The groups that the BEAMs have joined
-    /// are received anyway.
+    /// No group is joined if a BEAM on this host uses the port. Otherwise Linux would deliver the
+    /// heartbeats of other clusters to that BEAM, which would dial their senders. The socket still
+    /// receives from the groups that the BEAMs have joined.
     pub fn open_with(settings: &Gossip, also: &[Ipv4Addr]) -> Result<GossipSocket, GossipError> {
         let others = also.iter().filter(|to| **to != settings.multicast_addr);
         let others: Vec<Ipv4Addr> = others.copied().collect();
@@ -95,12 +98,12 @@ impl GossipSocket {
         std::iter::once(&self.first).chain(&self.others)
     }
 
-    /// The port that is heard and sent to.
+    /// Returns the UDP port that the socket listens on and sends to.
     pub fn port(&self) -> u16 {
         self.first.port()
     }
 
-    /// Sends a heartbeat to the group or broadcast address. With several, it fails only if none of them can be reached.
+    /// Sends a heartbeat to each group or broadcast address. Fails only if all sends fail.
     pub fn send(&self, packet: &[u8]) -> Result<(), SendError> {
         let first = self.first.send(packet);
         let others = self.others.iter().map(|group| group.send(packet));
@@ -109,9 +112,11 @@ impl GossipSocket {
         })
     }
 
-    /// Waits for the next datagram and puts it into `buffer`, cut off at its end. May be dropped while it waits.
-    /// Datagrams that come by the hundred are read in batches, 20 ms apart; those beyond what the kernel holds for
-    /// us in that time, some 250, are lost, as heartbeats may be.
+    /// Receives the next datagram into `buffer`, and returns its length and sender. A datagram that
+    /// does not fit is truncated. This method is cancel safe.
+    ///
+    /// When hundreds of datagrams arrive, they are read in batches, 20 ms apart. The kernel buffers
+    /// about 250 in between and drops the rest, which the protocol tolerates.
     ///
     /// # Panics
     /// Outside a Tokio runtime with I/O and time.
@@ -164,11 +169,11 @@ impl GossipSocket {
         work(&mut self.pace.lock().unpoisoned())
     }
 
-    /// Waits for the next datagram and decodes it. May be dropped while it waits. The socket stays usable after an error: wait a
-    /// little and call again.
+    /// Waits for the next datagram and decodes it. This method is cancel safe. The socket stays
+    /// usable after an error: wait a little and call it again.
     ///
-    /// Passes over the datagrams of ReckonDB, which has a gossip of its own on the same port.
-    /// Also passes over empty ones, by which the doctor tests whether its host receives gossip.
+    /// Skips the datagrams of ReckonDB, which runs its own gossip protocol on the same port. Also
+    /// skips empty datagrams, which the doctor sends to test whether its host receives gossip.
     pub async fn next(&self, codec: &Codec) -> io::Result<Received> {
         let mut buffer = [0; MAX_PACKET + 1];
         loop {
@@ -179,7 +184,8 @@ impl GossipSocket {
         }
     }
 
-    /// As [`GossipSocket::next`], but `None` where it would wait.
+    /// Like [`GossipSocket::next`], but returns `None` instead of waiting. It also returns `None`
+    /// after skipping 64 datagrams.
     pub fn try_next(&self, codec: &Codec) -> Option<io::Result<Received>> {
         let mut buffer = [0; MAX_PACKET + 1];
         for _ in 0..PASSED_OVER {
@@ -195,8 +201,10 @@ impl GossipSocket {
         None
     }
 
-    /// Looks at the host's interfaces, joins the group on new ones and leaves it on those that are gone. Call it
-    /// once after [`GossipSocket::open`] and every few seconds from then on. Tells what changed, each thing once.
+    /// Joins the group on new network interfaces, and leaves it on those that have disappeared.
+    ///
+    /// Call it after [`GossipSocket::open`] and then every few seconds. It returns each change
+    /// once.
     pub fn refresh(&self) -> Vec<Notice> {
         if !self.others.is_empty() {
             let mut watch = self.watch.lock().unpoisoned();

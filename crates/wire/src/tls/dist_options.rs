@@ -8,11 +8,11 @@ use zeroize::Zeroizing;
 use super::expression::{atom, elements, text, without_comments};
 use super::options::{RoleOptions, ServerName, TlsOptions, TlsVersion, Unreadable, Verify};
 
-/// Why options of OTP cannot be used. Values are not repeated, because one of them is a password.
+/// An error in OTP's TLS options. It never includes a value, which could be a password.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum OptionFault {
-    /// The file has another form.
+    /// The file does not have the form `[{server, […]}, {client, […]}].`
     #[error("it does not have the form [{{server, […]}}, {{client, […]}}].")]
     Form,
     /// The value of an option is not what OTP expects, or is computed.
@@ -22,7 +22,7 @@ pub enum OptionFault {
         role: &'static str,
         /// The option.
         option: String,
-        /// What it should be.
+        /// A description of the expected value.
         expects: &'static str,
     },
     /// There is an option without a value at the end of the arguments.

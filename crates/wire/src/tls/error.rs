@@ -2,44 +2,45 @@
 
 use std::time::{Duration, SystemTime};
 
-/// Why a connection over TLS was not made. "It" is the other node.
+/// The error returned when a TLS connection cannot be established.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TlsError {
-    /// It answered with something other than TLS.
+    /// The peer answered with something other than TLS.
     #[error("it does not speak TLS: it uses plain distribution, or is not an Erlang node")]
     Plain,
-    /// It did not answer our first message. A node with plain distribution waits for more bytes then.
+    /// The peer did not answer the first TLS message within this time. A node without TLS behaves
+    /// like this, because it waits for more bytes.
     #[error("it did not answer the TLS handshake within {0:?}: does it use plain distribution?")]
     Silent(Duration),
-    /// It closed the connection before TLS was agreed upon, without a reason.
+    /// The peer closed the connection during the TLS handshake, without giving a reason.
     #[error("it closed the connection during the TLS handshake")]
     Closed,
-    /// We refuse its certificate.
+    /// This node rejected the peer's certificate.
     #[error("we refuse its certificate: {0}")]
     Certificate(CertificateFault),
-    /// It refuses our certificate.
+    /// The peer rejected this node's certificate.
     #[error("it refuses our certificate: {0}")]
     Refused(CertificateFault),
-    /// It requires a certificate, and we have none.
+    /// The peer requires a certificate, but this node has none.
     #[error(
         "it requires a certificate from its clients: give --tls-cert and --tls-key, or \
          --tls-optfile"
     )]
     NeedsCertificate,
-    /// We require a certificate, and it gave none.
+    /// This node requires a certificate, but the peer sent none.
     #[error("it has no certificate for connecting to others (its `client` options lack certfile)")]
     NoCertificate,
-    /// Both sides allow different versions of TLS.
+    /// The nodes have no TLS version in common.
     #[error("no common TLS version: see `versions` in the options of both nodes")]
     Version,
-    /// Both sides allow different ciphers, or it found another fault that it does not name.
+    /// The nodes have no cipher in common, or the peer reported an unspecified handshake failure.
     #[error(
         "no common cipher, or an error that only its log shows: see `ciphers` in the options of \
          both nodes"
     )]
     Cipher,
-    /// Another fault.
+    /// Any other TLS error.
     #[error("{0}")]
     Other(String),
 }
@@ -48,16 +49,17 @@ pub enum TlsError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CertificateFault {
-    /// Its time is over, since this moment if that is known.
+    /// The certificate has expired. Contains the time of expiry, if known.
     #[error("it {}", if .0.is_some() { day("expired on ", .0) } else { "has expired".to_owned() })]
     Expired(Option<SystemTime>),
-    /// Its time has not begun, or a clock is wrong. It begins at this moment if that is known.
+    /// The certificate is not valid yet, or a clock is wrong. Contains the start of its validity,
+    /// if known.
     #[error("it is not valid yet{}; is the clock of this machine right?", day(", only from ", .0))]
     NotYetValid(Option<SystemTime>),
-    /// No authority that is trusted has signed it.
+    /// The certificate is not signed by a trusted authority.
     #[error("its authority is not trusted, and it is not pinned; check the CA file and the pins")]
     UnknownAuthority,
-    /// It is for other hosts.
+    /// The certificate is not valid for the host that was dialled.
     #[error("it is not for {wanted}, but for {}", .names.join(", "))]
     OtherHost {
         /// The host that was dialled.
@@ -71,24 +73,25 @@ pub enum CertificateFault {
         /// The host that was dialled.
         wanted: String,
     },
-    /// It must not be used for this side of a connection.
+    /// The certificate's `extendedKeyUsage` lacks the named usage, which its role requires.
     #[error("its extendedKeyUsage lacks {0}")]
     Usage(&'static str),
     /// It is self-signed, which OTP refuses even if it is in `cacertfile`.
     #[error("it is self-signed, and OTP trusts such a certificate only with a verify_fun")]
     SelfSigned,
-    /// Its chain cannot be verified, and it is neither in our own files nor pinned.
+    /// The certificate's chain cannot be verified, and the certificate is neither pinned nor in
+    /// this node's own files.
     #[error(
         "it cannot be verified, because {reason}. If `openssl x509 -noout -fingerprint -sha256 \
          -in CERTFILE` on that node prints the same digits, trust it with --tls-pin {fingerprint}"
     )]
     Unverifiable {
-        /// What is unusual about it.
+        /// The reason why verification is not possible.
         reason: String,
         /// Its fingerprint, with which it can be pinned.
         fingerprint: String,
     },
-    /// Another fault.
+    /// Any other certificate error.
     #[error("{0}")]
     Other(String),
 }

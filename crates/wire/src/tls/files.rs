@@ -15,7 +15,7 @@ use crate::via::Via;
 /// The largest file that is read. The authorities of all browsers take a quarter of a megabyte.
 const LARGEST: u64 = 16 << 20;
 
-/// Why certificates cannot be used.
+/// The error returned when TLS options, certificates or keys cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TlsFileError {
@@ -24,7 +24,7 @@ pub enum TlsFileError {
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// The error of the system.
+        /// The error from the operating system.
         error: io::Error,
     },
     /// A file has no certificate or no key that can be used.
@@ -32,7 +32,7 @@ pub enum TlsFileError {
     Content {
         /// The file.
         path: PathBuf,
-        /// What was found.
+        /// What is wrong with the file's contents.
         fault: PemFault,
     },
     /// The key belongs to another certificate.
@@ -45,15 +45,15 @@ pub enum TlsFileError {
         /// The file with the key.
         keyfile: PathBuf,
     },
-    /// Options of OTP cannot be read.
+    /// OTP's TLS options are invalid.
     #[error("{place}: {fault}")]
     Options {
         /// The file, or `-ssl_dist_opt`.
         place: String,
-        /// What was found.
+        /// What is wrong with the options.
         fault: OptionFault,
     },
-    /// Certificates are to be checked, but no authority is trusted.
+    /// Verification is enabled, but no certificate authority is configured.
     #[error(
         "no CA file: give the cluster's CA file (--tls-ca), or turn verification off \
          (--tls-verify none)"
@@ -71,7 +71,7 @@ pub enum TlsFileError {
     Refused {
         /// The file with the certificate.
         path: PathBuf,
-        /// What rustls says.
+        /// The error from rustls.
         error: rustls::Error,
     },
 }

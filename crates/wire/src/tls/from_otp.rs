@@ -11,10 +11,12 @@ use crate::encoding::in_utf8;
 use crate::via::Via;
 
 impl TlsOptions {
-    /// Reads the file that OTP nodes have for `-ssl_dist_optfile`: `[{server, […]}, {client, […]}].`
+    /// Reads options from a file in the format of OTP's `-ssl_dist_optfile`:
+    /// `[{server, […]}, {client, […]}].`
     ///
-    /// Options that are not set have the defaults of OTP. [`TlsOptions::warnings`] names those that are set and not followed.
-    /// If the file computes a value, [`TlsOptions::load`] fails unless another method replaces it.
+    /// Unset options get OTP's defaults. [`TlsOptions::warnings`] lists the options that beamlink
+    /// does not apply. If the file computes a value with Erlang code, [`TlsOptions::load`] fails
+    /// unless you override that value with another method.
     ///
     /// # Errors
     /// See [`TlsFileError`].
@@ -31,8 +33,8 @@ impl TlsOptions {
         TlsOptions::from_otp([""; 0], Some(path.as_ref()))
     }
 
-    /// Reads the arguments that OTP nodes have for `-ssl_dist_opt`: `server_certfile`, a path, `client_verify`, `verify_peer`, and
-    /// so on.
+    /// Reads options from arguments in the format of OTP's `-ssl_dist_opt`, in which names and
+    /// values alternate: `["server_certfile", "cert.pem", "client_verify", "verify_peer"]`.
     ///
     /// # Errors
     /// See [`TlsFileError`].
@@ -49,7 +51,8 @@ impl TlsOptions {
         TlsOptions::from_otp(arguments, None)
     }
 
-    /// Reads both. An option in `arguments` counts before the same one in the file.
+    /// Reads options from both `-ssl_dist_opt` arguments and an `-ssl_dist_optfile` file. The
+    /// arguments take precedence.
     ///
     /// # Errors
     /// See [`TlsFileError`].

@@ -18,12 +18,14 @@ use super::roles::{self, Loaded};
 use super::verify::Anybody;
 use crate::lock::Lock;
 
-/// The certificates of a node, and how it checks those of others. Clones share them.
+/// A loaded TLS configuration: a node's certificates, and its rules for verifying peers.
+///
+/// Create it with [`TlsOptions::load`]. Clones share the configuration.
 #[derive(Clone)]
 pub struct Tls(Arc<RwLock<Loaded>>);
 
 impl TlsOptions {
-    /// Reads the files.
+    /// Reads the certificate and key files, and returns the loaded configuration.
     ///
     /// # Errors
     /// See [`TlsFileError`].
@@ -37,7 +39,8 @@ impl Tls {
         Tls(Arc::new(RwLock::new(loaded)))
     }
 
-    /// Reads the files again. New connections use what they contain now. If one of them cannot be used, everything stays as it is.
+    /// Reads the certificate and key files again, for new connections to use. On error, the
+    /// previous configuration stays in effect.
     ///
     /// # Errors
     /// See [`TlsFileError`].
@@ -48,13 +51,13 @@ impl Tls {
         Ok(())
     }
 
-    /// Uses what `other` has read, without reading it again.
+    /// Replaces the configuration with that of `other`, without reading any files.
     pub fn replace_by(&self, other: &Tls) {
         let loaded = other.loaded().clone();
         *self.0.write().unpoisoned() = loaded;
     }
 
-    /// Returns what a user should know: options of OTP that are not followed, or a key that everybody can read.
+    /// Returns warnings to show to the user, such as ignored OTP options or a world-readable key.
     pub fn warnings(&self) -> Vec<String> {
         self.loaded().warnings.clone()
     }

@@ -70,7 +70,7 @@ pub use options::{ServerName, TlsOptions, TlsVersion, Verify};
 #[cfg(feature = "tls")]
 pub use pem::PemFault;
 
-/// The certificates of a node. Without the feature `tls` there are none, and no value of this type.
+/// A placeholder for the TLS configuration. It cannot be constructed without the `tls` feature.
 #[cfg(not(feature = "tls"))]
 #[derive(Debug, Clone)]
 pub enum Tls {}

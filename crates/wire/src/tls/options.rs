@@ -10,11 +10,13 @@ use super::fingerprint::Fingerprint;
 /// How the certificate of another node is checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Verify {
-    /// An authority in the CA file has signed it, and it is for the host in the name of the node that we dial. Nodes that dial us
-    /// need a certificate of the same authorities, for any host, as with `{verify, verify_peer}` of OTP.
+    /// The certificate must be signed by an authority in the CA file. For outgoing connections, it
+    /// must also be valid for the host in the peer's name. For incoming connections, the peer must
+    /// present a certificate, but for any host, as with OTP's `{verify, verify_peer}`.
     #[default]
     Full,
-    /// An authority in the CA file has signed it, for any host (`{server_name_indication, disable}`).
+    /// The certificate must be signed by an authority in the CA file, but may be for any host
+    /// (`{server_name_indication, disable}`).
     Chain,
     /// It is not checked (`{verify, verify_none}`). The connection is encrypted, but anybody could be at its other end.
     None,
@@ -30,15 +32,16 @@ pub enum TlsVersion {
     Tls13,
 }
 
-/// The host that we name to the node that we dial, and that its certificate must be for (`server_name_indication`).
+/// The host name to request when dialling a peer (`server_name_indication`). The peer's certificate
+/// must be valid for it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum ServerName {
-    /// The host in the name of the node.
+    /// Uses the host in the peer's node name.
     #[default]
     HostOfNode,
-    /// None. The certificate may be for any host.
+    /// Requests no host name. The certificate may be for any host.
     Disabled,
-    /// This one for all nodes.
+    /// Uses this host name for all peers.
     Fixed(String),
 }
 
@@ -93,9 +96,10 @@ impl fmt::Debug for RoleOptions {
     }
 }
 
-/// The settings of TLS. [`TlsOptions::load`] reads the files that they name.
+/// A builder for a TLS configuration. Call [`TlsOptions::load`] to read the files that it names.
 ///
-/// Each method sets both roles of a node: that of the `client`, which dials, and that of the `server`, which is dialled.
+/// Unless noted otherwise, a method configures both roles of a node: `client` for outgoing
+/// connections, and `server` for incoming ones.
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct TlsOptions {
@@ -118,7 +122,7 @@ impl Default for TlsOptions {
 }
 
 impl TlsOptions {
-    /// Without certificates, and with [`Verify::Full`].
+    /// Creates options with no certificates and with [`Verify::Full`].
     pub fn new() -> TlsOptions {
         let role = RoleOptions {
             fail_if_no_peer_cert: true,
@@ -144,7 +148,8 @@ impl TlsOptions {
         self
     }
 
-    /// The file with the certificate of this node, and with those between it and its authority (PEM). It may contain the key, too.
+    /// Sets the PEM file with this node's certificate and any intermediate certificates. The file
+    /// may also contain the private key.
     pub fn certfile(self, path: impl Into<PathBuf>) -> TlsOptions {
         let path = path.into();
         self.both(&["certfile", "certs_keys"], |role| {
@@ -152,7 +157,7 @@ impl TlsOptions {
         })
     }
 
-    /// The file with the private key (PEM); the certificate file unless set.
+    /// Sets the PEM file with the private key. Defaults to the certificate file.
     pub fn keyfile(self, path: impl Into<PathBuf>) -> TlsOptions {
         let path = path.into();
         self.both(&["keyfile", "password"], |role| {
@@ -160,21 +165,21 @@ impl TlsOptions {
         })
     }
 
-    /// The password of the key, if it is encrypted.
+    /// Sets the password for an encrypted private key.
     pub fn password(self, password: impl Into<String>) -> TlsOptions {
         let password = Zeroizing::new(password.into());
         self.both(&["password"], |role| role.password = Some(password.clone()))
     }
 
-    /// The file with the certificates of the authorities that are trusted (PEM).
+    /// Sets the CA file: a PEM file with the certificates of the trusted authorities.
     pub fn cacertfile(self, path: impl Into<PathBuf>) -> TlsOptions {
         let path = path.into();
         self.both(&["cacertfile"], |role| role.cacertfile = Some(path.clone()))
     }
 
-    /// Sets how the certificates of other nodes are checked; [`Verify::Full`] unless set.
+    /// Sets how the certificates of peers are verified. Defaults to [`Verify::Full`].
     ///
-    /// It overrides what was set before, also by options of OTP that are more lenient:
+    /// This overrides earlier settings, including the more lenient OTP options
     /// `{server_name_indication, disable}` and `{fail_if_no_peer_cert, false}`.
     pub fn verify(self, verify: Verify) -> TlsOptions {
         self.both(&["verify", "fail_if_no_peer_cert"], |role| {
@@ -246,14 +251,16 @@ impl TlsOptions {
         })
     }
 
-    /// The host that the certificates of nodes that we dial must be for; the one in the name of each node unless set.
+    /// Sets the host for which a dialled peer's certificate must be valid. Defaults to the host in
+    /// the peer's node name.
     pub fn server_name(mut self, server_name: ServerName) -> TlsOptions {
         self.client.replaces(&["server_name_indication"]);
         self.client.server_name = server_name;
         self
     }
 
-    /// Does the same as [`TlsOptions::server_name`] if that was not set, by an option of OTP for example.
+    /// Like [`TlsOptions::server_name`], but has no effect if the default was already changed, for
+    /// example by an OTP option.
     pub fn default_server_name(mut self, server_name: ServerName) -> TlsOptions {
         if self.client.server_name == ServerName::HostOfNode {
             self.client.server_name = server_name;
@@ -261,25 +268,29 @@ impl TlsOptions {
         self
     }
 
-    /// Leaves out the role `server`, with its files. Nodes can then not connect to a node with these settings.
+    /// Disables the `server` role, so its files are not read. Other nodes cannot connect to a node
+    /// with these options.
     pub fn only_dials(mut self) -> TlsOptions {
         self.serves = false;
         self
     }
 
-    /// The versions that may be used; 1.2 and 1.3 unless set.
+    /// Sets the allowed TLS versions. Defaults to 1.2 and 1.3.
     pub fn versions(self, versions: &[TlsVersion]) -> TlsOptions {
         self.both(&["versions"], |role| role.versions = versions.to_vec())
     }
 
-    /// Returns the options of OTP that are set and not followed, each with what is done instead. See
-    /// [`TlsOptions::from_optfile`].
+    /// Returns a warning for each OTP option that beamlink does not apply, with what it does
+    /// instead. See [`TlsOptions::from_optfile`].
     pub fn warnings(&self) -> &[String] {
         &self.warnings
     }
 
-    /// After how many encrypted records of one side a connection over TLS 1.2 must have new keys; 2^28 unless set. OTP
-    /// renegotiates then, which this library does not support. So it connects again before that (docs/PROTOCOL.md, 2.6).
+    /// Sets how many records either side may send over TLS 1.2 before new keys are needed. Defaults
+    /// to 2^28.
+    ///
+    /// OTP renegotiates at this limit. beamlink does not support renegotiation, so it reconnects
+    /// earlier (see `docs/PROTOCOL.md`, section 2.6).
     pub fn renegotiate_at(mut self, records: u64) -> TlsOptions {
         self.renegotiate_at = records;
         self

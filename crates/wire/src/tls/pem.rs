@@ -11,29 +11,29 @@ use super::fingerprint::from_hex;
 use super::old_encryption::{self, Cipher};
 use crate::encoding::in_utf8;
 
-/// Why a file has no certificate or no key that can be used. "It" is the file.
+/// The reason why a file contains no usable certificate or key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PemFault {
-    /// There is nothing in it.
+    /// The file is empty.
     #[error("it is empty")]
     Empty,
-    /// It has no certificate.
+    /// The file contains no certificate.
     #[error("there is no certificate in it{}", but(.found))]
     NoCertificate {
-        /// What it has instead, in the words of the file.
+        /// The labels of the PEM sections that were found instead.
         found: Vec<String>,
     },
-    /// It has no private key.
+    /// The file contains no private key.
     #[error("there is no private key in it{}: name the file that has one (--tls-key, keyfile)", but(.found))]
     NoKey {
-        /// What it has instead, in the words of the file.
+        /// The labels of the PEM sections that were found instead.
         found: Vec<String>,
     },
-    /// A part of it is damaged.
+    /// The named section of the file is damaged or truncated.
     #[error("the {0} in it is damaged or truncated")]
     Damaged(String),
-    /// It is in the format PKCS #12 (`.p12`, `.pfx`).
+    /// The file is in PKCS #12 format (`.p12`, `.pfx`), which is not supported.
     #[error(
         "it is in PKCS #12 format, which OTP does not read either: `openssl pkcs12 -in FILE \
          -nodes -out NEW.pem` converts it"

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-/// Why a [`Via`](super::Via) command does not lead to a node.
+/// The error returned when a node cannot be reached through a [`Via`](super::Via) command.
+///
+/// The *far end* is the remote host or container. The *relay* is the program that runs there to
+/// forward a connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ViaError {
@@ -15,13 +18,13 @@ pub enum ViaError {
          `docker exec` and `kubectl exec` need -i, and ssh must not have -n"
     )]
     NoInput,
-    /// The command puts a terminal between us and the far end.
+    /// The command allocates a terminal, which would corrupt the forwarded bytes.
     #[error(
         "the via command opens a terminal, which changes bytes: give `docker exec` and \
          `kubectl exec` -i without -t, and give ssh -T"
     )]
     Terminal,
-    /// Nothing came in time.
+    /// No response arrived within this time.
     #[error("timeout: no answer through the via command within {0:?}")]
     Silent(Duration),
     /// The relay would bring the container near its memory limit.
@@ -45,7 +48,7 @@ pub enum ViaError {
     Unreachable {
         /// The host and the port.
         address: String,
-        /// What the relay has said.
+        /// The relay's error message.
         reason: String,
     },
     /// The far end got no answer from EPMD.
@@ -53,7 +56,7 @@ pub enum ViaError {
     NoEpmd {
         /// The host and the port.
         address: String,
-        /// What the relay has said.
+        /// The relay's error message.
         reason: String,
     },
     /// EPMD does not know the node.

@@ -22,10 +22,10 @@ use shell::{FarEnd, Shell};
 /// The time limit of each step at the far end, as for a connection of a BEAM (`net_setuptime`).
 const STEP_LIMIT: Duration = Duration::from_secs(7);
 
-/// Another host or a container, which a command such as `ssh db1` or `kubectl exec -i shop-0 --`
-/// leads to. That *far end* opens connections for us.
+/// A tunnel to another host or a container, through a command such as `ssh db1` or
+/// `kubectl exec -i shop-0 --`. Connections are opened from that host or container, the *far end*.
 ///
-/// The command gets the further word `sh`, and runs once for each connection. It shares this
+/// The command runs once for each connection, with `sh` appended as an argument. It shares this
 /// program's stderr and terminal, so it can ask for a password. All methods block. Most programs
 /// only need `beamlink::connect(".").via(command)`.
 ///
@@ -51,8 +51,8 @@ struct Shared {
 }
 
 impl Via {
-    /// Runs `command`, which has the syntax of a shell, and waits for the far end. Each start of
-    /// the command may take `limit`, or two minutes without one.
+    /// Runs the shell command `command`, and waits until the far end responds. `limit` is the
+    /// timeout for each start of the command, and defaults to two minutes.
     ///
     /// # Errors
     /// Fails if the command fails, does not pass its stdin on, or opens a terminal.
@@ -68,10 +68,11 @@ impl Via {
         })))
     }
 
-    /// Starts the command now for the next `count` connections, so that they ask for no password.
+    /// Starts the command in advance for the next `count` connections, so that any password prompts
+    /// appear now and not later.
     ///
     /// # Errors
-    /// As [`Via::open`].
+    /// See [`Via::open`].
     pub fn reserve(&self, count: usize) -> Result<(), ViaError> {
         let mut idle = self.0.idle.lock().unpoisoned();
         while idle.len() < count {
@@ -92,7 +93,8 @@ impl Via {
         names
     }
 
-    /// Connects to a server that waits for the client's first message.
+    /// Connects from the far end to `host` and `port`. The server there must wait for the client to
+    /// send first.
     ///
     /// # Errors
     /// Fails if the command fails, or if the far end lacks memory or cannot connect within 7 s.
@@ -105,7 +107,7 @@ impl Via {
     /// command. Returns that port, too.
     ///
     /// # Errors
-    /// As [`Via::names`] and [`Via::connect`], and if EPMD does not know the node.
+    /// Fails like [`Via::names`] and [`Via::connect`], or if EPMD does not know the node.
     pub fn connect_to_node(
         &self,
         name: &str,

@@ -10,12 +10,12 @@ use crate::term::{Atom, EncodeError, Part, Pid, Reference, Term};
 const LINK: i64 = 1;
 const MONITOR: i64 = 2;
 
-/// How a SPAWN_REQUEST ended.
+/// The result of a SPAWN_REQUEST.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Spawned {
     /// The new process.
     Pid(Pid),
-    /// `notsup`, `badopt`, `system_limit`, …
+    /// The reason why no process was spawned, such as `notsup`, `badopt` or `system_limit`.
     Error(Atom),
 }
 

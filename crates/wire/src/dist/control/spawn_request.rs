@@ -6,10 +6,10 @@ use super::element::Element;
 use super::{Control, write as write_tuple};
 use crate::term::{Atom, EncodeError, Part, Pid, Reference, Term};
 
-/// What a SPAWN_REQUEST asks for.
+/// The parameters of a SPAWN_REQUEST, which starts a process on another node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Spawn {
-    /// Names the request, and the monitor, if one is asked for.
+    /// Identifies the request, and also the monitor if `monitor` is set.
     pub reference: Reference,
     /// The process that asks.
     pub from: Pid,
@@ -19,7 +19,7 @@ pub struct Spawn {
     pub module: Atom,
     /// The function to run.
     pub function: Atom,
-    /// How many arguments follow.
+    /// The number of arguments in the payload.
     pub arity: u8,
     /// Whether to link the new process to the process that asks.
     pub link: bool,

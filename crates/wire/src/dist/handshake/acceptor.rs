@@ -6,42 +6,48 @@ use super::{Connected, Local, digest, digest_is_right};
 use crate::dist::Flags;
 use crate::{Cookie, NodeName};
 
-/// What the initiator says about itself.
+/// The identity that the initiator (the connecting node) announces in its first message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hello {
-    /// Its full name.
+    /// The initiator's full node name.
     pub name: NodeName,
-    /// Its creation.
+    /// The initiator's creation, which distinguishes this run of the node from earlier ones.
     pub creation: u32,
-    /// What it offers.
+    /// The capabilities that the initiator offers.
     pub flags: Flags,
 }
 
-/// What the connection table says to that.
+/// The acceptor's response to a [`Hello`]. It depends on the node's other connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
-    /// `ok`
+    /// `ok`: the handshake continues.
     Ok,
-    /// `ok_simultaneous`: we dial it too, and its name is greater.
+    /// `ok_simultaneous`: both nodes are connecting to each other. This handshake continues,
+    /// because the initiator's name is greater.
     OkSimultaneous,
-    /// `nok`: we dial it too, and our name is greater. The handshake ends here.
+    /// `nok`: both nodes are connecting to each other. This handshake is aborted, because the
+    /// acceptor's name is greater.
     Nok,
-    /// `alive`: there is a connection; it must say whether that is dead.
+    /// `alive`: a node of that name is already connected. The initiator must say whether the old
+    /// connection is dead.
     Alive,
 }
 
 /// What the acceptor has to do next.
 #[derive(Debug, PartialEq, Eq)]
 pub enum AcceptProgress {
-    /// Ask the connection table, and tell [`Acceptor::decide`].
+    /// Check for other connections to this peer, and then call [`Acceptor::decide`].
     Decide(Hello),
     /// Send this, and wait for the next message.
     Send(Vec<u8>),
-    /// Send this, and the connection stands.
+    /// Send this message. The handshake is then complete.
     Done(Vec<u8>, Connected),
 }
 
-/// A handshake that a peer began.
+/// The state machine for the handshake of an incoming connection.
+///
+/// It does no I/O. The caller sends and receives the messages, adds and removes their two-byte
+/// length prefix, and enforces timeouts.
 #[derive(Debug)]
 pub struct Acceptor {
     local: Local,
@@ -60,7 +66,7 @@ enum State {
 }
 
 impl Acceptor {
-    /// Waits for a peer's name. `challenge` must come from a secure source.
+    /// Creates an acceptor. `challenge` must be a cryptographically secure random number.
     pub fn new(local: Local, challenge: u32) -> Acceptor {
         Acceptor {
             local,
@@ -81,12 +87,13 @@ impl Acceptor {
         self.local.flags.contains(Flags::NAME_ME)
     }
 
-    /// Uses this cookie for the initiator, whose name is known once the machine asks for a [`Decision`].
+    /// Sets the cookie for this handshake. To use a cookie per peer, call it when the acceptor asks
+    /// for a [`Decision`]: the initiator's name is known by then.
     pub fn set_cookie(&mut self, cookie: Cookie) {
         self.local.cookie = cookie;
     }
 
-    /// What is waited for.
+    /// Returns which message the acceptor expects next.
     pub fn stage(&self) -> Stage {
         match self.state {
             State::Name | State::Deciding(_) => Stage::Name,
@@ -105,10 +112,11 @@ impl Acceptor {
         }
     }
 
-    /// Takes the next message of the initiator.
+    /// Processes the initiator's next message, and returns what the caller must do.
     ///
     /// # Errors
-    /// The handshake has failed. Send what [`Acceptor::farewell`] says, if anything, and close the socket.
+    /// Returns an error if the handshake has failed. Send the message from [`Acceptor::farewell`],
+    /// if there is one, and close the socket.
     pub fn receive(&mut self, message: &[u8]) -> Result<AcceptProgress, HandshakeError> {
         let mut reader = Reader::new(message, self.stage());
         match &self.state {
@@ -163,10 +171,11 @@ impl Acceptor {
         }
     }
 
-    /// Goes on as decided; the messages are to be sent in their order.
+    /// Continues the handshake with `decision`, and returns the messages to send, in order.
     ///
     /// # Errors
-    /// After [`Decision::Nok`] the handshake is over; [`Acceptor::farewell`] is to be sent.
+    /// Fails for [`Decision::Nok`], which aborts the handshake: send the message from
+    /// [`Acceptor::farewell`]. Also fails if the acceptor is not waiting for a decision.
     pub fn decide(&mut self, decision: Decision) -> Result<Vec<Vec<u8>>, HandshakeError> {
         let State::Deciding(hello) = &self.state else {
             return Err(HandshakeError::Closed(self.stage()));
@@ -195,7 +204,8 @@ impl Acceptor {
         )
     }
 
-    /// The status that goes out after `error`, before the socket is closed. To a wrong digest a BEAM says nothing.
+    /// Returns the status message, if any, to send after `error` before closing the socket. There
+    /// is none for a wrong cookie, because a BEAM sends none.
     pub fn farewell(error: &HandshakeError) -> Option<Vec<u8>> {
         match error {
             HandshakeError::Nok => Some(send_status("nok")),

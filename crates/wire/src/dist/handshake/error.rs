@@ -7,7 +7,7 @@ use crate::NodeName;
 use crate::dist::Flags;
 use crate::tls::TlsError;
 
-/// The message that is waited for.
+/// A step of the handshake, named after the message that is expected next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Stage {
     /// `send_name`, from the initiator.
@@ -50,7 +50,7 @@ impl fmt::Display for Stage {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum HandshakeError {
-    /// We noticed that the cookies differ.
+    /// The peer's digest does not match this node's cookie.
     #[error("cookie mismatch: its digest does not match our cookie")]
     CookieDiffers,
     /// The peer closed the connection after our digest, as a BEAM does if the cookies differ.
@@ -68,20 +68,22 @@ pub enum HandshakeError {
     /// The peer is dialling this node at the same time, and its attempt takes precedence.
     #[error("nok: it is already connecting to us")]
     Nok,
-    /// It has a list of allowed nodes, or requires a flag that we do not offer.
+    /// The peer's list of allowed nodes excludes this node, or the peer requires a flag that this
+    /// node does not offer.
     #[error(
         "not_allowed: it refuses our name (net_kernel:allow/1) or our flags; its log says which"
     )]
     NotAllowed,
-    /// It has a connection to a node of our name, which is not ours, or which we know to be sound.
+    /// The acceptor already has a connection under the initiator's name. Either that connection
+    /// still works, or another node uses the same name.
     #[error(
         "alive: it is already connected to a node with our name; is another node using that name?"
     )]
     Alive,
-    /// It has our own name.
+    /// The peer has the same name as this node.
     #[error("name taken: it has the same name as this node")]
     OwnName,
-    /// Another node answered than the one that was dialled.
+    /// The node that answered is not the one that was dialled.
     #[error("{}", wrong_name(.wanted, .got))]
     WrongName {
         /// The node that was dialled.
@@ -89,47 +91,48 @@ pub enum HandshakeError {
         /// The node that answered.
         got: String,
     },
-    /// It answered with a status that no release sends.
+    /// The peer sent an unknown status.
     #[error("unknown status {0:?}")]
     UnknownStatus(String),
-    /// It asked for a name, and the [`Acceptor`](super::Acceptor) has none. A node always has one.
+    /// The peer asked for a name, but the [`Acceptor`](super::Acceptor) was given none to assign. A
+    /// running beamlink node always provides one.
     #[error("it requested a name (NAME_ME), but this node does not assign names")]
     Nameless,
-    /// We asked it for a name, and it gave none.
+    /// This node asked the peer for a name, but the peer replied with this status instead.
     #[error("it does not assign names to nodes without one (NAME_ME): it replied {0:?}")]
     NotNamed(String),
-    /// A message is not what the protocol asks for.
+    /// A handshake message is malformed.
     #[error("malformed at byte {offset} of {stage}")]
     Malformed {
-        /// Which message.
+        /// The message that is malformed.
         stage: Stage,
-        /// Where in it.
+        /// The position of the error, in bytes from the start of the message.
         offset: usize,
     },
-    /// The other node takes part in distribution over TLS only, and this node has no certificates.
+    /// The peer requires TLS, but this node is not configured for it.
     #[error(
         "it speaks TLS: give its cluster's TLS options with --tls-optfile, or with --tls-cert, \
          --tls-key and --tls-ca"
     )]
     Tls,
-    /// This node uses TLS, and could not agree on it with the other one.
+    /// This node uses TLS, and the TLS handshake with the peer failed.
     #[error("TLS: {0}")]
     NoTls(TlsError),
     /// The program that answers is not an Erlang node.
     #[error("not an Erlang node: it sent {0:?}")]
     Garbage(String),
-    /// It closed the connection.
+    /// The peer closed the connection at this stage.
     #[error("closed while we waited for {0}{cause}", cause = why_closed(*.0))]
     Closed(Stage),
-    /// It said nothing in time.
+    /// The peer did not respond in time.
     #[error(
         "silent for {limit:?} while we waited for {stage}: the node hangs, or another program is \
          using its port"
     )]
     Silent {
-        /// What was waited for.
+        /// The message that was expected.
         stage: Stage,
-        /// For how long.
+        /// The timeout that elapsed.
         limit: Duration,
     },
 }

@@ -13,13 +13,17 @@ pub enum InitiateProgress {
     Wait,
     /// Send this, and wait for the next message.
     Send(Vec<u8>),
-    /// The acceptor has a connection to us: tell [`Initiator::alive`] whether we know it to be dead.
+    /// The acceptor already has a connection under this node's name. Call [`Initiator::alive`] to
+    /// say whether that connection is dead.
     Alive,
-    /// The connection stands.
+    /// The handshake is complete.
     Done(Connected),
 }
 
-/// A handshake that we began.
+/// The state machine for the handshake of an outgoing connection.
+///
+/// It does no I/O. The caller sends and receives the messages, adds and removes their two-byte
+/// length prefix, and enforces timeouts.
 #[derive(Debug)]
 pub struct Initiator {
     identity: Identity,
@@ -54,7 +58,8 @@ enum State {
 }
 
 impl Initiator {
-    /// Begins a handshake with `peer`; the second value is the first message. `challenge` must come from a secure source.
+    /// Starts a handshake with `peer`, and returns the initiator and the first message to send.
+    /// `challenge` must be a cryptographically secure random number.
     pub fn new(local: Local, peer: NodeName, challenge: u32) -> (Initiator, Vec<u8>) {
         let first = send_name(local.name.as_str(), local.flags, local.creation);
         let initiator = Initiator {
@@ -69,8 +74,10 @@ impl Initiator {
         (initiator, first)
     }
 
-    /// The same for a node without a name, which asks `peer` to give it one on `host` (NAME_ME, as `erl_call -R` and
-    /// `erl -sname undefined` do): it burns no atom there, because the peer gives the same names again and again.
+    /// Like [`Initiator::new`], but asks `peer` to assign this node a name on `host`.
+    ///
+    /// This uses the flag `NAME_ME`, as `erl_call -R` and `erl -sname undefined` do. The peer
+    /// reuses the names that it assigns, so repeated connections do not fill its atom table.
     pub fn nameless(
         host: &str,
         flags: Flags,
@@ -92,13 +99,13 @@ impl Initiator {
         (initiator, first)
     }
 
-    /// Accepts a peer that has the wanted name on another host: [`Connected::peer`] is then its own name. For names with an
-    /// alias or an address of the peer's host.
+    /// Accepts a peer whose name differs from the dialled one only after the `@`. Use it to dial a
+    /// host by an alias or an address. [`Connected::peer`] then has the peer's real name.
     pub fn accept_any_host(&mut self) {
         self.any_host = true;
     }
 
-    /// Our name and creation: those that the acceptor gave us, once it has.
+    /// Returns this node's name and creation, or `None` if the peer has yet to assign them.
     pub fn name(&self) -> Option<(&NodeName, u32)> {
         match &self.identity {
             Identity::Named(name, creation) => Some((name, *creation)),
@@ -106,8 +113,10 @@ impl Initiator {
         }
     }
 
-    /// The acceptor's challenge, to which the last message to send is the answer: one that we posed to somebody ourselves
-    /// must stay without it.
+    /// Returns the acceptor's challenge, once it has arrived.
+    ///
+    /// Check it before sending the reply, and abort if this node issued the same challenge in
+    /// another handshake. The reply would let the peer authenticate without the cookie.
     pub fn challenged(&self) -> Option<u32> {
         match self.state {
             State::Ack { challenge, .. } => Some(challenge),
@@ -115,7 +124,7 @@ impl Initiator {
         }
     }
 
-    /// What is waited for.
+    /// Returns which message the initiator expects next.
     pub fn stage(&self) -> Stage {
         match self.state {
             State::Status | State::Asked => Stage::Status,
@@ -124,10 +133,10 @@ impl Initiator {
         }
     }
 
-    /// Takes the next message of the acceptor.
+    /// Processes the acceptor's next message, and returns what the caller must do.
     ///
     /// # Errors
-    /// The handshake has failed, and the socket must be closed.
+    /// Returns an error if the handshake has failed. The caller must close the socket.
     pub fn receive(&mut self, message: &[u8]) -> Result<InitiateProgress, HandshakeError> {
         let mut reader = Reader::new(message, self.stage());
         match self.state {
@@ -207,14 +216,14 @@ impl Initiator {
         }
     }
 
-    /// Answers `alive`: the connection that the acceptor believes in is `dead` or not. The message must be sent in
-    /// both cases; when it is not dead, the handshake is over after it.
+    /// Returns the reply to the status `alive`, which says whether the old connection is `dead`.
+    /// Send it in either case. If `dead` is false, the handshake does not continue.
     pub fn alive(&mut self, dead: bool) -> Vec<u8> {
         self.state = State::Challenge;
         send_status(if dead { "true" } else { "false" })
     }
 
-    /// What it means that the acceptor closed the connection now.
+    /// Returns the error to report if the acceptor closes the connection at the current stage.
     pub fn closed(&self) -> HandshakeError {
         match self.stage() {
             // A BEAM says nothing more to a wrong digest.

@@ -21,27 +21,27 @@ use subtle::ConstantTimeEq;
 use super::Flags;
 use crate::{Cookie, NodeName};
 
-/// This node, as it presents itself.
+/// The identity and cookie that this node uses in a handshake.
 #[derive(Debug, Clone)]
 pub struct Local {
-    /// Its full name.
+    /// This node's full name.
     pub name: NodeName,
-    /// Tells this boot of it from others; the same as in its pids.
+    /// Distinguishes this run of the node from earlier ones. It must match the node's pids.
     pub creation: u32,
-    /// What it can do.
+    /// The capabilities that this node offers.
     pub flags: Flags,
-    /// What both sides must know.
+    /// The cookie, which the peer must know too.
     pub cookie: Cookie,
 }
 
-/// Both sides have proven that they know the cookie.
+/// The result of a successful handshake: both sides have proven that they know the cookie.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Connected {
     /// The peer's full name.
     pub peer: NodeName,
     /// The peer's creation.
     pub creation: u32,
-    /// What both sides can do.
+    /// The capabilities that both sides support.
     pub flags: Flags,
 }
 
@@ -54,7 +54,7 @@ impl Connected {
         }
     }
 
-    /// Returns whether one side is a hidden node. Then no `Node.list()` contains it.
+    /// Returns whether either side is a hidden node. If so, neither has the other in `Node.list()`.
     pub fn hidden(&self) -> bool {
         !self.flags.contains(Flags::PUBLISHED)
     }
