@@ -4,12 +4,12 @@ use std::fmt;
 
 use super::severity::Severity;
 
-/// The part of the examination that leads to a finding.
+/// A group of the doctor's checks. Every finding belongs to one section.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Section {
     /// The host that the doctor runs on.
     Host,
-    /// Heartbeats.
+    /// How the nodes find each other, for example by gossip heartbeats.
     Discovery,
     /// Each node by itself.
     Nodes,
@@ -29,7 +29,7 @@ impl Section {
         Section::ExEsdb,
     ];
 
-    /// Returns its name, as `--only` takes it.
+    /// Returns the section's name, as accepted by `beamlink doctor --only`.
     pub fn name(self) -> &'static str {
         match self {
             Section::Host => "host",
@@ -40,7 +40,7 @@ impl Section {
         }
     }
 
-    /// Returns its heading.
+    /// Returns the section's heading in a report.
     pub fn title(self) -> &'static str {
         match self {
             Section::Host => "This host",
@@ -77,7 +77,8 @@ macro_rules! codes {
         remedy: $remedy:literal,
         more: $more:literal $(,)?
     })*) => {
-        /// What the doctor can find. A code is less than those that it can cause.
+        /// The kinds of problems that the doctor can find. A cause sorts before its possible
+        /// consequences.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[non_exhaustive]
         pub enum Code {
@@ -875,7 +876,7 @@ codes! {
 }
 
 impl Code {
-    /// Returns its name, as `beamlink explain` takes it.
+    /// Returns the code's name, as accepted by `beamlink explain`.
     pub fn name(self) -> &'static str {
         self.entry().name
     }
@@ -890,22 +891,22 @@ impl Code {
         Code::ALL.iter().copied().find(|code| code.name() == name)
     }
 
-    /// Returns the section that finds it.
+    /// Returns the section that checks for this problem.
     pub fn section(self) -> Section {
         self.entry().section
     }
 
-    /// Returns how bad it is.
+    /// Returns the default severity of findings with this code.
     pub fn severity(self) -> Severity {
         self.entry().severity
     }
 
-    /// Returns a title.
+    /// Returns a short title for the problem.
     pub fn title(self) -> &'static str {
         self.entry().title
     }
 
-    /// Returns what it means, in one sentence.
+    /// Returns what the problem means for the cluster, in one sentence.
     pub fn means(self) -> &'static str {
         self.entry().means
     }

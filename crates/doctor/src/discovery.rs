@@ -14,13 +14,14 @@ use super::finding::Finding;
 use super::findings::of_datagrams;
 use super::interfaces::host_name;
 
-/// Returns the findings about datagrams that are not heartbeats, and about addresses that could not be listened on.
-/// Heartbeats under another secret are not included, because only the nodes know whose secret is wrong.
+/// Returns the findings about datagrams that are not heartbeats, and about addresses that could not
+/// be listened on. Heartbeats encrypted with another secret are not reported, because deciding
+/// whose secret is wrong requires querying the nodes.
 pub fn findings(table: &Table, errors: &[ListenError]) -> Vec<Finding> {
     of_datagrams(table, errors, &host_name())
 }
 
-/// Another name of [`GossipSockets`].
+/// An alias for [`GossipSockets`].
 pub type Ears = GossipSockets;
-/// Another name of [`ListenError`].
+/// An alias for [`ListenError`].
 pub type Deaf = ListenError;

@@ -23,7 +23,7 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// Returns the host at `address`.
+    /// Creates a subject for the host at `address`.
     pub fn address(address: IpAddr) -> Subject {
         Subject::Host(address.to_string())
     }
@@ -59,23 +59,24 @@ impl fmt::Display for Subject {
 pub struct Finding {
     /// The kind of finding.
     pub code: Code,
-    /// How bad it is.
+    /// How serious the problem is.
     pub severity: Severity,
-    /// What it is about.
+    /// The affected host or nodes.
     pub subject: Subject,
-    /// What was seen, in one sentence.
+    /// What the doctor observed, in one sentence.
     pub seen: String,
-    /// What it means.
+    /// What the observation means for the cluster.
     pub means: String,
-    /// What to do.
+    /// How to fix the problem.
     pub remedy: String,
-    /// Addresses, counts, bytes: the reasons for the finding. Never a secret. In JSON it is a map; a name that occurs
-    /// several times has a list.
+    /// Supporting data as name-value pairs, such as addresses and counts. It never contains a
+    /// secret. In JSON it is an object, in which a repeated name has a list of values.
     pub evidence: Vec<(String, String)>,
 }
 
 impl Finding {
-    /// Makes a finding with the texts of its code.
+    /// Creates a finding with the default severity, meaning and remedy of `code`. `seen` describes
+    /// what was observed.
     pub fn new(code: Code, subject: Subject, seen: impl Into<String>) -> Finding {
         Finding {
             code,
@@ -95,21 +96,21 @@ impl Finding {
         self
     }
 
-    /// Replaces what to do, if more is known than the code can say.
+    /// Replaces the code's default remedy with a more specific one.
     #[must_use]
     pub fn remedy(mut self, remedy: impl Into<String>) -> Finding {
         self.remedy = remedy.into();
         self
     }
 
-    /// Makes it a hint, although its code is usually a fault.
+    /// Lowers the severity to a hint, even if the code is usually a fault.
     #[must_use]
     pub fn hint(mut self) -> Finding {
         self.severity = Severity::Hint;
         self
     }
 
-    /// Replaces what it means.
+    /// Replaces the code's default description of what the problem means.
     #[must_use]
     pub fn means(mut self, means: impl Into<String>) -> Finding {
         self.means = means.into();
@@ -173,7 +174,8 @@ impl Serialize for Evidence<'_> {
     }
 }
 
-/// Sorts findings: faults before hints, then the likeliest cause first, which is the order of the table of codes.
+/// Sorts findings and removes consecutive duplicates. Faults come before hints, and within each
+/// group the likeliest cause comes first, in the order of [`Code::ALL`].
 pub fn ranked(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.sort_by(|one, other| {
         let key = |finding: &Finding| (finding.severity, finding.code);

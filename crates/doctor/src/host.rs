@@ -1,4 +1,4 @@
-//! The host on which the doctor runs: what gossip and distribution need from it.
+//! Checks whether the local host is set up correctly for gossip and Erlang distribution.
 
 mod cookies;
 mod guess;
@@ -14,11 +14,12 @@ use super::findings;
 
 /// Examines this host and returns its properties and the findings. It takes at most half a second if nothing is wrong.
 ///
-/// It leaves nothing behind, and takes no datagram away from nodes that run here. It sends one empty datagram to the gossip
-/// address, with a TTL of 0 if that is a group, so that it does not leave this host.
+/// It makes no lasting changes, and takes no datagram away from nodes that run here. It sends an
+/// empty datagram to the gossip address, up to three times if it does not come back. For a
+/// multicast group the TTL is 0, so that the datagram does not leave this host.
 ///
 /// # Panics
-/// Outside a Tokio runtime with I/O and time.
+/// Panics if called outside a Tokio runtime that has I/O and time enabled.
 pub async fn look(question: &Question<'_>) -> (Facts, Vec<Finding>) {
     let facts = Facts::look(question).await;
     let findings = findings::of_host(&facts, question);

@@ -8,7 +8,7 @@ use if_addrs::{IfAddr, Ifv4Addr};
 /// Returns the addresses of this host.
 ///
 /// # Errors
-/// Those of the system.
+/// Fails if the operating system cannot list the network interfaces.
 pub fn own_addresses() -> io::Result<Vec<IpAddr>> {
     let interfaces = if_addrs::get_if_addrs()?.into_iter();
     Ok(interfaces.map(|interface| interface.ip()).collect())

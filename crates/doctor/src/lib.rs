@@ -1,9 +1,11 @@
-//! Finds out why a cluster does not form: what was seen, what it means, what to do.
+//! Diagnoses why a cluster does not form, and suggests fixes. `beamlink doctor` uses this module.
 //!
-//! - [`Code`] is the table of all findings, ordered by how likely they are the cause of the trouble;
-//! - a [`Finding`] is one of them at a certain node or host, with its evidence;
-//! - a [`Survey`] has the answers of all nodes. [`findings`] derives from it what is wrong, and asks nothing itself;
-//! - a [`Doctor`] makes a survey by visits, and [`ConnectedPeers`] over the connections of a running node.
+//! - [`Code`] lists the kinds of problems, the likeliest root cause first.
+//! - A [`Finding`] is one such problem on a particular node or host, with its evidence.
+//! - A [`Survey`] holds the data collected from all nodes. [`findings`] analyses it without
+//!   contacting any node.
+//! - A [`Doctor`] collects that data over temporary hidden connections. [`ConnectedPeers`] uses the
+//!   existing connections of a running node instead.
 
 mod code;
 pub mod discovery;

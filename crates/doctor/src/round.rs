@@ -14,11 +14,11 @@ use crate::gossip::Gossip;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 
-/// The nodes to examine, and the settings for it.
+/// The settings for examining a cluster. Call [`Doctor::round`] to run the checks.
 #[derive(Debug, Clone)]
 pub struct Doctor {
-    /// The nodes to begin with, each with its port if EPMD shall not be asked. If there are none, the doctor begins with the
-    /// nodes whose heartbeats arrive and those that the EPMD of this host lists.
+    /// The nodes to start from, each with an optional port that bypasses EPMD. If empty, the doctor
+    /// starts from the nodes that send heartbeats and those in this host's EPMD.
     pub nodes: Vec<(NodeName, Option<u16>)>,
     /// The configured name of the node on this host, if there is one.
     pub name: Option<NodeName>,
@@ -36,16 +36,16 @@ pub struct Doctor {
     pub listen: Duration,
 }
 
-/// The result of a round.
+/// The result of [`Doctor::round`].
 #[derive(Debug)]
 pub struct Report {
-    /// The facts about this host, if they were wanted.
+    /// The properties of this host, or `None` if the `host` section was not run.
     pub host: Option<host::Facts>,
-    /// All nodes, by name.
+    /// All examined nodes, sorted by name.
     pub nodes: Vec<Examined>,
-    /// What the nodes that answered say about the distributed systems on them.
+    /// The state of distributed services, such as Mnesia, on each node that answered.
     pub services: BTreeMap<NodeName, Services>,
-    /// Which node lists which.
+    /// Which nodes have each other in `Node.list()`.
     pub matrix: Matrix,
     /// The heartbeats that arrived.
     pub heard: Table,
@@ -55,20 +55,20 @@ pub struct Report {
     candidates: Candidates,
     /// The findings, the likeliest cause first.
     pub findings: Vec<Finding>,
-    /// What each of the [`Sources`] has answered, as text.
+    /// A readable summary of the response from each DNS or Kubernetes source in [`Sources`].
     pub sources: Vec<String>,
-    /// How long it took.
+    /// How long the examination took.
     pub took: Duration,
     /// Set if the nodes use TLS.
     tls: Option<Tls>,
 }
 
 impl Report {
-    /// Tries other cookies at the nodes that refuse `own`, our cookie, and writes into the findings which one fits. See
-    /// [`host::try_cookies`].
+    /// Tries other cookies on the nodes that rejected the cookie `own`, and records in the findings
+    /// which one works. See [`host::try_cookies`].
     ///
     /// # Panics
-    /// Outside a Tokio runtime with I/O and time.
+    /// Panics if called outside a Tokio runtime that has I/O and time enabled.
     pub async fn try_cookies(&mut self, own: &Cookie, places: &[host::CookieSource]) {
         let (tls, findings) = (self.tls.as_ref(), &mut self.findings);
         host::try_cookies_over(tls, findings, &self.nodes, own, places).await;
@@ -80,7 +80,7 @@ impl Report {
         answered.count()
     }
 
-    /// Returns the fingerprint of the secret under which a node gossips; `None` if it uses none.
+    /// Returns the fingerprint of a node's gossip secret, or `None` if the node uses no secret.
     pub fn secret_of(&self, heard: &HeardNode) -> Option<String> {
         match heard.key {
             Key::Plain => None,
@@ -93,9 +93,11 @@ impl Report {
 }
 
 impl Doctor {
-    /// The default listening time: a heartbeat arrives from all but 4 in 1,000 nodes, and the whole round ends within 5 s.
-    /// libcluster sends a heartbeat every 1 to 5,000 ms, at random. A node that sent none in this time is not reported for
-    /// that. After 5.2 s a heartbeat has arrived from every node, unless it was lost.
+    /// The default time to listen for heartbeats, chosen so that a round finishes within 5 s.
+    ///
+    /// libcluster sends heartbeats at random intervals of 1 to 5,000 ms, so about 4 in 1,000 nodes
+    /// send none in this time. That alone causes no finding. Listen for 5.2 s to receive a
+    /// heartbeat from every node, unless it is lost.
     pub const LISTEN: Duration = Duration::from_millis(4_700);
 
     /// Returns whether nodes are contacted that were not given.
@@ -109,7 +111,7 @@ impl Doctor {
         self.sections.contains(&section)
     }
 
-    /// Runs one round. It must be called inside a tokio runtime.
+    /// Runs the selected checks once, and returns the report. Must be called in a Tokio runtime.
     pub async fn round(&self) -> Report {
         self.round_over(&Sources::default()).await
     }
@@ -141,8 +143,9 @@ impl Doctor {
         report
     }
 
-    /// The same for a cluster whose nodes find each other by these sources, or use TLS. The sources are examined, too. If no nodes
-    /// were given, the doctor begins with those that the sources list.
+    /// Like [`Doctor::round`], for a cluster that uses the discovery or connection settings in
+    /// `sources`, such as DNS or TLS. The sources are examined too. If no nodes were given, the
+    /// doctor starts from those that the sources list.
     pub async fn round_with(&self, sources: &Sources) -> Report {
         let (mut doctor, access) = (self.clone(), sources.access(self.epmd_port));
         if sources.of_reckon().is_some() {

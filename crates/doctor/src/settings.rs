@@ -11,20 +11,20 @@ use crate::{Cookie, NodeName};
 /// The settings of a node, to be checked.
 #[derive(Debug, Clone, Copy)]
 pub struct Checked<'a> {
-    /// Its name.
+    /// The node's name.
     pub name: &'a NodeName,
-    /// Whether releases on this host have long names, if that is known.
+    /// Whether the Elixir releases on this host use long node names, if known.
     pub long_names: Option<bool>,
-    /// Its cookie.
+    /// The node's cookie.
     pub cookie: &'a Cookie,
     /// Its gossip settings, if it gossips.
     pub gossip: Option<&'a Gossip>,
-    /// The files from which its secrets were read, with their modes.
+    /// The files from which the node's secrets were read, with their Unix permission bits.
     pub files: &'a [(&'a Path, u32)],
 }
 
 impl Checked<'_> {
-    /// Returns what is wrong with them on this host, the worst first.
+    /// Returns the problems with these settings on this host, the most serious first.
     pub fn findings(&self) -> Vec<Finding> {
         let host = Subject::Host(self.name.host().to_owned());
         let secret = self.gossip.and_then(|gossip| gossip.secret.as_ref());

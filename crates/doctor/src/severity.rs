@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
-/// How bad it is.
+/// How serious a finding is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
-    /// It keeps a cluster from forming or from staying together.
+    /// The problem keeps a cluster from forming or from staying together.
     Fault,
-    /// It may become a fault, or could not be examined.
+    /// The problem may become a fault, or a check could not be completed.
     Hint,
 }

@@ -49,53 +49,53 @@ pub(super) struct SourceAnswers {
 }
 
 impl Sources {
-    /// A strategy whose nodes are examined. The strategy itself is not.
+    /// Examines the nodes that `strategy` discovers. The strategy itself is not checked.
     pub fn strategy(mut self, strategy: impl Strategy + Clone + Sync) -> Sources {
         self.strategies.push(Wanted::new(strategy));
         self
     }
 
-    /// A DNS name that has the address of each node.
+    /// Examines a DNS name that resolves to the nodes' addresses, and the nodes that it lists.
     #[cfg(feature = "dns")]
     pub fn dns(mut self, dns: beamlink_node::discovery::Dns) -> Sources {
         self.dns.push(dns.clone());
         self.strategy(dns)
     }
 
-    /// The API of Kubernetes.
+    /// Examines discovery through the Kubernetes API, and the nodes that it lists.
     #[cfg(feature = "kubernetes")]
     pub fn kubernetes(mut self, kubernetes: beamlink_node::discovery::Kubernetes) -> Sources {
         self.kubernetes.push(kubernetes.clone());
         self.strategy(kubernetes)
     }
 
-    /// The gossip of ReckonDB. The nodes that are heard are examined, and the doctor sends nothing.
+    /// Listens to ReckonDB's gossip and examines the announced nodes. The doctor sends no gossip.
     pub fn reckon(mut self, reckon: Reckon) -> Sources {
         self.reckon = Some(reckon);
         self
     }
 
-    /// The nodes connect over TLS (`-proto_dist inet_tls`), and the doctor does, too.
+    /// Connects over TLS, for nodes that run with `-proto_dist inet_tls`.
     pub fn tls(mut self, tls: Tls) -> Sources {
         self.tls = Some(tls);
         self
     }
 
-    /// Looks for `node` at `host`, a name or an address, and not at the host in its name: for a
-    /// port that a container publishes or a tunnel forwards.
+    /// Dials `node` at `host`, a name or an address, instead of at the host in its node name. Use
+    /// it for a port that a container publishes or a tunnel forwards.
     pub fn at(mut self, node: NodeName, host: &str) -> Sources {
         self.hosts.insert(node, host.to_owned());
         self
     }
 
-    /// Reaches all nodes from the far end of a command. Give the doctor a node to begin with, and
-    /// leave out the sections `Host` and `Discovery`, which would examine the near end.
+    /// Connects to all nodes through a command such as `ssh`. Give the doctor a node to start from,
+    /// and omit the sections `Host` and `Discovery`, which would examine the local host.
     pub fn via(mut self, via: Via) -> Sources {
         self.via = Some(via);
         self
     }
 
-    /// The cluster uses no EPMD, and all its nodes listen on this port (`-erl_epmd_port`).
+    /// Sets the port on which all nodes listen, for a cluster without EPMD (`-erl_epmd_port`).
     pub fn peer_port(mut self, port: u16) -> Sources {
         self.peer_port = Some(port);
         self

@@ -1,4 +1,6 @@
-//! The checks of `validate`, in the order of ExESDB's guide. They do no I/O.
+//! The checks of `beamlink validate`, in the order of ExESDB's guide.
+//!
+//! They evaluate the data in a [`Report`](crate::Report), and do no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,19 +24,20 @@ pub enum Outcome {
     Absent,
 }
 
-/// One check.
+/// A completed check, with its outcome.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Check {
     /// What was checked.
     pub name: &'static str,
     /// The result.
     pub outcome: Outcome,
-    /// What was seen.
+    /// A description of what the check observed.
     pub seen: String,
 }
 
 impl Check {
-    /// Passes if `faults` is empty. Otherwise the faults are what was seen.
+    /// Creates a check that has passed if `faults` is empty, with `passed` as its description.
+    /// Otherwise the check has failed, and its description lists the faults.
     pub fn new(name: &'static str, faults: &[String], passed: impl Into<String>) -> Check {
         match faults {
             [] => Check {
@@ -50,7 +53,7 @@ impl Check {
         }
     }
 
-    /// Makes a check that found nothing to check.
+    /// Creates a check with the outcome [`Outcome::Absent`].
     pub fn absent(name: &'static str, seen: impl Into<String>) -> Check {
         Check {
             name,
@@ -69,10 +72,11 @@ pub fn members(nodes: &[Examined]) -> Vec<&Examined> {
     nodes.iter().filter(is_member).collect()
 }
 
-/// Checks that there are as many members as expected, and that every node that belongs to them was reached.
+/// Checks that the cluster has exactly `expected` members, and that each node in `named` or in a
+/// member's `Node.list()` was reached.
 ///
-/// If a node is neither `named` nor listed by a member, only its heartbeats arrived, and it may belong to another cluster. If members
-/// are missing, it may be one of them.
+/// Any other node, such as one known only from its heartbeats, may belong to another cluster. It is
+/// reported as unreachable only if members are missing.
 pub fn members_check(nodes: &[Examined], named: &[NodeName], expected: usize) -> Check {
     let members = members(nodes);
     let belongs =
@@ -104,7 +108,7 @@ pub fn members_check(nodes: &[Examined], named: &[NodeName], expected: usize) ->
     )
 }
 
-/// Checks that all members list each other.
+/// Checks that each member has all other members in its `Node.list()`.
 pub fn lists_check(members: &[&Examined]) -> Check {
     let mut faults = Vec::new();
     for node in members {
@@ -124,8 +128,8 @@ pub fn lists_check(members: &[&Examined]) -> Check {
     Check::new("lists", &faults, "each lists all others")
 }
 
-/// Checks that each member has a socket open for gossip, at the wanted port or the one that most members use. If no member
-/// gossips, the cluster finds its nodes in another way.
+/// Checks that each member has a gossip socket open on the port `wanted`, which defaults to the one
+/// that most members use. The outcome is [`Outcome::Absent`] if no member uses gossip.
 pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
     let mut ports: BTreeMap<u16, usize> = BTreeMap::new();
     for node in members {
@@ -162,15 +166,15 @@ pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
     )
 }
 
-/// Does what [`store_check`] does, but cannot see gateway workers.
+/// Like [`store_check`], but does not check ExESDB's gateway workers.
 #[deprecated = "use `store_check`, which also finds a gateway worker without its store"]
 pub fn leader_check(members: &[&Examined]) -> Check {
     let nodes: Vec<Examined> = members.iter().map(|node| (*node).clone()).collect();
     store_check(&nodes, &BTreeMap::new())
 }
 
-/// Checks that each store has one leader, and that the doctor finds nothing else about the stores.
-/// The check has the name `leader`.
+/// Checks that each store has one leader, and that there are no other findings about the stores.
+/// The check is named `leader`.
 pub fn store_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Check {
     let faults: Vec<String> = of_stores(nodes, services).iter().map(shown).collect();
     let stores = judgements(nodes, services);
@@ -182,7 +186,9 @@ pub fn store_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) 
     Check::new("leader", &faults, Vec::from_iter(leaders).join("; "))
 }
 
-/// Checks that no more guests are visible than ExESDB's defect allows.
+/// Checks that at most one guest, such as a beamlink node, is visible to ExESDB nodes whose
+/// `ClusterMonitor` crashes on each `nodeup` and `nodedown`. More guests put the store at risk. The
+/// outcome is [`Outcome::Absent`] if no node has this defect.
 pub fn guests_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Check {
     let Some(defect) = of_defect(nodes, services) else {
         return Check::absent("guests", "no node has the ExESDB defect that limits them");
@@ -239,7 +245,8 @@ pub fn replicas_check(members: &[&Examined], expected: usize) -> Check {
     Check::new("replicas", &faults, format!("{expected} of {expected}"))
 }
 
-/// Checks that Swarm works, and that each node with a store has a gateway worker.
+/// Checks that the Swarm process registry works, and that each node with a store has an ExESDB
+/// gateway worker.
 pub fn swarm_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Check {
     let running = services
         .values()

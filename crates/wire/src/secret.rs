@@ -25,7 +25,8 @@ macro_rules! secret {
             }
 
             /// Returns the first four bytes of the secret's SHA-256 hash, in hexadecimal. Use it to
-            /// compare secrets without showing them.
+            /// compare secrets without showing them. It does not reveal a secret that is hard to
+            /// guess.
             pub fn fingerprint(&self) -> String {
                 let digest = Sha256::digest(&*self.0);
                 digest[..4].iter().map(|byte| format!("{byte:02x}")).collect()

@@ -8,7 +8,7 @@ use super::table::{Destination, News, Table};
 use crate::gossip::Gossip;
 use beamlink_node::discovery::Reckon;
 
-/// Listens to all heartbeats, and sends nothing.
+/// A passive listener that records gossip heartbeats in a [`Table`]. It sends nothing.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -34,7 +34,7 @@ impl Listening {
     /// Listens on all addresses that nodes are known to use, and on the configured one.
     ///
     /// # Panics
-    /// Outside a Tokio runtime with I/O and time.
+    /// Panics if called outside a Tokio runtime that has I/O and time enabled.
     pub fn begin(configured: &Gossip, candidates: Candidates) -> Listening {
         Listening::begin_with(configured, candidates, None)
     }
@@ -42,7 +42,7 @@ impl Listening {
     /// Like [`begin`](Listening::begin), and also listens for the ReckonDB nodes of `reckon`.
     ///
     /// # Panics
-    /// Outside a Tokio runtime with I/O and time.
+    /// Panics if called outside a Tokio runtime that has I/O and time enabled.
     pub fn begin_with(
         configured: &Gossip,
         candidates: Candidates,
@@ -55,7 +55,8 @@ impl Listening {
         }
     }
 
-    /// Waits for the next datagram that changes the table. Returns `None` if no socket is open. Cancelling it loses nothing.
+    /// Waits for the next datagram that adds something new to the table. Returns `None` if no
+    /// socket is open. This method is cancel safe.
     pub async fn next(&mut self) -> Option<News> {
         loop {
             let datagram = self.sockets.next().await?;
@@ -85,12 +86,12 @@ impl Listening {
         let _ = tokio::time::timeout(time, all).await;
     }
 
-    /// Returns the table.
+    /// Returns the table of the datagrams received so far.
     pub fn table(&self) -> &Table {
         &self.table
     }
 
-    /// Returns the secrets.
+    /// Returns the secrets with which the listener tries to decrypt heartbeats.
     pub fn candidates(&self) -> &Candidates {
         &self.candidates
     }
@@ -100,7 +101,7 @@ impl Listening {
         self.sockets.listening()
     }
 
-    /// Returns the groups that are left out for the sake of nodes on this host.
+    /// Returns the multicast groups that were skipped to avoid affecting nodes on this host.
     pub fn left_out(&self) -> &LeftOut {
         self.sockets.left_out()
     }
@@ -110,7 +111,7 @@ impl Listening {
         self.sockets.errors()
     }
 
-    /// Another name of [`errors`](Listening::errors).
+    /// An alias for [`errors`](Listening::errors).
     pub fn deaf(&self) -> &[ListenError] {
         self.errors()
     }

@@ -19,14 +19,15 @@ const LIMIT: Duration = Duration::from_secs(2);
 /// How a node can be reached from this host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reach {
-    /// Whether the host of its name has the address from which its heartbeats come.
+    /// Whether the host in the node's name resolves to the source address of its heartbeats.
     pub resolves: Resolves,
-    /// What the EPMD there says about it.
+    /// Whether the node is registered with the EPMD at that source address.
     pub epmd: Registered,
     /// The state of its distribution port, if EPMD knows it.
     pub port: Option<PortState>,
-    /// Whether it is connected to a node of this host, by this host's list of connections. `None` if no node runs here, and
-    /// for nodes of this host itself, which that list does not distinguish.
+    /// Whether the node is connected to a node on this host, according to the host's TCP
+    /// connections. `None` if no node runs here, or if the node itself runs here, because its
+    /// connections cannot then be told from those of other local nodes.
     pub connected: Option<bool>,
 }
 
@@ -35,22 +36,22 @@ pub struct Reach {
 pub enum Resolves {
     /// The address from which its heartbeats arrive.
     ToSource,
-    /// Another address of this host, from which its heartbeats arrive.
+    /// A different address, but both it and the source of the heartbeats belong to this host.
     ToThisHost,
     /// Other addresses. A node on this host would dial one of them.
     Elsewhere(Vec<IpAddr>),
-    /// No address, with the error of the resolver.
+    /// The host could not be resolved. Contains the resolver's error message.
     No(String),
 }
 
 /// What an EPMD says about a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Registered {
-    /// It has this port.
+    /// The node is registered with this port.
     Port(u16),
     /// EPMD does not know the name.
     Unknown,
-    /// No answer, with the reason.
+    /// The lookup failed. Contains the error message.
     NoAnswer(String),
 }
 
@@ -61,12 +62,12 @@ pub enum PortState {
     Open,
     /// The connection was refused.
     Closed,
-    /// No answer.
+    /// The attempt timed out, or failed for a reason other than a refusal.
     Silent,
 }
 
 impl PortState {
-    /// Returns a word for it.
+    /// Returns `open`, `closed` or `silent`.
     pub fn as_str(self) -> &'static str {
         match self {
             PortState::Open => "open",

@@ -6,10 +6,10 @@ use crate::gossip::{Codec, MAX_PACKET, Malformed, Verdict};
 use crate::{GossipSecret, NodeName};
 use beamlink_node::discovery::{Reckon, ReckonDatagram};
 
-/// A secret, and where it comes from.
+/// A gossip secret to try on received heartbeats, with a label for its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
-    /// The source as the user knows it: `env EX_ESDB_CLUSTER_SECRET`.
+    /// The source of the secret, for display, such as `env EX_ESDB_CLUSTER_SECRET`.
     pub label: String,
     /// The secret.
     pub secret: GossipSecret,
@@ -18,31 +18,31 @@ pub struct Candidate {
 /// How a heartbeat was encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Key {
-    /// No secret.
+    /// The heartbeat was not encrypted.
     Plain,
-    /// With the candidate at this index.
+    /// The heartbeat was encrypted with the secret at this index in [`Candidates::all`].
     Secret(usize),
 }
 
-/// What a datagram is, after all candidates were tried.
+/// The result of decoding a datagram with all candidate secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reading {
-    /// A heartbeat of this node.
+    /// A heartbeat from the named node, and how it was encrypted.
     Heartbeat(NodeName, Key),
-    /// It cannot be read.
+    /// The datagram could not be decoded.
     Unreadable(Reason),
 }
 
 /// The most likely reason why a datagram cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Reason {
-    /// It looks encrypted, and no candidate fits.
+    /// The datagram looks encrypted, but no candidate secret decrypts it.
     #[error("encrypted with another secret")]
     OtherSecret,
-    /// It looks encrypted, and there is no candidate.
+    /// The datagram looks encrypted, but no secret was given.
     #[error("encrypted, and no secret was given to decrypt it")]
     NoSecret,
-    /// It begins as a heartbeat of that key does, and then ends too soon.
+    /// The datagram begins like a heartbeat when read with this key, but is truncated.
     #[error("truncated: it starts like a heartbeat, but is too short")]
     Truncated(Key),
     /// It is not a heartbeat, or not one that libcluster accepts.
@@ -51,7 +51,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// Returns a name for programs.
+    /// Returns a machine-readable name, such as `other_secret`.
     pub fn as_str(self) -> &'static str {
         match self {
             Reason::OtherSecret => "other_secret",
@@ -66,7 +66,7 @@ impl Reason {
     }
 }
 
-/// The known secrets, the configured one first.
+/// The gossip secrets to try on received heartbeats, starting with the configured one.
 pub struct Candidates {
     labels: Vec<Candidate>,
     plain: Codec,
@@ -74,7 +74,7 @@ pub struct Candidates {
 }
 
 impl Candidates {
-    /// Takes the secrets in the order in which they are to be tried. Duplicates are left out.
+    /// Creates a list of secrets that are tried in the given order. Duplicates are removed.
     pub fn new(candidates: impl IntoIterator<Item = Candidate>) -> Candidates {
         let mut labels: Vec<Candidate> = Vec::new();
         for candidate in candidates {
@@ -114,7 +114,7 @@ impl Candidates {
         &self.labels
     }
 
-    /// Returns how the user knows a key: `plain`, or the source of the secret.
+    /// Returns a label for `key` to show to the user: `plain`, or the source of the secret.
     pub fn label(&self, key: Key) -> &str {
         match key {
             Key::Plain => "plain",
@@ -122,7 +122,8 @@ impl Candidates {
         }
     }
 
-    /// Reads `packet`. It may be cut off at [`MAX_PACKET`] + 1 bytes.
+    /// Decodes `packet`, trying each secret. The caller may truncate longer datagrams to
+    /// [`MAX_PACKET`] + 1 bytes.
     pub fn read(&self, packet: &[u8]) -> Reading {
         let keyed = (self.codecs.iter().enumerate())
             .find(|(_, codec)| codec.fits(packet))

@@ -17,8 +17,8 @@ use crate::gossip::{EXESDB_GROUP, Gossip, GossipError, GossipSocket, Groups, Joi
 use crate::interfaces::broadcast_addresses;
 use beamlink_node::discovery::Reckon;
 
-/// The groups to which libcluster nodes send heartbeats by default: that of ExESDB, that of libcluster, the one that
-/// libcluster used before 3.3.0, and all hosts.
+/// The usual destinations of heartbeats: ExESDB's multicast group, libcluster's default group, its
+/// default before version 3.3.0, and the broadcast address.
 pub const KNOWN_GROUPS: [Ipv4Addr; 4] = [
     EXESDB_GROUP,
     Ipv4Addr::new(233, 252, 1, 32),
@@ -38,7 +38,7 @@ pub struct Datagram {
     pub from: SocketAddr,
     /// Where it was sent to.
     pub to: Destination,
-    /// Its bytes, cut off at a length that no heartbeat has.
+    /// The contents, truncated to 1,473 bytes, which is longer than any heartbeat.
     pub bytes: Vec<u8>,
 }
 
@@ -52,8 +52,10 @@ pub struct ListenError {
     pub error: GossipError,
 }
 
-/// Groups that are not listened to. Listening needs membership, and then the nodes of this host would receive the heartbeats
-/// of the group too, and dial their senders.
+/// Multicast groups that the doctor deliberately does not listen to.
+///
+/// Joining a group would deliver its heartbeats to the nodes on this host too, which would then
+/// dial the senders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeftOut(pub Vec<Destination>);
 
@@ -80,12 +82,14 @@ pub struct GossipSockets {
 }
 
 impl GossipSockets {
-    /// Listens on the configured address, the [known](KNOWN_GROUPS) groups and the broadcast addresses of this host, on the
-    /// configured port and on libcluster's default one. If a node of this host gossips, no group is joined: groups that the
-    /// node has joined are received without that, and the others are [left out](GossipSockets::left_out).
+    /// Listens on the configured address, the [known](KNOWN_GROUPS) groups and this host's
+    /// broadcast addresses, on both the configured port and libcluster's default port.
+    ///
+    /// No group is joined if a node on this host uses gossip. The sockets still receive from the
+    /// groups that this node has joined; the others are [left out](GossipSockets::left_out).
     ///
     /// # Panics
-    /// Outside a Tokio runtime with I/O and time.
+    /// Panics if called outside a Tokio runtime that has I/O and time enabled.
     pub fn open(configured: &Gossip) -> GossipSockets {
         GossipSockets::open_with(configured, None)
     }
@@ -152,7 +156,7 @@ impl GossipSockets {
         &self.open
     }
 
-    /// Returns the groups that are left out for the sake of nodes on this host.
+    /// Returns the multicast groups that were skipped to avoid affecting nodes on this host.
     pub fn left_out(&self) -> &LeftOut {
         &self.left_out
     }
@@ -162,7 +166,7 @@ impl GossipSockets {
         &self.errors
     }
 
-    /// Another name of [`errors`](GossipSockets::errors).
+    /// An alias for [`errors`](GossipSockets::errors).
     pub fn deaf(&self) -> &[ListenError] {
         &self.errors
     }
@@ -172,12 +176,13 @@ impl GossipSockets {
         std::mem::take(&mut self.errors)
     }
 
-    /// Another name of [`take_errors`](GossipSockets::take_errors).
+    /// An alias for [`take_errors`](GossipSockets::take_errors).
     pub fn take_deaf(&mut self) -> Vec<ListenError> {
         self.take_errors()
     }
 
-    /// Waits for the next datagram. Returns `None` if no socket is open. Cancelling it loses nothing.
+    /// Waits for the next datagram. Returns `None` if no socket is open. This method is cancel
+    /// safe.
     pub async fn next(&mut self) -> Option<Datagram> {
         self.datagrams.recv().await
     }

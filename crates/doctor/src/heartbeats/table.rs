@@ -26,33 +26,33 @@ pub struct HeardNode {
     pub key: Key,
     /// The addresses to which it sends heartbeats.
     pub to: BTreeSet<Destination>,
-    /// The times.
+    /// How many heartbeats arrived, and when.
     pub times: Times,
 }
 
-/// Datagrams of one kind from one address that cannot be read.
+/// The datagrams from one address that could not be decoded for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unreadable {
     /// Where they come from.
     pub source: IpAddr,
     /// Why they cannot be read.
     pub reason: Reason,
-    /// The length of the last one in bytes, cut off at the length that is read.
+    /// The length of the most recent datagram in bytes, after truncation to the receive buffer.
     pub length: usize,
     /// The addresses to which they were sent.
     pub to: BTreeSet<Destination>,
-    /// The times.
+    /// How many datagrams arrived, and when.
     pub times: Times,
 }
 
-/// How often, and when.
+/// The count and the arrival times of a series of datagrams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Times {
-    /// How many.
+    /// The number of datagrams.
     pub count: u64,
-    /// The first.
+    /// When the first datagram arrived.
     pub first: Instant,
-    /// The last.
+    /// When the most recent datagram arrived.
     pub last: Instant,
 }
 
@@ -70,7 +70,8 @@ impl Times {
         self.last = now;
     }
 
-    /// Returns the mean time between two datagrams. libcluster's is 2.5 s.
+    /// Returns the mean time between datagrams, or `None` if fewer than two arrived. libcluster's
+    /// mean is 2.5 s.
     pub fn interval(&self) -> Option<Duration> {
         let gaps = u32::try_from(self.count.checked_sub(1)?).unwrap_or(u32::MAX);
         self.last
@@ -82,13 +83,16 @@ impl Times {
 /// What a datagram changed in the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum News {
-    /// This row: the first heartbeat of a node, or its first one with another key or to another destination.
+    /// A node sent its first heartbeat, or used another key or a new destination. Contains the
+    /// index into [`Table::nodes`].
     Node(usize),
-    /// This row: the first datagram of its kind.
+    /// An unreadable datagram had a new source, reason or destination. Contains the index into
+    /// [`Table::unreadable`].
     Unreadable(usize),
 }
 
-/// The table.
+/// A summary of received gossip: the nodes that sent heartbeats, and the unreadable datagrams. Each
+/// list holds at most 1,024 entries.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     nodes: Vec<HeardNode>,
@@ -146,8 +150,8 @@ impl Table {
         table
     }
 
-    /// Records a datagram that came from `from` and was sent to `to`. A datagram of ReckonDB
-    /// counts as a heartbeat if one of the secrets fits, and is left out otherwise.
+    /// Records a datagram that `from` sent to `to`, and returns what was new about it, if anything.
+    /// A ReckonDB datagram counts as a heartbeat if a secret matches, and is ignored otherwise.
     pub fn note(
         &mut self,
         candidates: &Candidates,
@@ -222,12 +226,12 @@ impl Table {
         &self.nodes
     }
 
-    /// Returns what cannot be read, in the order in which it first arrived.
+    /// Returns the entries for unreadable datagrams, in order of first arrival.
     pub fn unreadable(&self) -> &[Unreadable] {
         &self.unreadable
     }
 
-    /// Returns the number of datagrams for which no row was left.
+    /// Returns the number of datagrams that were not recorded because the table was full.
     pub fn unlisted(&self) -> u64 {
         self.unlisted
     }

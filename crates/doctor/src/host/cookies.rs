@@ -21,20 +21,24 @@ const LIMIT: Duration = Duration::from_secs(2);
 /// The highest number of handshakes. The node logs a line for each that fails.
 const MOST: usize = 12;
 
-/// Says in the findings about nodes that refuse `own`, our cookie, from which of these places it comes.
+/// Adds the source of the cookie `own` to the findings about nodes that rejected it. The source is
+/// looked up in `places`.
 pub fn name_cookie(findings: &mut [Finding], own: &Cookie, places: &[CookieSource]) {
     explain(findings, own, places, &[]);
 }
 
-/// Does the same, and tries other cookies at these nodes: those of `places`, and what common mistakes make of `own`. The
-/// findings then say which one fits, never its value. `nodes` are those of the same [`Report`](crate::Report).
+/// Like [`name_cookie`], but also tries other cookies on the nodes that rejected `own`.
 ///
-/// A node logs a line for each handshake with a cookie that it does not have.
+/// It tries the cookies in `places`, and variants of `own` that result from common mistakes, with
+/// at most 12 attempts in total. The findings then say which cookie works, without its value.
+/// `findings` and `nodes` must come from the same [`Report`](crate::Report).
+///
+/// Each attempt with a wrong cookie adds a line to the node's log.
 ///
 /// [`Report::try_cookies`](crate::Report::try_cookies) does this for nodes that use TLS, too.
 ///
 /// # Panics
-/// Outside a Tokio runtime with I/O and time.
+/// Panics if called outside a Tokio runtime that has I/O and time enabled.
 pub async fn try_cookies(
     findings: &mut [Finding],
     nodes: &[Examined],

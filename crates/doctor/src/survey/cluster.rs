@@ -13,17 +13,17 @@ use crate::cluster::Refusal;
 use crate::gossip::Gossip;
 use crate::heartbeats::{ListenError, Table};
 
-/// Everything that is known about a cluster at one moment. [`findings`](crate::findings) derives from it what is
-/// wrong.
+/// A snapshot of the data collected about a cluster. Pass it to [`findings`](crate::findings) to
+/// find the problems.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Survey {
     /// The nodes that belong to the cluster, by name, each with its answers.
     pub nodes: Vec<Examined>,
-    /// What the nodes that answered say about the distributed systems on them.
+    /// The state of distributed services, such as Mnesia, on each node that answered.
     pub services: BTreeMap<NodeName, Services>,
-    /// Connections that the surveying node tried to make and does not have. A visit has an
-    /// [`Obstacle`](super::Obstacle) instead.
+    /// The failed connection attempts of the running node that took the survey. A `Doctor` records
+    /// each of its failures as an [`Obstacle`](super::Obstacle) instead.
     pub refused: Vec<Refused>,
     /// Nodes of other clusters on the same network.
     pub(crate) other_clusters: Vec<Examined>,
@@ -63,7 +63,7 @@ impl Survey {
     }
 }
 
-/// A connection that was not made.
+/// A failed connection attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Refused {

@@ -29,12 +29,12 @@ const RECENT: Duration = Duration::from_secs(60);
 /// The highest number of nodes without a connection in a survey. Anybody can make up names.
 const MOST_REFUSED: usize = 64;
 
-/// Asks the peers of a running node about the cluster, again and again: for a page that somebody looks at.
+/// Polls the peers of a running node over its existing connections, for example for a dashboard.
 ///
-/// Each time, a BEAM is called ten times for its peers and its limits, once more if it runs Mnesia,
-/// and three times more if it runs stores. Every 20 seconds, ten more calls ask for what hardly
-/// changes, such as its applications, and some more for the state of Swarm, ExESDB's gateway and
-/// the number of streams. No answer is waited for longer than two seconds.
+/// Each poll makes ten calls to each BEAM for its peers and limits, one more if it runs Mnesia, and
+/// three more if it runs stores. Every 20 seconds, ten further calls fetch data that rarely
+/// changes, such as its applications, and a few more fetch the state of Swarm, ExESDB's gateway and
+/// the number of streams. Each call times out after two seconds.
 ///
 /// ```no_run
 /// use beamlink::doctor::{ConnectedPeers, Survey, findings};
@@ -62,9 +62,9 @@ pub struct ConnectedPeers {
 pub struct PeerAnswers {
     /// The peers.
     pub nodes: Vec<Examined>,
-    /// What they say about the distributed systems on them.
+    /// The state of distributed services, such as Mnesia, on each peer.
     pub services: BTreeMap<NodeName, Services>,
-    /// The peers that can run code, but have not answered in time.
+    /// The peers that support remote calls, but did not answer in time.
     pub unresponsive: Vec<NodeName>,
 }
 
@@ -84,7 +84,7 @@ struct Identity {
 }
 
 impl ConnectedPeers {
-    /// Asks the peers of the node that `observer` looks at.
+    /// Creates a poller for the peers of the node that `observer` belongs to.
     pub fn new(observer: Observer) -> ConnectedPeers {
         ConnectedPeers {
             observer,
@@ -92,8 +92,8 @@ impl ConnectedPeers {
         }
     }
 
-    /// Asks all visible peers at the same time; a hidden node asks those that are not guests.
-    /// It must be called inside a tokio runtime.
+    /// Queries all visible peers concurrently. A hidden node queries the peers for which
+    /// [`NodeName::is_of_member`] is true. Must be called in a Tokio runtime.
     pub async fn ask(&mut self) -> PeerAnswers {
         let peers = self.observer.runtime().peers().into_iter();
         // Nodes in C and Java never answer.
@@ -227,8 +227,8 @@ impl Examined {
 }
 
 impl Survey {
-    /// Puts together what a running node and its peers know: the latest answers of [`ConnectedPeers::ask`], and what
-    /// discovery and membership of the node itself know now.
+    /// Builds a survey from the viewpoint of a running node. It combines the latest result of
+    /// [`ConnectedPeers::ask`] with the node's own discovery and membership state in `overview`.
     pub fn from_inside(observer: &Observer, answers: &PeerAnswers, overview: &Overview) -> Survey {
         let peers = observer.runtime().peers();
         let visible = peers.iter().filter(|peer| !peer.hidden);

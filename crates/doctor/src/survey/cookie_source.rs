@@ -9,12 +9,12 @@ use crate::Cookie;
 /// A place from which a node may take its cookie.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct CookieSource {
-    /// The variable, or the path of the file.
+    /// The name of the environment variable, or the path of the file.
     pub place: String,
     /// The cookie there, shown as a fingerprint; `None` if it was not or cannot be read.
     #[serde(serialize_with = "fingerprint")]
     pub cookie: Option<Cookie>,
-    /// The mode of the file; in JSON as `chmod` takes it, `"0400"`.
+    /// The file's Unix permission bits. In JSON they are an octal string, such as `"0400"`.
     #[serde(serialize_with = "octal")]
     pub mode: Option<u32>,
 }

@@ -16,7 +16,8 @@ const PORTS: [&str; 2] = ["EX_ESDB_CLUSTER_PORT", "GOSSIP_PORT"];
 const INTERFACE: &str = "EX_ESDB_CLUSTER_INTERFACE";
 const NAMES: [&str; 5] = [SECRET, ADDRESS, PORTS[0], PORTS[1], INTERFACE];
 
-/// The variables that are set, by their names. The secret is shown as a fingerprint.
+/// The environment variables that configure ExESDB's gossip on a node. The secret is shown only as
+/// a fingerprint.
 #[derive(Clone, Default)]
 pub struct Environment {
     secret: Option<GossipSecret>,
@@ -54,7 +55,7 @@ impl StartFlags {
     }
 }
 
-/// Compares the variables alone: an environment without any is that of a node without ExESDB, whatever its flags.
+/// Compares only the environment variables, and ignores the flags that the node was started with.
 impl PartialEq for Environment {
     fn eq(&self, other: &Environment) -> bool {
         (&self.secret, &self.others) == (&other.secret, &other.others)
@@ -118,7 +119,7 @@ impl Environment {
         found.map(|(_, value)| value.as_str())
     }
 
-    /// Returns each variable that is set, in a form that may be shown.
+    /// Returns the name and value of each variable that is set, with a fingerprint for the secret.
     pub fn shown(&self) -> impl Iterator<Item = (&'static str, String)> {
         let secret = self
             .secret

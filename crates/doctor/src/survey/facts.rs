@@ -13,7 +13,7 @@ use crate::{Cookie, NodeName};
 /// What a node says about itself. Answers that are missing leave their field empty.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Facts {
-    /// The nodes that it lists: `Node.list()`.
+    /// The node's visible peers, from `Node.list()`.
     pub nodes: Vec<NodeName>,
     /// Its connections, with the address of the other side.
     pub connections: Vec<(NodeName, IpAddr)>,
@@ -23,22 +23,22 @@ pub struct Facts {
     pub elixir: Option<String>,
     /// `net_ticktime`, in seconds.
     pub net_ticktime: Option<i64>,
-    /// `prevent_overlapping_partitions`, if it was set.
+    /// The kernel parameter `prevent_overlapping_partitions`, if it is set.
     pub prevent_overlapping_partitions: Option<String>,
-    /// `connect_all`, if it was set.
+    /// The kernel parameter `connect_all`, if it is set.
     pub connect_all: Option<String>,
     /// `-proto_dist`, if it was given.
     pub proto_dist: Option<String>,
-    /// The applications that run.
+    /// The names of the running OTP applications.
     pub applications: Vec<String>,
-    /// How much of its limits it uses.
+    /// The node's resource usage and limits.
     pub limits: Limits,
     /// The time since its start; in JSON a number of seconds.
     #[serde(serialize_with = "as_seconds")]
     pub uptime: Option<Duration>,
     /// The kind of its runtime: `BEAM` or `beamlink`.
     pub machine: Option<String>,
-    /// Whether it was started as a hidden node (`-hidden`). Then nobody lists it.
+    /// Whether the node was started with `-hidden`, which keeps it out of every `Node.list()`.
     pub hidden: bool,
     /// Whether one of its processes runs libcluster's Gossip; `None` if it did not say.
     pub gossips: Option<bool>,
@@ -48,7 +48,7 @@ pub struct Facts {
     pub environment: Environment,
     /// Its interfaces.
     pub interfaces: Vec<Interface>,
-    /// The cookie file in the home of its user, if there is one. It was not read.
+    /// The cookie file in the home directory of the node's user, if any. Its content is not read.
     pub cookie_file: Option<CookieSource>,
     /// Its own cookie. It may use another one for a peer.
     #[serde(skip)]
@@ -59,24 +59,24 @@ fn as_seconds<S: Serializer>(time: &Option<Duration>, serializer: S) -> Result<S
     time.map(|time| time.as_secs_f64()).serialize(serializer)
 }
 
-/// How much of its limits a node uses.
+/// A node's resource usage and limits. A field is `None` if the node did not report it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Limits {
-    /// Atoms.
+    /// The number of atoms.
     pub atoms: Option<i64>,
-    /// The limit of atoms.
+    /// The maximum number of atoms.
     pub atom_limit: Option<i64>,
-    /// Processes.
+    /// The number of processes.
     pub processes: Option<i64>,
-    /// The limit of processes.
+    /// The maximum number of processes.
     pub process_limit: Option<i64>,
-    /// Ports.
+    /// The number of open Erlang ports, such as sockets.
     pub ports: Option<i64>,
-    /// The limit of ports.
+    /// The maximum number of Erlang ports.
     pub port_limit: Option<i64>,
-    /// Processes that wait for a scheduler.
+    /// The number of processes that are waiting for a scheduler.
     pub run_queue: Option<i64>,
-    /// Schedulers.
+    /// The number of scheduler threads.
     pub schedulers: Option<i64>,
     /// Memory in bytes.
     pub memory: Option<i64>,
@@ -87,7 +87,7 @@ pub struct Limits {
 pub struct Interface {
     /// Its name.
     pub name: String,
-    /// `up`, `broadcast`, `loopback`, `multicast`, ….
+    /// The interface's flags, such as `up`, `broadcast`, `loopback` and `multicast`.
     pub flags: Vec<String>,
     /// Its addresses.
     pub addresses: Vec<IpAddr>,
@@ -115,7 +115,7 @@ impl Facts {
         crate::cluster::exesdb::is_among(&self.applications)
     }
 
-    /// Returns whether that application runs there.
+    /// Returns whether the node runs the OTP application with this name.
     pub fn runs(&self, application: &str) -> bool {
         self.applications.iter().any(|known| known == application)
     }

@@ -15,7 +15,7 @@ use crate::term::{Port, Term};
 /// A node with more ports than this is not asked about each of them.
 const MOST_PORTS: usize = 10_000;
 
-/// Where settings were found.
+/// Where a node's gossip settings were found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Origin {
@@ -51,9 +51,9 @@ pub struct Strategy {
     pub multicast_addr: IpAddr,
     /// The address to which the socket is bound.
     pub if_addr: IpAddr,
-    /// Whether it joins no group.
+    /// Whether the node skips joining the multicast group.
     pub broadcast_only: bool,
-    /// The socket, if the process was found.
+    /// The Erlang port of the UDP socket, if the gossip process was found.
     #[serde(skip)]
     pub socket: Option<Port>,
 }

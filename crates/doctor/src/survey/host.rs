@@ -23,7 +23,7 @@ const LIMIT: Duration = Duration::from_secs(2);
 /// How many test datagrams are sent, and how long each is waited for.
 const ECHOES: (u32, Duration) = (3, Duration::from_millis(150));
 
-/// What to examine.
+/// The settings against which the local host is checked.
 #[derive(Debug, Clone)]
 pub struct Question<'a> {
     /// The gossip settings; `None` to leave gossip out.
@@ -43,7 +43,7 @@ pub struct Facts {
     pub interfaces: Vec<Interface>,
     /// The groups that its sockets have joined, with the interface.
     pub memberships: Vec<(String, Ipv4Addr)>,
-    /// Whether gossip works here; `None` if that was not asked.
+    /// The results of the gossip checks, or `None` if no gossip settings were given.
     pub gossip: Option<GossipFacts>,
     /// Its host name.
     pub hostname: String,
@@ -55,7 +55,7 @@ pub struct Facts {
     pub cookies: Vec<CookieSource>,
     /// What answers at EPMD's port.
     pub epmd: Epmd,
-    /// Its clock, in seconds since 1970.
+    /// The host's current time, in seconds since the Unix epoch.
     pub clock: u64,
 }
 
@@ -66,7 +66,7 @@ pub struct Interface {
     pub name: String,
     /// The address.
     pub address: IpAddr,
-    /// The number of bits that belong to its network.
+    /// The length of the network prefix, in bits.
     pub prefix: u8,
     /// Its broadcast address.
     pub broadcast: Option<IpAddr>,
@@ -111,7 +111,7 @@ fn as_route<S: Serializer>(
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Epmd {
-    /// Nothing.
+    /// No program listens on the port.
     None,
     /// An EPMD.
     Running {

@@ -6,7 +6,7 @@ use super::facts::Facts;
 use super::node::Examined;
 use crate::NodeName;
 
-/// Which of the nodes that answered lists which.
+/// Records which nodes have each other in `Node.list()`, among the nodes that answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Matrix {
     /// The nodes that returned their list. Hidden nodes are left out, because nobody lists them.
@@ -53,7 +53,8 @@ impl Matrix {
         }
     }
 
-    /// Returns whether `one` lists `other`.
+    /// Returns whether `other` is in the `Node.list()` of `one`. Returns `false` if either node is
+    /// not in the matrix.
     pub fn lists(&self, one: &NodeName, other: &NodeName) -> bool {
         let places = (self.places.get(one), self.places.get(other));
         matches!(places, (Some(one), Some(other)) if self.rows[*one][*other])

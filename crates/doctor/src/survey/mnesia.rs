@@ -5,15 +5,15 @@ use super::peer::Peer;
 use crate::NodeName;
 use crate::term::Term;
 
-/// What a node says about its Mnesia.
+/// The state of Mnesia, Erlang's distributed database, as one node reports it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Mnesia {
-    /// Whether it runs. A stopped one still knows its members.
+    /// Whether Mnesia is running. A stopped Mnesia still reports its members.
     pub is_running: bool,
     /// The nodes that have a part of the database, also those that are down: `db_nodes`.
     pub members: Vec<NodeName>,
-    /// The members that it exchanges changes with, itself among them: `running_db_nodes`.
+    /// The members with which this node replicates, including itself: `running_db_nodes`.
     pub running: Vec<NodeName>,
 }
 

@@ -13,7 +13,7 @@ use crate::{Cookie, NodeName};
 pub struct Examined {
     /// The node.
     pub node: NodeName,
-    /// How far the doctor got on the way to it.
+    /// The result of each stage of connecting to the node.
     pub reach: Reach,
     /// What it said about itself, if it was reached.
     pub facts: Option<Facts>,
@@ -28,9 +28,9 @@ pub struct Examined {
 pub struct Other {
     /// The other node.
     pub node: NodeName,
-    /// The address to which it resolves the other's host.
+    /// The address to which the reporting node resolves the other node's host.
     pub address: Option<IpAddr>,
-    /// The cookie that it uses for the other.
+    /// The cookie that the reporting node uses for the other node.
     pub cookie: Option<Cookie>,
 }
 

@@ -25,26 +25,26 @@ use crate::tls::TlsError;
 /// The time limit of each stage.
 const STAGE_LIMIT: Duration = Duration::from_secs(4);
 
-/// A stage on the way to a node.
+/// A stage of connecting to a node and querying it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
-    /// From the host's name to its address.
+    /// Resolving the host name to an address.
     Resolve,
-    /// From the node's name to its port.
+    /// Looking up the node's port in EPMD.
     Epmd,
-    /// A connection to that port.
+    /// Opening a TCP connection to that port.
     Tcp,
-    /// From the connection to a node that trusts us.
+    /// Performing the distribution handshake, which checks the cookie.
     Handshake,
-    /// A question to its `net_kernel`.
+    /// Pinging the node's `net_kernel` process.
     Ping,
-    /// A call.
+    /// Calling a function on the node.
     Rpc,
 }
 
 impl Stage {
-    /// All of them, in their order.
+    /// All stages, in the order in which they run.
     pub const ALL: [Stage; 6] = [
         Stage::Resolve,
         Stage::Epmd,
@@ -54,7 +54,7 @@ impl Stage {
         Stage::Rpc,
     ];
 
-    /// Its name.
+    /// Returns the stage's name for display.
     pub fn name(self) -> &'static str {
         match self {
             Stage::Resolve => "resolve",
@@ -70,20 +70,21 @@ impl Stage {
 /// The reason why a stage failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
-    /// The host has no address: what the resolver said.
+    /// The host name could not be resolved. Contains the resolver's error message.
     Unresolved(String),
     /// EPMD did not return the port.
     Epmd(LookupError),
-    /// No connection to the port, with the error of the system. `None` if nobody answered. At the stage
-    /// [`Epmd`](Stage::Epmd): the EPMD of this host listens on loopback alone.
+    /// The TCP connection failed. Contains the operating system's error, or `None` if there was no
+    /// response. At the stage [`Epmd`](Stage::Epmd), it means that this host's EPMD listens only on
+    /// loopback.
     Tcp(Option<ErrorKind>),
     /// The handshake failed.
     Handshake(HandshakeError),
-    /// It did not answer.
+    /// The node did not answer.
     Silent,
 }
 
-/// How far the doctor got on the way to a node.
+/// The result of each stage of connecting to a node.
 #[derive(Debug, Clone, Default)]
 pub struct Reach {
     /// The address of its host, once it is resolved.

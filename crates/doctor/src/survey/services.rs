@@ -11,13 +11,15 @@ use super::swarm::Swarm;
 use super::tls::TlsUse;
 use crate::cluster::Library;
 
-/// What a node says about the distributed systems that run on it. Answers that are missing leave their field empty.
+/// The state of the distributed services on a node, such as Mnesia and ExESDB. A field is empty if
+/// the node did not report it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Services {
     /// Mnesia, running or stopped.
     pub mnesia: Option<Mnesia>,
-    /// The number of streams in each store of ExESDB that runs there. Only a running node asks for it, every 20 seconds.
+    /// The number of streams in each ExESDB store on the node. Only
+    /// [`ConnectedPeers`](crate::ConnectedPeers) collects it, every 20 seconds.
     pub streams: BTreeMap<String, u64>,
     /// Swarm, if it runs there.
     pub(crate) swarm: Option<Swarm>,

@@ -34,7 +34,7 @@ pub enum AskError {
     /// running there. The next BEAM node to start on that host normally starts one.
     #[error("EPMD at {epmd} cannot be reached: {kind}; is one running there?")]
     Unreachable {
-        /// The address asked.
+        /// The address of the EPMD.
         epmd: SocketAddr,
         /// The error from the operating system.
         kind: ErrorKind,
@@ -43,7 +43,7 @@ pub enum AskError {
     /// program on that port.
     #[error("EPMD at {epmd} did not answer within {limit:?}")]
     Silent {
-        /// The address asked.
+        /// The address of the EPMD.
         epmd: SocketAddr,
         /// How long we waited.
         limit: Duration,
@@ -51,13 +51,13 @@ pub enum AskError {
     /// EPMD closed the connection without replying, as it does for requests that it does not allow.
     #[error("EPMD at {epmd} closed the connection without an answer")]
     Closed {
-        /// The address asked.
+        /// The address of the EPMD.
         epmd: SocketAddr,
     },
     /// The program that answered is not an EPMD.
     #[error("the program that answers at {epmd} is not an EPMD: {error}")]
     Malformed {
-        /// The address asked.
+        /// The address of the EPMD.
         epmd: SocketAddr,
         /// What is wrong with its answer, and at which byte.
         error: CodecError,
@@ -75,7 +75,7 @@ pub enum LookupError {
     UnknownName {
         /// The name asked for.
         name: String,
-        /// The address asked.
+        /// The address of the EPMD.
         epmd: SocketAddr,
     },
     /// No node can have this name; EPMD was not asked.
@@ -111,7 +111,7 @@ pub enum RegisterError {
     NameTaken {
         /// The name that is taken.
         name: String,
-        /// The address asked.
+        /// The address of the EPMD.
         epmd: SocketAddr,
     },
     /// The entry is invalid, so no request was sent.

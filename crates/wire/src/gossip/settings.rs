@@ -62,7 +62,7 @@ impl Default for Gossip {
 }
 
 impl Gossip {
-    /// Returns `secret` and then `old_secret`, as far as they are set.
+    /// Returns the secrets that are set: `secret` first, then `old_secret`.
     pub fn secrets(&self) -> impl Iterator<Item = &GossipSecret> {
         self.secret.iter().chain(&self.old_secret)
     }

@@ -119,7 +119,7 @@ impl GossipSocket {
     /// about 250 in between and drops the rest, which the protocol tolerates.
     ///
     /// # Panics
-    /// Outside a Tokio runtime with I/O and time.
+    /// Panics if called outside a Tokio runtime that has I/O and time enabled.
     pub async fn receive(&self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
         // A flood must not keep the calling task from its other work.
         tokio::task::coop::consume_budget().await;

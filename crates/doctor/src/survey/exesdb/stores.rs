@@ -11,23 +11,23 @@ use crate::survey::peer::Peer;
 use crate::survey::terms::ok;
 use crate::term::{Atom, Term};
 
-/// What a node says about the stores.
+/// The ExESDB or ReckonDB event stores on a node, as that node reports them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Stores {
     /// Each store that runs there.
     pub stores: Vec<Store>,
-    /// Whether Swarm's tracker answered, if Swarm runs there.
+    /// Whether the tracker of the Swarm process registry answered, if the node runs Swarm.
     pub swarm: Option<bool>,
 }
 
 /// What a node says about one store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Store {
-    /// Its id.
+    /// The store's ID.
     pub id: String,
-    /// Its members, sorted.
+    /// The store's member nodes, sorted, if the node knows them.
     pub members: Option<Vec<NodeName>>,
-    /// Its leader.
+    /// The store's leader, if the node knows one.
     pub leader: Option<NodeName>,
 }
 
