@@ -38,7 +38,7 @@ const JOBS: usize = 16;
 
 /// `scripts/conformance` looks for this.
 const IN_A_ROW: &str = "Whole runs in a row without harm: ";
-const EXCUSED: &str = "## What every visible node causes, and why";
+const EXCUSED: &str = "## Effects that any visible node has";
 /// Separates excused harm from its reason.
 const BECAUSE: &str = ". The reason: ";
 const COUNTS: &str = "## Lost connections and resets";
@@ -63,11 +63,11 @@ const INCIDENTS: [(Incident, &str); 8] = [
     (Incident::UntracedLoss, "**No cause was traced.**"),
     (
         Incident::ResetByRealNodes,
-        "All four events were starts, losses or returns of real nodes.",
+        "Real nodes connected or disconnected four times within 6 s.",
     ),
     (
         Incident::ResetWithGuest,
-        "A fault also hit the guest, which added one or two events.",
+        "The fault also hit beamlink, which caused one or two of those four events.",
     ),
     (Incident::UntracedReset, "**No cause was traced.**"),
 ];
@@ -75,10 +75,13 @@ const GIVEN_UP: &str = "## Runs that were given up and repeated";
 const HARM: &str = "## Harm";
 const SCALE: &str = "## Simulation for scale";
 const SIMULATED: &str = "\
-The state machines of gossip, handshake, connection table and membership run in virtual time among
-simulated BEAMs (`crates/node/src/cluster/tests/scale/`). A guest makes at most 8 connection
-attempts at a time (`MembershipConfig::dials`). The events of one cluster follow each other, and the
-last three columns count from the start of that cluster.
+Larger clusters are simulated: beamlink's code for gossip, handshakes, connections and membership
+runs among models of BEAM nodes (`crates/node/src/cluster/tests/scale/`). The times are those of a
+simulated clock, until every guest is connected to every other node. A guest makes at most 8
+connection attempts at a time (`MembershipConfig::dials`); other nodes also connect to it.
+
+A row that begins with a number of guests starts a new cluster, and the rows below it are later
+events in that cluster. The last three columns count from the start of the cluster.
 
 | event | time until all are connected | connection attempts per guest | most new connections \
 of one guest in a second | times that two nodes dialled each other at once |
@@ -240,8 +243,8 @@ fn run_told(scenarios: &[Scenario], cells: &Cells, took: Duration) -> String {
     });
     let seed = scenarios.first().map_or(1, |scenario| scenario.seed);
     format!(
-        "The run of {date} took {:.0} minutes, with {} scenarios at a time, on {cores} cores \
-         ({model}), with OTP {} and seed {seed}.{delay}{kept}",
+        "The scenarios finished on {date} after {:.0} minutes. They ran {} at a time on {cores} \
+         cores ({model}), with OTP {} and the random seed {seed}.{delay}{kept}",
         took.as_secs_f64() / 60.0,
         jobs(),
         releases.join(", "),
@@ -348,14 +351,16 @@ impl Report {
         text += &wrapped(
             &format!(
                 "The tables count all {pairs} runs with beamlink and all {pairs} runs without it. \
-                 That includes repeated runs, and the {with} with beamlink and {without} without \
-                 it that were given up. A connection counts at each real node that lost it, and a \
-                 reset at each node whose store was reset."
+                 There are more runs than scenarios if some were repeated. Runs that were given \
+                 up count too: {with} with beamlink and {without} without. A connection counts \
+                 twice if both of its nodes lost it, and a reset counts each time that a node \
+                 erased its copy of the store. The scenarios provoke both on purpose, so only \
+                 those without a traced cause fail a scenario."
             ),
             "",
         );
         for (is_reset, title) in [
-            (false, "a real node lost another"),
+            (false, "two real nodes were disconnected"),
             (true, "a store was reset"),
         ] {
             let _ = writeln!(
@@ -389,16 +394,18 @@ impl Report {
             reasons.entry(reason).or_default().insert(scenario);
         }
         let reasons = reasons.into_iter().map(|(reason, scenarios)| {
-            let scenarios = Vec::from_iter(scenarios).join("; ");
-            wrapped(&format!("- {reason} Scenarios: {scenarios}."), "  ")
+            let scenarios = Vec::from_iter(scenarios).join("\n  - ");
+            let reason = wrapped(&format!("- {reason} The scenarios were:"), "  ");
+            format!("{reason}  - {scenarios}\n")
         });
         let scale = match scale {
             "" => String::new(),
             scale => format!("\n{SCALE}\n\n{SIMULATED}\n{scale}"),
         };
         format!(
-            "{}\n| nodes | scenarios run | passed |\n|---|---:|---:|\n{}\n{}\n\
-             {EXCUSED}\n\n{}{scale}",
+            "{}\n| release of the real nodes | scenarios run | passed |\n|---|---:|---:|\n{}\n{}\n\
+             {EXCUSED}\n\nThese effects did not fail a scenario, because a visible Elixir node \
+             would have them too.\n\n{}{scale}",
             wrapped(run, ""),
             columns.collect::<String>(),
             self.counts(),
