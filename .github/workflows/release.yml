@@ -13,6 +13,8 @@ permissions:
 env:
   # Fixed, so that a release can be built again with the same bytes.
   RUSTUP_TOOLCHAIN: "1.95.0"
+  DEBFULLNAME: ${{ vars.DEBFULLNAME }}
+  DEBEMAIL: ${{ vars.DEBEMAIL }}
 
 jobs:
   check:
@@ -24,6 +26,8 @@ jobs:
         run: |
           grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
           grep -Fx "repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\"" Cargo.toml
+      - name: The repository has the variables DEBFULLNAME and DEBEMAIL
+        run: 'echo "Maintainer: ${DEBFULLNAME:?} <${DEBEMAIL:?}>"'
       - run: ./scripts/prepare-release
       - run: cargo install --locked cargo-deny
       - run: cargo deny check
@@ -42,9 +46,6 @@ jobs:
           brew install bash coreutils gnu-tar
           for tool in coreutils gnu-tar; do echo "$(brew --prefix "$tool")/libexec/gnubin"; done >>"$GITHUB_PATH"
       - run: ./scripts/release
-        env:
-          DEBFULLNAME: ${{ vars.DEBFULLNAME }}
-          DEBEMAIL: ${{ vars.DEBEMAIL }}
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.system }}
@@ -59,6 +60,8 @@ jobs:
       - uses: actions/download-artifact@v4
       - run: |
           sort -k2 ./*/SHA256SUMS >SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --notes "See CHANGELOG.md." SHA256SUMS ./*/beamlink*
+          changelog=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md
+          gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft \
+            --notes "See [the changelog]($changelog)." SHA256SUMS ./*/beamlink*
         env:
           GH_TOKEN: ${{ github.token }}

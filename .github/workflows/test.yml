@@ -46,6 +46,8 @@ jobs:
       # The tests' Docker keeps its data there, and overlayfs cannot be stacked on itself.
       volumes: ["/tmp"]
     env:
+      # The image sets no locale, and Elixir needs one with UTF-8.
+      LANG: C.UTF-8
       ALL_TESTS: >-
         ${{ github.event_name != 'pull_request'
         || contains(github.event.pull_request.labels.*.name, 'all tests') }}
