@@ -1,7 +1,8 @@
 //! Phoenix.PubSub: broadcasts in both directions, with pools of one and of four workers.
 
-use beamlink::otp::pubsub::{Broadcast, PubSub, Subscription, SubscriptionError};
+use beamlink::otp::pubsub::{Broadcast, PubSub, PubSubError, Subscription, SubscriptionError};
 use beamlink::runtime::PeerAddress;
+use beamlink::term::Atom;
 use beamlink::{Node, NodeName};
 use interop::BeamNode;
 use serde::Serialize;
@@ -185,6 +186,52 @@ async fn broadcasts(
     let texts = pubsub.clone().text_keys();
     texts.endpoint_broadcast("t", "new", &update).await?;
     Ok(())
+}
+
+#[test]
+fn an_event_names_only_a_dispatcher_that_its_node_has() {
+    on_ground("the dispatchers of events", |ground| {
+        let names = ["phoenix", "without", "later", "frozen"];
+        let mut all = beams(ground, names.map(|name| (name, 1)));
+        let [phoenix, without, later, frozen] = &mut all;
+        let remove = ":code.purge(Phoenix.Channel.Server); :code.delete(Phoenix.Channel.Server)";
+        let define = |body| format!("{remove}; defmodule Phoenix.Channel.Server do {body} end; 0");
+        let dispatch = define("def dispatch([{pid, _}], _, _), do: send(pid, :dispatched)");
+        phoenix.value(&dispatch);
+        frozen.value(&dispatch);
+        without.value(remove);
+        later.value(&define(""));
+        let node = ground.node(OWN, true);
+        names.iter().for_each(|name| ground.connect(&node, name));
+        frozen.freeze();
+
+        let pubsub = node.pubsub("MyApp.PubSub").unwrap();
+        let send = |topic| ground.run(pubsub.endpoint_broadcast(topic, "new", &Update { n: 1 }));
+        let refused = Err(PubSubError::Dispatcher(Atom::from_static(
+            "later@localhost",
+        )));
+        // A busy machine may delay the answers, and a topic without subscribers is harmless.
+        ground.until(|| send("unused"), refused.clone());
+        let peer = "without@localhost".parse().unwrap();
+        let same_question = node.rpc(&peer, "code", "ensure_loaded", (Atom::from_static("none"),));
+        ground.run(same_question.into_future()).unwrap();
+        assert_eq!(send("t"), refused);
+        frozen.thaw();
+        has_heard(phoenix, "[:dispatched]");
+        has_heard(frozen, "[:dispatched]");
+        let events = "Enum.map(Fixture.PubSub.heard(\"t\"), & &1.event)";
+        without.wait_until(events, "[\"new\"]", LIMIT);
+
+        // A new connection is asked again.
+        later.value(&dispatch);
+        later.value(&format!("Node.disconnect(:{OWN})"));
+        ground.until(|| node.runtime().peers().len(), 3);
+        ground.connect(&node, "later");
+        assert_eq!(send("t"), Ok(()));
+        has_heard(later, "[:dispatched]");
+        all.iter_mut().for_each(has_same_scope);
+        ground.tokio.block_on(node.stop());
+    });
 }
 
 /// A scope that has ended has lost its members, but the names of the workers are still there.

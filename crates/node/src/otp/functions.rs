@@ -20,24 +20,25 @@ use crate::lock::Lock;
 use crate::runtime::{Phase, Process, catch_panic};
 use crate::term::{Atom, DeserializeError, Reference, Term};
 
-/// How a function ended without a value: the three classes of an Erlang exception.
+/// An exception that a function raises. The variants are Erlang's three exception classes.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Raised {
     /// `throw(Term)`.
     Throw(Term),
     /// `exit(Reason)`.
     Exit(Term),
-    /// `erlang:error(Reason)`; the caller gets a stack that names the exported function.
+    /// `erlang:error(Reason)`. The caller gets a stack trace that names the exported function.
     Error(Term),
 }
 
 impl Raised {
-    /// `badarg`: an argument is not what the function takes.
+    /// Returns the error `badarg`, which means that an argument is invalid.
     pub fn bad_argument() -> Raised {
         Raised::Error(Term::atom("badarg"))
     }
 
-    /// Converts the one common error type that `?` cannot: write `.map_err(Raised::from_boxed)?`.
+    /// Converts a `Box<dyn Error + Send + Sync>`, the one common error type that `?` cannot
+    /// convert. Write `.map_err(Raised::from_boxed)?`.
     pub fn from_boxed(error: Box<dyn Error + Send + Sync>) -> Raised {
         Raised::with_sources(&*error)
     }
@@ -146,8 +147,8 @@ impl Outcome {
 }
 
 impl Functions {
-    /// Lets peers call `body` as `module:function` with `arity` arguments. One that was exported under the same name
-    /// and arity goes.
+    /// Lets peers call `body` as `module:function` with `arity` arguments. It replaces an earlier
+    /// export with the same name and arity.
     #[track_caller]
     pub fn export<F>(
         &self,
@@ -185,14 +186,15 @@ impl Functions {
         table.insert((module, function, arity), Arc::new(exported));
     }
 
-    /// Ends an export: peers get `undef` from now on. False when there is none.
+    /// Removes an exported function, so that its callers get `undef`. Returns `false` if the
+    /// function was not exported.
     pub fn unexport(&self, module: &Atom, function: &Atom, arity: usize) -> bool {
         let key = (module.clone(), function.clone(), arity);
         let mut table = self.0.write().unpoisoned();
         table.remove(&key).is_some()
     }
 
-    /// The exported functions, with their arities.
+    /// Returns the module, name and arity of each exported function.
     pub fn exported(&self) -> Vec<(Atom, Atom, usize)> {
         let table = self.0.read().unpoisoned();
         table.keys().cloned().collect()

@@ -501,7 +501,7 @@ impl Runtime {
         processes.values().cloned().collect()
     }
 
-    fn connection(&self, node: &Atom) -> Option<Arc<Connection>> {
+    pub(crate) fn connection(&self, node: &Atom) -> Option<Arc<Connection>> {
         let peers = self.0.peers.read().unpoisoned();
         peers.get(node).cloned()
     }

@@ -29,16 +29,17 @@
 //! # }
 //! ```
 //!
-//! The library speaks to `phoenix_pubsub` 2.0 and later with its default adapter, whatever the size of the pool. A broadcast goes to
-//! all nodes that this one is connected to at that moment. A program that has just started can wait for a connection with
-//! [`Node::connect`](crate::Node::connect). A [supervised](crate::node::NodeBuilder::from_stdin)
-//! program reaches all nodes of its parent's cluster.
-//! Whether a node has a PubSub of that name is not known: as in Phoenix, a
+//! The library works with `phoenix_pubsub` 2.0 and later, with the default adapter and any pool
+//! size. A broadcast goes to all nodes that are connected at that moment. A program that has just
+//! started can wait for a connection with [`Node::connect`](crate::Node::connect). A
+//! [supervised](crate::node::NodeBuilder::from_stdin) program reaches all nodes of its parent's
+//! cluster. The library does not check that a node has a PubSub of the given name: as in Phoenix, a
 //! broadcast without a receiver is not an error.
 //!
-//! Some messages end processes of the other nodes, or close channels in browsers. They are refused with a
-//! [`PubSubError`].
+//! Messages that would crash processes on other nodes, or close channels in browsers, are refused
+//! with a [`PubSubError`].
 
+mod dispatcher;
 mod forward;
 mod listener;
 mod names;
@@ -56,7 +57,7 @@ use serde::{Deserialize, Serialize};
 use crate::NodeName;
 use crate::dist::Payload;
 use crate::runtime::{Caller as _, Destination, NameError, Runtime, SendError, When, memory};
-use crate::term::{Atom, SerializeError, Term, to_term};
+use crate::term::{Atom, Pid, SerializeError, Term, to_term};
 use forward::{CHANNELS, Content, Forward, PLAIN};
 pub(crate) use listener::all_ready;
 use listener::{Listener, Waiting};
@@ -67,11 +68,11 @@ pub use payload::{PayloadError, PayloadFault, check_names};
 pub use payload_check::checked_payload;
 pub use subscription::{Subscription, SubscriptionError};
 
-/// Why a broadcast was not sent, or a topic not subscribed to.
+/// Why broadcasting or subscribing failed.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PubSubError {
-    /// The text is not the name of a PubSub.
+    /// The string is not a valid PubSub name.
     #[error("{0:?} is not the name of a PubSub; use the module's name, as in \"MyApp.PubSub\"")]
     Name(String),
     /// Another process of this node is registered under a name that subscriptions need.
@@ -80,33 +81,44 @@ pub enum PubSubError {
     /// The node of a [`direct_broadcast`](PubSub::direct_broadcast) is not connected, or the message cannot be encoded.
     #[error(transparent)]
     Send(#[from] SendError),
-    /// The message is a struct of `Phoenix.Socket`. Channels without `handle_out/3` would end. Use
-    /// [`endpoint_broadcast`](PubSub::endpoint_broadcast).
+    /// The message is a `Phoenix.Socket` struct, which would crash channels that have no
+    /// `handle_out/3`. Use [`endpoint_broadcast`](PubSub::endpoint_broadcast) instead.
     #[error(
         "a Phoenix.Socket struct was not broadcast, because it could crash channels; use \
          endpoint_broadcast"
     )]
     SocketMessage,
-    /// The event begins with `phx_`. Such events belong to Phoenix, and `phx_close` closes the channel in the browser for good.
+    /// The event begins with `phx_`. Phoenix reserves such events: `phx_close`, for example,
+    /// permanently closes the channel in the browser.
     #[error(
         "the event {0:?} was not broadcast, because events that begin with phx_ belong to Phoenix; use another name"
     )]
     Event(String),
-    /// The payload cannot be converted to JSON. The process that delivers all broadcasts of a node would end, and after 16 of these
-    /// within 5 s all subscribers of that node.
+    /// The payload cannot be converted to JSON. It would crash the process that delivers all
+    /// broadcasts on the receiving node. After 16 such crashes within 5 s, all subscribers on that
+    /// node would exit too.
     #[error("the payload was not broadcast, because Phoenix cannot convert it to JSON: {0}")]
     Payload(#[from] PayloadError),
-    /// This node of the parent's cluster has not been reachable for 15 s. All other nodes got the
-    /// broadcast.
+    /// The named node, which is in the cluster of a supervised program's parent, has been
+    /// unreachable for 15 s. All other nodes got the broadcast.
     #[error(
         "the broadcast reached all nodes except {}: the parent is connected to it, but this \
          program cannot connect; see the log for the reason",
         .0.as_str()
     )]
     Unreachable(Atom),
-    /// This node did not answer [`ready`](PubSub::ready) in time.
+    /// The named node did not answer [`ready`](PubSub::ready) in time.
     #[error("{} has not confirmed the subscriptions: it is slow or unreachable", .0.as_str())]
     Unconfirmed(Atom),
+    /// The named node runs a version of Phoenix without `Phoenix.Channel.Server.dispatch/3`, where
+    /// the broadcast would crash the PubSub. Nodes that have the function got the broadcast.
+    #[error(
+        "the broadcast was not sent to {}, nor to any other node whose Phoenix lacks \
+         Phoenix.Channel.Server.dispatch/3; with that Phoenix, call the endpoint's broadcast/3 \
+         by rpc instead",
+        .0.as_str()
+    )]
+    Dispatcher(Atom),
 }
 
 impl From<SerializeError> for PubSubError {
@@ -119,9 +131,9 @@ impl From<SerializeError> for PubSubError {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Elixir.Phoenix.Socket.Broadcast")]
 pub struct Broadcast<P> {
-    /// The topic, as `room:1`.
+    /// The topic, such as `room:1`.
     pub topic: String,
-    /// The event, as `new_message`.
+    /// The event, such as `new_message`.
     pub event: String,
     /// The payload.
     pub payload: P,
@@ -158,8 +170,9 @@ impl PubSub {
         })
     }
 
-    /// Writes all keys in the payloads of [`endpoint_broadcast`](PubSub::endpoint_broadcast) as texts. Use it if the Elixir code
-    /// that receives the event matches `%{"body" => body}`. Browsers get the same JSON with and without it.
+    /// Makes [`endpoint_broadcast`](PubSub::endpoint_broadcast) send all keys of a payload as
+    /// strings. Use it if the Elixir code that receives the event matches `%{"body" => body}`.
+    /// Browsers get the same JSON either way.
     #[must_use]
     pub fn text_keys(mut self) -> PubSub {
         self.keys = Keys::Texts;
@@ -174,8 +187,9 @@ impl PubSub {
         self
     }
 
-    /// Subscribes to a topic (`Phoenix.PubSub.subscribe/2`). It must be called inside a tokio runtime. Messages that do not fit
-    /// into the queue of a slow subscriber are dropped. Nobody waits for it, and it learns how many it has missed.
+    /// Subscribes to a topic (`Phoenix.PubSub.subscribe/2`). It must be called inside a tokio
+    /// runtime. A slow subscriber never blocks a sender: messages that do not fit into its queue
+    /// are dropped, and it gets an error that says how many.
     ///
     /// Other nodes learn of the subscription a moment later: see [`PubSub::ready`].
     ///
@@ -195,7 +209,8 @@ impl PubSub {
     /// has an example.
     ///
     /// # Errors
-    /// [`PubSubError::Unconfirmed`] if a node does not answer within 5 s. The subscriptions stay.
+    /// [`PubSubError::Unconfirmed`] if a node does not answer within 5 s. The subscriptions remain
+    /// active.
     pub async fn ready(&self) -> Result<(), PubSubError> {
         let ready = listener::ready(&self.runtime, &self.group).await;
         ready.map_err(PubSubError::Unconfirmed)
@@ -265,15 +280,18 @@ impl PubSub {
     /// a binary frame. As in Phoenix, all clients of the topic must then use version 2 of its
     /// protocol, which phoenix.js does.
     ///
-    /// The fields of a struct become atom keys, so Elixir code matches `%{body: body}`. A LiveView, or a channel that intercepts the
-    /// event, ends if none of its clauses matches. If they match `%{"body" => body}`, use [`PubSub::text_keys`].
+    /// The fields of a struct become atom keys, so Elixir code matches `%{body: body}`. A LiveView,
+    /// or a channel that intercepts the event, crashes if none of its clauses matches. If they
+    /// match `%{"body" => body}`, use [`PubSub::text_keys`].
     ///
-    /// The nodes must run Phoenix, not only `phoenix_pubsub`. Without Phoenix, the process that delivers broadcasts there ends if the
-    /// topic has subscribers. Use [`PubSub::broadcast`] for such applications.
+    /// The first such broadcast on a connection asks the node whether it has Phoenix, and waits up
+    /// to one second for the answer. Without Phoenix, its subscribers get the [`Broadcast`] as a
+    /// plain message. Until a node has answered, it is assumed to have Phoenix. If it has not, the
+    /// worker of its PubSub crashes, so prefer [`PubSub::broadcast`] for such applications.
     ///
     /// # Errors
-    /// [`PubSubError::Event`], [`PubSubError::Payload`], [`PubSubError::Unreachable`], or
-    /// [`PubSubError::Send`] if the payload cannot be encoded.
+    /// [`PubSubError::Event`], [`PubSubError::Payload`], [`PubSubError::Unreachable`],
+    /// [`PubSubError::Dispatcher`], or [`PubSubError::Send`] if the payload cannot be encoded.
     pub async fn endpoint_broadcast(
         &self,
         topic: &str,
@@ -297,7 +315,7 @@ impl PubSub {
     /// as `users_socket:42`, or the `live_socket_id` in the session.
     ///
     /// # Errors
-    /// [`PubSubError::Unreachable`].
+    /// [`PubSubError::Unreachable`] or [`PubSubError::Dispatcher`].
     pub async fn disconnect(&self, socket_id: &str) -> Result<(), PubSubError> {
         let payload = Term::Map([].into_iter().collect());
         self.endpoint_broadcast(socket_id, "disconnect", &payload)
@@ -333,6 +351,13 @@ impl PubSub {
             }
         }
         let sending = receivers.iter().map(async |to| {
+            let mut forward = Forward { ..forward };
+            if let (CHANNELS, Destination::Remote(_, node) | Destination::Pid(Pid { node, .. })) =
+                (dispatcher, to)
+            {
+                let found = dispatcher::of(&self.runtime, node).await;
+                forward.dispatcher = found.ok_or_else(|| PubSubError::Dispatcher(node.clone()))?;
+            }
             match self.send(to, &forward).await {
                 // Its queue was full, and it has not been connected in time.
                 Err(SendError::NotConnected(node)) if self.runtime.is_unreachable(&node) => {

@@ -19,8 +19,10 @@ pub fn scope(runtime: &Runtime) -> Result<Groups, NameError> {
     Groups::start(runtime, &Atom::from_static(SCOPE))
 }
 
-/// Returns the names of the PubSubs in the [`scope`], in the form that [`PubSub::new`](super::PubSub::new) takes. Each has its nodes, with
-/// the number of workers there. Nodes answer some milliseconds after the scope was started.
+/// Returns the names of the PubSubs in the [`scope`], in the form that
+/// [`PubSub::new`](super::PubSub::new) takes. Each name maps to the nodes that run the PubSub, with
+/// the number of workers on each. The result is incomplete until the nodes have answered, which
+/// takes a few milliseconds after the scope starts.
 pub fn names(scope: &Groups) -> BTreeMap<String, BTreeMap<String, usize>> {
     let mut names: BTreeMap<String, BTreeMap<String, usize>> = BTreeMap::new();
     for group in scope.which_groups() {

@@ -13,16 +13,16 @@ use crate::term::{Atom, Map, Term, from_term, to_term};
 /// How deep a payload may be nested: it is read by recursion, here and there.
 const DEEPEST: usize = 128;
 
-/// Why a payload was refused, and where in it.
+/// Why a payload was refused, and which part of it is invalid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PayloadError {
-    /// The place, as `items[2].name`. Empty for the whole payload.
+    /// The path to the invalid value, such as `items[2].name`. It is empty for the whole payload.
     pub at: String,
-    /// What is there.
+    /// What is wrong with that value.
     pub fault: PayloadFault,
 }
 
-/// What a payload must not have in it.
+/// The reason why a value is not allowed in a payload.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PayloadFault {
@@ -44,13 +44,13 @@ pub enum PayloadFault {
         .0.as_str()
     )]
     Struct(Atom),
-    /// A key that is neither an atom, a text nor an integer.
+    /// A key that is not an atom, a string or an integer.
     #[error("has a key that is not an atom, a string or an integer")]
     Key,
-    /// An atom and a text, or an integer and a text, that are the same key in JSON.
+    /// Two keys that become the same JSON key, such as `:a` and `"a"`, or `1` and `"1"`.
     #[error("has the key {0:?} twice")]
     DuplicateKey(String),
-    /// It is nested more than 128 levels deep.
+    /// The payload is nested more than 128 levels deep.
     #[error("is nested more than 128 levels deep")]
     TooDeep,
     /// The payload is binary, and the topic or the event is longer than Phoenix can frame.

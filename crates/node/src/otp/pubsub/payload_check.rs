@@ -4,8 +4,8 @@ use super::payload::{Keys, PayloadError, checked};
 use crate::term::Term;
 
 /// Checks that Phoenix can convert a payload to JSON, and returns it as
-/// [`PubSub::endpoint_broadcast`](super::PubSub::endpoint_broadcast) would send it. This is for programs that let another node send
-/// it.
+/// [`PubSub::endpoint_broadcast`](super::PubSub::endpoint_broadcast) would send it. Use it before
+/// you ask another node to broadcast the payload.
 ///
 /// ```
 /// use beamlink::otp::pubsub::checked_payload;

@@ -16,15 +16,15 @@ use crate::runtime::{Body, Held};
 use crate::stream::Items;
 use crate::term::DeserializeError;
 
-/// Why a subscription has no message here. It continues after each of these.
+/// An error that a subscription yields in place of a message. The subscription remains active.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SubscriptionError {
-    /// Messages were dropped, because they came faster than they were received. This is their number. If the whole node was too
-    /// slow, messages on other topics count, too.
+    /// This many messages were dropped, because they arrived faster than they were read. If the
+    /// whole node fell behind, the count includes messages on other topics.
     #[error("{0} messages were missed, because they arrived faster than they were read")]
     Missed(u64),
-    /// A message has another type.
+    /// A message could not be deserialized into the subscription's type.
     #[error("a message on this topic has an unexpected type: {0}")]
     Type(DeserializeError),
 }
@@ -67,7 +67,7 @@ impl<T> Subscription<T> {
 }
 
 impl<T: DeserializeOwned> Subscription<T> {
-    /// Waits for the next message. `None` when the node has stopped.
+    /// Waits for the next message. Returns `None` once the node has stopped.
     ///
     /// # Errors
     /// See [`SubscriptionError`]. The subscription continues after each of them.

@@ -251,7 +251,7 @@ impl Connection {
     }
 
     /// Waits until the connection is closed, and returns why.
-    pub(super) async fn closed(&self) -> DownReason {
+    pub(crate) async fn closed(&self) -> DownReason {
         let reason = self.closing.wait().await;
         // After a failed write, tokio may not have noticed yet what the peer sent before it closed.
         tokio::task::yield_now().await;
