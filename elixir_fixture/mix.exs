@@ -2,16 +2,24 @@ defmodule Fixture.MixProject do
   use Mix.Project
 
   def project do
-    [app: :fixture, version: "0.1.0", elixir: ">= 1.14.0", deps: deps(), elixirc_paths: sources()]
+    [
+      app: :fixture,
+      version: "0.1.0",
+      elixir: ">= 1.14.0",
+      deps: deps(),
+      elixirc_paths: sources(),
+      # Tests start more applications, and implement protocols, while a node runs.
+      prune_code_paths: false,
+      consolidate_protocols: false
+    ]
   end
 
-  # The suite looks at what is logged.
-  def application, do: [extra_applications: if(Mix.env() == :test, do: [:crypto, :logger], else: [:crypto])]
+  def application, do: [extra_applications: [:crypto, :logger]]
 
-  # Nothing by default, so that it compiles without a network.
+  # Nothing by default, so that it compiles without a network. Tests start what they need.
   defp deps do
     if System.get_env("FIXTURE_HEX") == "1",
-      do: [{:libcluster, "~> 3.5"}, {:phoenix_pubsub, "~> 2.1"}],
+      do: [{:libcluster, "~> 3.5", runtime: false}, {:phoenix_pubsub, "~> 2.1", runtime: false}],
       else: []
   end
 

@@ -1,14 +1,15 @@
 //! Starts real BEAMs, which run the mix project `elixir_fixture`, and evaluates Elixir expressions on them.
 
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::panic::resume_unwind;
+use std::path::Path;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use beamlink_testing::process::{Launch, Vm};
 
 use crate::child;
-use crate::fixture;
+use crate::fixture::Fixture;
 use crate::net::Namespace;
 use crate::otp::{Otp, rabbitmq};
 use crate::skip::{Missing, OrBroken as _, broken, installed};
@@ -16,6 +17,9 @@ use crate::skip::{Missing, OrBroken as _, broken, installed};
 /// Longer than any answer takes; a probe that hangs says so itself after ten seconds.
 const ASK_LIMIT: Duration = Duration::from_secs(120);
 const START_LIMIT: Duration = Duration::from_secs(60);
+const BOOT: &str = "Fixture.start()";
+/// Only the benchmarks and the conformance run are optimized builds.
+const IS_MEASURED: bool = !cfg!(debug_assertions);
 
 /// The options of a [`BeamNode`].
 #[derive(Debug, Clone)]
@@ -91,6 +95,27 @@ impl<'a> BeamOptions<'a> {
         self.erl.push(flag.to_owned());
         self
     }
+
+    /// Calls `start` with these options in the form that the kit takes.
+    fn launch<T>(&self, start: impl FnOnce(Launch<'_>) -> T) -> T {
+        let mut erl = self.erl.join(" ");
+        if let Some(seconds) = self.net_ticktime {
+            erl.push_str(&format!(" -kernel net_ticktime {seconds}"));
+        }
+        let mut unset = child::settings_of_test();
+        // mix.exs reads FIXTURE_HEX.
+        unset
+            .retain(|name| name != "FIXTURE_HEX" && self.env.iter().all(|(set, _)| name != &**set));
+        start(Launch {
+            name: &self.name,
+            cookie: &self.cookie,
+            epmd_port: self.epmd_port,
+            loopback: self.namespace.is_none().then_some(Ipv4Addr::LOCALHOST),
+            spins: IS_MEASURED,
+            erl: &erl,
+            unset: &unset,
+        })
+    }
 }
 
 /// Why a node did not answer with a value.
@@ -98,7 +123,7 @@ impl<'a> BeamOptions<'a> {
 pub enum AskError {
     /// The expression raised.
     Raised(String),
-    /// It did not answer in time, or it has ended; with what it wrote to stderr.
+    /// It did not answer in time, or it has ended; with its output.
     Silent(String),
 }
 
@@ -107,16 +132,6 @@ pub enum AskError {
 pub struct BeamNode {
     vm: Vm,
     name: String,
-}
-
-/// The fixture's modules for each OTP that was used.
-fn modules(otp: &Otp) -> Vec<PathBuf> {
-    static HOST: OnceLock<Result<Vec<PathBuf>, String>> = OnceLock::new();
-    let compiled = match otp.root() {
-        None => HOST.get_or_init(|| fixture::compiled(otp)).clone(),
-        Some(_) => fixture::compiled(otp),
-    };
-    compiled.or_broken(format_args!("the fixture for {}", otp.name()))
 }
 
 impl BeamNode {
@@ -128,9 +143,7 @@ impl BeamNode {
     /// # Panics
     /// Panics if the fixture does not compile or the node does not boot.
     pub fn start(options: BeamOptions<'_>) -> Result<BeamNode, Missing> {
-        let mut node = BeamNode::spawn(options)?;
-        node.ready();
-        Ok(node)
+        Ok(BeamNode::start_all(vec![options])?.remove(0))
     }
 
     /// Starts nodes at once and waits until all answer.
@@ -138,13 +151,41 @@ impl BeamNode {
     /// # Errors
     /// As [`BeamNode::start`], which also says when it panics.
     pub fn start_all(all: Vec<BeamOptions<'_>>) -> Result<Vec<BeamNode>, Missing> {
-        let nodes: Result<Vec<BeamNode>, Missing> = all.into_iter().map(BeamNode::spawn).collect();
-        let mut nodes = nodes?;
-        nodes.iter_mut().for_each(BeamNode::ready);
-        Ok(nodes)
+        thread::scope(|scope| {
+            let start = |options| scope.spawn(move || BeamNode::boot(options));
+            let threads: Vec<_> = all.into_iter().map(start).collect();
+            let joined = threads.into_iter().map(|thread| thread.join());
+            joined
+                .map(|node| node.unwrap_or_else(|panic| resume_unwind(panic)))
+                .collect()
+        })
     }
 
-    /// Starts a node without waiting for it.
+    fn boot(options: BeamOptions<'_>) -> Result<BeamNode, Missing> {
+        let failure = format!("{} did not boot", options.name);
+        // The kit enters no namespace and no root, and Mix would count against a measured BEAM.
+        if options.namespace.is_some() || options.otp.root().is_some() || IS_MEASURED {
+            let node = BeamNode::spawn(options)?;
+            if !node.vm.has_reported(Vm::STARTED, START_LIMIT) {
+                broken(failure, node.output());
+            }
+            return Ok(node);
+        }
+        installed("elixir")?;
+        let mut mix = Fixture::of(&options.otp).mix();
+        for (name, value) in &options.env {
+            mix = mix.env(name, value);
+        }
+        let vm = options
+            .launch(|launch| mix.launch(launch))
+            .or_broken(failure);
+        let name = options.name;
+        let mut node = BeamNode { vm, name };
+        node.value(BOOT);
+        Ok(node)
+    }
+
+    /// Starts a node with plain `elixir` instead of `mix run`, and does not wait for it.
     ///
     /// # Errors
     /// Fails if Elixir is not installed.
@@ -155,38 +196,18 @@ impl BeamNode {
         if options.otp.root().is_none() {
             installed("elixir")?;
         }
-        let modules = modules(&options.otp);
         let mut command = options.otp.command(options.namespace, "elixir");
-        let mut erl = options.erl.join(" ");
-        if let Some(seconds) = options.net_ticktime {
-            erl.push_str(&format!(" -kernel net_ticktime {seconds}"));
-        }
-        let launch = Launch {
-            name: &options.name,
-            cookie: &options.cookie,
-            epmd_port: options.epmd_port,
-            loopback: options.namespace.is_none().then_some(Ipv4Addr::LOCALHOST),
-            // Benchmarks are optimized builds, and keep the default of OTP.
-            spins: !cfg!(debug_assertions),
-            erl: &erl,
-        };
-        launch.apply(command.arg("--no-halt").env("LC_ALL", "C.UTF-8"));
-        for folder in modules {
+        command.arg("--no-halt").env("LC_ALL", "C.UTF-8");
+        options.launch(|launch| launch.apply(&mut command));
+        for folder in &Fixture::of(&options.otp).modules {
             command.arg("-pa").arg(folder);
         }
         command.arg("-e");
-        let vm = child::vm(command, "Fixture.start()", &options.env).or_broken("elixir");
+        let vm = child::vm(command, BOOT, &options.env).or_broken("elixir");
         Ok(BeamNode {
             vm,
             name: options.name,
         })
-    }
-
-    fn ready(&mut self) {
-        if !self.vm.has_reported(Vm::STARTED, START_LIMIT) {
-            let output = self.vm.stdout.all().join("\n") + &self.stderr();
-            broken(format_args!("{} did not boot", self.name), output);
-        }
     }
 
     /// Its full name.
@@ -204,9 +225,9 @@ impl BeamNode {
         child::rss_kib(&self.vm)
     }
 
-    /// What it wrote to stderr.
-    pub fn stderr(&self) -> String {
-        self.vm.stderr.all().join("\n")
+    /// Returns what it has printed and logged.
+    pub fn output(&self) -> String {
+        self.vm.output()
     }
 
     /// Evaluates an Elixir expression of one line and returns its value as `inspect/1` shows it.
@@ -214,7 +235,7 @@ impl BeamNode {
     /// # Errors
     /// When it raises, or does not end within a minute.
     pub fn ask(&mut self, expression: &str) -> Result<String, AskError> {
-        let silent = || AskError::Silent(format!("{}: {}", self.name, self.stderr()));
+        let silent = || AskError::Silent(format!("{}: {}", self.name, self.output()));
         let answer = self.vm.ask(expression, ASK_LIMIT).ok_or_else(silent)?;
         answer.map_err(AskError::Raised)
     }

@@ -1,5 +1,6 @@
 //! Runs the programs of our tests as children of `beamlink::testing`, and measures them.
 
+use std::ffi::OsString;
 use std::io;
 use std::ops::{Deref, DerefMut};
 use std::process::Command;
@@ -41,13 +42,23 @@ pub(crate) fn send(pid: u32, name: &str) -> nix::Result<()> {
 
 static WATCHDOG: LazyLock<Watchdog> = LazyLock::new(|| Watchdog::start().or_broken("sh"));
 
+/// Returns the names of the test's variables that would configure a program.
+pub(crate) fn settings_of_test() -> Vec<OsString> {
+    let configures = |name: &OsString| {
+        let name = name.to_string_lossy();
+        CONFIGURES.iter().any(|prefix| name.starts_with(prefix))
+    };
+    std::env::vars_os()
+        .map(|(name, _)| name)
+        .filter(configures)
+        .collect()
+}
+
 /// Adds `env`, and removes the test's variables that would configure the program, unless `command`
 /// sets them.
 fn with_env(mut command: Command, env: &[(String, String)]) -> Command {
-    for (name, _) in std::env::vars_os() {
-        let text = name.to_string_lossy();
-        let is_set = command.get_envs().any(|(set, _)| set == name);
-        if !is_set && CONFIGURES.iter().any(|prefix| text.starts_with(prefix)) {
+    for name in settings_of_test() {
+        if command.get_envs().all(|(set, _)| set != name) {
             command.env_remove(&name);
         }
     }

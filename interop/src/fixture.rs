@@ -1,21 +1,52 @@
 //! Compiles the mix project `elixir_fixture`, once for each OTP release and each version of its sources.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use beamlink_testing::Mix;
+
 use crate::beam::BeamNode;
 use crate::otp::Otp;
+use crate::skip::OrBroken as _;
 
 /// What mix.exs looks at: the real libcluster instead of the fixture's own gossip.
 const LIBCLUSTER_PATH: &str = "LIBCLUSTER_PATH";
 const FIXTURE_HEX: &str = "FIXTURE_HEX";
 
-/// The folders of compiled modules, as the OTP sees them.
-pub(crate) fn compiled(otp: &Otp) -> Result<Vec<PathBuf>, String> {
-    make(otp).map_err(|error| error.to_string())
+/// A compiled copy of the project. Its paths are those that its OTP sees.
+pub(crate) struct Fixture {
+    place: PathBuf,
+    /// The directories of its modules.
+    pub(crate) modules: Vec<PathBuf>,
+}
+
+impl Fixture {
+    /// Returns the copy for `otp`, or panics if it does not compile.
+    pub(crate) fn of(otp: &Otp) -> Fixture {
+        make(otp).or_broken(format_args!("the fixture for {}", otp.name()))
+    }
+
+    pub(crate) fn mix(&self) -> Mix {
+        let mix = Mix::project(self.place.join("project"));
+        let env = mix_env(&self.place).into_iter();
+        env.fold(mix, |mix, (name, value)| mix.env(name, value))
+    }
+}
+
+fn mix_env(place: &Path) -> Vec<(&'static str, OsString)> {
+    let mut env = vec![
+        ("MIX_ENV", "prod".into()),
+        ("MIX_BUILD_PATH", place.join("build").into()),
+        ("LC_ALL", "C.UTF-8".into()),
+    ];
+    if std::env::var_os(LIBCLUSTER_PATH).is_some() {
+        env.push((LIBCLUSTER_PATH, place.join("libcluster").into()));
+    }
+    env
 }
 
 /// Asks `node` which implementation of Gossip it runs, and returns a phrase that names it.
@@ -26,10 +57,10 @@ pub fn gossip_library(node: &mut BeamNode) -> &'static str {
     }
 }
 
-fn make(otp: &Otp) -> io::Result<Vec<PathBuf>> {
+fn make(otp: &Otp) -> io::Result<Fixture> {
     let sources = sources()?;
     let mut hasher = DefaultHasher::new();
-    (&sources, std::env::var_os(FIXTURE_HEX)).hash(&mut hasher);
+    (&sources, otp.version(), std::env::var_os(FIXTURE_HEX)).hash(&mut hasher);
     // All tests on this machine share a root, perhaps with other versions of the sources.
     let name = format!("{:016x}", hasher.finish());
     let (outside, inside) = match otp.root() {
@@ -56,9 +87,11 @@ fn make(otp: &Otp) -> io::Result<Vec<PathBuf>> {
     }
     let libraries = fs::read_dir(outside.join("build/lib"))?;
     let names = libraries.filter_map(|entry| Some(entry.ok()?.file_name()));
-    Ok(names
-        .map(|name| inside.join("build/lib").join(name).join("ebin"))
-        .collect())
+    let modules = names.map(|name| inside.join("build/lib").join(name).join("ebin"));
+    Ok(Fixture {
+        modules: modules.collect(),
+        place: inside,
+    })
 }
 
 /// The files to compile by their place: those of the fixture in `project`, those of libcluster in `libcluster`.
@@ -102,13 +135,7 @@ fn mix(otp: &Otp, place: &Path) -> io::Result<()> {
     };
     let mut command = otp.command(None, "sh");
     command.args(["-c", script]).arg(place);
-    command
-        .env("MIX_ENV", "prod")
-        .env("MIX_BUILD_PATH", place.join("build"))
-        .env("LC_ALL", "C.UTF-8");
-    if std::env::var_os(LIBCLUSTER_PATH).is_some() {
-        command.env(LIBCLUSTER_PATH, place.join("libcluster"));
-    }
+    command.envs(mix_env(place));
     let output = command.output()?;
     if output.status.success() {
         return Ok(());

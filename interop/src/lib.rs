@@ -3,8 +3,9 @@
 //! Tests ask real nodes over their stdin and stdout, never through beamlink's own protocol code. Each program that is started here
 //! is ended by its process id, at the latest when its value is dropped.
 //!
-//! `beamlink::testing` launches, asks, freezes and kills each Elixir node. This crate adds what
-//! only our tests need: the fixture, the real EPMD, other OTP releases, namespaces and scenarios.
+//! `beamlink::testing` starts the Elixir nodes on loopback, as it starts those of a user's project.
+//! This crate adds what only our tests need: the fixture, the real EPMD, and nodes in namespaces
+//! and in the roots of other OTP releases. The kit also asks, freezes and kills those nodes.
 
 mod api_server;
 mod beam;

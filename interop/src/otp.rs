@@ -48,6 +48,13 @@ pub fn kubernetes() -> Result<PathBuf, Missing> {
         .ok_or_else(missing)
 }
 
+/// Returns the root directory of the `erl` in `PATH`.
+fn installation_in_path() -> Option<PathBuf> {
+    let path = std::env::var_os("PATH")?;
+    let erl = std::env::split_paths(&path).find_map(|bin| bin.join("erl").canonicalize().ok())?;
+    Some(erl.parent()?.parent()?.to_owned())
+}
+
 /// An installed OTP with Elixir.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Otp {
@@ -123,8 +130,11 @@ impl Otp {
 
     /// Its version, as `25.2.3`; empty where the installation does not say it.
     pub fn version(&self) -> String {
-        let root = self.root.as_deref().unwrap_or(Path::new("/"));
-        let releases = std::fs::read_dir(root.join("usr/lib/erlang/releases"));
+        let installation = match &self.root {
+            Some(root) => root.join("usr/lib/erlang"),
+            None => installation_in_path().unwrap_or_default(),
+        };
+        let releases = std::fs::read_dir(installation.join("releases"));
         let files = releases.into_iter().flatten().flatten();
         let versions = files
             .filter_map(|entry| std::fs::read_to_string(entry.path().join("OTP_VERSION")).ok());

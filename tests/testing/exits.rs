@@ -13,6 +13,11 @@ const CRASH: &str = "{:parent, top} = Process.info(Process.whereis(Shop.Stock), 
     Shop.sell(2); Process.exit(top, :kill)
     receive do: ({:DOWN, ^monitor, _, _, _} -> Logger.flush())";
 
+const SLOW_CRASH: &str = "{:parent, top} = Process.info(Process.whereis(Shop.Stock), :parent)
+    deaf = fn -> Process.flag(:trap_exit, true); Process.sleep(:infinity) end
+    Supervisor.start_child(top, Supervisor.child_spec({Task, deaf}, shutdown: 2000))
+    Process.sleep(100); :sys.terminate(top, :shutdown)";
+
 #[tokio::test]
 async fn an_exit_fails_the_next_step_or_the_drop_unless_it_is_intended() -> Outcome {
     let Some(shop) = shop() else { return Ok(()) };
@@ -64,15 +69,50 @@ async fn a_kill_a_freeze_or_a_slow_shutdown_does_not_hide_an_exit() -> Outcome {
         assert!(matches!(next, Err(TestError::Exited { .. })), "{next:?}");
     }
 
-    let slow = "{:parent, top} = Process.info(Process.whereis(Shop.Stock), :parent)
-        deaf = fn -> Process.flag(:trap_exit, true); Process.sleep(:infinity) end
-        Supervisor.start_child(top, Supervisor.child_spec({Task, deaf}, shutdown: 2000))
-        Process.sleep(100); :sys.terminate(top, :shutdown)";
-    cluster[2].eval::<Term>(slow).await?;
+    cluster[2].eval::<Term>(SLOW_CRASH).await?;
     let panic = catch_unwind(AssertUnwindSafe(|| drop(cluster))).unwrap_err();
     let message = panic.downcast::<String>().unwrap();
     assert!(message.starts_with("node2@127.0.0.1: the app"), "{message}");
     Ok(())
+}
+
+#[tokio::test]
+async fn ending_a_node_during_a_slow_crash_does_not_hide_it() -> Outcome {
+    let Some(shop) = shop() else { return Ok(()) };
+    let mut cluster = shop.start().await?;
+    for step in ["restart", "stop", "check", "kill"] {
+        cluster[0].eval::<Term>(SLOW_CRASH).await?;
+        let result = match step {
+            "restart" => cluster.restart(0).await,
+            "stop" => cluster.stop(0).await,
+            "check" => cluster.check().await,
+            _ => {
+                cluster.kill(0);
+                cluster.check().await
+            }
+        };
+        assert!(
+            matches!(result, Err(TestError::Exited { .. })),
+            "{step}: {result:?}"
+        );
+        cluster.kill(0);
+        cluster.restart(0).await?;
+    }
+    Ok(cluster.check().await?)
+}
+
+#[tokio::test]
+#[ignore = "system"]
+async fn a_node_that_hangs_fails_the_last_check_unless_it_is_killed() -> Outcome {
+    let Some(shop) = shop() else { return Ok(()) };
+    let mut cluster = shop.start_timeout(Duration::from_secs(30)).start().await?;
+    cluster[0]
+        .eval::<Term>(":sys.suspend(:application_controller)")
+        .await?;
+    let hangs = cluster.check().await;
+    assert!(matches!(hangs, Err(TestError::Timeout { .. })), "{hangs:?}");
+    cluster.kill(0);
+    Ok(cluster.check().await?)
 }
 
 #[tokio::test]

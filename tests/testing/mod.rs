@@ -13,8 +13,14 @@ type Outcome = Result<(), beamlink::Error>;
 
 /// Returns the project, or reports that the test is skipped.
 fn shop() -> Option<Mix> {
-    let build = concat!(env!("CARGO_TARGET_TMPDIR"), "/shop");
-    has_elixir().then(|| Mix::project("tests/testing/shop").env("MIX_BUILD_PATH", build))
+    has_elixir().then(|| project("shop"))
+}
+
+/// Returns a project of this directory, with a build for each OTP release.
+fn project(name: &str) -> Mix {
+    let otp = interop::Otp::host().unwrap().version();
+    let build = format!("{}/{name}-{otp}", env!("CARGO_TARGET_TMPDIR"));
+    Mix::project(format!("tests/testing/{name}")).env("MIX_BUILD_PATH", build)
 }
 
 fn has_elixir() -> bool {

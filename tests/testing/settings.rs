@@ -121,11 +121,7 @@ async fn a_cluster_has_its_own_database_until_it_is_dropped() -> Outcome {
     let server = tempfile::tempdir()?;
     let database = server.path().join("web_test");
     std::fs::write(&database, "of mix test")?;
-    let web = Mix::project("tests/testing/web").env(
-        "MIX_BUILD_PATH",
-        concat!(env!("CARGO_TARGET_TMPDIR"), "/web"),
-    );
-    let mut cluster = web
+    let mut cluster = super::project("web")
         .env("DATABASE", &database)
         .phoenix()
         .nodes(2)

@@ -10,16 +10,18 @@ use beamlink_term::{Atom, Pid, SerializeError, Term};
 use beamlink_wire::NodeName;
 use rustix::process::Signal;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::error::TestError;
 use crate::health::Health;
-use crate::process::{Vm, text};
+use crate::process::Vm;
 use crate::project::{POLL, Project, SETTLE};
 use crate::settings::NodeSettings;
 
 /// How long reading the log may wait for a busy Logger.
 const FLUSH_LIMIT: Duration = Duration::from_secs(5);
+/// How long the crash of a process may take to reach the top supervisor.
+const CRASH_SPREADS: Duration = Duration::from_secs(2);
 
 /// A node of a [`Cluster`](crate::Cluster), which `cluster[index]` returns.
 #[derive(Debug)]
@@ -189,17 +191,13 @@ impl Beam {
     pub async fn wait_for_log(&self, text: &str) -> Result<(), TestError> {
         let is_logged = async || {
             self.health.check().await?;
-            Ok(self.current_output().contains(text))
+            Ok(self.vm.output().contains(text))
         };
         self.retry(&format!("{text:?} in the log"), is_logged).await
     }
 
     fn output(&self) -> String {
-        self.earlier.clone() + &self.current_output()
-    }
-
-    fn current_output(&self) -> String {
-        text(&self.vm.stdout)
+        self.earlier.clone() + &self.vm.output()
     }
 
     fn failed(&self, error: RpcError) -> TestError {
@@ -309,20 +307,40 @@ impl Beam {
         self.retry(&what, connect).await
     }
 
-    /// Blocks until a crash that is under way has reached its application, or for the time limit.
+    /// Blocks until the node is idle and stops no process, which could still take an application
+    /// down.
     pub(crate) fn settle(&self) {
+        self.settle_within(self.limit);
+    }
+
+    /// Blocks until the applications that have crashed have exited. It waits only briefly for any
+    /// other shutdown, which the test may want to interrupt.
+    pub(crate) fn finish_crashing(&self) {
+        self.settle_within(CRASH_SPREADS);
+        self.wait_while(include_str!("scripts/crashing.exs"), self.limit);
+    }
+
+    fn settle_within(&self, limit: Duration) {
+        let script = [SETTLE, include_str!("scripts/stopping.exs")].join("\n");
+        self.wait_while(&script, limit);
+    }
+
+    /// Blocks while the node runs and `script` returns true.
+    fn wait_while(&self, script: &str, limit: Duration) {
         // As a list of bytes, the script fits on one line.
-        let script = include_bytes!("scripts/stopping.exs");
-        let code = format!("{SETTLE}; elem(Code.eval_string({script:?}), 0)");
-        let is_stopping = || self.vm.ask(&code, FLUSH_LIMIT) == Some(Ok("true".to_owned()));
+        let code = format!("elem(Code.eval_string({:?}), 0)", script.as_bytes());
+        let is_true = || self.vm.ask(&code, FLUSH_LIMIT) == Some(Ok("true".to_owned()));
         let begin = Instant::now();
-        while is_stopping() && begin.elapsed() < self.limit {
+        while self.state == State::Running && is_true() && begin.elapsed() < limit {
             std::thread::sleep(20 * POLL);
         }
     }
 
     pub(crate) async fn wait_for_exit(&mut self) -> Result<(), TestError> {
-        let has_exited = async || Ok(self.health.exited(&self.name).await.is_some());
+        let has_exited = async || {
+            let exited = timeout(self.limit, self.health.exited(&self.name)).await;
+            Ok(matches!(exited, Ok(Some(_))))
+        };
         self.retry("the node or an application to exit", has_exited)
             .await?;
         self.vm.ask("Logger.flush()", FLUSH_LIMIT);

@@ -14,7 +14,7 @@ use futures_util::future::try_join_all;
 
 use crate::beam::{Beam, State};
 use crate::error::TestError;
-use crate::health::{Health, tail};
+use crate::health::{Check, Health, tail};
 use crate::network::{self, Link, LinkEnd};
 use crate::project::Project;
 use crate::settings::NodeSettings;
@@ -91,7 +91,8 @@ impl Cluster {
         &self.beams
     }
 
-    /// Returns the temporary directory that holds those of the nodes. It is removed in the end.
+    /// Returns the temporary directory that contains the nodes' directories. It is removed when the
+    /// cluster is dropped.
     pub fn directory(&self) -> &Path {
         &self.project.directory
     }
@@ -147,17 +148,34 @@ impl Cluster {
         self.beams[index].wait_for_exit().await
     }
 
-    /// Kills a node with SIGKILL.
+    /// Checks that all nodes and their applications still run, as dropping the cluster does. End
+    /// each test with it if the tests share a cluster in a `static`, which is never dropped. It
+    /// blocks while an application is shutting down, and skips the nodes that you have frozen.
+    ///
+    /// # Errors
+    /// Fails if a node or an application has exited, or if a running node does not answer within
+    /// [`Mix::start_timeout`](crate::Mix::start_timeout).
+    pub async fn check(&self) -> Result<(), TestError> {
+        self.running().for_each(Beam::settle);
+        self.health
+            .report(Check::Last(self.project.start_limit))
+            .await
+    }
+
+    /// Kills a node with SIGKILL. It first blocks until a crash that is under way has finished, and
+    /// the next step reports that crash.
     pub fn kill(&mut self, index: usize) {
+        self.beams[index].finish_crashing();
         self.health.remember_exit(self.beams[index].name());
         self.beams[index].kill();
     }
 
-    /// Stops a node in order with SIGTERM, and waits until it has exited.
+    /// Stops a node gracefully with SIGTERM, and waits until it has exited.
     ///
     /// # Errors
     /// Fails if it does not exit in time.
     pub async fn stop(&mut self, index: usize) -> Result<(), TestError> {
+        self.beams[index].finish_crashing();
         self.health.check().await?;
         self.beams[index].stop().await
     }
@@ -179,6 +197,7 @@ impl Cluster {
         index: usize,
         settings: NodeSettings,
     ) -> Result<(), TestError> {
+        self.beams[index].finish_crashing();
         self.health.check().await?;
         let settings = self.beams[index].settings.with(&settings);
         self.check_name(index, &settings)?;
@@ -188,8 +207,8 @@ impl Cluster {
         self.join(index).await
     }
 
-    /// Returns the network between two nodes, to hold, delay or limit it. Each is an index, or a
-    /// node from [`Cluster::rust_node`] or [`Cluster::builder`].
+    /// Returns the network link between two nodes, whose traffic a test can hold, delay or limit.
+    /// Each end is an index, or a node from [`Cluster::rust_node`] or [`Cluster::builder`].
     ///
     /// # Panics
     /// Panics for any other node, such as [`Cluster::node`], and if both are the same.
@@ -217,6 +236,7 @@ impl Cluster {
 
     /// Freezes a node with SIGSTOP. Its connections stay open until `net_ticktime` has passed.
     pub fn freeze(&mut self, index: usize) {
+        self.beams[index].finish_crashing();
         self.health.remember_exit(self.beams[index].name());
         self.beams[index].freeze();
     }
@@ -376,7 +396,9 @@ impl Drop for Cluster {
             eprintln!("---- log of {} ----\n{}", beam.name(), tail(&beam.log()));
         }
         if !std::thread::panicking()
-            && let Some(error) = self.health.unreported(None)
+            && let Some(error) = self
+                .health
+                .unreported(Check::Last(self.project.start_limit))
         {
             panic!("{error}");
         }

@@ -18,6 +18,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::error::TestError;
 use crate::process::{Lines, text};
+use crate::project::POLL;
 
 /// How long a step waits for a node that is busy, for example with stopping an application.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -32,6 +33,25 @@ const SHOWN_LINES: usize = 500;
 struct Applications {
     started: Vec<(Atom, IgnoredAny)>,
     running: Vec<(Atom, IgnoredAny)>,
+}
+
+/// Which nodes a check asks, and how long it waits for them.
+pub(crate) enum Check {
+    /// All nodes. One that is busy is left to a later check.
+    Step,
+    /// One node, which passes if it is busy: a test must be able to kill a node that hangs.
+    Node(NodeName),
+    /// All nodes, which must answer within this time.
+    Last(Duration),
+}
+
+impl Check {
+    fn limit(&self) -> Duration {
+        match self {
+            Check::Step | Check::Node(_) => PATIENCE,
+            Check::Last(limit) => *limit,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -78,19 +98,33 @@ impl Health {
 
     /// Fails if a node that should run has exited, or one of its applications has.
     pub(crate) async fn check(&self) -> Result<(), TestError> {
+        self.report(Check::Step).await
+    }
+
+    pub(crate) async fn report(&self, check: Check) -> Result<(), TestError> {
         if let Some(error) = self.pending.lock().unpoisoned().take() {
             return Err(error);
         }
-        let checked = self.check_nodes(None).await;
+        let checked = self.check_nodes(&check).await;
         checked.inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed))
     }
 
-    async fn check_nodes(&self, only: Option<NodeName>) -> Result<(), TestError> {
+    async fn check_nodes(&self, check: &Check) -> Result<(), TestError> {
         let mut expected = self.expected.lock().unpoisoned().clone();
-        expected.retain(|node, _| only.as_ref().is_none_or(|only| only == node));
+        if let Check::Node(only) = check {
+            expected.retain(|node, _| node == only);
+        }
         let checks = expected.into_iter().map(|(node, output)| async move {
-            let Some(what) = self.exited(&node).await else {
-                return Ok(());
+            let limit = check.limit();
+            let what = match (timeout(limit, self.exited(&node)).await, check) {
+                (Ok(Some(what)), _) => what,
+                (Err(_), Check::Last(_)) => {
+                    let what = "an answer to the last check (if the test makes the node hang on \
+                                purpose, `kill` it in the end)"
+                        .to_owned();
+                    return Err(TestError::Timeout { node, what, limit });
+                }
+                _ => return Ok(()),
             };
             sleep(LAST_LINES).await;
             let output = tail(&text(&output));
@@ -101,45 +135,53 @@ impl Health {
 
     /// Blocks to check a node that is about to be killed or frozen, which would hide an exit.
     pub(crate) fn remember_exit(self: &Arc<Health>, node: &NodeName) {
-        let exit = self.unreported(Some(node.clone()));
+        let exit = self.unreported(Check::Node(node.clone()));
         *self.pending.lock().unpoisoned() = exit;
     }
 
     /// Blocks for a last check of one node or all, unless a step has already reported an exit.
-    pub(crate) fn unreported(self: &Arc<Health>, only: Option<NodeName>) -> Option<TestError> {
+    pub(crate) fn unreported(self: &Arc<Health>, check: Check) -> Option<TestError> {
         let pending = self.pending.lock().unpoisoned().take();
         if pending.is_some() || self.has_failed.load(Ordering::Relaxed) {
             return pending;
         }
+        let limit = check.limit();
         let (report, reported) = std::sync::mpsc::channel();
         let health = self.clone();
         self.tokio
-            .spawn(async move { report.send(health.check_nodes(only).await) });
-        reported.recv_timeout(2 * PATIENCE).ok()?.err()
+            .spawn(async move { report.send(health.check_nodes(&check).await) });
+        reported
+            .recv_timeout(limit.saturating_add(PATIENCE))
+            .ok()?
+            .err()
     }
 
-    /// Names what has exited on a node.
+    /// Names what has exited on a node. It has no time limit.
     pub(crate) async fn exited(&self, node: &NodeName) -> Option<String> {
-        let ask = async {
-            // The first connection may be one that the node has closed while it was frozen.
-            for _ in 0..2 {
-                if self.connect(node).await.is_err() {
+        // The first connection may be one that the node has closed while it was frozen.
+        let mut failures = 0;
+        while failures < 2 {
+            if self.connect(node).await.is_err() {
+                failures += 1;
+                continue;
+            }
+            let info = self.test.rpc(node, "application", "info", ());
+            let Keyword(Applications {
+                mut started,
+                running,
+            }) = match info.value().await {
+                Ok(info) => info,
+                // The function gives up if the application controller is busy for 5 s.
+                Err(error) => {
+                    failures += usize::from(matches!(error, RpcError::NoConnection(_)));
+                    sleep(POLL).await;
                     continue;
                 }
-                let info = self.test.rpc(node, "application", "info", ()).value();
-                let Keyword(Applications {
-                    mut started,
-                    running,
-                }) = match info.await {
-                    Err(RpcError::NoConnection(_)) => continue,
-                    info => info.ok()?,
-                };
-                started.retain(|(app, _)| !running.iter().any(|(runs, _)| runs == app));
-                return Some(format!("the application {}", started.last()?.0.as_str()));
-            }
-            Some("the node".to_owned())
-        };
-        timeout(PATIENCE, ask).await.ok()?
+            };
+            started.retain(|(app, _)| !running.iter().any(|(runs, _)| runs == app));
+            return Some(format!("the application {}", started.last()?.0.as_str()));
+        }
+        Some("the node".to_owned())
     }
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use crate::cluster::Cluster;
 use crate::error::TestError;
 use crate::network::Network;
-use crate::process::Watchdog;
+use crate::process::{Launch, Vm, Watchdog};
 use crate::project::{Project, Source};
 use crate::settings::NodeSettings;
 use crate::thread::Thread;
@@ -117,8 +117,8 @@ impl Mix {
 
     /// Gives the cluster a new, migrated database for each of the `:ecto_repos`, without Ecto's
     /// sandbox, and drops it afterwards. Each Phoenix endpoint listens on a free port, which
-    /// [`Beam::endpoint_url`](crate::Beam::endpoint_url) returns. A project may have only one of
-    /// the two.
+    /// [`Beam::endpoint_url`](crate::Beam::endpoint_url) returns. This also works for a project
+    /// that uses only Ecto or only Phoenix.
     pub fn phoenix(mut self) -> Mix {
         self.is_phoenix = true;
         self
@@ -172,17 +172,37 @@ impl Mix {
     /// Fails with the output of mix if the project does not compile or its application does not
     /// start. See [`TestError`] for the other causes.
     pub async fn start(mut self) -> Result<Cluster, TestError> {
-        self.source.path = self.find_source()?;
-        let settings_of = |index| match self.by_index.get(&index) {
+        let nodes: Vec<_> = (0..self.nodes).map(|at| self.settings_of(at)).collect();
+        let (project, thread) = self.prepare(&nodes)?;
+        Cluster::start(project, thread, self.common, nodes, self.connects).await
+    }
+
+    /// Blocks to start node 0 with the name, flags, cookie and EPMD of `launch`, and connects no
+    /// Rust node to it. beamlink's own tests must not ask a node through the code that they test.
+    #[doc(hidden)]
+    pub fn launch(mut self, launch: Launch<'_>) -> Result<Vm, TestError> {
+        let (project, thread) = self.prepare(&[])?;
+        thread
+            .tokio
+            .block_on(project.launch(0, &self.settings_of(0), launch))
+    }
+
+    fn settings_of(&self, index: usize) -> NodeSettings {
+        match self.by_index.get(&index) {
             Some(own) => self.common.with(own),
             None => self.common.clone(),
-        };
-        let nodes: Vec<NodeSettings> = (0..self.nodes).map(settings_of).collect();
-        let (directory, watchdog) = self.directory(&settings_of(0)).map_err(TestError::node)?;
+        }
+    }
+
+    fn prepare(&mut self, nodes: &[NodeSettings]) -> Result<(Project, Thread), TestError> {
+        self.source.path = self.find_source()?;
+        let (directory, watchdog) = self
+            .directory(&self.settings_of(0))
+            .map_err(TestError::node)?;
         let thread = Thread::start().map_err(TestError::node)?;
         let is_short = nodes.iter().any(NodeSettings::has_short_name);
         let project = Project {
-            source: self.source,
+            source: self.source.clone(),
             directory,
             cookie: format!("{:032x}", rand::random::<u128>()),
             host: if is_short { "localhost" } else { "127.0.0.1" },
@@ -191,7 +211,7 @@ impl Mix {
             network: Network::new(thread.tokio.clone()),
             watchdog,
         };
-        Cluster::start(project, thread, self.common, nodes, self.connects).await
+        Ok((project, thread))
     }
 
     fn find_source(&self) -> Result<PathBuf, TestError> {

@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write as _};
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{LazyLock, Mutex, Once};
@@ -19,7 +18,7 @@ use tokio::time::sleep;
 
 use crate::error::TestError;
 use crate::network::Network;
-use crate::process::{Launch, Stderr, Vm, Watchdog, text};
+use crate::process::{Launch, Stderr, Vm, Watchdog};
 use crate::settings::{Env, NodeSettings};
 
 /// Dependencies, and Rust programs among them, may take this long to compile.
@@ -104,13 +103,40 @@ impl Project {
         self.directory.join(index.to_string())
     }
 
-    /// Starts a node, and waits until its application runs.
+    /// Starts a node in the cluster's network.
     pub(crate) async fn start(
         &self,
         index: usize,
         settings: &NodeSettings,
     ) -> Result<(NodeName, Vm), TestError> {
         let (node, address) = settings.place(index, self.host)?;
+        let epmd_port = self.network.host(node.as_str(), address).map_err(|error| {
+            TestError::Settings(format!(
+                "cannot listen on {address} for {node}: {error}; on macOS, add the address with \
+                 `sudo ifconfig lo0 alias {address}`"
+            ))
+        })?;
+        let launch = Launch {
+            name: node.as_str(),
+            cookie: &self.cookie,
+            epmd_port,
+            loopback: Some(address),
+            spins: false,
+            erl: &settings.erl,
+            unset: &[],
+        };
+        let vm = self.launch(index, settings, launch).await?;
+        Ok((node, vm))
+    }
+
+    /// Starts a VM, and waits until its application runs.
+    pub(crate) async fn launch(
+        &self,
+        index: usize,
+        settings: &NodeSettings,
+        launch: Launch<'_>,
+    ) -> Result<Vm, TestError> {
+        let node: NodeName = launch.name.parse().map_err(TestError::node)?;
         let mut of_mix = settings.env.clone();
         of_mix.retain(|name, _| name.as_encoded_bytes().starts_with(b"MIX_"));
         let build = (self.source.path.clone(), of_mix);
@@ -119,9 +145,9 @@ impl Project {
             Some(_) => (None, COMPILE_LIMIT),
             None => (BOOTS.acquire().await.ok(), self.start_limit),
         };
-        let mut vm = self.spawn(index, (&node, address), settings, lock.is_some())?;
+        let mut vm = self.spawn(index, launch, settings, lock.is_some())?;
         if !reports(&mut vm, &node, "compiled", limit).await? && !self.source.is_release {
-            let (project, output) = (self.source.path.clone(), text(&vm.stdout));
+            let (project, output) = (self.source.path.clone(), vm.output());
             return Err(TestError::Compile { project, output });
         }
         // The application may wait for other nodes, so they must be able to boot now.
@@ -132,7 +158,7 @@ impl Project {
             let _ = lock.unlock();
         }
         if !reports(&mut vm, &node, Vm::STARTED, self.start_limit).await? {
-            let output = text(&vm.stdout);
+            let output = vm.output();
             return Err(TestError::Start { node, output });
         }
         if vm.has_reported("sandbox", Duration::ZERO) {
@@ -142,7 +168,7 @@ impl Project {
             // The test runner would hide `eprintln!`.
             WARNED.call_once(|| drop(writeln!(io::stderr(), "{warning}")));
         }
-        Ok((node, vm))
+        Ok(vm)
     }
 
     /// Waits until the build is compiled, or until no other test, of any process, compiles.
@@ -176,29 +202,15 @@ impl Project {
     fn spawn(
         &self,
         index: usize,
-        (node, address): (&NodeName, Ipv4Addr),
+        launch: Launch<'_>,
         settings: &NodeSettings,
         compiles: bool,
     ) -> Result<Vm, TestError> {
-        let epmd_port = self.network.host(node.as_str(), address).map_err(|error| {
-            TestError::Settings(format!(
-                "cannot listen on {address} for {node}: {error}; on macOS, add the address with \
-                 `sudo ifconfig lo0 alias {address}`"
-            ))
-        })?;
         let directory = self.directory_of(index);
         let config = format!("import Config\n{}", settings.config);
         fs::create_dir_all(&directory)
             .and_then(|()| fs::write(directory.join("config.exs"), config))
             .map_err(TestError::node)?;
-        let launch = Launch {
-            name: node.as_str(),
-            cookie: &self.cookie,
-            epmd_port,
-            loopback: Some(address),
-            spins: false,
-            erl: &settings.erl,
-        };
         let mut command = self
             .source
             .command(&settings.env, &directory, Some(launch), compiles);
@@ -236,7 +248,7 @@ async fn reports(
             return Ok(false);
         }
         if begin.elapsed() > limit {
-            let output = text(&vm.stdout);
+            let output = vm.output();
             let what = format!("the application to start (`start_timeout`); it printed:\n{output}");
             let node = node.clone();
             return Err(TestError::Timeout { node, what, limit });

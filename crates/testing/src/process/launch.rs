@@ -1,5 +1,6 @@
 //! The arguments and variables that make `elixir` a node of a test.
 
+use std::ffi::OsString;
 use std::net::Ipv4Addr;
 use std::process::Command;
 
@@ -18,6 +19,8 @@ pub struct Launch<'a> {
     pub spins: bool,
     /// More flags for `erl`.
     pub erl: &'a str,
+    /// The variables of the test that it does not inherit.
+    pub unset: &'a [OsString],
 }
 
 impl Launch<'_> {
@@ -62,6 +65,9 @@ impl Launch<'_> {
         }
         if !self.spins {
             erl += " +sbwt none +sbwtdcpu none +sbwtdio none";
+        }
+        for name in self.unset {
+            command.env_remove(name);
         }
         command
             .env("ERL_EPMD_PORT", self.epmd_port.to_string())

@@ -57,6 +57,11 @@ impl Vm {
         self.stdout.wait(0, limit, is_mark).is_some()
     }
 
+    /// Returns what it has written to stdout and stderr, without its answers.
+    pub fn output(&self) -> String {
+        text(&self.stdout) + &text(&self.stderr)
+    }
+
     /// Evaluates one line of code. Returns its inspected value or its exception, or `None` if the
     /// VM does not answer within `limit`.
     pub fn ask(&self, code: &str, limit: Duration) -> Option<Result<String, String>> {
