@@ -3,7 +3,7 @@
 mod events;
 mod late;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use tokio::sync::{oneshot, watch};
 
 pub use events::Events;
 
-use super::{Direction, Event, Outage, Overview, RefusalKind, Request};
+use super::{Event, Outage, Overview, RefusalKind, Request};
 use crate::NodeName;
 use crate::discovery::{StrategyView, Traffic};
 use crate::lock::Lock;
@@ -36,7 +36,7 @@ pub(crate) struct Shared {
 
 #[derive(Debug)]
 struct Members {
-    up: BTreeSet<(NodeName, bool)>,
+    up: BTreeMap<(NodeName, bool), Event>,
     /// Whether this node is hidden: then all others are so for it.
     hidden: bool,
     /// Whether it is hidden only because of the limit of guests.
@@ -52,7 +52,7 @@ impl Shared {
     pub(crate) fn new(hidden: bool) -> (Arc<Shared>, UnboundedReceiver<Request>) {
         let (events, unheard) = broadcast::channel(KEPT);
         let members = Members {
-            up: BTreeSet::new(),
+            up: BTreeMap::new(),
             hidden,
             is_beyond_limit: false,
             events: Some(events),
@@ -125,7 +125,7 @@ impl Shared {
     /// The visible nodes that are up, in the order of their names.
     pub(crate) fn nodes(&self) -> Vec<NodeName> {
         let members = self.lock();
-        let visible = members.up.iter().filter(|(_, hidden)| !hidden);
+        let visible = members.up.keys().filter(|(_, hidden)| !hidden);
         visible.map(|(node, _)| node.clone()).collect()
     }
 
@@ -139,7 +139,7 @@ impl Shared {
         let mut members = self.lock();
         match &event {
             Event::Up { node, hidden, .. } => {
-                members.up.insert((node.clone(), *hidden));
+                members.up.insert((node.clone(), *hidden), event.clone());
             }
             Event::Down { node, hidden, .. } => {
                 members.up.remove(&(node.clone(), *hidden));
@@ -151,7 +151,7 @@ impl Shared {
         let counts = |(node, hidden): &&(NodeName, bool)| {
             !hidden || members.hidden || members.is_beyond_limit && node.is_of_member()
         };
-        let count = members.up.iter().filter(counts).count();
+        let count = members.up.keys().filter(counts).count();
         self.count.send_replace(count);
         if let Some(events) = &members.events {
             // There may be no receiver.
@@ -179,20 +179,16 @@ impl Shared {
             // Some are lost, and the nodes that are up may be among them.
             missed = rest.len() as u64;
         }
-        let up = members.up.iter().map(|(node, hidden)| Event::Up {
-            node: node.clone(),
-            hidden: *hidden,
-            direction: Direction::Inbound,
-        });
         let missed = (missed > 0).then_some(Event::Missed { count: missed });
         let rest = members.events.as_ref().map(broadcast::Sender::subscribe);
-        Events::new(up.chain(missed).collect(), rest)
+        Events::new(members.up.values().cloned().chain(missed).collect(), rest)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::Direction;
 
     fn up(hidden: bool) -> Event {
         Event::Up {

@@ -108,7 +108,8 @@ impl Node {
 
     /// Returns a stream of cluster events. The first stream has all events since the node started.
     /// A later one begins with one [`Event::Up`](crate::cluster::Event::Up) for each node that is
-    /// already connected.
+    /// already connected. So does the first one if more than 1,024 events have happened; it then
+    /// reports [`Event::Missed`](crate::cluster::Event::Missed).
     pub fn events(&self) -> Events {
         self.handle.shared.events()
     }

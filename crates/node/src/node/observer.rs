@@ -69,7 +69,7 @@ impl Observer {
     }
 
     /// Returns how many connection attempts, inbound or outbound, have failed for the reason
-    /// `kind`.
+    /// `kind`. Asking EPMD whether a node is back does not count as an attempt.
     pub fn refused(&self, kind: RefusalKind) -> u64 {
         self.handle.shared.refused(kind)
     }

@@ -3,6 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
+use rustix::time::{ClockId, clock_gettime};
+
 use super::Runtime;
 use super::processes::Link;
 use crate::term::{Atom, Pid};
@@ -12,7 +14,7 @@ use crate::term::{Atom, Pid};
 pub struct Usage {
     /// Resident memory, in bytes.
     pub resident: u64,
-    /// The CPU time used by all threads that still exist.
+    /// The CPU time used by all threads, including those that have exited.
     pub cpu: Duration,
 }
 
@@ -21,7 +23,9 @@ impl Usage {
     pub fn now() -> Usage {
         Usage {
             resident: resident().unwrap_or(0),
-            cpu: cpu().unwrap_or_default(),
+            cpu: clock_gettime(ClockId::ProcessCPUTime)
+                .try_into()
+                .unwrap_or_default(),
         }
     }
 }
@@ -32,18 +36,6 @@ fn resident() -> Option<u64> {
     let (_, rest) = status.split_once("\nVmRSS:")?;
     let kib: u64 = rest.split_whitespace().next()?.parse().ok()?;
     Some(kib * 1024)
-}
-
-/// Adds the first fields of `schedstat` (proc(5)) of all threads: their nanoseconds on a CPU.
-fn cpu() -> Option<Duration> {
-    let mut total = Duration::ZERO;
-    for thread in fs::read_dir("/proc/self/task").ok()?.flatten() {
-        // This fails if the thread has just ended.
-        if let Ok(text) = fs::read_to_string(thread.path().join("schedstat")) {
-            total += Duration::from_nanos(text.split(' ').next()?.parse().ok()?);
-        }
-    }
-    Some(total)
 }
 
 /// The state of a process, as `erlang:process_info/1` reports it.
@@ -112,5 +104,22 @@ impl Runtime {
         each.fold((0, 0), |sum, (received, sent)| {
             (sum.0 + received, sum.1 + sent)
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cpu_time_does_not_fall_when_a_thread_exits() {
+        let work = || {
+            while clock_gettime(ClockId::ThreadCPUTime).tv_nsec < 50_000_000 {}
+            Usage::now().cpu
+        };
+        let before = std::thread::spawn(work).join().unwrap();
+        std::thread::sleep(Duration::from_millis(10));
+        assert!(before >= Duration::from_millis(50));
+        assert!(Usage::now().cpu >= before);
     }
 }

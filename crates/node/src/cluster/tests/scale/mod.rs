@@ -439,7 +439,7 @@ fn guests_among_many_beams_through_a_partition_and_restarts() {
     let mut sim = Sim::new(guests, all - guests, seed());
     let taken = sim.whole(120.0);
     sim.told(
-        &format!("{guests} guests among {all} nodes start at once, 5 % of the heartbeats lost"),
+        &format!("{guests} guests among {all} nodes start at once; 5% of heartbeats are lost"),
         taken,
     );
     sim.run(sim.now + seconds(30.0));
