@@ -112,7 +112,8 @@ pub enum Problem {
     ///
     /// This is a finding if a busy server keeps several callers waiting or leaves its messages
     /// unread, if a child's `init` or a node does not answer, or if a supervisor has not answered
-    /// for six seconds. A single long call that delays no other process is an observation.
+    /// for six seconds. A single long call that delays no other process is an observation, and so
+    /// is a queue of ten or more callers that has only formed during the inspection.
     #[non_exhaustive]
     Blocked {
         /// The process that all the callers are waiting for, directly or indirectly.

@@ -127,6 +127,16 @@ fn judged(change: impl FnOnce(&mut Observation)) -> [String; 2] {
 const CALLS_1: &str = "%{kind: :call, callee: @1}";
 
 #[test]
+fn a_queue_that_has_just_formed_is_observed() {
+    let verdict = judged(|seen| {
+        add_queue(seen, ":prices", "[]", 500);
+        add_server(seen, 1, "nil", [0, 2], 500);
+        seen.before.queues.clear();
+    });
+    assert_eq!(verdict, ["", "blocked"]);
+}
+
+#[test]
 fn a_queue_is_a_finding_if_something_lent_does_not_come_back() {
     assert_eq!(judged(|_| {}), ["", ""]);
     let queue = |server, leases, step| judged(|it| add_queue(it, server, leases, step));

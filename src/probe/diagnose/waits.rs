@@ -134,6 +134,13 @@ fn has_victims(seen: &Observation, server: &Activity) -> Option<bool> {
     (has_caller && (piles_up || is_behind)).then_some(true)
 }
 
+/// Returns whether callers have queued up during the inspection. That may be a burst or the start
+/// of an overload, and it is too early to tell which.
+fn has_new_queue(seen: &Observation, server: &Activity) -> bool {
+    let count = |sample| queue_of(sample, &server.id).map_or(0, |queue| queue.count);
+    server.is_occupied() && count(&seen.before) < 5 && count(&seen.after) >= 10
+}
+
 fn blocked(seen: &Observation, end: &Activity, callers: &[&Activity]) -> Problem {
     let chain = callers.iter().copied().chain([end]);
     let queues = chain.filter_map(|it| queue_of(&seen.after, &it.id));
@@ -172,6 +179,7 @@ fn chains(seen: &Observation) -> Vec<Verdict> {
                 .get(&end.id)
                 .is_some_and(|end| follow(third, second, end).1.is_some());
         let victims = chain.iter().filter_map(|it| has_victims(seen, it));
+        let victims = victims.chain(has_new_queue(seen, end).then_some(false));
         let is_finding = chain.windows(2).filter_map(blocks).chain(victims).max()?;
         (!is_in_deadlock).then(|| (blocked(seen, end, callers), is_finding))
     };
