@@ -78,14 +78,19 @@ up() {
         case $state in
             'running healthy') break ;;
             'running starting') ;;
-            *) fail 1 "$container is $state: $(docker logs --tail 20 "$container" 2>&1)" ;;
+            *) fail 1 "$container is $state: $(docker logs --tail 20 "$container" 2>&1
+                health_log "$container")" ;;
         esac
         ((SECONDS - begin < health_limit)) || fail 1 "$container is not healthy after $health_limit s: $(
-            docker inspect --format '{{range .State.Health.Log}}{{.Output}}{{end}}' "$container"
+            health_log "$container"
         )"
         sleep 0.2
     done
     say "  $container  $(node_of "$container")  healthy after $((SECONDS - begin)) s"
+}
+
+health_log() {
+    docker inspect --format '{{with .State.Health}}{{range .Log}}{{.Output}}{{end}}{{end}}' "$1"
 }
 
 # Prints the nodes that compose would replace, because their image or their settings have changed.

@@ -221,6 +221,8 @@ fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     stack.script(STOP, &[]).succeeds();
     assert_eq!(stack.containers(), Vec::<String>::new());
     assert_eq!(stack.exports("pending"), 1);
+    let volumes = stack.docker(&["volume", "ls", "--quiet"]).succeeds();
+    assert!(!volumes.contains("-data"), "{volumes}");
     let two = ["--nodes", "2", "--no-images", "--no-gater", "--no-beamlink"];
     stack.script(START, &two).succeeds();
     assert_eq!(read(), events);
