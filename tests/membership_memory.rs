@@ -27,6 +27,6 @@ fn a_known_peer_takes_little_memory() {
     }
     let each = (MEMORY.current_usage() - before) / PEERS;
     assert_eq!(membership.members().count(), PEERS);
-    eprintln!("scale: \nscale: A membership of {PEERS} peers holds {each} bytes for each.");
+    eprintln!("scale: \nscale: With {PEERS} peers, the membership uses {each} bytes per peer.");
     assert!(each < MOST, "{each}");
 }

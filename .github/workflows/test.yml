@@ -58,15 +58,14 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - run: rustup component add clippy rustfmt
-      - run: ./scripts/install-test-tools
-      - run: mix local.hex --force && mix local.rebar --force
-      - run: ./.ci/run
-      - if: env.ALL_TESTS == 'true'
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
+      - run: ./scripts/install-test-tools
+      - run: mix local.hex --force && mix local.rebar --force
+      - run: ./.ci/run
       - if: env.ALL_TESTS == 'true'
         # The roots with the other OTP releases have no Hex.
         run: |

@@ -153,7 +153,8 @@ fn a_guest_that_comes_back_under_new_names_resets_no_store() {
             let name = format!("zz_maint_life{life}@node0");
             let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
             let beamlink = interop::Beamlink::start(options.args(&["--name", &name]));
-            std::thread::sleep(Duration::from_millis(700));
+            // On a busy machine, the first runs are too short to connect.
+            std::thread::sleep(Duration::from_millis(700 + 50 * life));
             beamlink.kill9();
             if nodes[0].value(seen) == "2" {
                 break;

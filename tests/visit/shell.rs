@@ -212,7 +212,8 @@ fn a_process_in_pry_goes_on_when_the_shell_is_left() {
                 ground.beam.value(pry);
                 tmux.wait(|screen| screen.contains("Allow?"));
                 tmux.types("", "y", "Enter");
-                tmux.wait(|screen| screen.contains("pry("));
+                // Since Elixir 1.19, the prompt of the new session is the usual one.
+                tmux.wait(|screen| screen.contains("pry(") || screen.matches(")1>").count() > 1);
                 signal(tmux.pid(), signal_name);
                 ground
                     .beam
