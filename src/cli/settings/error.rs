@@ -98,7 +98,10 @@ pub(crate) enum Problem {
     Text { text: String, expects: &'static str },
     #[error(transparent)]
     NodeName(#[from] NodeNameError),
-    #[error("{0:?} looks like code: specify the node first, then the code")]
+    #[error(
+        "{0:?} looks like code: specify the node first, then the code or the process; `.` stands \
+         for the only node of this host"
+    )]
     Code(String),
     #[error(transparent)]
     Peer(#[from] PeerError),

@@ -9,6 +9,7 @@ use crate::term::{DeserializeError, SerializeError, Term, from_term, to_term};
 ///
 /// It is implemented for `Vec<Term>`, and for tuples of up to eight `Serialize` values. Write `()`
 /// for no arguments, and `(value,)` for one.
+#[diagnostic::on_unimplemented(note = "arguments are a tuple: `()`, `(one,)` or `(one, two)`")]
 pub trait IntoArguments {
     /// Converts this value into one term for each argument.
     ///

@@ -35,7 +35,10 @@ pub enum LocateError {
     #[error(transparent)]
     Peer(#[from] PeerError),
     /// This host has no node.
-    #[error("found no node of this user on {0}: name a node, or run as its user or as root")]
+    #[error(
+        "found no node of this user on {0}: name a node, or run as its user or as root; an \
+         application is a node only if it was started with --sname or --name"
+    )]
     NoNode(String),
     /// This host has all these nodes.
     #[error("{0} has several nodes, so name one of them: {names}", names = .1.join(", "))]

@@ -21,7 +21,8 @@ use crate::encoding::in_utf8;
 pub enum SecretFileError {
     #[error(
         "no cookie: neither {0:?} nor {1:?} exists; copy the cluster's .erlang.cookie there (mode \
-         0400), or use --cookie-file, BEAMLINK_COOKIE or RELEASE_COOKIE"
+         0400), or use --cookie-file, BEAMLINK_COOKIE or RELEASE_COOKIE; a node of this host must \
+         be running for its own cookie to be found"
     )]
     NoCookie(PathBuf, PathBuf),
     #[error(
