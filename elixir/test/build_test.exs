@@ -36,7 +36,12 @@ defmodule Beamlink.BuildTest do
   IO.puts("all done")
   """
 
-  @tag skip: !System.find_executable("cargo") && "there is no cargo"
+  if !System.find_executable("cargo") do
+    # scripts/test lists such lines in its summary.
+    IO.puts("SKIPPED building a program on OTP #{System.otp_release()}: there is no cargo")
+    @tag :skip
+  end
+
   test "cargo decides about a build, the program restarts, and errors have rustc's message" do
     folder = folder()
 
