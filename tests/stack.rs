@@ -222,7 +222,9 @@ fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     assert_eq!(stack.containers(), Vec::<String>::new());
     assert_eq!(stack.exports("pending"), 1);
     let volumes = stack.docker(&["volume", "ls", "--quiet"]).succeeds();
-    assert!(!volumes.contains("-data"), "{volumes}");
+    let is_kept = |at: &usize| volumes.contains(&format!("ex-esdb{at}-data"));
+    let kept: Vec<usize> = (0..7).filter(is_kept).collect();
+    assert_eq!(kept, [5, 6], "only exported nodes lose their volumes");
     let two = ["--nodes", "2", "--no-images", "--no-gater", "--no-beamlink"];
     stack.script(START, &two).succeeds();
     assert_eq!(read(), events);
