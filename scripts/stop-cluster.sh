@@ -26,12 +26,12 @@ mapfile -t all < <(containers | tac)
 exported=()
 # Nodes that are paused or were killed hold replicas, too.
 if [ "$volumes" = no ] && [[ " ${all[*]-}" == *" ex-esdb"[0-9]* ]]; then
+    mapfile -t exported < <(running_nodes)
     # A node outside the store would export its own empty one.
-    { [ -n "$(running_nodes)" ] && wait_for_members 5 && export_stores; } || fail 1 "Nothing was \
+    { [ ${#exported[@]} -gt 0 ] && wait_for_members 5 && export_stores; } || fail 1 "Nothing was \
 stopped: the events are not exported, and a node deletes its replica when it stops.
 Run start-cluster-multicast.sh to start missing nodes, and try again.
 --volumes deletes the data and all exports."
-    mapfile -t exported < <(running_nodes)
 fi
 if [ ${#all[@]} -gt 0 ]; then
     # All at once: nodes that go one after the other make those that are left restart their stores.
