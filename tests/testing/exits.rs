@@ -103,6 +103,25 @@ async fn ending_a_node_during_a_slow_crash_does_not_hide_it() -> Outcome {
 
 #[tokio::test]
 #[ignore = "system"]
+async fn a_crash_that_outlasts_the_timeout_fails_the_test() -> Outcome {
+    let Some(shop) = shop() else { return Ok(()) };
+    let mut cluster = shop.timeout(Duration::from_secs(5)).start().await?;
+    let endless_crash = SLOW_CRASH.replace("2000", ":infinity");
+    let is_reported = |message: String| assert!(message.contains("a shutdown"), "{message}");
+
+    cluster[0].eval::<Term>(&endless_crash).await?;
+    cluster.kill(0);
+    is_reported(cluster.check().await.unwrap_err().to_string());
+
+    cluster.restart(0).await?;
+    cluster[0].eval::<Term>(&endless_crash).await?;
+    let panic = catch_unwind(AssertUnwindSafe(|| drop(cluster))).unwrap_err();
+    is_reported(*panic.downcast().unwrap());
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "system"]
 async fn a_node_that_hangs_fails_the_last_check_unless_it_is_killed() -> Outcome {
     let Some(shop) = shop() else { return Ok(()) };
     let mut cluster = shop.start_timeout(Duration::from_secs(30)).start().await?;

@@ -23,6 +23,9 @@ const FLUSH_LIMIT: Duration = Duration::from_secs(5);
 /// How long the crash of a process may take to reach the top supervisor.
 const CRASH_SPREADS: Duration = Duration::from_secs(2);
 
+const STOPPING: &str = include_str!("scripts/stopping.exs");
+const CRASHING: &str = include_str!("scripts/crashing.exs");
+
 /// A node of a [`Cluster`](crate::Cluster), which `cluster[index]` returns.
 #[derive(Debug)]
 pub struct Beam {
@@ -310,30 +313,39 @@ impl Beam {
     /// Blocks until the node is idle and stops no process, which could still take an application
     /// down.
     pub(crate) fn settle(&self) {
-        self.settle_within(self.limit);
+        self.finish_shutdown(&[SETTLE, STOPPING].join("\n"));
     }
 
     /// Blocks until the applications that have crashed have exited. It waits only briefly for any
     /// other shutdown, which the test may want to interrupt.
     pub(crate) fn finish_crashing(&self) {
-        self.settle_within(CRASH_SPREADS);
-        self.wait_while(include_str!("scripts/crashing.exs"), self.limit);
+        self.stays_true(&[SETTLE, STOPPING].join("\n"), CRASH_SPREADS);
+        self.finish_shutdown(CRASHING);
     }
 
-    fn settle_within(&self, limit: Duration) {
-        let script = [SETTLE, include_str!("scripts/stopping.exs")].join("\n");
-        self.wait_while(&script, limit);
+    /// Blocks while `script` finds a shutdown. If that takes too long, the next check fails.
+    fn finish_shutdown(&self, script: &str) {
+        if self.stays_true(script, self.limit) {
+            let what = "the end of a shutdown (a process is still terminating, so an application \
+                        may have crashed: read the log, or raise `timeout`)";
+            self.health
+                .fail_next_check(&self.name, self.timed_out(what));
+        }
     }
 
-    /// Blocks while the node runs and `script` returns true.
-    fn wait_while(&self, script: &str, limit: Duration) {
+    /// Blocks while the node runs and `script` returns true. Returns true on reaching `limit`.
+    fn stays_true(&self, script: &str, limit: Duration) -> bool {
         // As a list of bytes, the script fits on one line.
         let code = format!("elem(Code.eval_string({:?}), 0)", script.as_bytes());
         let is_true = || self.vm.ask(&code, FLUSH_LIMIT) == Some(Ok("true".to_owned()));
         let begin = Instant::now();
-        while self.state == State::Running && is_true() && begin.elapsed() < limit {
+        while self.state == State::Running && is_true() {
+            if begin.elapsed() >= limit {
+                return true;
+            }
             std::thread::sleep(20 * POLL);
         }
+        false
     }
 
     pub(crate) async fn wait_for_exit(&mut self) -> Result<(), TestError> {

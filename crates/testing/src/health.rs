@@ -60,6 +60,8 @@ pub(crate) struct Health {
     tokio: Handle,
     /// The nodes that should run, with their output.
     expected: Mutex<HashMap<NodeName, Lines>>,
+    /// The errors of nodes whose shutdown has not ended in time.
+    overdue: Mutex<HashMap<NodeName, TestError>>,
     has_failed: AtomicBool,
     /// An exit on a node that was then killed or frozen. The next check reports it.
     pending: Mutex<Option<TestError>>,
@@ -67,11 +69,12 @@ pub(crate) struct Health {
 
 impl Health {
     pub(crate) fn new(test: NodeHandle, tokio: Handle) -> Arc<Health> {
-        let (expected, has_failed, pending) = Default::default();
+        let (expected, overdue, has_failed, pending) = Default::default();
         Arc::new(Health {
             test,
             tokio,
             expected,
+            overdue,
             has_failed,
             pending,
         })
@@ -86,7 +89,12 @@ impl Health {
 
     pub(crate) fn forget(&self, node: &NodeName) {
         self.expected.lock().unpoisoned().remove(node);
+        self.overdue.lock().unpoisoned().remove(node);
         self.has_failed.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn fail_next_check(&self, node: &NodeName, error: TestError) {
+        self.overdue.lock().unpoisoned().insert(node.clone(), error);
     }
 
     /// Connects the test's node on the cluster's thread, so the connection outlives a test.
@@ -115,6 +123,9 @@ impl Health {
             expected.retain(|node, _| node == only);
         }
         let checks = expected.into_iter().map(|(node, output)| async move {
+            if let Some(error) = self.overdue.lock().unpoisoned().remove(&node) {
+                return Err(error);
+            }
             let limit = check.limit();
             let what = match (timeout(limit, self.exited(&node)).await, check) {
                 (Ok(Some(what)), _) => what,
