@@ -98,7 +98,7 @@ fn usage_2() {
     usage(&["apply", "a@b", "lists"], "FUNCTION");
     usage(
         &["apply", "a@b", "lists", "sum", "[1"],
-        "invalid term at character 2",
+        "invalid term at byte 2",
     );
     usage(&["call", "a@b", "#Ref<1>", "1"], "#Ref<1>");
     usage(&["rpc", "a@b", ""], "there is no expression");

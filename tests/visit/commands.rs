@@ -186,7 +186,7 @@ fn apply() {
         let raises = ["apply", PEER, "erlang", "hd", "[[]]"];
         ground.expect_failure(&raises, 17, &["** (ArgumentError)", ":erlang.hd([])"]);
         let malformed = ["apply", PEER, "lists", "sum", "[1"];
-        ground.expect_failure(&malformed, 2, &["character 2"]);
+        ground.expect_failure(&malformed, 2, &["byte 2"]);
         ground.expect_failure(
             &["apply", PEER, "lists", "sum", "{1}"],
             2,

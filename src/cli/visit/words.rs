@@ -257,7 +257,7 @@ mod tests {
             Term::tuple([Term::atom("a"), Term::from(1)])
         );
         let error = term("{:a,").unwrap_err().message;
-        assert!(error.contains("character 4"), "{error}");
+        assert!(error.contains("byte 4"), "{error}");
         let error = term(r##"["a#{b}"]"##).unwrap_err().message;
         assert!(error.contains("interpolation"), "{error}");
         assert_eq!(term(r#"["\xFF"]"#).unwrap(), term("[<<255>>]").unwrap());

@@ -13,7 +13,7 @@ use crate::{Atom, Bits, Map, Term};
 
 /// The error returned when a string cannot be parsed as a term.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("invalid term at character {offset}: expected {expected}")]
+#[error("invalid term at byte {offset}: expected {expected}")]
 pub struct ParseError {
     /// The position of the error, in bytes from the start of the input.
     pub offset: usize,
