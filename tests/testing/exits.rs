@@ -18,6 +18,12 @@ const SLOW_CRASH: &str = "{:parent, top} = Process.info(Process.whereis(Shop.Sto
     Supervisor.start_child(top, Supervisor.child_spec({Task, deaf}, shutdown: 2000))
     Process.sleep(100); :sys.terminate(top, :shutdown)";
 
+const SLOW_WORKER: &str = "defmodule Slow do
+      def init(state), do: {:ok, state}
+      def terminate(_, _), do: {Process.sleep(:infinity)}
+    end
+    {:ok, worker} = GenServer.start(Slow, nil); :sys.terminate(worker, :normal)";
+
 #[tokio::test]
 async fn an_exit_fails_the_next_step_or_the_drop_unless_it_is_intended() -> Outcome {
     let Some(shop) = shop() else { return Ok(()) };
@@ -103,11 +109,14 @@ async fn ending_a_node_during_a_slow_crash_does_not_hide_it() -> Outcome {
 
 #[tokio::test]
 #[ignore = "system"]
-async fn a_crash_that_outlasts_the_timeout_fails_the_test() -> Outcome {
+async fn only_a_crash_that_outlasts_the_timeout_fails_the_test() -> Outcome {
     let Some(shop) = shop() else { return Ok(()) };
     let mut cluster = shop.timeout(Duration::from_secs(5)).start().await?;
     let endless_crash = SLOW_CRASH.replace("2000", ":infinity");
-    let is_reported = |message: String| assert!(message.contains("a shutdown"), "{message}");
+    let is_reported = |message: String| assert!(message.contains("still terminating"), "{message}");
+
+    cluster[0].eval::<Term>(SLOW_WORKER).await?;
+    cluster.check().await?;
 
     cluster[0].eval::<Term>(&endless_crash).await?;
     cluster.kill(0);

@@ -23,9 +23,6 @@ const FLUSH_LIMIT: Duration = Duration::from_secs(5);
 /// How long the crash of a process may take to reach the top supervisor.
 const CRASH_SPREADS: Duration = Duration::from_secs(2);
 
-const STOPPING: &str = include_str!("scripts/stopping.exs");
-const CRASHING: &str = include_str!("scripts/crashing.exs");
-
 /// A node of a [`Cluster`](crate::Cluster), which `cluster[index]` returns.
 #[derive(Debug)]
 pub struct Beam {
@@ -313,23 +310,28 @@ impl Beam {
     /// Blocks until the node is idle and stops no process, which could still take an application
     /// down.
     pub(crate) fn settle(&self) {
-        self.finish_shutdown(&[SETTLE, STOPPING].join("\n"));
+        // A healthy application may stop one process after the other without end.
+        if self.keeps_stopping(self.limit) {
+            self.wait_for_crash(Duration::ZERO);
+        }
     }
 
     /// Blocks until the applications that have crashed have exited. It waits only briefly for any
     /// other shutdown, which the test may want to interrupt.
     pub(crate) fn finish_crashing(&self) {
-        self.stays_true(&[SETTLE, STOPPING].join("\n"), CRASH_SPREADS);
-        self.finish_shutdown(CRASHING);
+        self.keeps_stopping(CRASH_SPREADS);
+        self.wait_for_crash(self.limit);
     }
 
-    /// Blocks while `script` finds a shutdown. If that takes too long, the next check fails.
-    fn finish_shutdown(&self, script: &str) {
-        if self.stays_true(script, self.limit) {
-            let what = "the end of a shutdown (a process is still terminating, so an application \
-                        may have crashed: read the log, or raise `timeout`)";
-            self.health
-                .fail_next_check(&self.name, self.timed_out(what));
+    fn keeps_stopping(&self, limit: Duration) -> bool {
+        let script = [SETTLE, include_str!("scripts/stopping.exs")].join("\n");
+        self.stays_true(&script, limit)
+    }
+
+    /// Blocks while a crashed application shuts down. After `limit`, it counts as exited.
+    fn wait_for_crash(&self, limit: Duration) {
+        if self.stays_true(include_str!("scripts/crashing.exs"), limit) {
+            self.health.mark_crashed(&self.name);
         }
     }
 

@@ -153,8 +153,7 @@ impl Cluster {
     /// blocks while an application is shutting down, and skips the nodes that you have frozen.
     ///
     /// # Errors
-    /// Fails if a node or an application has exited, if a process is still terminating after
-    /// [`Mix::timeout`](crate::Mix::timeout), or if a running node does not answer within
+    /// Fails if a node or an application has exited, or if a running node does not answer within
     /// [`Mix::start_timeout`](crate::Mix::start_timeout).
     pub async fn check(&self) -> Result<(), TestError> {
         self.running().for_each(Beam::settle);

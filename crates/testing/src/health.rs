@@ -1,6 +1,6 @@
 //! Checks that the nodes of a cluster and their applications still run.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -60,8 +60,8 @@ pub(crate) struct Health {
     tokio: Handle,
     /// The nodes that should run, with their output.
     expected: Mutex<HashMap<NodeName, Lines>>,
-    /// The errors of nodes whose shutdown has not ended in time.
-    overdue: Mutex<HashMap<NodeName, TestError>>,
+    /// The nodes with a crashed application whose shutdown has not ended in time.
+    crashed: Mutex<HashSet<NodeName>>,
     has_failed: AtomicBool,
     /// An exit on a node that was then killed or frozen. The next check reports it.
     pending: Mutex<Option<TestError>>,
@@ -69,12 +69,12 @@ pub(crate) struct Health {
 
 impl Health {
     pub(crate) fn new(test: NodeHandle, tokio: Handle) -> Arc<Health> {
-        let (expected, overdue, has_failed, pending) = Default::default();
+        let (expected, crashed, has_failed, pending) = Default::default();
         Arc::new(Health {
             test,
             tokio,
             expected,
-            overdue,
+            crashed,
             has_failed,
             pending,
         })
@@ -89,12 +89,12 @@ impl Health {
 
     pub(crate) fn forget(&self, node: &NodeName) {
         self.expected.lock().unpoisoned().remove(node);
-        self.overdue.lock().unpoisoned().remove(node);
+        self.crashed.lock().unpoisoned().remove(node);
         self.has_failed.store(false, Ordering::Relaxed);
     }
 
-    pub(crate) fn fail_next_check(&self, node: &NodeName, error: TestError) {
-        self.overdue.lock().unpoisoned().insert(node.clone(), error);
+    pub(crate) fn mark_crashed(&self, node: &NodeName) {
+        self.crashed.lock().unpoisoned().insert(node.clone());
     }
 
     /// Connects the test's node on the cluster's thread, so the connection outlives a test.
@@ -114,7 +114,8 @@ impl Health {
             return Err(error);
         }
         let checked = self.check_nodes(&check).await;
-        checked.inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed))
+        self.has_failed.store(checked.is_err(), Ordering::Relaxed);
+        checked
     }
 
     async fn check_nodes(&self, check: &Check) -> Result<(), TestError> {
@@ -123,9 +124,6 @@ impl Health {
             expected.retain(|node, _| node == only);
         }
         let checks = expected.into_iter().map(|(node, output)| async move {
-            if let Some(error) = self.overdue.lock().unpoisoned().remove(&node) {
-                return Err(error);
-            }
             let limit = check.limit();
             let what = match (timeout(limit, self.exited(&node)).await, check) {
                 (Ok(Some(what)), _) => what,
@@ -169,6 +167,9 @@ impl Health {
 
     /// Names what has exited on a node. It has no time limit.
     pub(crate) async fn exited(&self, node: &NodeName) -> Option<String> {
+        if self.crashed.lock().unpoisoned().contains(node) {
+            return Some("an application, whose processes are still terminating,".to_owned());
+        }
         // The first connection may be one that the node has closed while it was frozen.
         let mut failures = 0;
         while failures < 2 {
