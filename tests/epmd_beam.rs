@@ -77,13 +77,18 @@ fn text(output: Output) -> String {
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
-/// Our own EPMD, as `beamlink` would run it.
-fn our_epmd(port: u16) -> JoinHandle<()> {
+/// Our own EPMD, as `beamlink` would run it. The names in `taken` are registered from the start.
+fn our_epmd(port: u16, taken: &[&str]) -> JoinHandle<()> {
+    interop::wait_until_free(port);
     let settings = ServerSettings {
         port,
         ..ServerSettings::default()
     };
     let server = EpmdServer::bind(settings).unwrap();
+    for name in taken {
+        let entry = NodeEntry::new(*name, 9100, NodeType::Visible);
+        server.register(entry).unwrap();
+    }
     tokio::spawn(async { server.run().await })
 }
 
@@ -262,15 +267,11 @@ async fn who_has_lost_its_name_dials_nobody_until_it_has_it_back() {
         spread: Duration::ZERO,
         ..MembershipConfig::default()
     };
-    let first = our_epmd(port);
+    let first = our_epmd(port, &[]);
     let looks = builder("rust@localhost").peer("late@localhost".parse().unwrap());
     let looks = looks.membership(often).start().await.unwrap();
     first.abort();
-    // It is gone once its port is free.
-    let _ = first.await;
-    let _second = our_epmd(port);
-    let other = NodeEntry::new("rust", 9100, NodeType::Visible);
-    let other = register(at(port), other, LONG).await.unwrap();
+    let second = our_epmd(port, &["rust"]);
     let is_taken = || {
         let state = looks.observer().registration();
         matches!(
@@ -287,7 +288,8 @@ async fn who_has_lost_its_name_dials_nobody_until_it_has_it_back() {
     let late = builder("late@localhost").start().await.unwrap();
     sleep(SHORT).await;
     assert_eq!(looks.nodes(), []);
-    drop(other);
+    second.abort();
+    let _third = our_epmd(port, &[]);
     let back = timeout(LONG, late.events().recv()).await.unwrap();
     assert!(matches!(back, Some(Event::Up { .. })), "{back:?}");
     looks.stop().await;
@@ -319,7 +321,7 @@ async fn beams_find_each_other_and_us_through_our_epmd() {
 async fn a_beams_name_is_its_own_until_it_is_killed() {
     needs!("erl", "a_beams_name_is_its_own_until_it_is_killed");
     let port = interop::tcp();
-    let _epmd = our_epmd(port);
+    let _epmd = our_epmd(port, &[]);
     let mut first = beam(port, "same");
     let second = beam_says(port, "same", "io:format(\"up\")");
     assert!(second.contains("seems to be in use"), "{second}");
@@ -336,7 +338,7 @@ async fn a_beams_name_is_its_own_until_it_is_killed() {
 async fn beams_come_back_when_another_of_us_takes_over() {
     needs!("erl", "beams_come_back_when_another_of_us_takes_over");
     let port = interop::tcp();
-    let first = our_epmd(port);
+    let first = our_epmd(port, &[]);
     let keeper = keeper(EpmdMode::Auto, port).await;
     let _one = beam(port, "one");
     first.abort();

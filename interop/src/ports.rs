@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::{Duration, Instant};
 
 use socket2::{Domain, Socket, Type};
 
@@ -32,15 +33,39 @@ fn can_bind(address: IpAddr, port: u16, kind: Type) -> bool {
     probe().is_ok()
 }
 
-/// A TCP port that is free on all addresses.
-pub fn tcp() -> u16 {
+fn is_free_for_tcp(port: u16) -> bool {
     let (v4, v6) = (Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into());
     let binds = |address, port| can_bind(address, port, Type::STREAM);
     let no_ipv6 = !binds(v6, 0);
-    free(|port| binds(v4, port) && (no_ipv6 || binds(v6, port)))
+    binds(v4, port) && (no_ipv6 || binds(v6, port))
+}
+
+fn is_free_for_udp(port: u16) -> bool {
+    can_bind(Ipv4Addr::UNSPECIFIED.into(), port, Type::DGRAM)
+}
+
+/// A TCP port that is free on all addresses.
+pub fn tcp() -> u16 {
+    free(is_free_for_tcp)
 }
 
 /// A UDP port that is free on all addresses.
 pub fn udp() -> u16 {
-    free(|port| can_bind(Ipv4Addr::UNSPECIFIED.into(), port, Type::DGRAM))
+    free(is_free_for_udp)
+}
+
+/// A port that is free on all addresses for both protocols.
+pub fn tcp_and_udp() -> u16 {
+    free(|port| is_free_for_tcp(port) && is_free_for_udp(port))
+}
+
+/// Blocks until a port that the test has closed can be bound again. Panics after 20 s.
+///
+/// A process that another test starts holds a copy of every socket until its `exec`.
+pub fn wait_until_free(port: u16) {
+    let deadline = Instant::now() + Duration::from_secs(20);
+    while !(is_free_for_tcp(port) && is_free_for_udp(port)) {
+        assert!(Instant::now() < deadline, "port {port} is still in use");
+        std::thread::sleep(Duration::from_millis(1));
+    }
 }

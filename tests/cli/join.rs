@@ -7,6 +7,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use interop::tcp_and_udp;
 use interop::{Beamlink, BeamlinkOptions};
 use serde_json::Value;
 
@@ -100,18 +101,8 @@ impl Drop for Join {
     }
 }
 
-/// A port for a node and for its gossip.
-fn free_port() -> u16 {
-    loop {
-        let port = interop::tcp();
-        if UdpSocket::bind(("0.0.0.0", port)).is_ok() {
-            return port;
-        }
-    }
-}
-
 fn alone(words: &[&str]) -> (Join, u16) {
-    let port = free_port();
+    let port = tcp_and_udp();
     let join = Join::start("zz_alone@127.0.0.1", port, words);
     join.wait("ready");
     (join, port)
@@ -119,7 +110,7 @@ fn alone(words: &[&str]) -> (Join, u16) {
 
 #[test]
 fn two_nodes_meet_and_part() {
-    let (a_port, b_port) = (free_port(), free_port());
+    let (a_port, b_port) = (tcp_and_udp(), tcp_and_udp());
     let a = Join::start("a@127.0.0.1", a_port, &["--no-gossip"]);
     let ready = a.wait("ready");
     assert_eq!(
@@ -182,7 +173,7 @@ fn a_port_in_use_ends_with_status_1() {
 fn a_taken_http_port_is_found_first() {
     let taken = TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let http = taken.local_addr().unwrap().to_string();
-    let no_epmd = free_port().to_string();
+    let no_epmd = tcp_and_udp().to_string();
     let words = ["join", "--no-gossip", "--epmd", "external", "--http", &http];
     let words = [&words[..], &["--epmd-port", &no_epmd]].concat();
     let vars = [("BEAMLINK_COOKIE", "c"), ("BEAMLINK_STATE_DIR", "none")];
@@ -198,7 +189,7 @@ fn a_wrong_cookie_is_told_with_the_address_on_both_sides() {
     let (a, a_port) = alone(&["--no-gossip"]);
     let peer = format!("zz_alone@127.0.0.1={a_port}");
     let words = ["--no-gossip", "--peer", &peer, "--cookie", "other_cookie"];
-    let b = Join::start("b@127.0.0.1", free_port(), &words);
+    let b = Join::start("b@127.0.0.1", tcp_and_udp(), &words);
     let refused = b.wait("refused");
     assert_eq!(refused["reason"], "cookie_mismatch");
     assert_eq!(refused["node"], "zz_alone@127.0.0.1");
@@ -238,7 +229,7 @@ fn garbage_on_the_distribution_port_is_a_few_lines_only() {
 
 #[test]
 fn a_flood_of_heartbeats_that_are_none_is_a_few_lines_only() {
-    let port = free_port();
+    let port = tcp_and_udp();
     let words = [
         "--if-addr",
         "127.0.0.1",
@@ -267,8 +258,8 @@ fn a_flood_of_heartbeats_that_are_none_is_a_few_lines_only() {
 /// Without a file to spare the gossip socket says so each time that it is asked.
 #[test]
 fn a_gossip_socket_that_fails_costs_no_processor() {
-    let port = free_port();
-    let (dist, gossip) = (free_port().to_string(), port.to_string());
+    let port = tcp_and_udp();
+    let (dist, gossip) = (tcp_and_udp().to_string(), port.to_string());
     let options = BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink"))
         .args(&["--epmd", "none", "--name", "a@127.0.0.1", "--cookie", "c"])
         .args(&["--dist-port", &dist, "--gossip-port", &gossip])
@@ -298,7 +289,7 @@ fn closed_stdout_is_a_reason_to_leave() {
             "--name",
             "a@127.0.0.1",
         ])
-        .args(["--dist-port", &free_port().to_string()])
+        .args(["--dist-port", &tcp_and_udp().to_string()])
         .env_clear()
         .env("BEAMLINK_COOKIE", "monster_cookie")
         .stdout(Stdio::piped())
@@ -378,7 +369,7 @@ impl Drop for Unread {
 /// The node runs, and leaves on a signal.
 #[test]
 fn who_stops_reading_events_stops_nothing_else() {
-    let address = format!("unread@localhost={}", free_port());
+    let address = format!("unread@localhost={}", tcp_and_udp());
     let (name, port) = address.split_once('=').unwrap();
     let words = ["join", "--json", "--epmd", "none", "--no-gossip"];
     let words = [&words[..], &["--name", name, "--dist-port", port]].concat();
@@ -390,7 +381,7 @@ fn who_stops_reading_events_stops_nothing_else() {
 /// Nor does a peer lose it.
 #[test]
 fn who_stops_reading_the_log_stops_nothing_else() {
-    let address = format!("unread@127.0.0.1={}", free_port());
+    let address = format!("unread@127.0.0.1={}", tcp_and_udp());
     let (name, port) = address.split_once('=').unwrap();
     let words = ["join", "--epmd", "none", "--no-gossip", "--log", "trace"];
     let ticks = ["--net-ticktime", "1"];
@@ -400,7 +391,7 @@ fn who_stops_reading_the_log_stops_nothing_else() {
     let words = ["--no-gossip", "--peer", &address];
     let peer = Join::start(
         "zz_peer@127.0.0.1",
-        free_port(),
+        tcp_and_udp(),
         &[&words[..], &ticks].concat(),
     );
     peer.wait("nodeup");
@@ -412,7 +403,7 @@ fn who_stops_reading_the_log_stops_nothing_else() {
 
 #[test]
 fn an_epmd_needs_no_reader_of_its_log() {
-    let port = free_port().to_string();
+    let port = tcp_and_udp().to_string();
     let unread = Unread::start(&["epmd", "--epmd-port", &port], Command::stderr);
     unread.answers(&["names", "--epmd-port", &port]);
     unread.leaves_when_told();
@@ -452,7 +443,7 @@ fn without_opentelemetry_the_flag_is_refused() {
 
 /// `join` on a terminal of its own, with this `NO_COLOR`: what it shows there.
 fn on_a_terminal(no_color: &str) -> std::io::Result<String> {
-    let port = free_port();
+    let port = tcp_and_udp();
     let words = format!(
         "{} join --no-gossip --epmd none --name zz_tty@127.0.0.1 --dist-port {port} --exit-when 1 --timeout 0.2",
         env!("CARGO_BIN_EXE_beamlink")

@@ -114,6 +114,7 @@ fn a_healthy_host_yields_no_finding_and_each_fault_its_own() {
             .unwrap();
         assert_eq!(codes(n1, &gossip(GROUP)), ["gossip-port-taken"]);
         drop(selfish);
+        n1.inside(|| interop::wait_until_free(45892)).unwrap();
 
         let alien = n1
             .inside(|| TcpListener::bind("0.0.0.0:4369").unwrap())
@@ -121,6 +122,7 @@ fn a_healthy_host_yields_no_finding_and_each_fault_its_own() {
         let closes = std::thread::spawn(move || drop(alien.accept()));
         assert_eq!(codes(n1, &gossip(GROUP)), ["epmd-alien"]);
         closes.join().unwrap();
+        n1.inside(|| interop::wait_until_free(4369)).unwrap();
 
         run(n1, "ip", "route del default");
         assert_eq!(codes(n1, &gossip(GROUP)), ["gossip-no-route"]);

@@ -1,5 +1,3 @@
-use std::net::TcpListener;
-
 use tokio::time::timeout;
 
 use super::super::{lookup, names};
@@ -28,9 +26,10 @@ fn epmd(port: u16) -> JoinHandle<()> {
     tokio::spawn(async { server.run().await })
 }
 
-async fn end(server: JoinHandle<()>) {
+async fn end(server: JoinHandle<()>, port: u16) {
     server.abort();
     assert!(server.await.unwrap_err().is_cancelled());
+    interop::wait_until_free(port);
 }
 
 async fn until(keeper: &EpmdKeeper, wanted: impl FnMut(&EpmdState) -> bool) {
@@ -78,7 +77,8 @@ async fn without_one_we_serve_and_are_in_it_ourselves() {
         let found = lookup(at(port), "a", LONG).await;
         assert_eq!(found, Ok(NodeEntry::new("a", 9100, NodeType::Hidden)));
         keeper.stop().await;
-        TcpListener::bind(("0.0.0.0", port)).unwrap();
+        // This blocks the only thread, so a task that `stop` had left could not release the port.
+        interop::wait_until_free(port);
     }
 }
 
@@ -127,7 +127,7 @@ async fn after_the_end_of_its_epmd_a_node_registers_with_the_next() {
     let server = epmd(port);
     let keeper = start("a", EpmdMode::External, port).await;
     let creation = keeper.creation();
-    end(server).await;
+    end(server, port).await;
     until(&keeper, |state| matches!(state, EpmdState::Lost(_))).await;
     let _server = epmd(port);
     until(&keeper, |state| {
@@ -145,7 +145,7 @@ async fn when_no_epmd_comes_back_one_of_us_serves_and_the_others_find_it() {
     let a = start("a", EpmdMode::Auto, port).await;
     let b = start("b", EpmdMode::Auto, port).await;
     let creations = [a.creation(), b.creation()];
-    end(server).await;
+    end(server, port).await;
     let (serving, client) = (
         EpmdState::Serving(port),
         EpmdState::RegisteredWith(at(port)),
@@ -167,7 +167,7 @@ async fn a_name_that_someone_took_meanwhile_is_reported_and_tried_again() {
     let port = interop::tcp();
     let server = epmd(port);
     let keeper = start("a", EpmdMode::Auto, port).await;
-    end(server).await;
+    end(server, port).await;
     let with_thief = ServerSettings {
         port,
         ..ServerSettings::default()
@@ -186,7 +186,7 @@ async fn a_name_that_someone_took_meanwhile_is_reported_and_tried_again() {
     until(&keeper, |state| *state == EpmdState::Lost(taken.clone())).await;
     // Its own time without a name is long; that of the port without an EPMD is too short to take it.
     sleep(5 * TAKE_OVER_AFTER).await;
-    end(server).await;
+    end(server, port).await;
     sleep(TAKE_OVER_AFTER / 2 + RETRY / 2).await;
     let _server = epmd(port);
     until(&keeper, |state| {

@@ -355,6 +355,7 @@ async fn a_port_has_one_epmd() {
     assert!(matches!(refused, ServeError::PortInUse { .. }), "{refused}");
     server.abort();
     assert!(server.await.unwrap_err().is_cancelled());
+    interop::wait_until_free(epmd.port());
     EpmdServer::bind(again).unwrap();
 }
 
