@@ -18,11 +18,14 @@ const SLOW_CRASH: &str = "{:parent, top} = Process.info(Process.whereis(Shop.Sto
     Supervisor.start_child(top, Supervisor.child_spec({Task, deaf}, shutdown: 2000))
     Process.sleep(100); :sys.terminate(top, :shutdown)";
 
+/// A server that is linked as if `Application.start/2` had started it beside the supervisor.
 const SLOW_WORKER: &str = "defmodule Slow do
-      def init(state), do: {:ok, state}
+      def init(starter), do: {:ok, Process.link(starter)}
       def terminate(_, _), do: {Process.sleep(:infinity)}
     end
-    {:ok, worker} = GenServer.start(Slow, nil); :sys.terminate(worker, :normal)";
+    {:parent, top} = Process.info(Process.whereis(Shop.Stock), :parent)
+    {:parent, starter} = Process.info(top, :parent)
+    {:ok, worker} = GenServer.start(Slow, starter); :sys.terminate(worker, :normal)";
 
 #[tokio::test]
 async fn an_exit_fails_the_next_step_or_the_drop_unless_it_is_intended() -> Outcome {

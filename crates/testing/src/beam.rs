@@ -1,5 +1,6 @@
 //! One node of a cluster: calls, expressions and its log.
 
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -312,6 +313,14 @@ impl Beam {
     pub(crate) fn settle(&self) {
         // A healthy application may stop one process after the other without end.
         if self.keeps_stopping(self.limit) {
+            // Unlike `eprintln!`, this is also shown if the test passes.
+            let _ = writeln!(
+                std::io::stderr(),
+                "beamlink: {}: processes are still terminating after {:?}, so the last check may \
+                 miss a crash; raise `Mix::timeout` to wait for them",
+                self.name,
+                self.limit
+            );
             self.wait_for_crash(Duration::ZERO);
         }
     }

@@ -7,8 +7,12 @@ links = fn pid -> Enum.filter(info.(pid, :links), &(is_pid(&1) and node(&1) == n
 # The master is linked to a process that has started the top supervisor. That process leaves its
 # loop only to call prep_stop/1 and stop/1.
 lost_top? = fn starter ->
+  # start/2 may have linked servers beside the supervisor, or returned one in its place.
+  supervisor? = &match?({:supervisor, _, _}, :proc_lib.translate_initial_call(&1))
+  tops = with [] <- Enum.filter(links.(starter), supervisor?), do: links.(starter)
+
   not match?([{:application_master, :loop_it} | _], calls.(starter)) or
-    Enum.any?(links.(starter), &({:gen_server, :try_terminate} in calls.(&1)))
+    Enum.any?(tops, &({:gen_server, :try_terminate} in calls.(&1)))
 end
 
 crashing? = fn master ->
