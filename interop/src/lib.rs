@@ -41,7 +41,7 @@ pub use impairment::Impairment;
 pub use link::{BlackHole, Link};
 pub use net::{Bridge, Namespace};
 pub use otp::{Otp, kubernetes};
-pub use ports::{tcp, tcp_and_udp, udp, wait_until_free};
+pub use ports::{tcp, tcp_and_udp, udp, wait_until_free, wait_until_udp_free};
 pub use program::Program;
 pub use scenario::{
     Change, Comparison, Figure, Guest, Harm, Incident, Kind, Names, Outcome, Peer, Scenario, Step,

@@ -59,12 +59,21 @@ pub fn tcp_and_udp() -> u16 {
     free(|port| is_free_for_tcp(port) && is_free_for_udp(port))
 }
 
-/// Blocks until a port that the test has closed can be bound again. Panics after 20 s.
+/// Blocks until a TCP port that the test has closed can be bound again. Panics after 20 s.
 ///
 /// A process that another test starts holds a copy of every socket until its `exec`.
 pub fn wait_until_free(port: u16) {
+    wait(port, is_free_for_tcp);
+}
+
+/// Does the same as [`wait_until_free`] for a UDP port.
+pub fn wait_until_udp_free(port: u16) {
+    wait(port, is_free_for_udp);
+}
+
+fn wait(port: u16, is_free: fn(u16) -> bool) {
     let deadline = Instant::now() + Duration::from_secs(20);
-    while !(is_free_for_tcp(port) && is_free_for_udp(port)) {
+    while !is_free(port) {
         assert!(Instant::now() < deadline, "port {port} is still in use");
         std::thread::sleep(Duration::from_millis(1));
     }

@@ -114,7 +114,7 @@ fn a_healthy_host_yields_no_finding_and_each_fault_its_own() {
             .unwrap();
         assert_eq!(codes(n1, &gossip(GROUP)), ["gossip-port-taken"]);
         drop(selfish);
-        n1.inside(|| interop::wait_until_free(45892)).unwrap();
+        n1.inside(|| interop::wait_until_udp_free(45892)).unwrap();
 
         let alien = n1
             .inside(|| TcpListener::bind("0.0.0.0:4369").unwrap())
