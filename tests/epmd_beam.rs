@@ -86,7 +86,7 @@ fn our_epmd(port: u16, taken: &[&str]) -> JoinHandle<()> {
     };
     let server = EpmdServer::bind(settings).unwrap();
     for name in taken {
-        let entry = NodeEntry::new(*name, 9100, NodeType::Visible);
+        let entry = NodeEntry::new(name, 9100, NodeType::Visible);
         server.register(entry).unwrap();
     }
     tokio::spawn(async { server.run().await })
