@@ -129,7 +129,6 @@ impl Store {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let node = shared::builder()?.start().await?;
-    println!("{} is up", node.name());
     let name = Atom::from_static("store");
     let options = ServerOptions {
         name: Some(name.clone()),
@@ -141,6 +140,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .child(ChildSpec::server(name, options, Store::default))
         .start(node.runtime())
         .await?;
+    println!("{} is up", node.name());
     tokio::select! {
         exit = supervisor.ended() => println!("the supervisor gave up: {}", exit.reason().to_elixir()),
         _ = tokio::signal::ctrl_c() => {}

@@ -48,10 +48,10 @@ async fn resolve(_: Process, (host, port): (String, u16)) -> Result<Vec<String>,
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let node = shared::builder()?.start().await?;
-    println!("{} is up", node.name());
     node.export(TEXT, "words", words);
     node.export(TEXT, "ratio", ratio);
     node.export_async(TEXT, "resolve", resolve);
+    println!("{} is up", node.name());
     println!("exported {:?}", node.functions());
     tokio::signal::ctrl_c().await?;
     node.stop().await;

@@ -118,7 +118,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .ok_or("give the node of the store")?;
     let store = Item::Name(Atom::from_static("store"), Atom::new(&peer)?);
     let node = shared::builder()?.start().await?;
-    println!("{} is up", node.name());
     let name = Atom::from_static("cache");
     let options = ServerOptions {
         name: Some(name.clone()),
@@ -130,6 +129,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .child(cache)
         .start(node.runtime())
         .await?;
+    println!("{} is up", node.name());
     tokio::select! {
         exit = supervisor.ended() => println!("the supervisor gave up: {}", exit.reason().to_elixir()),
         _ = tokio::signal::ctrl_c() => {}
