@@ -2,9 +2,8 @@
 //! memory comes back.
 
 use std::alloc::System;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use beamlink::otp::gen_server;
@@ -37,24 +36,25 @@ const IDLE: Duration = Duration::from_millis(600);
 #[ignore = "long, alone"]
 fn large_messages_hardly_slow_small_calls() {
     ticking_with_each("large_messages", |ground| {
-        let among_beams = MESSAGES.map(|(size, times)| between_beams(ground, size, times));
         let kept = keep(ground);
+        ground.expect("Fixture.Keeper.check()", "{0, true}");
         let before = memory(ground);
-        for ((size, times), among_beams) in MESSAGES.into_iter().zip(among_beams) {
-            let mib = size / MIB;
-            let binary = Term::Binary(made(size).into());
-            hardly_felt(ground, &format!("{mib} MiB out"), among_beams, |ground| {
-                send(ground, &binary, times);
+        for (size, times) in MESSAGES {
+            hardly_felt(ground, "out", size, times, |ground| {
+                let binary = Term::Binary(made(size).into());
+                let busy = p99_during(ground, |ground| send(ground, &binary, times));
+                ground.expect("Fixture.Keeper.check()", &format!("{{{times}, true}}"));
+                busy
             });
-            let all = format!("{{kept, true}} when kept >= {times}");
-            ground.expect_match("Fixture.Keeper.check()", &all);
-            ground.expect(&format!("Fixture.Keeper.make({size})"), ":ok");
-            hardly_felt(ground, &format!("{mib} MiB in"), among_beams, |ground| {
+            hardly_felt(ground, "in", size, times, |ground| {
+                ground.expect(&format!("Fixture.Keeper.make({size})"), ":ok");
                 let send = format!("Fixture.Keeper.send_to({{:keeper, rust}}, {times})");
-                ground.expect(&send, ":ok");
+                let busy = p99_during(ground, |ground| ground.expect(&send, ":ok"));
+                let kept = std::mem::take(&mut *kept.lock().unwrap());
+                let expected = made(size);
+                assert!(kept.len() == times && kept.iter().all(|kept| *kept == expected));
+                busy
             });
-            let kept = std::mem::take(&mut *kept.lock().unwrap());
-            assert!(kept.len() >= times && kept.iter().all(|kept| *kept == made(size)));
         }
         // A BEAM frees what is no longer used in its own time.
         let begin = Instant::now();
@@ -73,27 +73,30 @@ fn large_messages_hardly_slow_small_calls() {
     });
 }
 
-/// Small calls go on while `work` runs. Their p99 stays below [`FACTOR`] times what it is while nothing else goes on, or
-/// below [`OF_BEAMS`] times what two BEAMs have between them: when a message is complete a BEAM copies it in one go,
-/// and all others there wait for that, which nobody who talks to it can help.
-fn hardly_felt(ground: &mut Pair, what: &str, among_beams: Duration, work: impl Fn(&mut Pair)) {
-    for attempt in 1..=ATTEMPTS {
-        let calls = SmallCalls::start(ground);
-        thread::sleep(IDLE);
-        let idle = p99(calls.stop());
-        let calls = SmallCalls::start(ground);
-        let begin = Instant::now();
-        work(ground);
-        let took = begin.elapsed();
-        let busy = p99(calls.stop());
-        eprintln!(
-            "{what} in {took:.1?}: p99 {busy:.1?}, idle {idle:.1?}, between BEAMs {among_beams:.1?}"
-        );
+/// Asserts that the p99 that `measure` returns is below [`FACTOR`] times that of an idle
+/// connection, or below [`OF_BEAMS`] times that between two BEAMs. A BEAM copies a complete message
+/// in one go, and no peer can keep the other messages from waiting for that.
+///
+/// On a virtual machine, the cost of new memory can change tenfold within seconds. So each attempt
+/// measures the BEAMs again, and `measure` must free the messages that have arrived.
+fn hardly_felt(
+    ground: &mut Pair,
+    direction: &str,
+    size: usize,
+    times: usize,
+    measure: impl Fn(&mut Pair) -> Duration,
+) {
+    let what = format!("{} MiB {direction}", size / MIB);
+    for _ in 0..ATTEMPTS {
+        let idle = p99_during(ground, |_| thread::sleep(IDLE));
+        let among_beams = between_beams(ground, size, times);
+        let busy = measure(ground);
+        eprintln!("{what}: p99 {busy:.1?}, idle {idle:.1?}, between BEAMs {among_beams:.1?}");
         if busy < (among_beams * OF_BEAMS).max(idle * FACTOR) {
             return;
         }
-        assert!(attempt < ATTEMPTS, "{what}: {busy:?}, idle {idle:?}");
     }
+    panic!("{what}: the small calls were too slow in all {ATTEMPTS} attempts");
 }
 
 /// The p99 of small calls from one BEAM to another while the same messages go the way of the calls, or the other way:
@@ -120,53 +123,37 @@ fn between_beams(ground: &mut Pair, size: usize, times: usize) -> Duration {
     p99[0].max(p99[1])
 }
 
-fn p99(mut times: Vec<Duration>) -> Duration {
+/// Makes a thousand small calls a second while `work` runs, without waiting for earlier ones, and
+/// returns their p99. Each counts from when it was due, and must succeed.
+fn p99_during(ground: &mut Pair, work: impl FnOnce(&mut Pair)) -> Duration {
+    let (working, done) = mpsc::channel::<()>();
+    let tokio = ground.tokio.handle().clone();
+    let runtime = ground.node().runtime().clone();
+    let pacer = thread::spawn(move || {
+        let mut due = Instant::now();
+        let mut calls = Vec::new();
+        while done.try_recv() == Err(mpsc::TryRecvError::Empty) {
+            due += PACE;
+            thread::sleep(due.saturating_duration_since(Instant::now()));
+            calls.push(tokio.spawn(small_call(runtime.clone(), calls.len(), due)));
+        }
+        calls
+    });
+    work(ground);
+    drop(working);
+    let calls = pacer.join().unwrap().into_iter();
+    let mut times: Vec<_> = calls.map(|call| ground.run(call).unwrap()).collect();
     times.sort();
     times[times.len() * 99 / 100]
 }
 
-/// A thousand calls a second, whatever becomes of the earlier ones. Each counts from when it was due.
-struct SmallCalls {
-    stop: Arc<AtomicBool>,
-    pacer: JoinHandle<()>,
-    times: mpsc::Receiver<Duration>,
-}
-
-impl SmallCalls {
-    fn start(ground: &Pair) -> SmallCalls {
-        let stop = Arc::new(AtomicBool::new(false));
-        let (done, times) = mpsc::channel();
-        let (stopped, tokio) = (stop.clone(), ground.tokio.handle().clone());
-        let runtime = ground.node().runtime().clone();
-        let pacer = thread::spawn(move || {
-            let mut due = Instant::now();
-            for number in 0.. {
-                if stopped.load(Ordering::Relaxed) {
-                    return;
-                }
-                due += PACE;
-                thread::sleep(due.saturating_duration_since(Instant::now()));
-                tokio.spawn(small_call(runtime.clone(), number, due, done.clone()));
-            }
-        });
-        SmallCalls { stop, pacer, times }
-    }
-
-    /// How long each took, once all are answered.
-    fn stop(self) -> Vec<Duration> {
-        self.stop.store(true, Ordering::Relaxed);
-        self.pacer.join().unwrap();
-        self.times.iter().collect()
-    }
-}
-
-async fn small_call(runtime: Runtime, number: i64, due: Instant, done: mpsc::Sender<Duration>) {
+async fn small_call(runtime: Runtime, number: usize, due: Instant) -> Duration {
     let echo = Item::from(("echo", &peer()));
     let request = Typed(&number);
     let answer = gen_server::call(&runtime, echo, &request, LIMIT).await;
-    let answer: i64 = answer.unwrap().typed().unwrap();
+    let answer: usize = answer.unwrap().typed().unwrap();
     assert_eq!(answer, number);
-    done.send(due.elapsed()).unwrap();
+    due.elapsed()
 }
 
 /// As `Fixture.Keeper.binary/1` makes it.
