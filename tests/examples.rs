@@ -351,6 +351,8 @@ fn the_server_of_the_tutorial_answers_as_shown() {
         };
         let counter = Program::start(&built("counter"), Some(host), &[], &[]);
         beam.wait_until("Node.ping(:zz_maint_counter@localhost)", ":pong", LIMIT);
+        let whereis = ":rpc.call(:zz_maint_counter@localhost, :erlang, :whereis, [:counter])";
+        beam.wait_until(&format!("is_pid({whereis})"), "true", LIMIT);
         let mut session = page
             .lines()
             .skip_while(|line| *line != "## 4. Call it from Elixir");

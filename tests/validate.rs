@@ -136,7 +136,7 @@ fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
             assert_eq!((status, &*checks[0].0), (0, PASSED), "{checks:?}");
             for node in &mut nodes {
                 assert_eq!(node.log(), "[]");
-                assert_eq!(node.value("length(Node.list(:connected))"), "2");
+                node.wait_until("length(Node.list(:connected))", "2", LIMIT);
             }
 
             nodes.remove(2).kill9();

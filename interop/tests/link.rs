@@ -201,12 +201,14 @@ fn a_black_hole_swallows_all_until_it_is_lifted() {
         let data = data(1_000_000);
         transfer(&mut streams, &data);
         link.black_holes(&[BlackHole::Out, BlackHole::In]);
+        let begin = Instant::now();
         thread::scope(|scope| {
             scope.spawn(|| {
                 thread::sleep(Duration::from_secs(1));
                 link.black_holes(&[]);
             });
-            let took = transfer(&mut streams, &data);
+            transfer(&mut streams, &data);
+            let took = begin.elapsed();
             assert!(took >= Duration::from_secs(1), "{took:?}");
         });
         Ok(())

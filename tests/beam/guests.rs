@@ -99,6 +99,7 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
 
         // One warning has the fix for all nodes, and the library says why this guest is hidden.
         second.wait_event(LONG_LIMIT, |event| is_event(event, "exesdb_defect"));
+        second.wait_stderr(LONG_LIMIT, |line| line.contains("beamlink rpc"));
         let log = second.stderr();
         assert_eq!(log.matches("joining as a hidden node").count(), 1, "{log}");
         let warnings = log.lines().filter(|line| line.contains("beamlink rpc"));
@@ -153,7 +154,11 @@ fn a_guest_neither_enters_nor_leaves_while_a_node_restarts() {
         other.value(&format!("Node.connect(:{})", nodes[0].name()));
         let guest = guest(&ground, 0);
         lists(&mut nodes[0], &name(0), LONG_LIMIT);
+        let is_listed = format!(":{} in Node.list()", other.name());
         other.kill9();
+        for node in &mut nodes {
+            node.wait_until(&is_listed, "false", LONG_LIMIT);
+        }
         guest.terminate();
         expect(&mut nodes, 0, 0);
 

@@ -68,9 +68,9 @@ fn a_monitor_connects_and_comes_before_the_message() {
             let node = ground.builder("monitors@localhost").hidden(true);
             let node = ground.run(node.connect_on_demand(true).start()).unwrap();
             ground.ask(
-            "spawn(fn -> Process.register(self(), :mortal); receive do reason -> exit(reason) end end); \
-             Process.sleep(20)",
-        );
+                "mortal = spawn(fn -> receive do reason -> exit(reason) end end); \
+                 Process.register(mortal, :mortal)",
+            );
             let down = async |mut process: Process| {
                 let peer: NodeName = PEER.parse().unwrap();
                 process.monitor(("mortal", &peer).into());

@@ -8,7 +8,7 @@ use beamlink::otp::eval::EvalError;
 use beamlink::otp::logger::Level;
 use beamlink::term::{Term, decode};
 
-use crate::calls::ground::{Pair, peer, with_each};
+use crate::calls::ground::{LIMIT, Pair, peer, with_each};
 
 /// Whatever the code prints comes to us in order, before the value does.
 #[test]
@@ -123,7 +123,8 @@ fn a_call_that_ends_early_can_end_its_function() {
             .wait_until(sleeper, "nil", Duration::from_secs(10));
         // As `:erpc.call/5` does it.
         assert_eq!(eval(ground, false), timeout);
-        ground.expect("is_pid(Process.whereis(:sleeper))", "true");
+        let runs = "is_pid(Process.whereis(:sleeper))";
+        ground.beam.wait_until(runs, "true", LIMIT);
         ground.expect("Process.exit(Process.whereis(:sleeper), :kill)", "true");
         let value = ground
             .node()

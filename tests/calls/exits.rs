@@ -96,7 +96,6 @@ fn a_process_that_fails_exits_with_the_reason_of_the_error() {
         };
         let ended = ground.run(async { ground.node().spawn(body).ended().await });
         assert_eq!(ended, Exit::with(Term::atom("ill")));
-        // It was made to crash, and said so.
-        ground.expect("Fixture.Log.clear()", ":ok");
+        ground.clear_reports_of_crasher();
     });
 }

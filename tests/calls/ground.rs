@@ -80,6 +80,14 @@ impl Pair {
         self.beam.value(&format!("{PRELUDE} {expression}"))
     }
 
+    /// Empties the log after a call to `:crasher`. Its supervisor may report the crash after the
+    /// caller has seen it, but does so before the restart.
+    pub(crate) fn clear_reports_of_crasher(&mut self) {
+        let is_back = "is_pid(Process.whereis(:crasher))";
+        self.beam.wait_until(is_back, "true", LIMIT);
+        self.expect("Fixture.Log.clear()", ":ok");
+    }
+
     /// The value must be this.
     #[track_caller]
     pub(crate) fn expect(&mut self, expression: &str, expected: &str) {
@@ -115,7 +123,8 @@ const PRELUDE: &str = "rust = :\"zz_maint_rust@localhost\"; \
     caught = fn call -> try do call.() catch kind, reason -> {kind, reason} end end; \
     down = fn ref -> receive do {:DOWN, ^ref, _, _, reason} -> reason after 10000 -> :hang end end; \
     next = fn -> receive do message -> message after 10000 -> :hang end end; \
-    _ = {rust, caught, down, next};";
+    until = fn value -> Enum.find_value(1..1000, fn _ -> Process.sleep(10); value.() end) end; \
+    _ = {rust, caught, down, next, until};";
 
 pub(crate) fn peer() -> NodeName {
     PEER.parse().unwrap()

@@ -114,6 +114,7 @@ fn a_process_calls_by_its_own_pid() {
         let ended = ground.run(async { ground.node().spawn(body).ended().await });
         let echoed = Term::tuple([Term::from("hello"), Term::from(7)]);
         assert_eq!(ended, Exit::with(echoed));
-        ground.expect("GenServer.call(:counter, :get)", "1");
+        let count = "GenServer.call(:counter, :get)";
+        ground.beam.wait_until(count, "1", SECONDS);
     });
 }

@@ -66,18 +66,22 @@ const QUESTIONS: &[(&str, &str)] = &[
 /// With every release: monitors and links that are delivered with priority, and aliases of our own node.
 const WITH_ALL: &[(&str, &str)] = &[
     (
-        "w = worker.(); p = spawn(fn -> receive do :die -> exit(:ill) end end); tell.(w, {:priority_monitor, p}); q = Process.monitor(p); \
-         filled.(w, fn -> send(p, :die); down.(q) end)",
+        "w = worker.(); p = spawn(fn -> receive do :die -> exit(:ill) end end); \
+         tell.(w, {:priority_monitor, p}); \
+         filled.(w, fn -> send(p, :die); signalled.(w) end)",
         "[{:DOWN, :ill}, :first]",
     ),
     (
-        "w = worker.(); tell.(w, {:trap, true}); p = spawn(fn -> receive do :die -> exit(:ill) end end); tell.(w, {:priority_link, p}); q = Process.monitor(p); \
-         [{:EXIT, ^p, :ill}, :first] = filled.(w, fn -> send(p, :die); down.(q) end)",
+        "w = worker.(); tell.(w, {:trap, true}); \
+         p = spawn(fn -> receive do :die -> exit(:ill) end end); tell.(w, {:priority_link, p}); \
+         [{:EXIT, ^p, :ill}, :first] = filled.(w, fn -> send(p, :die); signalled.(w) end)",
         "_",
     ),
     (
-        "w = worker.(); tell.(w, {:trap, true}); p = spawn(fn -> receive do :die -> exit(:ill) end end); tell.(w, {:priority_link, p}); tell.(w, {:link, p}); q = Process.monitor(p); \
-         [:first, {:EXIT, ^p, :ill}] = filled.(w, fn -> send(p, :die); down.(q) end)",
+        "w = worker.(); tell.(w, {:trap, true}); \
+         p = spawn(fn -> receive do :die -> exit(:ill) end end); tell.(w, {:priority_link, p}); \
+         tell.(w, {:link, p}); \
+         [:first, {:EXIT, ^p, :ill}] = filled.(w, fn -> send(p, :die); signalled.(w) end)",
         "_",
     ),
     // From one of our processes to another.

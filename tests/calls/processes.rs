@@ -58,7 +58,9 @@ const QUESTIONS: &[(&str, &str)] = &[
         "[1]",
     ),
     (
-        "w = worker.(); p = spawn(fn -> receive do :never -> 1 end end); a = tell.(w, {:monitor, p, :explicit}); Process.exit(p, :bored); Process.sleep(50); send(a, 1); seen.(w)",
+        "w = worker.(); p = spawn(fn -> receive do :never -> 1 end end); \
+         a = tell.(w, {:monitor, p, :explicit}); Process.exit(p, :bored); signalled.(w); \
+         send(a, 1); seen.(w)",
         "[{:DOWN, :bored}, 1]",
     ),
     // Our process sends to an alias of the BEAM. An alias that has ended accepts nothing.
@@ -112,7 +114,9 @@ const QUESTIONS: &[(&str, &str)] = &[
         "{true, {:EXIT, _, :gone}}",
     ),
     (
-        "w = worker.(); p = spawn(fn -> receive do :die -> exit(:ill) end end); tell.(w, {:trap, true}); tell.(w, {:link, p}); send(p, :die); Process.sleep(50); [{:EXIT, ^p, :ill}] = seen.(w); :heard",
+        "w = worker.(); p = spawn(fn -> receive do :die -> exit(:ill) end end); \
+         tell.(w, {:trap, true}); tell.(w, {:link, p}); send(p, :die); signalled.(w); \
+         [{:EXIT, ^p, :ill}] = seen.(w); :heard",
         ":heard",
     ),
     (
@@ -128,7 +132,9 @@ const QUESTIONS: &[(&str, &str)] = &[
         "{:message_queue_len, 0}",
     ),
     (
-        "w = worker.(); tell.(w, {:trap, true}); p = spawn(fn -> :ok end); Process.sleep(20); tell.(w, {:link, p}); Process.sleep(50); [{:EXIT, ^p, :noproc}] = seen.(w); :heard",
+        "w = worker.(); tell.(w, {:trap, true}); p = spawn(fn -> :ok end); \
+         down.(Process.monitor(p)); tell.(w, {:link, p}); signalled.(w); \
+         [{:EXIT, ^p, :noproc}] = seen.(w); :heard",
         ":heard",
     ),
     // A link to a process of an earlier life of the BEAM: an EXIT for it would end the connection (C.4).
@@ -151,7 +157,9 @@ const QUESTIONS: &[(&str, &str)] = &[
     ),
     // Our processes monitor processes and names of the BEAM.
     (
-        "w = worker.(); p = spawn(fn -> receive do :die -> exit(:ill) end end); tell.(w, {:monitor, p}); {:monitored_by, [^w]} = Process.info(p, :monitored_by); send(p, :die); Process.sleep(50); seen.(w)",
+        "w = worker.(); p = spawn(fn -> receive do :die -> exit(:ill) end end); \
+         tell.(w, {:monitor, p}); {:monitored_by, [^w]} = Process.info(p, :monitored_by); \
+         send(p, :die); signalled.(w); seen.(w)",
         "[{:DOWN, :ill}]",
     ),
     (
@@ -200,7 +208,9 @@ const QUESTIONS: &[(&str, &str)] = &[
         ":heard",
     ),
     (
-        "w = worker.(); tell.(w, {:trap, true}); p = spawn(fn -> Process.link(w); :seq_trace.set_token(:label, 17); exit(:traced) end); Process.sleep(50); [{:EXIT, ^p, :traced}] = seen.(w); :heard",
+        "w = worker.(); tell.(w, {:trap, true}); p = spawn(fn -> Process.link(w); \
+         :seq_trace.set_token(:label, 17); exit(:traced) end); down.(Process.monitor(p)); \
+         signalled.(w); [{:EXIT, ^p, :traced}] = seen.(w); :heard",
         ":heard",
     ),
     (

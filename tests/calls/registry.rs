@@ -64,9 +64,9 @@ fn servers_are_found_by_global_and_by_via() {
         assert_eq!(ground.run(room), Ok(7));
 
         ground.expect(
-            "spawn(fn -> :yes = :global.register_name(:mortal, self()); receive do reason -> exit(reason) end end); \
-             Process.sleep(50)",
-            ":ok",
+            "mortal = spawn(fn -> receive do reason -> exit(reason) end end); \
+             :global.register_name(:mortal, mortal)",
+            ":yes",
         );
         let watch = async |mut process: Process| -> Result<(), Exit> {
             let global = process.global();

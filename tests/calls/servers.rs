@@ -180,24 +180,28 @@ const QUESTIONS: &[(&str, &str)] = &[
         "{:message_queue_len, 0}",
     ),
     (
-        "task = Task.async(fn -> GenServer.call(store, :wait) end); Process.sleep(50); GenServer.cast(store, :release); Task.await(task)",
-        ":released",
+        "request = :gen_server.send_request(store, :wait); GenServer.cast(store, :release); \
+         :gen_server.receive_response(request, 10000)",
+        "{:reply, :released}",
     ),
     ("GenServer.call(store, {:later, 20})", ":released"),
     (
         "GenServer.call(store, :continue); GenServer.call(store, :log)",
         "[\"later\"]",
     ),
+    // Polling would cancel the timeout.
     (
-        "GenServer.call(store, {:idle, 10}); Process.sleep(100); GenServer.call(store, :log)",
+        "GenServer.call(store, {:idle, 10}); Process.sleep(1500); GenServer.call(store, :log)",
         "[\"timeout\"]",
     ),
     (
-        "GenServer.call(store, {:timer, 10, :tick}); Process.sleep(100); GenServer.call(store, :log)",
+        "GenServer.call(store, {:timer, 10, :tick}); \
+         until.(fn -> with [] <- GenServer.call(store, :log), do: nil end)",
         "[\":tick\"]",
     ),
     (
-        "GenServer.call(store, {:monitor, spawn(fn -> exit(:bored) end)}); Process.sleep(50); GenServer.call(store, :log)",
+        "GenServer.call(store, {:monitor, spawn(fn -> exit(:bored) end)}); \
+         until.(fn -> with [] <- GenServer.call(store, :log), do: nil end)",
         "[log] when log in [\"down :bored\", \"down :noproc\"]",
     ),
     // What it does not understand.
@@ -333,7 +337,7 @@ fn servers_of_the_beam_answer_or_we_know_why_not() {
         assert_eq!(ended, CallError::Exit(Term::atom("ill")));
         let sleep = |millis| Term::tuple([Term::atom("sleep"), Term::from(millis)]);
         let short = Duration::from_millis(20);
-        let late = call("slow", sleep(100), short).unwrap_err();
+        let late = call("slow", sleep(1000), short).unwrap_err();
         assert_eq!(late, CallError::Timeout(short));
         // The answer to the one before comes while we wait for this one.
         assert_eq!(
@@ -359,8 +363,7 @@ fn servers_of_the_beam_answer_or_we_know_why_not() {
         assert_eq!(answers, [(peer.clone(), 5)]);
         let missing: Vec<_> = failures.iter().map(|(node, _)| node.as_str()).collect();
         assert_eq!(missing, ["nobody@localhost", "zz_maint_rust@localhost"]);
-        // It was made to crash, and said so.
-        ground.expect("Fixture.Log.clear()", ":ok");
+        ground.clear_reports_of_crasher();
     });
 }
 
@@ -410,13 +413,15 @@ fn a_supervisor_starts_again_until_it_gives_up() {
             "[specs: 2, active: 2, supervisors: 0, workers: 2]",
         );
         let restarted = "first = :erpc.call(rust, :erlang, :whereis, [:store]); ref = Process.monitor(first); \
-            Process.exit(first, :kill); :killed = down.(ref); Process.sleep(100); \
-            second = :erpc.call(rust, :erlang, :whereis, [:store]); is_pid(second) and second != first";
+            Process.exit(first, :kill); :killed = down.(ref); \
+            whereis = fn -> :erpc.call(rust, :erlang, :whereis, [:store]) end; \
+            until.(fn -> whereis.() not in [:undefined, first] end)";
         ground.expect(restarted, "true");
         ground.expect(
             "store = fn -> :erpc.call(rust, :erlang, :whereis, [:store]) end; :ok = :sys.suspend({:supervisor, rust}); \
-             Process.exit(store.(), :kill); Process.sleep(200); suspended = store.(); :ok = :sys.resume({:supervisor, rust}); \
-             Process.sleep(200); {suspended, is_pid(store.())}",
+             ref = Process.monitor(store.()); Process.exit(store.(), :kill); :killed = down.(ref); \
+             Process.sleep(200); suspended = store.(); :ok = :sys.resume({:supervisor, rust}); \
+             {suspended, until.(fn -> is_pid(store.()) end)}",
             "{:undefined, true}",
         );
         // The third is one too many.

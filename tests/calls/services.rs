@@ -27,9 +27,12 @@ fn a_service_that_a_peer_ends_is_started_again() {
         assert!(observer.missing_services().is_empty());
 
         // A peer that ends it again and again delays the next start, and the node reports that.
-        let kill_until_gone = "Enum.find(1..10_000, fn _ -> \
-             case :rpc.call(rust, :erlang, :whereis, [:net_kernel]) do \
-               :undefined -> true; pid -> Process.exit(pid, :kill); Process.sleep(1); false end end) < 1000";
+        // The name is also free for a moment during an immediate restart.
+        let kill_until_gone = "\
+             whereis = fn -> :rpc.call(rust, :erlang, :whereis, [:net_kernel]) end; \
+             Enum.find(1..10_000, fn _ -> case whereis.() do \
+               :undefined -> Process.sleep(100); whereis.() == :undefined; \
+               pid -> Process.exit(pid, :kill); Process.sleep(1); false end end) < 1000";
         ground.expect(kill_until_gone, "true");
         assert_eq!(observer.missing_services(), ["net_kernel"]);
         ground.run(async {

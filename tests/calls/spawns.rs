@@ -22,11 +22,15 @@ const QUESTIONS: &[(&str, &str)] = &[
     ),
     // A monitor: the reason comes, whether it ends at once or later, and for functions that are not there.
     (
-        "w = worker.(); {p, ref} = spawn.(w, :exit, [:at_once], [:monitor]); true = is_reference(ref); ended.(p); tell.(w, {:link, self()}); seen.(w)",
+        "w = worker.(); {p, ref} = spawn.(w, :exit, [:at_once], [:monitor]); \
+         true = is_reference(ref); signalled.(w); tell.(w, {:link, self()}); seen.(w)",
         "[{:DOWN, :at_once}]",
     ),
     (
-        "w = worker.(); {p, _} = run.(w, fn -> receive do :die -> exit({:ill, 1}) end end, [:monitor]); {:monitored_by, [^w]} = Process.info(p, :monitored_by); send(p, :die); ended.(p); seen.(w)",
+        "w = worker.(); \
+         {p, _} = run.(w, fn -> receive do :die -> exit({:ill, 1}) end end, [:monitor]); \
+         {:monitored_by, [^w]} = Process.info(p, :monitored_by); send(p, :die); signalled.(w); \
+         seen.(w)",
         "[{:DOWN, {:ill, 1}}]",
     ),
     (
@@ -34,12 +38,16 @@ const QUESTIONS: &[(&str, &str)] = &[
         "[]",
     ),
     (
-        "w = worker.(); {p, a} = run.(w, fn -> receive do :die -> 1 end end, [:monitor, :alias]); send(a, :by_alias); send(p, :die); ended.(p); send(a, :late); seen.(w)",
+        "w = worker.(); {p, a} = run.(w, fn -> receive do :die -> 1 end end, [:monitor, :alias]); \
+         send(a, :by_alias); send(p, :die); signalled.(w); send(a, :late); seen.(w)",
         "[:by_alias, {:DOWN, :normal}]",
     ),
     // A link breaks from their side: trapped, and not.
     (
-        "w = worker.(); tell.(w, {:trap, true}); {p, nil} = run.(w, fn -> receive do :die -> exit(:ill) end end, [:link]); {:links, [^w]} = Process.info(p, :links); send(p, :die); ended.(p); [{:EXIT, ^p, :ill}] = seen.(w); :heard",
+        "w = worker.(); tell.(w, {:trap, true}); \
+         {p, nil} = run.(w, fn -> receive do :die -> exit(:ill) end end, [:link]); \
+         {:links, [^w]} = Process.info(p, :links); send(p, :die); signalled.(w); \
+         [{:EXIT, ^p, :ill}] = seen.(w); :heard",
         ":heard",
     ),
     (
@@ -47,7 +55,8 @@ const QUESTIONS: &[(&str, &str)] = &[
         ":ill",
     ),
     (
-        "w = worker.(); {p, nil} = run.(w, fn -> receive do :die -> :ok end end, [:link]); send(p, :die); ended.(p); seen.(w)",
+        "w = worker.(); {p, nil} = run.(w, fn -> receive do :die -> :ok end end, [:link]); \
+         send(p, :die); signalled.(w); seen.(w)",
         "[]",
     ),
     // From ours.
@@ -61,12 +70,17 @@ const QUESTIONS: &[(&str, &str)] = &[
     ),
     // Both.
     (
-        "w = worker.(); tell.(w, {:trap, true}); {p, _} = spawn.(w, :exit, [:both], [:link, :monitor]); ended.(p); Enum.sort(for {k, _, r} <- seen.(w) |> Enum.map(fn {k, r} -> {k, nil, r}; e -> e end), do: {k, r})",
+        "w = worker.(); tell.(w, {:trap, true}); \
+         {p, _} = spawn.(w, :exit, [:both], [:link, :monitor]); signalled.(w); \
+         Enum.sort(for {k, _, r} <- seen.(w) |> Enum.map(fn {k, r} -> {k, nil, r}; \
+         e -> e end), do: {k, r})",
         "[DOWN: :both, EXIT: :both]",
     ),
     // On our own node, and on one that is not there.
     (
-        "w = worker.(); tell.(w, {:trap, true}); {p, _} = tell.(w, {:spawn, rust, :erlang, :no_such, [], [:link, :monitor]}); ended.(p); length(seen.(w))",
+        "w = worker.(); tell.(w, {:trap, true}); \
+         {p, _} = tell.(w, {:spawn, rust, :erlang, :no_such, [], [:link, :monitor]}); \
+         signalled.(w); length(seen.(w))",
         "2",
     ),
     (

@@ -278,7 +278,7 @@ fn a_friend_gets_only_what_was_exported() {
             "send({:open_door, rust}, :hello); :rpc.call(rust, :erlang, :node, [])",
             &format!(":{OWN}"),
         );
-        assert_eq!(reached.count(), [1, 1]);
+        ground.until(|| reached.count(), [1, 1]);
         let [module, function] = ["Elixir.Rust", "exported"].map(Atom::from_static);
         assert!(ground.node().functions().unexport(&module, &function, 0));
         ground.expect_match(exported, "{:badrpc, {:EXIT, {:undef, _}}}");

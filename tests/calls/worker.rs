@@ -25,11 +25,17 @@ pub(crate) fn export(node: &Node) {
 const HALF_SENT: usize = 32 << 20;
 
 /// What the questions need to tell a worker what to do: `tell.(worker, command)`.
+///
+/// `signalled.(worker)` waits until all its links and monitors have fired. Without it, `seen` could
+/// overtake those signals, because they have another sender.
 pub(crate) const PRELUDE: &str = "worker = fn -> :erpc.call(rust, :\"Elixir.Rust\", :worker, []) end; \
     tell = fn pid, command -> send(pid, {:do, self(), command}); \
       receive do {:done, ^pid, result} -> result after 10000 -> :hang end end; \
     seen = fn pid -> tell.(pid, :seen) end; \
-    _ = {worker, tell, seen};";
+    signalled = fn pid -> true = until.(fn -> \
+      info = :erpc.call(rust, :erlang, :process_info, [pid, [:links, :monitors]]); \
+      info == [links: [], monitors: []] end) end; \
+    _ = {worker, tell, seen, signalled};";
 
 async fn run(mut process: Process) -> Exit {
     let mut seen = Vec::new();

@@ -7,8 +7,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use interop::tcp_and_udp;
-use interop::{Beamlink, BeamlinkOptions};
+use interop::{Beamlink, BeamlinkOptions, tcp_and_udp};
 use serde_json::Value;
 
 /// Far longer than anything here takes.
@@ -150,7 +149,9 @@ fn sigint_leaves_with_status_0_and_timeout_with_16() {
     let (join, _) = alone(&["--no-gossip"]);
     join.signal("INT");
     assert_eq!(join.end().0.code(), Some(0));
-    let (join, _) = alone(&["--no-gossip", "--exit-when", "1", "--timeout", "0.2"]);
+    // The time may be up before the node is ready.
+    let words = ["--no-gossip", "--exit-when", "1", "--timeout", "0.2"];
+    let join = Join::start("zz_alone@127.0.0.1", tcp_and_udp(), &words);
     assert_eq!(join.end().0.code(), Some(16));
 }
 
@@ -292,11 +293,10 @@ fn closed_stdout_is_a_reason_to_leave() {
         .args(["--dist-port", &tcp_and_udp().to_string()])
         .env_clear()
         .env("BEAMLINK_COOKIE", "monster_cookie")
-        .stdout(Stdio::piped())
+        .stdout(super::unwritten::closed())
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    drop(child.stdout.take());
     let end = Instant::now() + LONG;
     while child.try_wait().unwrap().is_none() {
         assert!(Instant::now() < end, "it does not leave");
@@ -466,7 +466,7 @@ fn the_log_has_colours_on_a_terminal_unless_told_otherwise() {
     for (no_color, is_coloured) in [("", true), ("1", false)] {
         match on_a_terminal(no_color) {
             Ok(shown) => {
-                assert!(shown.contains("INFO"), "{shown}");
+                assert!(shown.contains("--timeout expired"), "{shown}");
                 assert_eq!(shown.contains("\u{1b}["), is_coloured, "{shown:?}");
             }
             Err(error) => {

@@ -83,8 +83,12 @@ fn full() -> File {
 }
 
 /// The end of a pipe whose reader is gone.
-fn closed() -> Stdio {
-    pipe().unwrap().1.into()
+pub(super) fn closed() -> Stdio {
+    let (reader, mut writer) = pipe().unwrap();
+    drop(reader);
+    // A child that another test is starting holds a copy of the reader for a moment.
+    while std::io::Write::write_all(&mut writer, b".").is_ok() {}
+    writer.into()
 }
 
 fn text(bytes: &[u8]) -> &str {

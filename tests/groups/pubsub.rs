@@ -87,22 +87,14 @@ fn no_broadcast_is_missed_after_ready() {
 fn ready_names_a_frozen_node() {
     on_ground("ready_names_a_frozen_node", |ground| {
         let _tokio = ground.tokio.enter();
-        let [mut a] = beams(ground, [("a", 1)]);
+        let [a] = beams(ground, [("a", 1)]);
         let node = ground.node(OWN, true);
         ground.connect(&node, "a");
-        let pid = a.value("System.pid()").trim_matches('"').to_owned();
-        let signal = |name| {
-            let kill = format!("kill -s {name} {pid}");
-            let status = std::process::Command::new("sh")
-                .args(["-c", &kill])
-                .status();
-            assert!(status.unwrap().success());
-        };
-        signal("STOP");
+        a.freeze();
         let pubsub = node.pubsub("MyApp.PubSub").unwrap();
         let _t = pubsub.subscribe::<i64>("t").unwrap();
         let frozen = ground.run(pubsub.ready());
-        signal("CONT");
+        a.thaw();
         assert!(
             frozen
                 .unwrap_err()

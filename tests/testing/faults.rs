@@ -59,6 +59,6 @@ async fn faults(shop: Mix) -> Outcome {
     cluster[0].wait_until(&format!("not {knows}")).await?;
     cluster[1].wait_until("length(Node.list()) == 1").await?;
     cluster.stop(1).await?;
-    assert!(cluster[1].log().contains("the shop closes"));
+    cluster[1].wait_for_log("the shop closes").await?;
     Ok(())
 }

@@ -134,6 +134,8 @@ fn a_process_of_another_node_is_not_reported_as_missing() {
         |ground| {
             let mut others = ground.with_two_more();
             others[0].value(":global.register_name(:far, Process.whereis(:rex))");
+            let is_known = "is_pid(:global.whereis_name(:far))";
+            ground.beam.wait_until(is_known, "true", LIMIT);
             for flag in ["--state", "--tree"] {
                 let said = ground.command(&["inspect", PEER, "{:global, :far}", flag], "");
                 assert_eq!(said.status, Some(17), "{said:?}");

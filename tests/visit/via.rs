@@ -115,7 +115,7 @@ fn all_nodes_are_reached_through_a_second_shell_and_a_banner() {
         run(&["names"], 0, "name b at port");
         run(&["ping", "d", "--settings-of", "app"], 12, "knows no node");
 
-        signal(others[0].os_pid(), "STOP");
+        others[0].freeze();
         run(
             &["rpc", "app", "--all", "node()"],
             16,
