@@ -80,7 +80,8 @@ const QUESTIONS: &[(&str, &str)] = &[
     (
         "w = worker.(); tell.(w, {:trap, true}); \
          {p, _} = tell.(w, {:spawn, rust, :erlang, :no_such, [], [:link, :monitor]}); \
-         signalled.(w); length(seen.(w))",
+         ended.(p); Enum.reduce_while(1..10_000, 0, fn _, count -> \
+           {if(count < 2, do: :cont, else: :halt), count + length(seen.(w))} end)",
         "2",
     ),
     (

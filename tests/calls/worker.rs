@@ -26,8 +26,8 @@ const HALF_SENT: usize = 32 << 20;
 
 /// What the questions need to tell a worker what to do: `tell.(worker, command)`.
 ///
-/// `signalled.(worker)` waits until all its links and monitors have fired. Without it, `seen` could
-/// overtake those signals, because they have another sender.
+/// `signalled.(worker)` waits until its links and its monitors by pid have fired. Without it,
+/// `seen` could overtake those signals, because they have another sender.
 pub(crate) const PRELUDE: &str = "worker = fn -> :erpc.call(rust, :\"Elixir.Rust\", :worker, []) end; \
     tell = fn pid, command -> send(pid, {:do, self(), command}); \
       receive do {:done, ^pid, result} -> result after 10000 -> :hang end end; \
