@@ -391,18 +391,35 @@ proptest! {
         frame.extend(&bytes);
         prop_assert!(frames(framing, &frame, 3).is_err());
     }
+}
 
-    #[test]
-    fn a_flipped_bit_is_an_error_or_another_signal(which in 0..30usize, at in 0..400usize, bit in 0..8u8) {
-        let controls = controls();
-        let control = &controls[which % controls.len()];
+#[test]
+fn a_flipped_bit_is_an_error_or_another_signal() {
+    for control in controls() {
+        let payload = control.has_payload().then(payload);
+        let payload = payload.as_ref().map(|term| term as _);
         let mut out = BytesMut::new();
-        encode_frame(Framing::Header, control, control.has_payload().then(payload).as_ref().map(|term| term as _), &mut out).unwrap();
-        let at = 4 + at % (out.len() - 4);
+        encode_frame(Framing::Header, &control, payload, &mut out).unwrap();
         let original = frames(Framing::Header, &out, 50).unwrap();
-        // Bit 2 turns SMALL_ATOM_UTF8_EXT into SMALL_ATOM_EXT, which spells the same atom.
-        prop_assume!((out[at], bit) != (119, 2));
-        out[at] ^= 1 << bit;
-        prop_assert_ne!(frames(Framing::Header, &out, 50).ok(), Some(original));
+        for (at, bit) in (4..out.len()).flat_map(|at| (0..8).map(move |bit| (at, bit))) {
+            let may_be_ignored = match (&control, &out[..=at]) {
+                // SMALL_ATOM_UTF8_EXT becomes SMALL_ATOM_EXT, which spells the same atom.
+                (_, [.., 119]) => bit == 2,
+                // There are five flags, and that for an alias (4) overrides that for a name.
+                (Control::AltactSig { .. }, [.., 37, 97, flags]) => {
+                    bit >= 5 || (bit == 3 && flags & 4 != 0)
+                }
+                // There are two flags, of which the examples set the first.
+                (Control::SpawnReply { .. }, [.., 97, 1]) => bit >= 2,
+                _ => false,
+            };
+            let mut flipped = out.clone();
+            flipped[at] ^= 1 << bit;
+            let is_same = frames(Framing::Header, &flipped, 50).is_ok_and(|read| read == original);
+            assert!(
+                may_be_ignored || !is_same,
+                "{control:?}: bit {bit} of byte {at}"
+            );
+        }
     }
 }
