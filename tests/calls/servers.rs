@@ -414,8 +414,8 @@ fn a_supervisor_starts_again_until_it_gives_up() {
         );
         let restarted = "first = :erpc.call(rust, :erlang, :whereis, [:store]); ref = Process.monitor(first); \
             Process.exit(first, :kill); :killed = down.(ref); \
-            whereis = fn -> :erpc.call(rust, :erlang, :whereis, [:store]) end; \
-            until.(fn -> whereis.() not in [:undefined, first] end)";
+            until.(fn -> second = :erpc.call(rust, :erlang, :whereis, [:store]); \
+              is_pid(second) and second != first end)";
         ground.expect(restarted, "true");
         ground.expect(
             "store = fn -> :erpc.call(rust, :erlang, :whereis, [:store]) end; :ok = :sys.suspend({:supervisor, rust}); \

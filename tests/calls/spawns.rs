@@ -23,7 +23,7 @@ const QUESTIONS: &[(&str, &str)] = &[
     // A monitor: the reason comes, whether it ends at once or later, and for functions that are not there.
     (
         "w = worker.(); {p, ref} = spawn.(w, :exit, [:at_once], [:monitor]); \
-         true = is_reference(ref); signalled.(w); tell.(w, {:link, self()}); seen.(w)",
+         true = is_reference(ref); ended.(p); signalled.(w); tell.(w, {:link, self()}); seen.(w)",
         "[{:DOWN, :at_once}]",
     ),
     (
@@ -71,7 +71,7 @@ const QUESTIONS: &[(&str, &str)] = &[
     // Both.
     (
         "w = worker.(); tell.(w, {:trap, true}); \
-         {p, _} = spawn.(w, :exit, [:both], [:link, :monitor]); signalled.(w); \
+         {p, _} = spawn.(w, :exit, [:both], [:link, :monitor]); ended.(p); signalled.(w); \
          Enum.sort(for {k, _, r} <- seen.(w) |> Enum.map(fn {k, r} -> {k, nil, r}; \
          e -> e end), do: {k, r})",
         "[DOWN: :both, EXIT: :both]",

@@ -149,9 +149,8 @@ fn sigint_leaves_with_status_0_and_timeout_with_16() {
     let (join, _) = alone(&["--no-gossip"]);
     join.signal("INT");
     assert_eq!(join.end().0.code(), Some(0));
-    // The time may be up before the node is ready.
-    let words = ["--no-gossip", "--exit-when", "1", "--timeout", "0.2"];
-    let join = Join::start("zz_alone@127.0.0.1", tcp_and_udp(), &words);
+    // The timeout includes the start of the node.
+    let (join, _) = alone(&["--no-gossip", "--exit-when", "1", "--timeout", "3"]);
     assert_eq!(join.end().0.code(), Some(16));
 }
 
@@ -293,7 +292,7 @@ fn closed_stdout_is_a_reason_to_leave() {
         .args(["--dist-port", &tcp_and_udp().to_string()])
         .env_clear()
         .env("BEAMLINK_COOKIE", "monster_cookie")
-        .stdout(super::unwritten::closed())
+        .stdout(crate::harness::closed_pipe())
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
@@ -445,7 +444,8 @@ fn without_opentelemetry_the_flag_is_refused() {
 fn on_a_terminal(no_color: &str) -> std::io::Result<String> {
     let port = tcp_and_udp();
     let words = format!(
-        "{} join --no-gossip --epmd none --name zz_tty@127.0.0.1 --dist-port {port} --exit-when 1 --timeout 0.2",
+        "{} join --no-gossip --epmd none --name zz_tty@127.0.0.1 --dist-port {port} \
+         --exit-when 1 --timeout 3",
         env!("CARGO_BIN_EXE_beamlink")
     );
     let output = Command::new("script")
@@ -466,6 +466,7 @@ fn the_log_has_colours_on_a_terminal_unless_told_otherwise() {
     for (no_color, is_coloured) in [("", true), ("1", false)] {
         match on_a_terminal(no_color) {
             Ok(shown) => {
+                assert!(shown.contains("INFO"), "{shown}");
                 assert!(shown.contains("--timeout expired"), "{shown}");
                 assert_eq!(shown.contains("\u{1b}["), is_coloured, "{shown:?}");
             }

@@ -5,6 +5,7 @@ use std::io::{Read, pipe};
 use std::process::{Command, Output, Stdio};
 
 use crate::cli::join::Join;
+use crate::harness::closed_pipe;
 
 const PEER: &str = "zz_peer@127.0.0.1";
 
@@ -82,15 +83,6 @@ fn full() -> File {
     File::options().write(true).open("/dev/full").unwrap()
 }
 
-/// The end of a pipe whose reader is gone.
-pub(super) fn closed() -> Stdio {
-    let (reader, mut writer) = pipe().unwrap();
-    drop(reader);
-    // A child that another test is starting holds a copy of the reader for a moment.
-    while std::io::Write::write_all(&mut writer, b".").is_ok() {}
-    writer.into()
-}
-
 fn text(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).unwrap()
 }
@@ -109,7 +101,7 @@ fn a_full_disk_is_status_19_and_a_closed_pipe_is_no_fault() {
         let lines = said.lines().filter(|line| line.starts_with(why));
         assert_eq!(lines.count(), 1, "{words:?}: {said}");
 
-        let unread = run(&words, closed(), Stdio::piped());
+        let unread = run(&words, closed_pipe(), Stdio::piped());
         assert_eq!(unread.status.code(), usual.status.code(), "{words:?}");
         assert_eq!(text(&unread.stderr), text(&usual.stderr), "{words:?}");
 
@@ -121,7 +113,7 @@ fn a_full_disk_is_status_19_and_a_closed_pipe_is_no_fault() {
         };
         assert_eq!(mute.status.code(), status, "{words:?}: {usual:?}");
         assert_eq!(mute.stdout.is_empty(), usual.stdout.is_empty(), "{words:?}");
-        let unheard = run(&words, Stdio::piped(), closed());
+        let unheard = run(&words, Stdio::piped(), closed_pipe());
         assert_eq!(unheard.status.code(), usual.status.code(), "{words:?}");
     }
 }
@@ -136,7 +128,7 @@ fn a_message_that_cannot_be_written_leaves_the_status() {
         (&["explain", "nothing"], 2),
         (&["top", "http://127.0.0.1:1/"], 1),
     ] {
-        for stderr in [Stdio::from(full()), closed()] {
+        for stderr in [Stdio::from(full()), closed_pipe()] {
             assert_eq!(
                 run(words, Stdio::null(), stderr).status.code(),
                 Some(status),
@@ -170,7 +162,10 @@ fn a_node_whose_events_cannot_be_written_ends() {
         log.contains("cannot write events to stdout (No space left on device"),
         "{log}"
     );
-    assert_eq!(run(&join, closed(), Stdio::piped()).status.code(), Some(0));
+    assert_eq!(
+        run(&join, closed_pipe(), Stdio::piped()).status.code(),
+        Some(0)
+    );
 }
 
 /// The first line is read, and nothing more.

@@ -228,8 +228,11 @@ fn an_export_has_what_the_store_had_at_its_start(ground: &mut OpenStore) {
 }
 
 fn a_failed_export_leaves_no_file(ground: &mut OpenStore) {
-    let mut closed = events(ground, "export -").spawn().unwrap();
-    drop(closed.stdout.take());
+    let mut closed = events(ground, "export -");
+    let closed = closed
+        .stdout(crate::harness::closed_pipe())
+        .spawn()
+        .unwrap();
     assert!(output(closed, 19).contains("cannot write the export"));
     let mut full = events(ground, "export -");
     let full = full.stdout(File::create("/dev/full").unwrap());

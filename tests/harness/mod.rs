@@ -5,6 +5,9 @@ mod differential;
 mod loopback;
 mod network;
 
+use std::io::{Write, pipe};
+use std::process::Stdio;
+
 use interop::Missing;
 
 pub(crate) use differential::{Report, pick, restart, with_seeds};
@@ -20,6 +23,15 @@ pub(crate) fn on_ground<T>(name: &str, ground: Result<T, Missing>, test: impl Fn
         Ok(ground) => test(ground),
         Err(missing) => interop::skip(name, &missing),
     }
+}
+
+/// The end of a pipe whose reader is gone.
+pub(crate) fn closed_pipe() -> Stdio {
+    let (reader, mut writer) = pipe().unwrap();
+    drop(reader);
+    // A child that another test is starting holds a copy of the reader for a moment.
+    while writer.write_all(b".").is_ok() {}
+    writer.into()
 }
 
 /// Lets a fixture be used as the part of the harness that it extends.
