@@ -449,6 +449,7 @@ fn names_the_server_of(test: &str, count: u64) {
             let (status, findings) = inspect(&ground, &[PEER]);
             assert_eq!(status, Some(1));
             assert_values(&findings[0], "mailbox", &[("/process/name", "stuck")]);
+            assert_eq!(findings[0]["is_stuck"], true);
             let waiting = findings[0]["waiting"].as_u64().unwrap();
             assert!(waiting.abs_diff(count) < count / 10, "{waiting}");
         });

@@ -5,7 +5,7 @@
 %   CommonFile  what common.erl exports
 %   StacksFile  what stacks.erl exports
 
-#{ask := Ask, ask_each := AskEach, each := Each, fold_parts := FoldParts,
+#{ask := Ask, ask_each := AskEach, column := Column, fold_parts := FoldParts,
   frames := Frames, greatest := Greatest, name_of := NameOf, resolve := Resolve, select := Select,
   call_on := CallOn, connecting := Connecting, in_batches := InBatches, skip := Skip,
   'try' := Try} = CommonFile,
@@ -34,16 +34,19 @@ FindCallers = fun(Pids) ->
     Add = fun(Part, Found) ->
         Waiting = Select(AskEach(Part, current_function), ets:fun2ms(
             fun({Pid, {_, Function}}) when is_map_key(Function, WaitKinds) -> Pid end)),
-        {Callers, Servers} = lists:unzip(Select(AskEach(Waiting, monitors), ets:fun2ms(
+        Calls = Select(AskEach(Waiting, monitors), ets:fun2ms(
             fun({Pid, {_, [{process, Server}]}}) when is_pid(Server), node(Server) =:= node() ->
                 {Pid, Server}
-            end))),
-        States = Each(fun erlang:process_info/2, Servers, [current_function, message_queue_len]),
-        Deferred = Select(lists:zip(Callers, States), ets:fun2ms(
-            fun({Pid, [{_, {Module, Function, _}}, {_, 0}]})
-                    when is_map_key(Module, Loops); Function =:= hibernate ->
-                Pid
             end)),
+        % Each question wakes the server, so it is not asked once for each of its callers.
+        States = AskEach(lists:usort(Column(2, Calls)), [current_function, message_queue_len]),
+        Idle = maps:from_list(Select(States, ets:fun2ms(
+            fun({Server, [{_, {Module, Function, _}}, {_, 0}]})
+                    when is_map_key(Module, Loops); Function =:= hibernate ->
+                {Server, true}
+            end))),
+        Deferred = Select(Calls, ets:fun2ms(
+            fun({Pid, Server}) when is_map_key(Server, Idle) -> Pid end)),
         Infos = AskEach(Waiting -- Deferred, [message_queue_len, current_function, monitors]),
         % {Pid, its priority, its server if that is certain}
         Rows = Select(Infos, ets:fun2ms(fun
