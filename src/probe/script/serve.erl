@@ -33,6 +33,8 @@
 
 % This saves most garbage collections. A larger heap would need a dirty scheduler for each.
 process_flag(min_heap_size, 75000),
+% Another probe, or a tool of the operator, then shows whose memory and work these are.
+put('$process_label', beamlink_probe),
 
 WithProcess = fun(Name, Fun) ->
     Pid = try Resolve(node(), Name) catch error:_ -> throw(no_process) end,
