@@ -261,9 +261,8 @@ impl Queue {
     /// callers in many ways, but another server only lets their calls time out. That matters where
     /// all requests are of one kind: their crashes flood the logger, and not the other way round.
     pub(super) fn may_cause(&self, errors: &Errors) -> bool {
-        let is_server = |it: &ProcessRef| self.server.as_ref().is_some_and(|one| one.pid == it.pid);
         let fits = match &errors.callee {
-            Some(callee) => is_server(callee),
+            Some(callee) => self.server.as_ref().is_some_and(|it| it.is_same(callee)),
             None => {
                 let lends = self.is_pool || self.lock.is_some() || !self.holders.is_empty();
                 lends || errors.reason.as_deref() == Some("timeout")
@@ -282,7 +281,7 @@ impl Queue {
             is_idle: false,
         });
         Queue {
-            is_pool: queue.is_pool() || queue.leases.len() > 1,
+            is_pool: queue.is_named_pool() || queue.leases.len() > 1,
             server: queue.server.as_ref().map(|server| server.to_ref()),
             lock: queue.lock.as_ref().map(name),
             count: queue.count,
@@ -433,9 +432,8 @@ fn gaps(now: &Sample) -> Vec<Gap> {
 /// explains are large, and over a quarter of the node's memory.
 fn unread_tables(now: &Sample) -> Option<Gap> {
     let memory = now.vitals.memory?;
-    let in_tables = now.tables.iter().filter_map(|it| it.binaries);
-    let known = in_tables.chain(now.kinds.iter().map(|it| it.binaries));
-    let unexplained = known.fold(memory.binary, u64::saturating_sub);
+    let in_processes = now.kinds.iter().map(|it| it.binaries);
+    let unexplained = in_processes.fold(now.binaries_outside_tables()?, u64::saturating_sub);
     let mut unread: Vec<_> = now
         .tables
         .iter()

@@ -168,7 +168,8 @@ fn is_delayed(problem: &Problem, load: &Load, is_congested: bool) -> bool {
         P::Mailbox { .. } | P::Blocked { .. } | P::Queue { .. }
     );
     let mut all = load.processes.iter();
-    let server = all.find(|it| subject(problem).is_some_and(|one| one.pid == it.pid));
+    let server =
+        all.find(|it| subject(problem).is_some_and(|one| one.has_pid(&load.node, &it.pid)));
     let is_slow = server.is_some_and(|it| work::is_slow_by_itself(load, it.reductions_per_second));
     lacked_scheduler(problem) == Some("normal") || is_congested && is_about_waiting && !is_slow
 }

@@ -22,6 +22,19 @@ pub struct ProcessRef {
     pub name: String,
 }
 
+impl ProcessRef {
+    /// Returns whether both name one process. Its name can change between two looks, and without
+    /// a pid, only the name is known.
+    pub(super) fn is_same(&self, other: &ProcessRef) -> bool {
+        self == other || self.pid != UNKNOWN && self.has_pid(&other.node, &other.pid)
+    }
+
+    /// Returns whether it has this pid on this node. Other nodes print their pids the same way.
+    pub(super) fn has_pid(&self, node: &str, pid: &str) -> bool {
+        self.node == node && self.pid == pid
+    }
+}
+
 impl fmt::Display for ProcessRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.name.as_str(), self.pid.as_str()) {

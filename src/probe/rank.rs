@@ -154,12 +154,7 @@ fn callee(problem: &Problem) -> Option<&ProcessRef> {
 
 fn is_about_the_same(one: &Finding, other: &Finding) -> bool {
     let both = subject(&one.problem).zip(subject(&other.problem));
-    both.is_some_and(|(one, other)| is_same(one, other))
-}
-
-/// The name of a process can change between two looks. Without a pid, only the name is known.
-fn is_same(one: &ProcessRef, other: &ProcessRef) -> bool {
-    one == other || one.node == other.node && one.pid == other.pid && one.pid.starts_with('<')
+    both.is_some_and(|(one, other)| one.is_same(other))
 }
 
 /// Returns whether the probe has recorded a link from `cause` to `effect`: the same process, a call
@@ -168,9 +163,9 @@ fn is_cause(cause: &Finding, effect: &Finding) -> bool {
     use Problem as P;
     let is_here = cause.node == effect.node;
     let calls =
-        |process: &ProcessRef| callee(&effect.problem).is_some_and(|it| is_same(it, process));
+        |process: &ProcessRef| callee(&effect.problem).is_some_and(|it| it.is_same(process));
     let involves = |processes: &[ProcessRef]| {
-        let is_subject = |it| subject(&effect.problem).is_some_and(|one| is_same(one, it));
+        let is_subject = |it| subject(&effect.problem).is_some_and(|one| one.is_same(it));
         processes.iter().any(|it| is_subject(it) || calls(it))
     };
     let has = |groups: &[Group], name: &str| groups.iter().any(|group| group.name == name);

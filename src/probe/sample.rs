@@ -66,6 +66,12 @@ pub(super) enum Skipped {
 }
 
 impl Sample {
+    /// Returns the bytes of the node's binaries that no table is known to keep alive.
+    pub(super) fn binaries_outside_tables(&self) -> Option<u64> {
+        let in_tables = self.tables.iter().filter_map(|it| it.binaries);
+        Some(in_tables.fold(self.vitals.memory?.binary, u64::saturating_sub))
+    }
+
     /// Returns the share of the time in which each scheduler worked, for each of the three pools.
     pub(super) fn utilization_since(&self, before: &Sample) -> [Vec<f64>; 3] {
         let (Some(before), Some(now)) = (&before.schedulers_after, &self.schedulers) else {
@@ -189,7 +195,7 @@ pub(super) struct Queue {
 impl Queue {
     /// Returns whether the server has the name of a pool. Another server may put off its replies
     /// until it has news, as for long polling.
-    pub(super) fn is_pool(&self) -> bool {
+    pub(super) fn is_named_pool(&self) -> bool {
         let names = self.server.iter().flat_map(|it| &it.name);
         let names = names.chain(&self.initial_call);
         // A label is a list of one term, which is usually an atom or a tuple that begins with one.

@@ -44,11 +44,7 @@ pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
     let sizable = processes().map(|it| it.binaries);
     let sizable = sizable.filter(|it| *it >= SIZABLE_BINARIES);
     // A shared binary counts for each holder, but together they have no more than the tables leave.
-    let in_tables = seen.after.tables.iter().filter_map(|it| it.binaries);
-    let left = in_tables.fold(
-        load.memory.map_or(u64::MAX, |it| it.binary),
-        u64::saturating_sub,
-    );
+    let left = seen.after.binaries_outside_tables().unwrap_or(u64::MAX);
     let together = sizable.fold(0, u64::saturating_add).min(left);
     let holders = processes().filter_map(|it| binaries(seen, it, together));
     let holders: Vec<_> = holders.collect();

@@ -260,7 +260,7 @@ fn queue(seen: &Measurements, load: &Load, last: &sample::Queue) -> Option<Judge
         }
     }?;
     let lacks_scheduler = match &last.server {
-        Some(_) if last.is_pool() => {
+        Some(_) if last.is_named_pool() => {
             let is_held = earlier.zip(same_queue(&seen.after, last));
             let is_held = is_held
                 .is_some_and(|(one, other)| one.leases.iter().any(|it| other.leases.contains(it)));
@@ -304,7 +304,7 @@ fn server_queue(
     let has_borrowers = now.leases.len() > 1
         || callers_hold
         || !now.leases.is_empty() && (now.is_heir || now.count > earlier.count);
-    let lends = now.is_pool() || has_borrowers && !are_workers;
+    let lends = now.is_named_pool() || has_borrowers && !are_workers;
     let is_held =
         now.leases == earlier.leases && now.leases.first().is_some_and(|it| seen.is_stuck(it));
     let is_long = now.count.min(earlier.count) >= LONG_QUEUE;
@@ -327,13 +327,13 @@ fn server_queue(
 /// callers crash while the pool is exhausted all the time.
 fn passing_queue(load: &Load, queue: &sample::Queue) -> Option<bool> {
     let is_exhausted = waiting_holders(load, queue) >= NEARLY_ALL_HOLDERS;
-    let fails = load.account.errors.iter().any(|errors| {
+    let (errors, described) = (load.account.errors.iter(), Queue::of(queue));
+    let fails = errors.filter(|it| described.may_cause(it)).any(|errors| {
         let count = (errors.crashes_per_second + errors.events_per_second) * load.interval_seconds;
-        let are_many = count >= queue.count as f64
-            || is_exhausted && errors.crashes_per_second >= FREQUENT_CRASHES;
-        are_many && queue.callers.iter().any(|it| name(&it.name) == errors.name)
+        count >= queue.count as f64 || is_exhausted && errors.crashes_per_second >= FREQUENT_CRASHES
     });
-    (queue.is_pool() && !queue.leases.is_empty() && queue.count >= LONG_QUEUE).then_some(fails)
+    (queue.is_named_pool() && !queue.leases.is_empty() && queue.count >= LONG_QUEUE)
+        .then_some(fails)
 }
 
 fn unaccepted(seen: &Measurements) -> impl Iterator<Item = Judged> {

@@ -105,7 +105,7 @@ fn waits_for_other(seen: &Measurements, load: &Load, activity: &Activity) -> boo
     let is_in_own_receive = activity.own_frame.as_ref() == activity.stack.first();
     let frame = activity.application_frame();
     let is_outside = waiting(load).any(|it| {
-        it.processes.example.pid == activity.to_ref().pid
+        it.processes.example.is_same(&activity.to_ref())
             || frame.is_some() && it.processes.application_frame == frame
     });
     seen.is_stuck(&activity.id)
