@@ -48,9 +48,10 @@ const SILENCE: Duration = Duration::from_secs(4);
 /// Explain why a node is slow or large, or show one process
 ///
 /// Without PROCESS, it takes two samples and prints an account of the node: where its memory and
-/// CPU time go, who waits for whom, what runs out, and what fails. What has a victim or is near a
-/// limit is a finding, and the status is then 1. What is only large, busy or growing is an
-/// observation. `explain` describes each kind. If nodes do not connect, use `doctor` instead.
+/// CPU time go, who waits for whom, what runs out, and what fails. A problem that makes processes
+/// wait or fail, or is near a limit, is a finding, and the status is then 1. What is only large,
+/// busy or growing is an observation. `explain` describes each kind. If nodes do not connect, use
+/// `doctor` instead.
 #[derive(clap::Args)]
 #[command(mut_args(Target::optional))]
 pub(crate) struct InspectArgs {

@@ -36,7 +36,7 @@ const SLOW_START: Duration = Duration::from_secs(5);
 /// When such a command ends by itself.
 #[derive(clap::Args)]
 pub(crate) struct Follow {
-    /// Exit after N messages
+    /// Exit after printing N
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
     /// The labels of the nodes that the command has begun to follow.
