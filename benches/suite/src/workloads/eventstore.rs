@@ -1,6 +1,9 @@
 //! Appends to and reads from a store of three members, beside `ExESDBGater.API` on a gateway node. [`EventStore`] says how to
 //! measure the real ExESDB instead of its stand-in.
 
+use std::thread::sleep;
+use std::time::Duration;
+
 use interop::{BeamNode, EventStore};
 
 use super::{Measured, Plan};
@@ -18,7 +21,12 @@ const ELIXIR: &str = "Elixir";
 
 pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     let epmd = lab.epmd.port();
-    let store = cores::on(FAR, || EventStore::start(COOKIE, epmd))?;
+    let mut store = cores::on(FAR, || EventStore::start(COOKIE, epmd))?;
+    // With khepri 0.19, ExESDB's trigger crashes for each event. khepri logs that again ten seconds
+    // later, which would take most of the leader's time while the next contender is measured.
+    for member in &mut store.members {
+        member.value(":logger.set_module_level(:khepri_event_handler, :none)");
+    }
     let mut gateway = cores::on(NEAR, || store.gateway());
     let mut ours = lab
         .programs
@@ -32,11 +40,13 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     for round in 0..plan.rounds {
         for (tasks, cells) in [(1, &mut single), (TASKS, &mut many)] {
             let (name, each) = (format!("{round}-{tasks}"), count / tasks);
+            wait_until_idle(&members)?;
             cells.add(
                 OURS,
                 ours.one(&format!("appends rust-{name} {tasks} {each}"))?,
             );
             let call = format!("appends(\"elixir-{name}\", {tasks}, {each})");
+            wait_until_idle(&members)?;
             cells.add(ELIXIR, rate(&mut gateway, &call)?);
         }
         let stream = format!("elixir-{round}-1-1");
@@ -45,6 +55,7 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
             cpu.add(contender, spent / (count * READS) as f64);
         };
         let request = format!("reads {stream} {READS}");
+        wait_until_idle(&members)?;
         add(OURS, with_cpu(&members, || ours.one(&request))?);
         let call = format!("reads({stream:?}, {count}, {READS})");
         add(ELIXIR, with_cpu(&members, || rate(&mut gateway, &call))?);
@@ -70,6 +81,21 @@ pub(super) fn measure(lab: &mut Lab, plan: Plan) -> Result<Measured, Failure> {
     let name = format!("the members' CPU time to read an event, {kind}");
     rows.push(Row::new("eventstore", name, "µs", cpu, Vec::new()));
     Ok(rows.into())
+}
+
+/// Waits until the members have done what earlier appends have left to do.
+fn wait_until_idle(members: &[u32]) -> Result<(), Failure> {
+    const STEP: Duration = Duration::from_millis(200);
+    for _ in 0..300 {
+        let pause = || {
+            sleep(STEP);
+            Ok(())
+        };
+        if with_cpu(members, pause)?.1 < STEP.as_micros() as f64 / 10.0 {
+            return Ok(());
+        }
+    }
+    Err(Failure("the store is still busy after a minute".into()))
 }
 
 fn rate(gateway: &mut BeamNode, call: &str) -> Result<f64, Failure> {
