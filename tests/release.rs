@@ -128,7 +128,7 @@ fn install_each_file() -> Result<(), Missing> {
     let image = format!("docker load --input dist/beamlink-image-*; $RUN beamlink:{VERSION}");
     release.joins(&otp, "image", &image);
 
-    the_package_is_complete_and_can_be_removed(&release);
+    the_package_is_complete_and_can_be_upgraded_and_removed(&release);
     the_image_has_the_settings_of_the_stack(&release);
     mix_fetches_the_archive(&release, &name);
     Ok(())
@@ -148,7 +148,7 @@ fn the_components_are_listed(release: &Release) {
     }
 }
 
-fn the_package_is_complete_and_can_be_removed(release: &Release) {
+fn the_package_is_complete_and_can_be_upgraded_and_removed(release: &Release) {
     let script = in_debian(
         r#"test -z "$(command -v erl || command -v cargo)"
         dpkg -i ./*.deb
@@ -157,6 +157,15 @@ fn the_package_is_complete_and_can_be_removed(release: &Release) {
         grep "^ExecStart=/usr/bin/beamlink epmd" /usr/lib/systemd/system/beamlink-epmd.service
         zgrep cookie /usr/share/man/man1/beamlink-doctor.1.gz
         bash -c ". /usr/share/bash-completion/completions/beamlink; complete -p beamlink"
+        dpkg-deb --raw-extract ./*.deb /tmp/next
+        sed -i "s/^Version: .*/&+next/" /tmp/next/DEBIAN/control
+        dpkg-deb -Znone --build /tmp/next /tmp/next.deb
+        echo clique >/etc/beamlink/cookie
+        dpkg -i /tmp/next.deb
+        dpkg-query --show beamlink | grep +next
+        beamlink --version
+        grep clique /etc/beamlink/cookie
+        rm /etc/beamlink/cookie
         dpkg --purge beamlink
         test -z "$(find /etc /usr -name "*beamlink*")""#,
     );
