@@ -26,7 +26,11 @@ impl ProcessRef {
     /// Returns whether both name one process. Its name can change between two looks, and without
     /// a pid, only the name is known.
     pub(super) fn is_same(&self, other: &ProcessRef) -> bool {
-        self == other || self.pid != UNKNOWN && self.has_pid(&other.node, &other.pid)
+        if self.pid == UNKNOWN || other.pid == UNKNOWN {
+            let is_named = self.name != UNKNOWN || self.pid == other.pid;
+            return is_named && self.node == other.node && self.name == other.name;
+        }
+        self.has_pid(&other.node, &other.pid)
     }
 
     /// Returns whether it has this pid on this node. Other nodes print their pids the same way.
@@ -172,6 +176,18 @@ pub(super) mod tests {
             serial: 0,
             creation: 1,
         }
+    }
+
+    #[test]
+    fn a_server_that_is_called_by_name_is_the_process_with_that_name() {
+        let term = |text| Term::parse_elixir(text).unwrap();
+        let called = process_ref(&term("{:db, :b@h}"), None);
+        let process = |node, id, name| process_ref(&Term::Pid(pid(node, id)), Some(&term(name)));
+        assert!(called.is_same(&process("b@h", 7, ":db")));
+        assert!(process("b@h", 7, ":db").is_same(&called));
+        assert!(!called.is_same(&process("a@h", 7, ":db")));
+        assert!(!called.is_same(&process("b@h", 7, ":cache")));
+        assert!(!process("b@h", 8, ":db").is_same(&process("b@h", 7, ":db")));
     }
 
     #[test]
