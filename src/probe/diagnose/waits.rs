@@ -245,7 +245,12 @@ fn queue(seen: &Measurements, load: &Load, last: &sample::Queue) -> Option<Judge
     let mut waited_seconds = earlier.map_or(0.0, |it| waited(seen, it));
     let is_slow = waited_seconds >= LONG;
     let is_finding = match (&last.server, earlier.zip(same_queue(&seen.after, last))) {
-        (Some(server), _) if is_slow && is_occupied(seen, &server.id) => None,
+        // `chains` reports this server, with its queue.
+        (Some(server), _)
+            if (is_slow || seen.is_stuck(&server.id)) && is_occupied(seen, &server.id) =>
+        {
+            None
+        }
         (Some(_), Some(both)) => server_queue(seen, load, both, is_slow),
         (Some(_), None) => passing_queue(load, last),
         (None, both) => {

@@ -44,6 +44,17 @@ fn a_slow_server_is_a_finding_only_with_a_second_victim() {
     assert_eq!(alone([5, 1]), ["blocked", ""]);
 }
 
+/// The questions of another probe make the callers look as if they had moved.
+#[test]
+fn the_callers_of_a_stuck_server_are_not_a_problem_of_their_own() {
+    let verdict = judged(|seen| {
+        add_queue(seen, ":orders", "[]", 12);
+        add_server(seen, 1, "nil", [19, 0], 0);
+        add_server(seen, 2, CALLS_1, [0, 0], 0);
+    });
+    assert_eq!(verdict, ["blocked", ""]);
+}
+
 #[test]
 fn a_mailbox_is_judged_by_the_time_that_it_needs() {
     let mailbox = |messages| judged(|seen| add_server(seen, 1, "nil", messages, 100_000));
