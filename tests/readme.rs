@@ -112,10 +112,7 @@ fn demo_shows_the_cluster(said: &str) {
         .lines()
         .filter(|line| line.contains(":zz_maint_beamlink@localhost]"));
     assert_eq!(lists.count(), 3, "{said}");
-    let logs = said
-        .lines()
-        .rev()
-        .take_while(|line| line.ends_with(" none"));
+    let logs = said.lines().filter(|line| line.ends_with(" none"));
     assert_eq!(logs.count(), 3, "{said}");
     let is_real = ["LIBCLUSTER_PATH", "FIXTURE_HEX"].map(std::env::var_os) != [None, None];
     let library = if is_real {
