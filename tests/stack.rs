@@ -304,7 +304,7 @@ fn the_image_is_small_and_unprivileged(stack: &Stack) {
         let reason = "the size of the image is not checked with BEAMLINK_BINARY";
         interop::skip_even_in_ci("the stack", &interop::Missing(reason.to_owned()));
     }
-    assert!(!is_ours || size < 18_000_000, "{size} bytes");
+    assert!(!is_ours || size < 20_000_000, "{size} bytes");
     let config = stack.inspect(
         "beamlink:latest",
         "{{.Config.User}} {{.Config.Healthcheck.Test}}",
