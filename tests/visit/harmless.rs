@@ -123,7 +123,10 @@ fn in_all_states(otp: &Otp, is_wanted: impl Fn(usize, usize, usize) -> bool + Sy
     };
     std::thread::scope(|scope| {
         for (at, state) in STATES.into_iter().enumerate() {
-            scope.spawn(move || test(at, state));
+            // The summary takes the name of a test that is skipped in part from its thread.
+            let name = std::thread::current().name().unwrap_or_default().to_owned();
+            let thread = std::thread::Builder::new().name(name);
+            thread.spawn_scoped(scope, move || test(at, state)).unwrap();
         }
     });
 }
