@@ -134,7 +134,9 @@ fn settings_that_cannot_be_used_are_told_as_json() {
         &["validate", "--expect", "1", "--json"],
         &["doctor", "--json"],
     ] {
-        refused(words, &[], "no cookie");
+        // Without an EPMD port, the node of another test may be the host's only one, and lend its
+        // cookie.
+        refused(words, &[("ERL_EPMD_PORT", "1")], "no cookie");
     }
     refused(&["ping", "a@b"], &[("BEAMLINK_JSON", "1")], "no cookie");
     let nowhere = ["--json", "--config", "/nowhere"];
