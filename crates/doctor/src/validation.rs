@@ -111,7 +111,8 @@ pub fn members_check(nodes: &[Examined], named: &[NodeName], expected: usize) ->
     )
 }
 
-/// Checks that each member has all other members in its `Node.list()`.
+/// Checks that each member has all other members in its `Node.list()`. The outcome is
+/// [`Outcome::Absent`] if there is no member.
 pub fn lists_check(members: &[&Examined]) -> Check {
     connections_check(members, &BTreeMap::new())
 }
@@ -119,6 +120,9 @@ pub fn lists_check(members: &[&Examined]) -> Check {
 /// Like [`lists_check`], but also fails for members that list each other and get no answer from
 /// each other, as in the first minute of a partition.
 pub fn connections_check(members: &[&Examined], services: &BTreeMap<NodeName, Services>) -> Check {
+    if members.is_empty() {
+        return Check::absent("lists", "no member was examined");
+    }
     let mut faults = Vec::new();
     for node in members {
         let others = members.iter().filter(|other| other.node != node.node);
@@ -429,6 +433,7 @@ mod tests {
         assert_eq!(lists_check(&members(&whole)).outcome, Outcome::Passed);
         let cut = [node("a", "b c"), node("b", "a"), node("c", "a b")];
         assert_eq!(lists_check(&members(&cut)).seen, "b@h does not list c@h");
+        assert_eq!(lists_check(&[]).outcome, Outcome::Absent);
     }
 
     #[test]
