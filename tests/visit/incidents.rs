@@ -469,6 +469,27 @@ fn the_server_of_a_million_callers_is_named() {
 }
 
 #[test]
+#[ignore = "long, alone"]
+fn old_lists_of_processes_do_not_add_up_to_the_heap_limit() {
+    let test = "old_lists_of_processes_do_not_add_up_to_the_heap_limit";
+    let large = |otp| Target::with(&otp, PEER, |options| options.erl("+P 2000000"));
+    on_ground(test, Otp::chosen().and_then(large), |mut ground| {
+        ground
+            .beam
+            .value("Fixture.Incident.plant({:crowd, 1_900_000})");
+        tokio::runtime::Runtime::new().unwrap().block_on(async {
+            let app = beamlink::connect(PEER).cookie(COOKIE);
+            let app = app.epmd_port(ground.epmd.port()).await.unwrap();
+            let mut probe = Probe::start(app.runtime(), app.peer()).await.unwrap();
+            for round in 0..3 {
+                let findings = probe.inspect(Duration::from_secs(1)).await;
+                assert!(findings.is_ok(), "round {round}: {:?}", findings.err());
+            }
+        });
+    });
+}
+
+#[test]
 #[ignore = "system"]
 fn a_node_that_stops_answering_gets_a_note() {
     with_each("a_node_that_stops_answering_gets_a_note", |ground| {

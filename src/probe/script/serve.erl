@@ -93,6 +93,9 @@ end,
             process_flag(max_heap_size, #{size => Words, kill => true, error_logger => false}),
             Answer = try {ok, Handle(Request, Suspensions)} catch throw:Why -> {error, Why} end,
             Send([{Number, Answer}]),
+            % Lists of all processes would pile up in the old heap, and count towards the limit.
+            map_get(total_heap_size, Ask(self(), [total_heap_size])) > 2000000
+                andalso garbage_collect(),
             Next = case {Request, Answer} of
                 % The system monitor reports a suspension only when it begins.
                 {{sample, _}, {ok, #{processes := Processes}}} ->
