@@ -29,6 +29,10 @@ async fn a_wait_that_times_out_gives_its_line_and_the_last_values() -> Outcome {
             "  value: :undefined",
         ),
         (
+            ":nobody |> :global.whereis_name() |> is_pid()",
+            "  value: :undefined",
+        ),
+        (
             "match?({:ok, n} when n > 1, Map.fetch(%{a: 1}, :a))",
             "  value: {:ok, 1}",
         ),
@@ -59,6 +63,7 @@ async fn a_test_that_passes_shows_the_warnings() -> Outcome {
             ":global.whereis_name(:nobody)",
             "{:error, :not_ready}",
             "Node.list()",
+            ":pang",
             "Process.whereis(Shop.Stock)",
             "{}",
             "import Bitwise; (3 &&& 1) == 1",
@@ -66,6 +71,7 @@ async fn a_test_that_passes_shows_the_warnings() -> Outcome {
         ] {
             node.wait_until(code).await?;
         }
+        assert!(node.wait_until("1 +").await.is_err());
         node.start_child("{Task, fn -> :done end}").await?;
         let refused = node.start_child("{Agent, fn -> exit(:early) end}").await;
         assert!(refused.is_err());
@@ -82,6 +88,7 @@ async fn a_test_that_passes_shows_the_warnings() -> Outcome {
         "on :undefined,",
         "on {:error, :not_ready},",
         "on [],",
+        "on :pang,",
         "(RuntimeError) boom",
     ];
     assert_eq!(warnings.len(), expected.len(), "{text}");

@@ -232,9 +232,11 @@ impl Beam {
         let caller = Location::caller();
         async move {
             let parsed = self.call::<IgnoredAny>("Elixir.Code", "string_to_quoted!", (code,));
-            parsed.await?;
             let what = format!("`{code}` at {caller}");
-            let waited = self.retry(&what, || self.evaluate(code, caller)).await;
+            let waited = match parsed.await {
+                Ok(_) => self.retry(&what, || self.evaluate(code, caller)).await,
+                Err(error) => Err(error),
+            };
             // This error has no place for it, as when the code blocks for the whole time limit.
             if let Err(TestError::Call { .. }) = waited {
                 eprintln!("{}: the call failed in the wait for {what}", self.name);

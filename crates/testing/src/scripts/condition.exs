@@ -28,6 +28,9 @@ observe = fn
   {operator, meta, [left, right]} = test, _ when operator in ~w(== != === !== < > <= >= =~ in)a ->
     {operator, meta, [note.(left, test, " left"), note.(right, test, "right")]}
 
+  {:|>, _, [value, {name, meta, []}]}, observe when is_atom(name) ->
+    observe.({name, meta, [value]}, observe)
+
   {:match?, meta, [pattern, value]} = test, _ ->
     {:match?, meta, [pattern, note.(value, test, "value")]}
 
@@ -50,7 +53,7 @@ cond do
     subject = if part == String.trim(code), do: "it", else: "`#{part}`"
     {false, "; #{subject} was last tested with#{lines}"}
 
-  value in [:undefined, :error, []] or
+  value in [:undefined, :error, :pang, []] or
       (is_tuple(value) and List.first(Tuple.to_list(value)) in [:error, :badrpc]) ->
     {true, inspect(value)}
 
