@@ -87,7 +87,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: beamlink
-          image: beamlink:0.1.1
+          image: beamlink:0.1.2
           imagePullPolicy: IfNotPresent
           args:
             - join
