@@ -706,8 +706,9 @@ codes! {
         means: "appends through these nodes wait. Members that do not answer may be down, or may \
             run behind a partition",
         remedy: "stop no node: it would delete its replica. Start the members that are down, 3 s \
-            apart, and repair the way to those that run. Then wait until `beamlink validate NODE \
-            --replicas N --wait 120` succeeds, where N is the number of members",
+            apart, and repair the way to those that run. Where the store has stopped, make room \
+            if the disk is full, and run the command that the doctor prints. Then wait until \
+            `beamlink validate NODE --replicas N --wait 120` succeeds",
         more: "An append that timed out may be stored once the majority is back. Do not pause \
             longer between the starts: see docs/EXESDB.md, section 6.",
     }
@@ -715,18 +716,18 @@ codes! {
         title: "A store member does not answer",
         means: "the store can lose fewer members before writes stop",
         remedy: "start the node if it is down, and stop no node until `beamlink validate NODE \
-            --replicas N --wait 120` succeeds. If it is permanently gone, remove it: `beamlink \
-            rpc NODE ':ra.remove_member({:STORE, node()}, {:STORE, :\"GONE\"})'`",
+            --replicas N --wait 120` succeeds. Only if it is gone for good, remove it with the \
+            command that the doctor prints",
         more: "A node counts as a member until it is removed, and may still be named as the \
             leader.",
     }
     StoreStopped = "store-stopped", ExEsdb, Fault {
         title: "A store is stopped on a node",
         means: "the node is up, but counts as a member that is down",
-        remedy: "read the node's log for the reason, and start the store with the command that \
-            the doctor prints. Then run the doctor again: if the node had left the store, it \
-            must still join",
-        more: "If the node still has a gateway worker, this is a fault even after it has left the \
+        remedy: "make room if the disk is full, or else read the node's log for the reason. Start \
+            the store with the command that the doctor prints. Then run the doctor again: if the \
+            node had left the store, it must still join",
+        more: "From OTP 26 on, the finding says how much room the disk has. If the node still has a gateway worker, this is a fault even after it has left the \
             store, because the worker tells clients that streams are empty. In a node's first 30 \
             s, this is `store-starting`.",
     }
@@ -735,8 +736,8 @@ codes! {
         means: "a node is outside the store, or does not know all members",
         remedy: "run the doctor again, because a change of the members takes a moment. If the \
             finding stays, read the node's log for the reason why it does not follow the leader",
-        more: "The doctor compares `ra_leaderboard:lookup_members/1`. For a node that is outside \
-            the store, it prints the commands that save its events and let it join.",
+        more: "The doctor compares what `ra:members/2` says on each node. For a node that is \
+            outside the store, it prints the commands that save its events and let it join.",
     }
     NoLeader = "no-leader", ExEsdb, Fault {
         title: "A store has no leader",
@@ -764,9 +765,10 @@ codes! {
         title: "A node is still joining its store",
         means: "the store is one replica short, and stopping a node now loses another",
         remedy: "stop no other node until `beamlink validate NODE --replicas N --wait 120` \
-            succeeds, where N is the number of nodes with the store",
-        more: "ExESDB joins after EX_ESDB_TIMEOUT (10 s). After 30 s, or as soon as \
-            the node's own store has events, this state is a fault.",
+            succeeds",
+        more: "ExESDB joins after EX_ESDB_TIMEOUT (10 s), and then copies the store, which takes \
+            longer the larger it is. A node that has not joined the others after 30 s, or has \
+            events of its own, is a fault.",
     }
     ClusterMonitorCrashes = "cluster-monitor-crashes", ExEsdb, Hint {
         title: "Nodes that come and go can erase ExESDB's store",

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::IpAddr;
 
+use beamlink_wire::shell::quoted;
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
@@ -78,13 +79,25 @@ impl Finding {
     /// Creates a finding with the default severity, meaning and remedy of `code`. `seen` describes
     /// what was observed.
     pub fn new(code: Code, subject: Subject, seen: impl Into<String>) -> Finding {
+        let nodes = match &subject {
+            Subject::Node(node) => std::slice::from_ref(node),
+            Subject::Nodes(nodes) => nodes,
+            Subject::Host(_) => &[],
+        };
+        // A command that ends in NODE examines the subject.
+        let remedy = match nodes.first() {
+            Some(node) => {
+                (code.remedy()).replace(" NODE`", &format!(" {}`", quoted(node.as_str())))
+            }
+            None => code.remedy().to_owned(),
+        };
         Finding {
             code,
             severity: code.severity(),
             subject,
             seen: seen.into(),
             means: code.means().to_owned(),
-            remedy: code.remedy().to_owned(),
+            remedy,
             evidence: Vec::new(),
         }
     }

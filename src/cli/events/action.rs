@@ -72,8 +72,8 @@ async fn on_store(
     let (visitor, visit) = search::connect(settings).await?;
     let visitor = &*connected.insert(visitor);
     let mut store = match &settings.store {
-        Some(name) => Store::open(visitor, name).await?,
-        None => Store::open(visitor, &only_store(visitor).await?).await?,
+        Some(name) => Store::open_at_once(visitor, name).await?,
+        None => Store::open_at_once(visitor, &only_store(visitor).await?).await?,
     };
     if let Some(limit) = visit.timeout {
         // The store gives up first, because its error names the cause.

@@ -1,7 +1,7 @@
 //! Keeps a command from using one side of a split store without saying so.
 
 use beamlink::NodeName;
-use beamlink::eventstore::{Side, Store};
+use beamlink::eventstore::{Side, Store, StoreError};
 
 use crate::cli::visit::Failure;
 use crate::cli::{console, foreign};
@@ -15,16 +15,25 @@ pub(super) fn check(store: &Store, peer: &NodeName, is_named: bool) -> Result<()
     let Some(used) = health.sides.iter().find(has_majority) else {
         return Ok(());
     };
+    if let Err(error @ StoreError::Starting(_)) = health.writable() {
+        console::note(foreign::line(&format!("waiting: {error}")));
+    }
     let mut others = health.sides.iter().filter(|side| *side != used);
     if let (Some(own), Some(member)) = (
         others.find(|side| is_named && side.nodes.contains(peer)),
         used.nodes.first(),
     ) {
-        return Err(Failure::remote(format!(
-            "{peer} is outside the store {name} that most nodes run ({used}); it has just started, \
-             or the store is split ({own}). Use --node {member} for the larger side, or `events \
-             export --replica` to save the events of {peer}"
-        )));
+        return Err(Failure::remote(match health.starting.contains(peer) {
+            true => format!(
+                "{peer} is still joining the store {name} ({used}). Wait for it, or use --node \
+                 {member}"
+            ),
+            false => format!(
+                "{peer} is outside the store {name} that most nodes run ({used}); it has just \
+                 started, or the store is split ({own}). Use --node {member} for the larger side, \
+                 or `events export --replica` to save the events of {peer}"
+            ),
+        }));
     }
     for fault in health.faults.iter().filter(|it| it.endangers_events()) {
         let warning = format!("{name}: {fault}; this command uses the side where {used}");

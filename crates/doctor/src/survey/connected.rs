@@ -13,7 +13,7 @@ use super::peer::{Peer, Unknown};
 use super::questions::{identity, visible_nodes};
 use super::reach::{Obstacle, Reach, Stage};
 use super::services::{Services, Topic};
-use super::stores::{Stores, stores};
+use super::stores::{Stores, stores, streams};
 use super::swarm::Swarm;
 use crate::NodeName;
 use crate::cluster::{NodeState, Overview};
@@ -231,9 +231,10 @@ async fn ask(
     let services = Services::ask_again(peer, &facts);
     let (stores, swarm, gateway, mut services, limits) =
         tokio::join!(stores, swarm, gateway, services, limits);
-    let (stores, streams) = stores.unzip();
+    let (stores, replicas) = stores.unzip();
+    services.replicas = replicas.unwrap_or_default();
     if with_streams {
-        known.streams = streams.unwrap_or_default();
+        known.streams = streams(&services.replicas);
     }
     (known.swarm, known.gateway) = (swarm, gateway);
     services.swarm = services.known(Topic::Swarm, known.swarm.clone());

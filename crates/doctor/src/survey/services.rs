@@ -14,6 +14,7 @@ use super::swarm::Swarm;
 use super::tls::TlsUse;
 use crate::NodeName;
 use crate::cluster::Library;
+use crate::cluster::exesdb::Replicas;
 
 /// The state of the distributed services on a node, such as Mnesia and ExESDB. A field is empty if
 /// the node did not report it.
@@ -25,6 +26,8 @@ pub struct Services {
     /// The number of streams in each ExESDB store on the node.
     /// [`ConnectedPeers`](crate::ConnectedPeers) collects it only every 20 seconds.
     pub streams: BTreeMap<String, u64>,
+    /// Its own view of each store that it has named.
+    pub(crate) replicas: Replicas,
     /// Swarm, if it runs there.
     pub(crate) swarm: Option<Swarm>,
     /// The gateway of ExESDB, if it runs there and has answered.

@@ -15,6 +15,7 @@
 mod admission;
 pub(super) mod allowance;
 mod explanation;
+mod replicas;
 pub mod store;
 mod version;
 
@@ -26,6 +27,7 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 pub(crate) use self::admission::ExEsdb;
+pub use self::replicas::{LocalReplica, Replicas};
 pub use self::version::is_unsupported;
 use crate::NodeName;
 use crate::otp::GUEST_LIMIT;
@@ -132,16 +134,6 @@ enum Place {
     Visible(NodeName),
 }
 
-/// The stores that a node runs.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-struct Replicas {
-    /// The seconds since the node started.
-    uptime: u64,
-    stores: Vec<Term>,
-    /// The stores that have no other member.
-    alone: Vec<Term>,
-}
-
 /// The nodes that have the code of ExESDB's gateway. They are asked through one peer.
 struct Gateways<'a> {
     runtime: &'a Runtime,
@@ -213,8 +205,7 @@ impl<'a> Gateways<'a> {
     /// # Errors
     /// Fails if one of the nodes does not answer.
     async fn replicas(&self) -> Result<Vec<(NodeName, Replicas)>, RpcError> {
-        let script = Script::new(include_bytes!("exesdb/replicas.etf"));
-        self.evaluate(&self.nodes, script).await
+        self.evaluate(&self.nodes, Replicas::script(false)).await
     }
 
     /// Returns the value of `script` on each of `nodes`, in that order.

@@ -7,9 +7,7 @@
 Now = 'Elixir.DateTime':utc_now(),
 Micros = 'Elixir.DateTime':to_unix(Now, microsecond),
 try 'Elixir.ExESDB.StreamsHelper':to_event_record(Event, Stream, Version, Now, Micros) of
-    Record ->
-        Result = khepri:put(Store, Path, Record, #{timeout => Timeout}),
-        {written, Result, length(ra_leaderboard:lookup_members(Store))}
+    Record -> {written, khepri:put(Store, Path, Record, #{timeout => Timeout})}
 catch
     error:Reason -> {refused, Reason}
 end.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::plan::Expected;
 use crate::NodeName;
-use crate::cluster::exesdb::store::{Side, StoreFault};
+use crate::cluster::exesdb::store::{Side, StoreFault, listed};
 use crate::term::{DeserializeError, SerializeError};
 
 /// Why a request to a store failed.
@@ -62,6 +62,26 @@ pub enum StoreError {
     /// No majority of the members confirms one leader, for example during an election.
     #[error("no majority of the members confirms a leader; run `beamlink doctor` if this lasts")]
     NoLeader,
+    /// The only node that runs the store has just started. It leads a store of its own, which it
+    /// deletes if it meets another node with that store.
+    #[error(
+        "{0} has just started, and deletes its own store if it finds that of other nodes; if it is \
+         the only node, try again 30 s after its start"
+    )]
+    Starting(NodeName),
+    /// A node is the only member of its store, as after a restart, and other nodes may have the
+    /// store that it is going to join.
+    #[error(
+        "{node} is the only member of its store, and may delete it to join {}, where no store runs \
+         or nobody answers; run `beamlink doctor`, and stop no node",
+        listed(.others)
+    )]
+    Alone {
+        /// The only member.
+        node: NodeName,
+        /// The nodes that do not answer, and those that have stopped the store.
+        others: Vec<NodeName>,
+    },
     /// This node of the store has no gateway worker, which snapshots and Elixir clients need.
     #[error("{0} has no gateway worker; run `beamlink doctor` if this lasts")]
     NoWorker(NodeName),

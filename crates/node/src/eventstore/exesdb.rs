@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use super::error::StoreError;
 use super::event::NewEvent;
 use super::link::{Link, Route, millis, tagged};
-use super::records::{as_map, event, map, new_event, utf8};
+use super::records::{as_map, event, new_event, utf8};
 use crate::NodeName;
 use crate::otp::erpc::{RpcError, Script};
 use crate::term::{Atom, Pid, Term, from_term};
@@ -46,8 +46,8 @@ pub(super) async fn stores(link: &Link, peer: &NodeName) -> Result<Vec<Host>, St
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Appended {
-    /// What khepri has answered, and the number of members.
-    Written(Term, usize),
+    /// What khepri has answered.
+    Written(Term),
     Refused(Term),
 }
 
@@ -59,8 +59,8 @@ pub(super) struct Replica {
     pub(super) node: NodeName,
     /// The time limit for a read or a write.
     pub(super) limit: Duration,
-    /// The number of members that the client knows.
-    pub(super) members: usize,
+    /// The server of ra whose store is meant. Without one, a script asks about the node as it is.
+    pub(super) server: Option<Term>,
 }
 
 impl Replica {
@@ -93,11 +93,23 @@ impl Replica {
         route: &Route<'_>,
         script: Script,
     ) -> Result<T, StoreError> {
-        let script = script
+        let mut script = script
             .bind("Store", self.id())
             .bind("Timeout", millis(self.limit));
+        if let Some(server) = &self.server {
+            let check = Script::new(include_bytes!("same_server.etf"));
+            script = (check.bind("Server", server.clone())).import("Result", script);
+        }
         let answer = route.call(script.request(&self.node)).await?;
-        from_term(&answer).map_err(|error| {
+        let answer = match (&self.server, tagged(&answer, "ok")) {
+            (None, _) => &answer,
+            (Some(_), Some([result])) => result,
+            (Some(_), _) => {
+                let reason = "its replica was stopped or replaced meanwhile";
+                return Err(StoreError::failed(&self.node, reason));
+            }
+        };
+        from_term(answer).map_err(|error| {
             let reason = format_args!("it does not answer as ExESDB 0.11 does: {error}");
             StoreError::failed(&self.node, reason)
         })
@@ -120,21 +132,14 @@ impl Replica {
     }
 
     /// Checks that a majority follows this node now, and that the node has applied all acknowledged
-    /// writes.
-    pub(super) async fn confirm_leader(&self) -> Result<(), StoreError> {
+    /// writes. Returns the number of members.
+    pub(super) async fn confirm_leader(&self) -> Result<usize, StoreError> {
         let script = Script::new(include_bytes!("confirm.etf"));
         match self.within(AT_ONCE).evaluate(script).await? {
-            Ok(members) => self.check_members(members),
+            Ok(0) => Err(StoreError::NoLeader),
+            Ok(members) => Ok(members),
             Err(reason) => Err(self.refused("ra:consistent_query/3", &reason).await),
         }
-    }
-
-    /// Checks that the store on this node has most of the known members. A node that was restarted
-    /// leads a store of its own, and deletes that store when it joins the others.
-    fn check_members(&self, count: usize) -> Result<(), StoreError> {
-        (count > self.members / 2)
-            .then_some(())
-            .ok_or(StoreError::NoLeader)
     }
 
     /// Returns a property of each entry that matches `path`, by the last part of its path.
@@ -143,20 +148,9 @@ impl Replica {
         path: Term,
         property: &'static str,
     ) -> Result<Vec<(String, Term)>, StoreError> {
-        let options = map([
-            ("props_to_return", Term::list([Term::atom(property)])),
-            ("timeout", millis(self.limit)),
-        ]);
-        let arguments = vec![self.id(), path, options];
-        let answer = self
-            .link
-            .rpc(
-                &self.node,
-                ("khepri_adv", "get_many"),
-                arguments,
-                self.limit,
-            )
-            .await?;
+        let script = Script::new(include_bytes!("entries.etf")).bind("Path", path);
+        let script = script.bind("Property", Term::atom(property));
+        let answer: Term = self.evaluate(script).await?;
         let Some([Term::Map(entries)]) = tagged(&answer, "ok") else {
             return Err(self.unexpected(&answer));
         };
@@ -241,11 +235,9 @@ impl Replica {
         note_sent(true);
         let stream = Term::list([Term::atom("streams"), stream.into()]);
         match self.run(&route, script).await? {
-            Appended::Written(result, members) if result.as_atom() == Some("ok") => {
-                self.check_members(members).map(|()| true)
-            }
-            Appended::Written(result, _) if failed_at(&result) == Some(&stream) => Ok(false),
-            Appended::Written(result, _) => Err(self.unexpected(&result)),
+            Appended::Written(result) if result.as_atom() == Some("ok") => Ok(true),
+            Appended::Written(result) if failed_at(&result) == Some(&stream) => Ok(false),
+            Appended::Written(result) => Err(self.unexpected(&result)),
             Appended::Refused(reason) => {
                 note_sent(false);
                 let function = "ExESDB.StreamsHelper.to_event_record/5";

@@ -29,13 +29,13 @@ pub struct Health {
     /// The groups of nodes that replicate the same data. If there is a `leader`, it belongs to the
     /// first group.
     pub sides: Vec<Side>,
-    /// The nodes that started less than 30 s ago, and have not joined the store yet.
+    /// The nodes that have just started and have not joined the store yet, or are still copying it.
     pub starting: Vec<NodeName>,
     /// The other visible nodes that did not answer. Any of them may run another side.
     pub silent: Vec<NodeName>,
     /// The problems that were found. `beamlink doctor` reports the same ones, and how to fix them.
     pub faults: Vec<StoreFault>,
-    /// Why a write would fail although there is a leader.
+    /// Why a write would fail although a majority follows one node.
     #[serde(skip)]
     pub(super) refusal: Option<StoreError>,
 }
@@ -83,10 +83,15 @@ impl Health {
     pub(super) fn led_by(&self) -> Result<&NodeName, StoreError> {
         let running = self.members.iter().filter(|member| member.running).count();
         let members = self.members.len();
+        if let ([only], [node]) = (&self.members[..], &self.starting[..])
+            && only.node == *node
+        {
+            return Err(StoreError::Starting(node.clone()));
+        }
         match (&self.leader, self.faults.first()) {
             (Some(leader), _) => Ok(leader),
             (None, Some(StoreFault::Split(sides))) => Err(StoreError::Split(sides.clone())),
-            _ if running * 2 > members => Err(StoreError::NoLeader),
+            _ if running * 2 > members => Err(self.refusal.clone().unwrap_or(StoreError::NoLeader)),
             _ => Err(StoreError::NoQuorum { running, members }),
         }
     }
@@ -96,8 +101,8 @@ impl Health {
     ///
     /// # Errors
     /// Returns [`StoreError::NoQuorum`], [`StoreError::NoLeader`], [`StoreError::Split`],
-    /// [`StoreError::NoWorker`] or [`StoreError::Incompatible`], or the error with which the
-    /// leader failed to answer.
+    /// [`StoreError::Starting`], [`StoreError::Alone`], [`StoreError::NoWorker`] or
+    /// [`StoreError::Incompatible`], or the error with which the leader failed to answer.
     pub fn writable(&self) -> Result<(), StoreError> {
         self.refusal.clone().map_or(Ok(()), Err)?;
         let leader = self.led_by()?;

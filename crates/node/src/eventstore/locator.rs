@@ -10,10 +10,11 @@ use tokio::time::Instant;
 use super::error::StoreError;
 use super::exesdb::{self, AT_ONCE, Replica};
 use super::health::Health;
+use super::known::{Known, Leader, Survey};
 use super::link::Link;
 use super::view::Answer;
 use crate::NodeName;
-use crate::cluster::exesdb::store::{self, too_many_guests};
+use crate::cluster::exesdb::store::too_many_guests;
 use crate::lock::Lock;
 use crate::log;
 use crate::term::Atom;
@@ -24,6 +25,10 @@ pub(super) const PAUSE: Duration = Duration::from_millis(200);
 /// How long after a confirmation an append or a further page may go to the leader without another
 /// one.
 const RECENT: Duration = Duration::from_millis(100);
+
+/// How long a survey waits for nodes that nobody names as members, if it has found a store of
+/// several members already. A frozen application node must not hold up each command.
+const BRIEFLY: Duration = Duration::from_millis(500);
 
 /// Where a store was seen.
 #[derive(Debug, Default)]
@@ -56,31 +61,26 @@ pub(super) async fn discover(link: &Link) -> Result<BTreeMap<Atom, Sighting>, St
         .map_or(Ok(stores), Err)
 }
 
+type Answers = BTreeMap<NodeName, Answer>;
+
 #[derive(Debug)]
 pub(super) struct Locator {
     pub(super) link: Link,
     pub(super) store: Atom,
-    known: Mutex<Known>,
-    /// When the last search ended, and its result. Tasks that need a leader at the same time share one search.
-    search: tokio::sync::Mutex<Option<(Instant, Health)>>,
+    state: Mutex<State>,
+    /// When the last search for the leader ended. Tasks that need one at the same time share it.
+    search: tokio::sync::Mutex<Option<Instant>>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
-    members: BTreeSet<NodeName>,
-    /// What the nodes said in the last search.
-    answers: BTreeMap<NodeName, Answer>,
-    leader: Option<NodeName>,
+struct State {
+    known: Known,
+    /// What the nodes said in the last survey.
+    answers: Answers,
+    /// It is `None` from a failed confirmation until the next survey.
+    leader: Option<Leader>,
     /// The leader that was confirmed last, and when.
-    confirmed: Option<(NodeName, Instant)>,
-}
-
-impl Known {
-    fn health(&self) -> Health {
-        let views = self.answers.iter();
-        let views = views.map(|(node, answer)| (node.clone(), answer.view()));
-        Health::of(&views.collect(), &self.members)
-    }
+    confirmed: Option<(Leader, Instant)>,
 }
 
 impl Locator {
@@ -88,51 +88,53 @@ impl Locator {
         Locator {
             link,
             store,
-            known: Mutex::default(),
+            state: Mutex::default(),
             search: Default::default(),
         }
     }
 
-    pub(super) fn replica(&self, node: &NodeName, limit: Duration) -> Replica {
+    fn node(&self, node: &NodeName, limit: Duration) -> Replica {
         Replica {
             link: self.link.clone(),
             store: self.store.clone(),
             node: node.clone(),
             limit,
-            members: self.known.lock().unpoisoned().members.len(),
+            server: None,
         }
     }
 
-    /// Asks each member about the store, and begins to connect to those that run it.
+    fn replica_of(&self, leader: &Leader, limit: Duration) -> Replica {
+        Replica {
+            server: Some(leader.server.clone()),
+            ..self.node(&leader.node, limit)
+        }
+    }
+
+    /// Returns the replica that the last survey found on `node`.
+    pub(super) fn replica(&self, node: &NodeName, limit: Duration) -> Option<Replica> {
+        Some(Replica {
+            server: Some(self.state.lock().unpoisoned().known.server(node)?),
+            ..self.node(node, limit)
+        })
+    }
+
+    /// Finds the nodes that run the store, judges it by their views, and begins to connect to them.
     pub(super) async fn survey(&self) -> Health {
-        let mut asked = self.known.lock().unpoisoned().members.clone();
-        // Members that do not answer delay both questions, so the known ones are asked meanwhile.
-        let (stores, mut answers) = tokio::join!(discover(&self.link), self.ask(&asked));
-        let sighting = stores
-            .unwrap_or_default()
-            .remove(&self.store)
-            .unwrap_or_default();
-        self.link.set_relays(sighting.peers.into_iter().collect());
-        let mut named = sighting.nodes;
-        // The second round finds the members that have no worker.
-        for _ in 0..2 {
-            for answer in answers.values() {
-                if let store::Replica::Running { members, .. } = answer.view().replica {
-                    named.extend(members);
-                }
-            }
-            answers.extend(self.ask(&(&named - &asked)).await);
-            asked.extend(named.clone());
+        self.survey_within(BRIEFLY).await
+    }
+
+    /// Surveys the store. Nodes that nobody names as members get at least `patience` to answer.
+    async fn survey_within(&self, patience: Duration) -> Health {
+        let (survey, answers) = Box::pin(self.ask_all(patience)).await;
+        let mut state = self.state.lock().unpoisoned();
+        let before = state.known.health().faults;
+        let health = state.known.update(survey);
+        let leader = state.known.leader().ok();
+        if state.leader != leader {
+            (state.leader, state.confirmed) = (leader, None);
         }
-        let mut known = self.known.lock().unpoisoned();
-        let before = known.health().faults;
-        (known.members, known.answers) = (asked, answers);
-        let health = known.health();
-        known.members = health.members.iter().map(|it| it.node.clone()).collect();
-        if known.leader != health.leader {
-            (known.leader, known.confirmed) = (health.leader.clone(), None);
-        }
-        drop(known);
+        state.answers = answers;
+        drop(state);
         for member in &health.members {
             // If no member answers, the connections to all of them may have ended.
             if member.running || health.sides.is_empty() {
@@ -147,56 +149,75 @@ impl Locator {
         health
     }
 
+    /// Asks the known members, the nodes that Swarm names, the members that these name, and all
+    /// nodes that they list. A node that boots, or is split off, names neither workers nor members.
+    async fn ask_all(&self, patience: Duration) -> (Survey, Answers) {
+        let store = self.store.as_str();
+        let mut asked = self.state.lock().unpoisoned().known.members.clone();
+        // Members that do not answer delay both questions, so the known ones are asked meanwhile.
+        let (stores, mut answers) = tokio::join!(discover(&self.link), self.ask(&asked));
+        let sighting = stores.unwrap_or_default().remove(&self.store);
+        let sighting = sighting.unwrap_or_default();
+        self.link.set_relays(sighting.peers.into_iter().collect());
+        let mut named = sighting.nodes;
+        let (mut listed, mut strangers) = (BTreeSet::new(), BTreeSet::new());
+        loop {
+            let replicas = answers.values().filter_map(|it| it.replicas.get(store));
+            named.extend(replicas.clone().flat_map(|it| it.members.iter().cloned()));
+            if named.is_subset(&asked) {
+                let is_several = replicas.clone().any(|it| it.members.len() > 1);
+                let limit = if is_several { patience } else { AT_ONCE };
+                let visible = answers.values().flat_map(Answer::visible);
+                let visible = visible.filter(|node| !crate::is_of_guest(node.name()));
+                let mut new = Vec::from_iter(visible);
+                new.retain(|node| listed.insert(node.clone()) && !asked.contains(node));
+                let questions =
+                    (new.iter()).map(async |it| self.node(it, limit).is_running().await);
+                for (answer, node) in join_all(questions).await.into_iter().zip(new) {
+                    match answer {
+                        Ok(true) => named.insert(node),
+                        Ok(false) => strangers.insert(node),
+                        Err(_) => continue,
+                    };
+                }
+            }
+            if named.is_subset(&asked) {
+                break;
+            }
+            answers.extend(self.ask(&(&named - &asked)).await);
+            asked.extend(named.clone());
+        }
+        let mut survey = Survey {
+            suspects: &listed - &strangers,
+            asked,
+            ..Survey::default()
+        };
+        for (node, answer) in &answers {
+            survey.views.insert(node.clone(), answer.view(store));
+            let own = answer.replicas.get(store);
+            (survey.servers).extend(own.map(|own| (node.clone(), own.server.clone())));
+        }
+        (survey, answers)
+    }
+
     /// Returns the result of the last survey.
     pub(super) fn last_health(&self) -> Health {
-        self.known.lock().unpoisoned().health()
+        self.state.lock().unpoisoned().known.health()
     }
 
-    /// Asks the other nodes that the members list whether they run the store, as one does that is
-    /// split off and has no worker. The next survey includes those that do. Returns whether there
-    /// are any, and the nodes that do not answer.
-    async fn find_others(&self) -> (bool, Vec<NodeName>) {
-        let others: BTreeSet<NodeName> = {
-            let known = self.known.lock().unpoisoned();
-            let listed = known.answers.values().flat_map(Answer::visible);
-            let is_other =
-                |node: &NodeName| !known.members.contains(node) && !crate::is_of_guest(node.name());
-            listed.filter(is_other).collect()
-        };
-        let replicas = Vec::from_iter(others.iter().map(|node| self.replica(node, AT_ONCE)));
-        let answers = join_all(replicas.iter().map(Replica::is_running)).await;
-        let (mut running, mut silent) = (Vec::new(), Vec::new());
-        for (node, answer) in others.into_iter().zip(answers) {
-            match answer {
-                Ok(true) => running.push(node),
-                Ok(false) => {}
-                Err(_) => silent.push(node),
-            }
-        }
-        let is_found = !running.is_empty();
-        self.known.lock().unpoisoned().members.extend(running);
-        (is_found, silent)
-    }
-
-    /// Surveys the store, and also checks all other nodes, the leader as an append does, and the
-    /// visible guests.
+    /// Surveys the store, and also checks the leader as an append does, and the visible guests.
     pub(super) async fn health(&self) -> Health {
-        let mut health = self.survey().await;
-        let (is_found, silent) = self.find_others().await;
-        if is_found {
-            health = self.survey().await;
-        }
-        health.silent = silent;
+        let mut health = self.survey_within(AT_ONCE).await;
         if let Some(leader) = &health.leader {
-            let confirmed = self.replica(leader, AT_ONCE).confirm_leader().await;
+            let confirmed = self.node(leader, AT_ONCE).confirm_leader().await;
             health.refusal = self.check_writing(leader).and(confirmed).err();
         }
-        let answers = self.known.lock().unpoisoned().answers.clone();
+        let answers = self.state.lock().unpoisoned().answers.clone();
         let guests = answers.iter().map(|(node, answer)| async move {
             let guests = answer.guests();
             // A node that does not say counts as one with the defect.
             let is_safe =
-                guests.len() < 2 || self.replica(node, AT_ONCE).has_defect().await == Ok(false);
+                guests.len() < 2 || self.node(node, AT_ONCE).has_defect().await == Ok(false);
             if is_safe { Vec::new() } else { guests }
         });
         let guests = join_all(guests).await;
@@ -206,23 +227,23 @@ impl Locator {
 
     /// Fails if the leader, or without one any node, lacks a function that every request needs.
     pub(super) fn check_opening(&self) -> Result<(), StoreError> {
-        let known = self.known.lock().unpoisoned();
-        let counts = |node: &NodeName| known.leader.as_ref().is_none_or(|leader| leader == node);
-        let mut answers = known.answers.iter().filter(|(node, _)| counts(node));
+        let state = self.state.lock().unpoisoned();
+        let counts = |node: &NodeName| state.leader.as_ref().is_none_or(|it| it.node == *node);
+        let mut answers = state.answers.iter().filter(|(node, _)| counts(node));
         answers.try_for_each(|(node, answer)| answer.check_opening(node))
     }
 
     /// Fails if `node` lacks a function that a write needs.
     pub(super) fn check_writing(&self, node: &NodeName) -> Result<(), StoreError> {
-        let known = self.known.lock().unpoisoned();
-        let answer = known.answers.get(node);
+        let state = self.state.lock().unpoisoned();
+        let answer = state.answers.get(node);
         answer.map_or(Ok(()), |answer| answer.check_writing(node))
     }
 
     /// Returns the answers of those nodes that give one.
-    async fn ask(&self, nodes: &BTreeSet<NodeName>) -> BTreeMap<NodeName, Answer> {
+    async fn ask(&self, nodes: &BTreeSet<NodeName>) -> Answers {
         let answers = nodes.iter().map(|node| async {
-            let answer = self.replica(node, AT_ONCE).view().await.ok()?;
+            let answer = self.node(node, AT_ONCE).view().await.ok()?;
             Some((node.clone(), answer))
         });
         join_all(answers).await.into_iter().flatten().collect()
@@ -230,53 +251,52 @@ impl Locator {
 
     /// Returns the leader, after a majority has confirmed it. `limit` is for the reads and writes that follow.
     pub(super) async fn leader(&self, limit: Duration) -> Result<Replica, StoreError> {
-        let known = self.known.lock().unpoisoned().leader.clone();
-        let node = match known {
-            Some(node) => node,
+        let known = self.state.lock().unpoisoned().leader.clone();
+        let leader = match known {
+            Some(leader) => leader,
             None => Box::pin(self.find_leader()).await?,
         };
-        let leader = self.replica(&node, limit);
-        let confirmed = leader.confirm_leader().await;
-        let mut known = self.known.lock().unpoisoned();
-        if confirmed.is_err() {
-            known.leader.take_if(|known| *known == node);
+        let replica = self.replica_of(&leader, limit);
+        let members = replica.confirm_leader().await;
+        let mut state = self.state.lock().unpoisoned();
+        // If the members have changed, the next request begins with a survey.
+        if members != Ok(leader.members) {
+            state.leader.take_if(|known| *known == leader);
         }
-        known.confirmed = confirmed.is_ok().then(|| (node, Instant::now()));
-        confirmed.map(|()| leader)
+        state.confirmed = members.is_ok().then(|| (leader, Instant::now()));
+        members.map(|_| replica)
     }
 
     /// Returns the leader if it was confirmed a moment ago. What it reads may be out of date.
     pub(super) fn recent_leader(&self, limit: Duration) -> Option<Replica> {
-        let (node, at) = self.known.lock().unpoisoned().confirmed.clone()?;
-        (at.elapsed() < RECENT).then(|| self.replica(&node, limit))
+        let state = self.state.lock().unpoisoned();
+        let (leader, at) = state.confirmed.as_ref()?;
+        (at.elapsed() < RECENT).then(|| self.replica_of(leader, limit))
     }
 
     /// Notes that a majority has committed a write through `leader`, which also confirms it.
     pub(super) fn renew(&self, leader: &Replica) {
-        let confirmed = &mut self.known.lock().unpoisoned().confirmed;
-        if let Some((_, at)) = confirmed.as_mut().filter(|(node, _)| *node == leader.node) {
+        let confirmed = &mut self.state.lock().unpoisoned().confirmed;
+        if let Some((_, at)) = confirmed.as_mut().filter(|(it, _)| it.node == leader.node) {
             *at = Instant::now();
         }
     }
 
     /// Returns the node that was the leader last, without a request.
     pub(super) fn last_leader(&self) -> Option<Replica> {
-        let node = self.known.lock().unpoisoned().leader.clone()?;
-        Some(self.replica(&node, AT_ONCE))
+        let state = self.state.lock().unpoisoned();
+        Some(self.node(&state.leader.as_ref()?.node, AT_ONCE))
     }
 
-    async fn find_leader(&self) -> Result<NodeName, StoreError> {
+    async fn find_leader(&self) -> Result<Leader, StoreError> {
         let mut search = self.search.lock().await;
-        let (_, health) = match search.take().filter(|(at, _)| at.elapsed() < PAUSE) {
-            Some(recent) => search.insert(recent),
-            None => {
-                let health = self.survey().await;
-                search.insert((Instant::now(), health))
-            }
-        };
+        if search.is_none_or(|at| at.elapsed() >= PAUSE) {
+            self.survey().await;
+            *search = Some(Instant::now());
+        }
         if self.link.peers().is_empty() {
             return Err(StoreError::NotConnected);
         }
-        health.led_by().cloned()
+        self.state.lock().unpoisoned().known.leader()
     }
 }

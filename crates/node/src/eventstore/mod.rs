@@ -28,6 +28,7 @@ mod event;
 mod exesdb;
 mod fetch;
 mod health;
+mod known;
 mod link;
 mod locator;
 mod plan;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::error::StoreError;
 use super::exesdb::Replica;
@@ -14,6 +14,7 @@ use super::link::Link;
 use super::locator::{Locator, PAUSE, discover};
 use super::turns::Turns;
 use crate::NodeName;
+use crate::cluster::exesdb::store::STARTING;
 use crate::runtime::Runtime;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -65,7 +66,8 @@ impl Store {
     ///
     /// A connection to one member or gateway node is enough. A [`Node`](crate::Node) then connects
     /// to the members, and a [`Visitor`](crate::node::Visitor) reaches them through its peer. If no
-    /// peer knows any store yet, this waits for up to 15 s.
+    /// peer knows any store yet, this waits for up to 15 s. If the only node with the store
+    /// [has just started](StoreError::Starting), it waits for up to 30 s more.
     ///
     /// # Errors
     /// Returns [`StoreError::NotConnected`] or [`StoreError::NoStore`],
@@ -73,6 +75,21 @@ impl Store {
     /// store lacks a function that the client needs, and [`StoreError::Failed`] if a peer does not
     /// answer. A store that lacks only a function for writing can be opened and read.
     pub async fn open(node: &impl LocalNode, name: &str) -> Result<Store, StoreError> {
+        let store = Store::open_at_once(node, name).await?;
+        let (locator, begin) = (&store.shared.locator, Instant::now());
+        while matches!(locator.last_health().led_by(), Err(StoreError::Starting(_)))
+            && begin.elapsed() < STARTING
+        {
+            sleep(PAUSE).await;
+            locator.survey().await;
+        }
+        Ok(store)
+    }
+
+    /// Opens a store like [`Store::open`], but leaves it to each request to wait for a node that
+    /// has just started.
+    #[doc(hidden)]
+    pub async fn open_at_once(node: &impl LocalNode, name: &str) -> Result<Store, StoreError> {
         let link = Link::new(node.runtime());
         let no_store = |known| StoreError::NoStore {
             store: name.to_owned(),
@@ -184,7 +201,8 @@ impl Store {
     pub(super) async fn leader(&self) -> Result<Replica, StoreError> {
         let (locator, limit) = (&self.shared.locator, self.timeout / 2);
         match &self.replica {
-            Some(node) => Ok(locator.replica(node, limit)),
+            Some(node) => (locator.replica(node, limit))
+                .ok_or_else(|| StoreError::failed(node, "it does not run the store")),
             None => locator.leader(limit).await,
         }
     }

@@ -1,13 +1,11 @@
 //! Asks one node about a store, and whether it has the functions that the client calls.
 
-use std::collections::BTreeSet;
-
 use serde::Deserialize;
 
 use super::error::StoreError;
 use super::exesdb::{AT_ONCE, Replica};
 use crate::NodeName;
-use crate::cluster::exesdb::{Action, Budget, is_unsupported, store};
+use crate::cluster::exesdb::{Action, Budget, Replicas, is_unsupported, store};
 use crate::otp::erpc::Script;
 use crate::term::Term;
 
@@ -36,13 +34,8 @@ const WRITING: &[Mfa] = &[
 /// The result of `view.erl`.
 #[derive(Debug, Clone, Deserialize)]
 pub(super) struct Answer {
-    is_running: bool,
-    /// At most one node.
-    leader: Vec<NodeName>,
-    members: BTreeSet<NodeName>,
+    pub(super) replicas: Replicas,
     has_worker: bool,
-    is_starting: bool,
-    has_events: bool,
     /// It may contain names that are not valid for us.
     visible: Term,
     missing: Vec<String>,
@@ -50,16 +43,10 @@ pub(super) struct Answer {
 }
 
 impl Answer {
-    pub(super) fn view(&self) -> store::View {
-        let running = || store::Replica::Running {
-            leader: self.leader.last().cloned(),
-            members: self.members.clone(),
-        };
+    pub(super) fn view(&self, store: &str) -> store::View {
         store::View {
-            replica: (self.is_running.then(running)).unwrap_or(store::Replica::Stopped),
             has_worker: Some(self.has_worker),
-            is_starting: self.is_starting,
-            has_events: self.has_events,
+            ..self.replicas.view(store)
         }
     }
 
@@ -118,15 +105,19 @@ impl Replica {
         });
         let script = Script::new(include_bytes!("view.etf"));
         let script = script.bind("Functions", Term::list(functions));
-        let script = script.bind("Starting", store::STARTING.as_secs().cast_signed());
+        let script = script.import("Replicas", Replicas::script(true));
         self.within(AT_ONCE).evaluate(script).await
     }
 
     /// Returns whether the node, which may be of any kind, runs the store.
     pub(super) async fn is_running(&self) -> Result<bool, StoreError> {
         let (function, item) = (("erlang", "system_info"), vec![Term::atom("machine")]);
-        let machine = self.link.rpc(&self.node, function, item, AT_ONCE).await?;
-        Ok(machine == Term::charlist("BEAM") && self.view().await?.is_running)
+        let machine = self.link.rpc(&self.node, function, item, self.limit);
+        if machine.await? != Term::charlist("BEAM") {
+            return Ok(false);
+        }
+        let replicas: Replicas = self.evaluate(Replicas::script(false)).await?;
+        Ok(replicas.get(self.store.as_str()).is_some())
     }
 
     /// Returns the error for a node on which `function` has raised `reason`.

@@ -1,6 +1,6 @@
 //! The shell commands of the remedies for ExESDB. None of them stops a node.
 //!
-//! `tests/eventstore/remedies.rs` runs each of them against the real ExESDB.
+//! The tests in `tests/eventstore/` run each of them against the real ExESDB.
 
 use beamlink_wire::shell::quoted;
 
@@ -41,9 +41,19 @@ fn start_code(store: &str) -> String {
     format!("{{:ok, _}} = :khepri.start(:khepri, {})", atom(store))
 }
 
-/// Starts a store that has stopped, with the replica that it has.
+/// Starts a store that has stopped, with the replica that it has. A full disk stops ra's whole
+/// system, and starting that does nothing if it runs.
 pub(super) fn start(store: &str, node: &NodeName) -> String {
-    rpc(node, &start_code(store))
+    let system = ":ra_system.start(:ra_system.fetch(:khepri))";
+    rpc(node, &format!("{system}; {}", start_code(store)))
+}
+
+/// Removes the member `gone` from the store that `node` runs.
+pub(super) fn remove(store: &str, node: &NodeName, gone: &NodeName) -> String {
+    let (store, gone) = (atom(store), atom(gone.as_str()));
+    let code =
+        format!("{{:ok, _, _}} = :ra.remove_member({{{store}, node()}}, {{{store}, {gone}}})");
+    rpc(node, &code)
 }
 
 /// Deletes the replica on `node`, but only after it has been exported a moment before.
@@ -64,6 +74,12 @@ pub(super) fn join(store: &str, node: &NodeName, kept: &NodeName) -> String {
 pub(super) fn wait(node: &NodeName, replicas: usize) -> String {
     let node = quoted(node.as_str());
     format!("beamlink validate {node} --replicas {replicas} --wait 120")
+}
+
+/// Replaces the placeholders in a remedy's command that waits for the store.
+pub(super) fn fill_wait(remedy: &str, node: &NodeName, replicas: usize) -> String {
+    let general = "beamlink validate NODE --replicas N --wait 120";
+    remedy.replace(general, &wait(node, replicas))
 }
 
 /// Returns the file for the replica on `source`, and the flags that select `store` on `node`.
@@ -91,8 +107,8 @@ mod tests {
     #[test]
     fn names_stay_text_in_the_shell_and_in_elixir() {
         let node = "a@$(b)".parse().unwrap();
-        let expected = r#"beamlink rpc 'a@$(b)' --timeout 60 '{:ok, _} = :khepri.start(:khepri, "#;
         let command = start("#{c}\"'", &node);
-        assert_eq!(command, format!(r##"{expected}:"\#{{c}}\"'\''")'"##));
+        assert!(command.starts_with("beamlink rpc 'a@$(b)' --timeout 60 ':ra_system"));
+        assert!(command.ends_with(r##"= :khepri.start(:khepri, :"\#{c}\"'\''")'"##));
     }
 }

@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::version;
+use beamlink_wire::shell::quoted;
+
+use super::{commands, version};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::Finding;
@@ -40,18 +42,19 @@ pub(crate) fn add_precautions(
 ) {
     let nodes = answered(all).filter(|(_, facts)| facts.runs("ex_esdb"));
     let mut members: BTreeSet<&NodeName> = nodes.map(|(node, _)| node).collect();
-    if members.is_empty() {
+    let Some(node) = members.first().copied() else {
         return;
-    }
+    };
     members.extend(all.iter().flat_map(Examined::store_members));
     let has_exports = |finding: &Finding| finding.evidence.iter().any(|it| it.0 == "export");
     let split = found.iter().find(|it| has_exports(it)).map(|it| it.code);
     let before_restart = match version::finding(services) {
         Some(_) => "and beamlink cannot export the store of this version".to_owned(),
         None => format!(
-            "so export first (`beamlink events export FILE`), and stop no other node until \
-             `beamlink validate NODE --replicas {} --wait 120` succeeds",
-            members.len()
+            "so export first (`beamlink events export FILE --node {}`), and stop no other node \
+             until `{}` succeeds",
+            quoted(node.as_str()),
+            commands::wait(node, members.len())
         ),
     };
     for finding in found.iter_mut().filter(|it| !has_exports(it)) {

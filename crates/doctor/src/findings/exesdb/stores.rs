@@ -65,10 +65,12 @@ fn views(
             None => Replica::Stopped,
         };
         let services = services.get(&node.node);
+        let own = services.and_then(|it| it.replicas.get(id));
         let view = View {
             replica,
             has_worker: services.and_then(|it| it.has_worker(id)),
-            is_starting: node.is_starting(),
+            is_starting: own.map_or(node.is_starting(), |it| it.is_starting),
+            may_join: own.is_some_and(|it| it.may_join),
             has_events: services.and_then(|it| it.streams.get(id)) > Some(&0),
         };
         views.insert(node.node.clone(), view);
@@ -124,7 +126,7 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     let judgements = judgements(all, services);
     for (store, judgement) in &judgements {
         let faults = judgement.faults.iter();
-        for new in faults.filter_map(|fault| finding(store, fault, judgement, all)) {
+        for new in faults.filter_map(|fault| finding(store, fault, judgement, all, services)) {
             // A node that is down is one finding, however many stores it has.
             let is_same = |old: &&mut Finding| (old.code, &old.subject) == (new.code, &new.subject);
             match found.iter_mut().find(is_same) {
@@ -143,7 +145,7 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     };
     add(
         Code::StoreStarting,
-        "started less than 30 s ago, and the store does not run there or has no other member",
+        "the store does not run there yet, has no other member there, or is still being copied",
         &|node, facts| {
             let has_none = node.stores.as_ref().is_some_and(|it| it.stores.is_empty());
             let needs_one = facts.is_starting() && facts.runs("khepri") && facts.runs("ex_esdb");
@@ -169,6 +171,21 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         let seen = "its Swarm.Tracker did not answer sys:get_state/2 within 3 s";
         Finding::new(Code::SwarmSilent, Subject::Node(node.node.clone()), seen)
     }));
+    // A node that stops gracefully leaves the store, so one that starts is not a member yet.
+    let mut members: BTreeSet<&NodeName> =
+        judgements.values().flat_map(Judgement::members).collect();
+    let booting = answered(all).filter(|(_, it)| it.is_starting() && it.runs("ex_esdb"));
+    members.extend(booting.map(|(node, _)| node));
+    let sides = judgements.values().flat_map(|it| &it.sides);
+    if let Some(node) = sides
+        .flat_map(|side| &side.nodes)
+        .chain(members.clone())
+        .next()
+    {
+        for finding in &mut found {
+            finding.remedy = commands::fill_wait(&finding.remedy, node, members.len());
+        }
+    }
     found
 }
 
@@ -194,14 +211,16 @@ fn finding(
     fault: &StoreFault,
     judgement: &Judgement,
     all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
 ) -> Option<Finding> {
     let new = |code, nodes: &[NodeName]| {
         Finding::new(code, subject(nodes.to_vec()), format!("{store}: {fault}"))
     };
-    let stopped = |node: &NodeName| {
-        let finding = new(Code::StoreStopped, std::slice::from_ref(node));
-        finding.evidence("command", commands::start(store, node))
+    let with_start = |finding: Finding, node: &NodeName| {
+        with_disk(finding, node, services).evidence("command", commands::start(store, node))
     };
+    let stopped =
+        |node: &NodeName| with_start(new(Code::StoreStopped, std::slice::from_ref(node)), node);
     Some(match fault {
         StoreFault::Split(sides) => {
             let others = sides.iter().skip(1).flat_map(|side| side.nodes.clone());
@@ -234,8 +253,7 @@ fn finding(
                     finding.evidence("in another store", member)
                 }
                 Some(node) if node.facts.is_some() => {
-                    let finding = finding.evidence("store stopped", member);
-                    finding.evidence("command", commands::start(store, member))
+                    with_start(finding.evidence("store stopped", member), member)
                 }
                 Some(node) if node.is_frozen() => finding.evidence("frozen", member),
                 Some(node) if node.is_down() => finding.evidence("down", member),
@@ -249,13 +267,41 @@ fn finding(
         }
         StoreFault::NoLeader(nodes) => new(Code::NoLeader, nodes),
         StoreFault::MembersDiffer(nodes) => new(Code::MembersDiffer, nodes),
-        StoreFault::MemberDown(node) => new(Code::MemberDown, std::slice::from_ref(node)),
+        StoreFault::MemberDown(node) => {
+            let running = judgement.sides.first()?.nodes.first()?;
+            new(Code::MemberDown, std::slice::from_ref(node))
+                .evidence("remove", commands::remove(store, running, node))
+        }
         StoreFault::Stopped(node) => stopped(node),
         StoreFault::WorkerWithoutStore(node) => stopped(node)
             .means("clients that reach its gateway worker read empty streams, and cannot append"),
         // `cluster_monitor.rs` counts the guests, also where no store runs.
         _ => return None,
     })
+}
+
+/// Adds the state of the disk of a node whose store has stopped.
+fn with_disk(
+    mut finding: Finding,
+    node: &NodeName,
+    services: &BTreeMap<NodeName, Services>,
+) -> Finding {
+    /// ra stops again at once if it has less room than this.
+    const FULL_KIB: u64 = 1024;
+    let gateway = services.get(node).and_then(|it| it.gateway.as_ref());
+    let Some(disk) = gateway.and_then(|it| it.disk.as_ref()) else {
+        return finding;
+    };
+    let place = format!("{} on {node}", disk.directory);
+    let state = match disk.free_kib {
+        Some(..FULL_KIB) => {
+            finding.seen += &format!("; the disk of {place} is full");
+            "is full".to_owned()
+        }
+        Some(free) => format!("has {} MiB free", free / 1024),
+        None => "was not examined".to_owned(),
+    };
+    finding.evidence("disk", format!("{place} {state}"))
 }
 
 /// Adds the commands that save the events of all sides in the store of the first one.

@@ -1,5 +1,7 @@
 //! What a node says about the gateway of ExESDB, which each of its nodes runs.
 
+use serde::Deserialize;
+
 use crate::NodeName;
 use crate::cluster::exesdb;
 use crate::otp::erpc::Script;
@@ -18,6 +20,16 @@ pub(crate) struct Gateway {
     pub(crate) has_defect: bool,
     /// The guests that are connected to it as hidden nodes because of that defect.
     pub(crate) hidden_guests: Vec<NodeName>,
+    /// Where its stores are kept. It tells that only if all of them have stopped.
+    pub(crate) disk: Option<Disk>,
+}
+
+/// The disk on which a node keeps its stores.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub(crate) struct Disk {
+    pub(crate) directory: String,
+    /// It is `None` if the node cannot tell.
+    pub(crate) free_kib: Option<u64>,
 }
 
 impl Gateway {
@@ -29,14 +41,15 @@ impl Gateway {
         let (runtime, node) = (peer.runtime(), peer.node());
         let script = Script::new(include_bytes!("gateway_workers.etf"));
         let (workers, has_defect) = tokio::join!(
-            peer.run::<(Option<String>, Vec<Atom>)>(script),
+            peer.run::<(Option<String>, Vec<Atom>, Option<Disk>)>(script),
             exesdb::has_defect(runtime, node),
         );
-        let ((version, workers), has_defect) = (workers.ok()?, has_defect.ok()?);
+        let ((version, workers, disk), has_defect) = (workers.ok()?, has_defect.ok()?);
         Some(Gateway {
             version,
             workers: workers.iter().map(|id| id.as_str().to_owned()).collect(),
             has_defect,
+            disk,
             hidden_guests: match has_defect {
                 true => exesdb::hidden_guests(runtime, node).await.ok()?,
                 false => Vec::new(),

@@ -5,8 +5,7 @@
 //! takes two of them. So only one guest may be visible, and it arrives and leaves only if no node
 //! has come or gone for 6 s. A guest that is killed cannot wait for that.
 
-use super::store::STARTING;
-use super::{Budget, Place, Replicas};
+use super::{Budget, LocalReplica, Place, Replicas};
 use crate::NodeName;
 use crate::cluster::config::AtGuestLimit;
 
@@ -26,13 +25,21 @@ pub(super) enum Allowance {
 /// Returns an objection if a node is the only member of a store that another node runs, too. A node
 /// that has just started is about to join the others by itself.
 pub(super) fn split(replicas: &[(NodeName, Replicas)]) -> Option<Allowance> {
-    let is_shared = |store| {
-        let hosts = replicas.iter().filter(|(_, it)| it.stores.contains(store));
+    let is_shared = |own: &LocalReplica| {
+        let hosts = replicas.iter().filter_map(|it| it.1.get(own.id.as_str()));
         hosts.count() > 1
     };
-    let alone = (replicas.iter()).filter(|(_, it)| it.alone.iter().any(is_shared));
-    let (node, oldest) = alone.max_by_key(|(_, it)| it.uptime)?;
-    Some(match oldest.uptime < STARTING.as_secs() {
+    // A node that follows another one is a member, and is still copying the store.
+    let is_alone = |(node, own): &(&NodeName, &LocalReplica)| {
+        let follows = own.leader.as_ref().is_some_and(|leader| leader != *node);
+        own.members.iter().eq([*node]) && !follows && is_shared(own)
+    };
+    let all = replicas.iter();
+    let all = all.flat_map(|(node, it)| it.stores.iter().map(move |own| (node, own)));
+    let (node, own) = all
+        .filter(is_alone)
+        .min_by_key(|(_, own)| own.is_starting)?;
+    Some(match own.is_starting {
         true => Allowance::Wait,
         false => Allowance::Split(node.clone()),
     })

@@ -24,8 +24,12 @@ pub struct View {
     pub replica: Replica,
     /// Whether the node has a gateway worker for the store; `None` if that is unknown.
     pub has_worker: Option<bool>,
-    /// Whether the node has run for less than [`STARTING`].
+    /// Whether the node has run for less than [`STARTING`], or has not tried yet to join the store
+    /// of others.
     pub is_starting: bool,
+    /// Whether it is the only member of its store, and would delete that store to join another one.
+    /// ExESDB does so unless its `db_type` is `single`.
+    pub may_join: bool,
     /// Whether its copy is known to have events.
     pub has_events: bool,
 }
@@ -36,6 +40,7 @@ impl View {
         replica: Replica::Unknown,
         has_worker: None,
         is_starting: false,
+        may_join: false,
         has_events: false,
     };
 }
@@ -126,7 +131,8 @@ pub struct Judgement {
     /// The sides: those with a leader first, then the larger ones, then those with events, and
     /// those of `starting` last.
     pub sides: Vec<Side>,
-    /// The nodes that have just started, and have not joined the store of the others yet.
+    /// The nodes that have just started and have not joined the store of the others yet, and those
+    /// that are still copying it.
     pub starting: Vec<NodeName>,
     /// What is wrong, each cause before its consequences.
     pub faults: Vec<StoreFault>,
@@ -172,11 +178,12 @@ impl Judgement {
     }
 
     /// Returns the leader of the side that has a majority of all [members](Judgement::members). A
-    /// smaller side may be dropped at any time, as that of a node is when it joins the others.
+    /// smaller side may be dropped at any time, and so may that of a node which is starting.
     pub fn leader(&self) -> Option<&NodeName> {
         let side = self.sides.first()?;
         let has_majority = side.nodes.len() * 2 > self.members().len();
-        side.leader.as_ref().filter(|_| has_majority)
+        let leader = side.leader.as_ref().filter(|_| has_majority);
+        leader.filter(|leader| !self.starting.contains(leader))
     }
 }
 
@@ -240,13 +247,16 @@ impl<'a> Views<'a> {
         }
     }
 
-    /// A node begins without a store, and then leads an empty one until it joins the others. If
-    /// that store has events, joining deletes them, so it counts as a side of a split.
+    /// A node begins without a store, then leads an empty one until it joins the others, and then
+    /// copies theirs. If its own store has events, joining deletes them, so it counts as a side of a
+    /// split.
     fn starting(self, sides: &[Side]) -> Vec<NodeName> {
-        let is_pending = |(node, view): &(&NodeName, &View)| match &view.replica {
+        let is_pending = |node: &NodeName, view: &View| match &view.replica {
+            // It may not have met the others yet.
+            Replica::Running { .. } if sides.len() == 1 => view.may_join,
             Replica::Running { members, leader } => {
                 let has_own_events = view.has_events && leader.as_ref() == Some(node);
-                sides.len() > 1 && members.iter().eq([*node]) && !has_own_events
+                members.iter().eq([node]) && !has_own_events
             }
             Replica::Stopped => {
                 view.has_worker == Some(true)
@@ -254,8 +264,28 @@ impl<'a> Views<'a> {
             }
             Replica::Unknown => false,
         };
-        let new = self.0.iter().filter(|(_, view)| view.is_starting);
-        new.filter(is_pending).map(|it| it.0.clone()).collect()
+        let starting = self.0.iter().filter(|(node, view)| {
+            view.is_starting && is_pending(node, view)
+                || sides.iter().any(|side| self.is_copying(node, side))
+        });
+        starting.map(|(node, _)| node.clone()).collect()
+    }
+
+    /// Returns whether `node` is a new member of `side`. It learns of the other members only with
+    /// the data, and of the leader with the first of it.
+    fn is_copying(self, node: &NodeName, side: &Side) -> bool {
+        let Some(members) = self.members(node) else {
+            return false;
+        };
+        let leader = match self.leader(node) {
+            None if members.iter().eq([node]) => side.leader.as_ref(),
+            leader => leader,
+        };
+        !side.nodes.contains(node)
+            && leader.is_some_and(|leader| {
+                let names_it = self.members(leader).is_some_and(|it| it.contains(node));
+                side.nodes.contains(leader) && names_it
+            })
     }
 
     /// Returns what is wrong within one side.

@@ -43,8 +43,9 @@ impl Script {
     }
 
     /// Evaluates `other` first, and binds its value. It sees the variables that are bound by then,
-    /// and its own stay private. So a large script can consist of files that export maps of funs.
-    pub fn import(self, name: &'static str, other: Script) -> Script {
+    /// and those that it binds itself stay private. So a large script can consist of files that
+    /// export maps of funs.
+    pub fn import(mut self, name: &'static str, other: Script) -> Script {
         let form = |tag, parts: &[Term]| {
             Term::tuple(
                 [Term::atom(tag), Term::Int(0)]
@@ -58,6 +59,7 @@ impl Script {
         let value = form("call", &[hd, Term::list([scope])]);
         let binding = form("match", &[form("var", &[Term::atom(name)]), value]);
         let code = form("block", &[Term::list([binding, self.code])]);
+        self.bindings.extend(other.bindings);
         Script { code, ..self }
     }
 

@@ -185,36 +185,32 @@ fn guests_that_stay_visible_can_use_up_the_budget() {
 #[test]
 fn a_node_that_is_alone_beside_another_replica_keeps_guests_out() {
     let name = |number: usize| format!("n{number}@h").parse::<NodeName>().unwrap();
-    // Each node has its uptime, its stores, and those in which it is alone.
-    let split_of = |nodes: &[(u64, &'static str, &'static str)]| {
-        let atoms = |names: &'static str| {
-            names
-                .split_whitespace()
-                .map(crate::term::Term::atom)
-                .collect()
+    // Each node has its uptime, its store, and the numbers of its leader and its members.
+    let split_of = |nodes: &[(u64, &'static str, &[usize])]| {
+        let replicas = |&(uptime, store, numbers): &(u64, &'static str, &[usize])| {
+            let own = numbers.split_first().map(|(leader, members)| LocalReplica {
+                id: crate::term::Atom::from_static(store),
+                server: crate::term::Term::nil(),
+                streams: None,
+                members: members.iter().copied().map(name).collect(),
+                leader: Some(name(*leader)),
+                may_join: true,
+                is_starting: uptime < 30,
+            });
+            let stores = Vec::from_iter(own);
+            Replicas { uptime, stores }
         };
-        let nodes = nodes.iter().enumerate();
-        split(&Vec::from_iter(nodes.map(
-            |(at, &(uptime, stores, alone))| {
-                let (stores, alone) = (atoms(stores), atoms(alone));
-                (
-                    name(at),
-                    Replicas {
-                        uptime,
-                        stores,
-                        alone,
-                    },
-                )
-            },
-        )))
+        split(&Vec::from_iter(
+            (0..).map(name).zip(nodes.iter().map(replicas)),
+        ))
     };
-    let (member, gateway) = ((99, "s", ""), (99, "", ""));
-    let (new, old) = ((5, "s", "s"), (99, "s", "s"));
+    let (member, gateway) = ((99, "s", &[0, 0, 1][..]), (99, "", &[][..]));
+    let (old, new) = ((99, "s", &[1, 1][..]), (5, "s", &[2, 2][..]));
     assert_eq!(split_of(&[member, member, gateway]), None);
-    assert_eq!(split_of(&[old, gateway, (99, "t", "t")]), None);
+    assert_eq!(split_of(&[gateway, old, (99, "t", &[2, 2])]), None);
     assert_eq!(split_of(&[member, member, new]), Some(Allowance::Wait));
-    assert_eq!(
-        split_of(&[member, old, new]),
-        Some(Allowance::Split(name(1)))
-    );
+    let split = Some(Allowance::Split(name(1)));
+    assert_eq!(split_of(&[member, old, new]), split);
+    // It follows the leader, and is still copying the store.
+    assert_eq!(split_of(&[member, (99, "s", &[0, 1])]), None);
 }

@@ -8,10 +8,13 @@ fn node(letter: char) -> NodeName {
 
 /// `a:abc:b` says that a names the members a, b and c, and the leader b. `a:-` does not run the
 /// store, and `a:?` did not say. `+` adds a worker, `*` says that the node has just started,
-/// and `!` that it has events.
+/// `!` that it has events, and `=` that it never joins another store.
 fn views(words: &str) -> BTreeMap<NodeName, View> {
     let view = |word: &str| {
-        let parts: Vec<&str> = word.trim_end_matches(['+', '*', '!']).split(':').collect();
+        let parts: Vec<&str> = word
+            .trim_end_matches(['+', '*', '!', '='])
+            .split(':')
+            .collect();
         let replica = match parts[1] {
             "-" => Replica::Stopped,
             "?" => Replica::Unknown,
@@ -25,6 +28,7 @@ fn views(words: &str) -> BTreeMap<NodeName, View> {
             has_worker: Some(word.contains('+')),
             has_events: word.contains('!'),
             is_starting: word.contains('*'),
+            may_join: parts[1] == parts[0] && !word.contains('='),
         };
         (node(word.chars().next().unwrap()), view)
     };
@@ -121,7 +125,6 @@ fn a_worker_needs_the_store_whether_or_not_its_node_is_a_member() {
 #[test]
 fn a_node_that_has_just_started_is_not_a_fault() {
     check(&[
-        ("a:a:a*", "a"),
         ("a:ab:a b:ab:a c:c:c*", "a, starting c"),
         ("a:ab:a b:ab:a c:-+*", "a, starting c"),
         ("a:abc:a b:abc:a c:-*", "a, starting c"),
@@ -129,6 +132,30 @@ fn a_node_that_has_just_started_is_not_a_fault() {
         // Either of them may give up its store.
         ("a:a:a* b:b:b", "-, starting a"),
         ("a:a:a* b:b:b*", "-, starting ab"),
+    ]);
+}
+
+#[test]
+fn a_new_node_that_knows_no_other_one_is_not_the_store_yet() {
+    check(&[
+        ("a:a:a*", "-, starting a"),
+        ("a:a:a*!", "-, starting a"),
+        ("a:a:a*=", "a"),
+        ("a:a:a", "a"),
+    ]);
+}
+
+#[test]
+fn a_member_that_is_still_copying_is_not_outside() {
+    check(&[
+        ("a:abc:a b:abc:a c:c:a", "a, starting c"),
+        ("a:abc:a b:abc:a c:c:", "a, starting c"),
+        // It replays a log that begins before its own arrival.
+        ("a:abc:a b:abc:a c:ab:a", "a, starting c"),
+        ("a:ab:a b:b:a", "-, starting b"),
+        // The leader has removed it.
+        ("a:ab:a b:ab:a c:c:a", "a, outside c"),
+        ("a:ab:a b:ab:a c:c:", "a, outside c"),
     ]);
 }
 
@@ -165,7 +192,7 @@ proptest! {
         let mut placed = Vec::from_iter(judgement.sides.iter().flat_map(|side| &side.nodes));
         placed.sort();
         prop_assert_eq!(&placed, &Vec::from_iter(running));
-        if judgement.faults.is_empty() && !placed.is_empty() {
+        if judgement.faults.is_empty() && judgement.starting.is_empty() && !placed.is_empty() {
             prop_assert_eq!(&Vec::from_iter(judgement.members()), &placed);
             prop_assert!(judgement.leader().is_some());
             for node in placed {

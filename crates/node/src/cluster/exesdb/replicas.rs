@@ -1,0 +1,73 @@
+//! Asks a node for its own view of its stores. The client, the doctor and a guest all ask this way.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+
+use super::store::{Replica, STARTING, View};
+use crate::NodeName;
+use crate::otp::erpc::Script;
+use crate::term::{Atom, Term};
+
+/// The stores that one node runs.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct Replicas {
+    /// The seconds since the node started.
+    pub uptime: u64,
+    /// Its copy of each store.
+    pub stores: Vec<LocalReplica>,
+}
+
+/// A node's own view of a store that it runs.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct LocalReplica {
+    /// The id of the store.
+    pub id: Atom,
+    /// The pid of ra's server. A replica that is deleted or restarted gets another one.
+    pub server: Term,
+    /// The number of streams, if it was asked for and the store has answered.
+    pub streams: Option<u64>,
+    /// The members, including those that are down.
+    pub members: BTreeSet<NodeName>,
+    /// The leader, which may be down.
+    pub leader: Option<NodeName>,
+    /// See [`View::may_join`].
+    pub may_join: bool,
+    /// See [`View::is_starting`].
+    pub is_starting: bool,
+}
+
+impl Replicas {
+    /// Returns the script whose value is the `Replicas` of the node that evaluates it.
+    pub fn script(count_streams: bool) -> Script {
+        Script::new(include_bytes!("replicas.etf"))
+            .bind("CountStreams", count_streams)
+            .bind("Starting", STARTING.as_secs().cast_signed())
+    }
+
+    /// Returns the node's copy of the store `id`, if it runs that store.
+    pub fn get(&self, id: &str) -> Option<&LocalReplica> {
+        self.stores.iter().find(|store| store.id.as_str() == id)
+    }
+
+    /// Returns the node's view of the store `id`, without its gateway worker.
+    pub fn view(&self, id: &str) -> View {
+        let Some(own) = self.get(id) else {
+            return View {
+                replica: Replica::Stopped,
+                is_starting: self.uptime < STARTING.as_secs(),
+                ..View::UNKNOWN
+            };
+        };
+        View {
+            replica: Replica::Running {
+                leader: own.leader.clone(),
+                members: own.members.clone(),
+            },
+            has_worker: None,
+            is_starting: own.is_starting,
+            may_join: own.may_join,
+            has_events: own.streams > Some(0),
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! What the client knows about a store, and which node it takes for the leader. It does no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::error::StoreError;
+use super::health::Health;
+use crate::NodeName;
+use crate::cluster::exesdb::store::View;
+use crate::term::Term;
+
+/// The replica to which requests go.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Leader {
+    pub(super) node: NodeName,
+    /// The pid of its ra server.
+    pub(super) server: Term,
+    /// The number of the members of its store.
+    pub(super) members: usize,
+}
+
+/// What the nodes said in one survey.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    pub(super) views: BTreeMap<NodeName, View>,
+    /// The pid of the ra server on each node that runs the store.
+    pub(super) servers: BTreeMap<NodeName, Term>,
+    /// The nodes that seemed to run the store, and were asked for their views.
+    pub(super) asked: BTreeSet<NodeName>,
+    /// The listed nodes that did not say that they have nothing to do with the store.
+    pub(super) suspects: BTreeSet<NodeName>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Known {
+    /// The members when the store last had a leader, and those that were seen since.
+    pub(super) members: BTreeSet<NodeName>,
+    /// The servers that ran the store when it last had a leader.
+    trusted: Vec<Term>,
+    last: Survey,
+}
+
+impl Known {
+    /// Replaces the last survey, and returns the health of the store.
+    pub(super) fn update(&mut self, survey: Survey) -> Health {
+        self.last = survey;
+        let health = self.health();
+        if let (Some(_), Some(side)) = (&health.leader, health.sides.first()) {
+            let servers = side.nodes.iter().filter_map(|node| self.server(node));
+            self.trusted = servers.collect();
+            self.members.clear();
+        }
+        (self.members).extend(health.members.iter().map(|it| it.node.clone()));
+        health
+    }
+
+    pub(super) fn server(&self, node: &NodeName) -> Option<Term> {
+        self.last.servers.get(node).cloned()
+    }
+
+    pub(super) fn health(&self) -> Health {
+        let Survey {
+            views, suspects, ..
+        } = &self.last;
+        let mut health = Health::of(views, &self.last.asked);
+        let is_member = |node: &NodeName| health.members.iter().any(|it| it.node == *node);
+        let silent = (suspects.iter()).filter(|node| !views.contains_key(node) && !is_member(node));
+        health.silent = silent.cloned().collect();
+        // A store that has shrunk to one member keeps its server. Any other store of one member
+        // may be the empty one of a node that has restarted, and cannot reach the real store.
+        let others = suspects
+            .union(&self.members)
+            .filter(|node| !is_member(node));
+        let others = Vec::from_iter(others.cloned());
+        let is_doubtful = |node: &mut NodeName| {
+            let is_trusted = (self.server(node)).is_some_and(|it| self.trusted.contains(&it));
+            views.get(node).is_some_and(|it| it.may_join) && !is_trusted && !others.is_empty()
+        };
+        if let Some(node) = health.leader.take_if(is_doubtful) {
+            health.refusal = Some(StoreError::Alone { node, others });
+        }
+        health
+    }
+
+    /// Returns the leader, or why there is none.
+    pub(super) fn leader(&self) -> Result<Leader, StoreError> {
+        let health = self.health();
+        let node = health.led_by()?.clone();
+        Ok(Leader {
+            server: self.server(&node).ok_or(StoreError::NoLeader)?,
+            members: health.sides.first().map_or(0, |side| side.members.len()),
+            node,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::exesdb::store::Replica;
+
+    fn node(letter: char) -> NodeName {
+        format!("{letter}@h").parse().unwrap()
+    }
+
+    /// `a1abc` says that a has the server 1, and the members a, b and c, of which the first leads.
+    /// `a` is listed and does not answer, and `a-` has stopped the store.
+    fn survey(words: &str) -> Survey {
+        let mut survey = Survey::default();
+        for word in words.split_whitespace() {
+            let letters = Vec::from_iter(word.chars());
+            let own = node(letters[0]);
+            let replica = match letters[1..] {
+                [] => None,
+                [_] => Some(Replica::Stopped),
+                [server, leader, ..] => {
+                    (survey.servers).insert(own.clone(), format!("{own}{server}").into());
+                    let members = letters[2..].iter().copied().map(node).collect();
+                    let leader = Some(node(leader));
+                    Some(Replica::Running { leader, members })
+                }
+            };
+            let view = |replica| View {
+                replica,
+                may_join: letters.len() == 3,
+                ..View::UNKNOWN
+            };
+            (survey.views).extend(replica.map(|it| (own.clone(), view(it))));
+            survey.suspects.insert(own);
+        }
+        survey
+    }
+
+    #[test]
+    fn a_store_of_one_member_is_used_only_if_no_other_node_may_have_the_real_one() {
+        for (surveys, expected) in [
+            (&["a1a"][..], Ok('a')),
+            (&["a1a b"], Err("b")),
+            (&["a1a b- c-"], Err("bc")),
+            // A gateway freezes beside a store that is in use.
+            (&["a1a", "a1a b"], Ok('a')),
+            // The other member has left for good, and then the only one restarts.
+            (&["a1ab b1ab", "a1a"], Ok('a')),
+            (&["a1ab b1ab", "a1a", "a2a"], Ok('a')),
+            // A member restarts behind a partition.
+            (&["a1abc b1abc c1abc", "c2c", "c2c"], Err("ab")),
+            (&["a1abc b1abc c1abc", "c2c", "a1ab b1ab c2c"], Ok('a')),
+        ] {
+            let mut known = Known::default();
+            for words in surveys {
+                known.update(survey(words));
+            }
+            let leader = match known.leader() {
+                Ok(leader) => Ok(leader.node),
+                Err(StoreError::Alone { others, .. }) => Err(others),
+                Err(error) => panic!("{surveys:?}: {error}"),
+            };
+            let expected = expected.map(node);
+            let expected = expected.map_err(|others| Vec::from_iter(others.chars().map(node)));
+            assert_eq!(leader, expected, "{surveys:?}");
+        }
+    }
+}
