@@ -6,8 +6,8 @@ defmodule :khepri_cluster do
   def get_store_ids, do: Process.get(:stores)
 end
 
-defmodule :ra_leaderboard do
-  def lookup_members(:reg_gh), do: Process.get(:members)
+defmodule :ra do
+  def members({:local, {:reg_gh, _} = server}, _timeout), do: {:ok, Process.get(:members), server}
 end
 
 healthy? = fn {stores, members} ->

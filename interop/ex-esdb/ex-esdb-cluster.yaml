@@ -27,10 +27,11 @@ x-node: &node
   # The release's own check boots a second BEAM, which takes more than the rest of an idle node.
   healthcheck: &health
     # A node starts with a store of its own, and is healthy once it has joined that of the others.
-    # Only node0 may be alone, until it sees another node.
+    # Only node0 may be alone, until it sees another node. A brace would end Compose's default value.
     test: ["CMD", "/beamlink", "rpc", "ex_esdb", "${EX_ESDB_READY:-[store | _] =
-      :khepri_cluster.get_store_ids(); true = length(:ra_leaderboard.lookup_members(store)) > 1 or
-      (node() == :ex_esdb@node0 and
+      :khepri_cluster.get_store_ids();
+      server = List.to_tuple([:local, List.to_tuple([store, node()])]);
+      true = length(elem(:ra.members(server, 3000), 1)) > 1 or (node() == :ex_esdb@node0 and
       not Enum.any?(Node.list(), &String.starts_with?(to_string(&1), ~s(ex_esdb@))))}"]
     interval: "${EX_ESDB_HEALTH_INTERVAL:-5s}"
     timeout: 5s

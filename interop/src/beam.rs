@@ -313,6 +313,12 @@ impl BeamNode {
         self.vm.kill();
     }
 
+    /// Sends SIGTERM, and kills it if it still runs after `limit`, as `docker stop` does.
+    pub fn terminate(mut self, limit: Duration) {
+        child::signal(self.vm.pid(), "TERM");
+        self.vm.wait(limit);
+    }
+
     /// Stops its process (SIGSTOP).
     pub fn freeze(&self) {
         self.vm.freeze();

@@ -8,6 +8,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use crate::beam::{BeamNode, BeamOptions};
+use crate::disk::Disk;
 use crate::net::Namespace;
 use crate::otp::Otp;
 use crate::skip::Missing;
@@ -34,6 +35,8 @@ const SOURCES: [(&str, &str); 2] = [("EX_ESDB_PATH", FROM_PATH), ("EX_ESDB_IMAGE
 pub struct EventStore {
     /// The members that run.
     pub members: Vec<BeamNode>,
+    /// The disk of each member, if it is a real one on a host of its own.
+    pub disks: Vec<Disk>,
     options: BeamOptions<'static>,
     /// The applications and the data of the real ExESDB.
     real: Option<TempDir>,
@@ -54,11 +57,12 @@ impl EventStore {
         Ok(store.with_members(options))
     }
 
-    /// Starts the real ExESDB as `ex_esdb` on each of `hosts`, which have EPMDs. The nodes gossip
-    /// by its own libcluster, with the settings in the environment of `options`.
+    /// Starts `ex_esdb` on each of `hosts`, which have EPMDs. The nodes find each other by gossip,
+    /// with the settings in the environment of `options`. Each real node has a small disk of its
+    /// own.
     ///
     /// # Errors
-    /// Fails if the real ExESDB was not chosen.
+    /// Fails if Elixir is not installed.
     ///
     /// # Panics
     /// Panics if the store does not start.
@@ -66,16 +70,40 @@ impl EventStore {
         hosts: &[Namespace],
         options: BeamOptions<'static>,
     ) -> Result<EventStore, Missing> {
-        let store = EventStore::new(options.env("FIXTURE_EXESDB_GOSSIP", "on"));
-        if !store.is_real() {
-            return Err(EventStore::missing());
-        }
-        let options = hosts.iter().map(|host| BeamOptions {
-            name: format!("ex_esdb@{}", host.host()),
-            ..store.options.clone().on(host)
+        let mut store = EventStore::new(match EventStore::is_chosen() {
+            true => options.env("FIXTURE_EXESDB_GOSSIP", "on"),
+            false => (options.env("FIXTURE_REPLICA", "on"))
+                .env("FIXTURE_GOSSIP", "on")
+                .env("FIXTURE_BROADCAST_ONLY", "true"),
         });
-        let options = Vec::from_iter(options);
-        Ok(store.with_members(options))
+        let directories = store
+            .real
+            .iter()
+            .flat_map(|real| (0..hosts.len()).map(|at| real.path().join(at.to_string())));
+        store.disks = directories.map(Disk::mount).collect();
+        // Real nodes that start at the same time block each other.
+        for (at, host) in hosts.iter().enumerate() {
+            let mut node = store.boot(at, host)?;
+            node.wait_until(&has_joined(at), "true", LIMIT);
+            store.members.push(node);
+        }
+        Ok(store)
+    }
+
+    /// Starts the member `at` of [`EventStore::start_on`], which must not run, and returns once its
+    /// own store runs.
+    ///
+    /// # Errors
+    /// Fails if Elixir is not installed.
+    pub fn boot(&self, at: usize, host: &Namespace) -> Result<BeamNode, Missing> {
+        let mut node = BeamNode::start(BeamOptions {
+            name: format!("ex_esdb@{}", host.host()),
+            ..self.options.clone().on(host)
+        })?;
+        if let Some(start) = self.start_real("[]", Some(at)) {
+            node.value(&start);
+        }
+        Ok(node)
     }
 
     /// Returns why a test that needs the real ExESDB does not run.
@@ -92,6 +120,7 @@ impl EventStore {
         let copied = |(name, script)| Some(copy(&options.otp, script, std::env::var_os(name)?));
         EventStore {
             members: Vec::new(),
+            disks: Vec::new(),
             real: SOURCES.into_iter().find_map(copied),
             // Idle schedulers would spin, and take the cores from the other members.
             options: options.erl("+sbwt none +sbwtdcpu none +sbwtdio none"),
@@ -105,10 +134,7 @@ impl EventStore {
         // Real nodes that start at the same time block each other.
         for (at, mut node) in nodes.into_iter().enumerate() {
             node.value(&store.start_expression(&all, Some(at)));
-            let joined = format!(
-                "m = :ra_leaderboard.lookup_members(:reg_gh); is_list(m) and length(m) > {at}"
-            );
-            node.wait_until(&joined, "true", LIMIT);
+            node.wait_until(&has_joined(at), "true", LIMIT);
             store.members.push(node);
         }
         for node in &mut store.members {
@@ -143,13 +169,25 @@ impl EventStore {
     }
 
     fn start_expression(&self, all: &str, member: Option<usize>) -> String {
-        let Some(folder) = self.real.as_ref().and_then(|real| real.path().file_name()) else {
-            return format!("Fixture.EventStore.start({all})");
-        };
-        let (folder, peers) = (folder.display(), names(&self.members));
-        let data = member.map_or("nil".to_owned(), |at| format!("\"/tmp/{folder}/{at}\""));
-        format!("Fixture.EventStore.start_real(\"/tmp/{folder}/lib\", {peers}, {data})")
+        let real = self.start_real(&names(&self.members), member);
+        real.unwrap_or_else(|| format!("Fixture.EventStore.start({all})"))
     }
+
+    /// Returns the expression that starts the real ExESDB, if it was chosen.
+    fn start_real(&self, peers: &str, member: Option<usize>) -> Option<String> {
+        let folder = self.real.as_ref()?.path().file_name()?.display();
+        let data = member.map_or("nil".to_owned(), |at| format!("\"/tmp/{folder}/{at}\""));
+        let libraries = format!("\"/tmp/{folder}/lib\"");
+        Some(format!(
+            "Fixture.EventStore.start_real({libraries}, {peers}, {data})"
+        ))
+    }
+}
+
+/// Returns the expression that is true once the member `at` has joined those before it.
+fn has_joined(at: usize) -> String {
+    let members = ":ra.members({:local, {:reg_gh, node()}}, 5_000)";
+    format!("match?({{:ok, members, _}} when length(members) > {at}, {members})")
 }
 
 fn names(nodes: &[BeamNode]) -> String {

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 
 use crate::child::send;
+use crate::disk::mount;
 use crate::link::Link;
 use crate::skip::{Missing, OrBroken as _, broken, installed, root};
 
@@ -280,6 +281,43 @@ impl Namespace {
     /// Fails on other systems than Linux.
     pub fn inside<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T, Missing> {
         inside(&self.name, work)
+    }
+
+    /// Runs `work` like [`Namespace::inside`], but also with this host's table of names.
+    ///
+    /// # Errors
+    /// Fails on other systems than Linux.
+    pub fn inside_with_names<T: Send>(
+        &self,
+        work: impl FnOnce() -> T + Send,
+    ) -> Result<T, Missing> {
+        self.inside(|| {
+            #[cfg(target_os = "linux")]
+            nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNS).or_broken("unshare");
+            mount(["--make-rslave", "/"]);
+            for file in ["hosts", "resolv.conf"] {
+                let own = format!("/etc/netns/{}/{file}", self.name);
+                mount(["--bind", &own, &format!("/etc/{file}")]);
+            }
+            work()
+        })
+    }
+
+    /// Moves it to a second bridge, or back. Frames between the bridges are lost without notice.
+    pub fn set_apart(&self, is_apart: bool) {
+        // The second bridge may exist already.
+        let _ = try_ip(&[
+            "-n",
+            &self.bridge,
+            "link",
+            "add",
+            "br1",
+            "up",
+            "type",
+            "bridge",
+        ]);
+        let move_it = format!("link set v{} master br{}", self.at, u8::from(is_apart));
+        ip_all(&self.bridge, &[move_it]);
     }
 
     /// Inserts a [`Link`] with faults between this host and its bridge. `seed` is that of its random choices. A host can have one at a

@@ -3,7 +3,6 @@
 //! A cluster takes seconds to start, so each test runs several checks on one.
 
 mod backup;
-mod chaos;
 mod client;
 mod commands;
 mod copies;
@@ -11,6 +10,7 @@ mod faults;
 mod ground;
 mod memory;
 mod partition;
+mod random_faults;
 mod remedies;
 mod search;
 mod sides;

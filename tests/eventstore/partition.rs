@@ -1,7 +1,6 @@
-//! Three nodes of the real ExESDB, with a guest and a writer on each side of a silent partition.
+//! What is said on each side of a silent partition of three nodes of the real ExESDB.
 
 use std::process::{Command, Output};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::{scope, sleep};
 use std::time::{Duration, Instant};
 
@@ -16,7 +15,7 @@ use crate::http::client::{PORT, wait_cluster};
 const HOSTS: &[&str] = &["node0", "node1", "node2", "small", "large"];
 const DURATION: Duration = Duration::from_secs(90);
 
-/// One side: the host of its guest and its writer, its members, and those of the other side.
+/// One side: the host of its guest, its members, and those of the other side.
 #[derive(Clone, Copy)]
 struct Side {
     host: usize,
@@ -43,7 +42,7 @@ fn member(at: usize) -> String {
 
 #[test]
 #[ignore = "long, alone"]
-fn each_statement_about_a_partition_is_true_and_the_remedies_lose_nothing() {
+fn each_statement_about_a_partition_is_true() {
     match start() {
         Ok((network, store)) => partition(&network, store),
         Err(missing) => interop::skip_even_in_ci("a_partition_of_exesdb", &missing),
@@ -51,6 +50,9 @@ fn each_statement_about_a_partition_is_true_and_the_remedies_lose_nothing() {
 }
 
 fn start() -> Result<(Network, EventStore), Missing> {
+    if !EventStore::is_chosen() {
+        return Err(EventStore::missing());
+    }
     let network = Network::of(Otp::chosen()?, HOSTS)?.with_epmds(3)?;
     let options = BeamOptions::new(&network.otp, "", COOKIE, EPMD_PORT)
         .erl("-phoenix_pubsub name ex_esdb_system")
@@ -78,40 +80,15 @@ fn partition(network: &Network, mut store: EventStore) {
     }
     store.members[0].wait_until("Fixture.EventStore.take_over()", "true", LIMIT);
     let links = [0, 3].map(|host| network.hosts[host].impair(1).unwrap());
-    let is_writing = AtomicBool::new(true);
-    let acknowledged = scope(|threads| {
-        let is_writing = &is_writing;
-        let writers = SIDES.map(|side| threads.spawn(move || write(network, side, is_writing)));
-        sleep(Duration::from_secs(3));
-        let checked = threads.spawn(|| cut_and_heal(network, &links)).join();
-        sleep(Duration::from_secs(15));
-        is_writing.store(false, Relaxed);
-        checked.unwrap();
-        writers.map(|writer| writer.join().unwrap())
-    });
+    cut_and_heal(network, &links);
+    sleep(Duration::from_secs(15));
     for node in &mut store.members {
         node.wait_until("length(Node.list())", "4", LIMIT);
     }
     follow_remedies(network);
     for node in &mut store.members {
         assert_ne!(node.value("Fixture.EventStore.worker()"), "nil");
-        for (side, acknowledged) in SIDES.iter().zip(&acknowledged) {
-            let read = format!("Fixture.EventStore.read({:?})", HOSTS[side.host]);
-            let ids = node.value(&format!(r#"Enum.map_join({read}, " ", & &1.event_id)"#));
-            let mut ids = Vec::from_iter(ids.trim_matches('"').split(' '));
-            assert!(
-                acknowledged.iter().all(|id| ids.contains(&&**id)),
-                "{ids:?}"
-            );
-            let stored = ids.len();
-            ids.sort_unstable();
-            ids.dedup();
-            assert_eq!(ids.len(), stored, "an event is stored twice");
-        }
     }
-    let counts = acknowledged.map(|ids| ids.len());
-    eprintln!("acknowledged appends: {counts:?}");
-    assert!(counts.iter().all(|count| *count > 3), "{counts:?}");
 }
 
 fn cut_and_heal(network: &Network, links: &[Link]) {
@@ -149,20 +126,6 @@ fn run(network: &Network, side: Side, line: &str) -> (Option<i32>, String) {
     } = shell.output().unwrap();
     let said = String::from_utf8([stdout, stderr].concat()).unwrap();
     (status.code(), said)
-}
-
-/// Appends to the stream of its side, and returns the ids that were acknowledged.
-fn write(network: &Network, side: Side, is_writing: &AtomicBool) -> Vec<String> {
-    let (stream, node) = (HOSTS[side.host], member(side.own[0]));
-    let ids = (0..).take_while(|_| is_writing.load(Relaxed));
-    let is_acknowledged = |id: &String| {
-        sleep(Duration::from_millis(300));
-        let append = format!("events append {stream} written 1 --id {id} --node {node}");
-        run(network, side, &format!("beamlink {append} --timeout 8")).0 == Some(0)
-    };
-    ids.map(|id| format!("e{id}"))
-        .filter(is_acknowledged)
-        .collect()
 }
 
 fn faults(findings: &Value) -> Vec<&Value> {

@@ -98,7 +98,7 @@ impl Replica {
             .bind("Timeout", millis(self.limit));
         if let Some(server) = &self.server {
             let check = Script::new(include_bytes!("same_server.etf"));
-            script = (check.bind("Server", server.clone())).import("Result", script);
+            script = (check.bind("Surveyed", server.clone())).import("Result", script);
         }
         let answer = route.call(script.request(&self.node)).await?;
         let answer = match (&self.server, tagged(&answer, "ok")) {

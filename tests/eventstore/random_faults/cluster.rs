@@ -1,0 +1,246 @@
+//! Causes the faults, lets the nodes say when the store is whole again, and follows the doctor's
+//! remedies if it does not get there.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use interop::{Beamlink, BeamlinkOptions, EventStore};
+use rand::RngExt as _;
+use rand::rngs::StdRng;
+use serde_json::Value;
+
+use super::clients::{Clients, said};
+use super::history::Streams;
+use crate::eventstore::commands::BEAMLINK;
+use crate::eventstore::ground::LIMIT;
+use crate::eventstore::remedies::commands;
+use crate::harness::lists;
+
+/// ExESDB gets this long to repair a fault by itself.
+const GRACE: Duration = Duration::from_secs(20);
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Fault {
+    Sigterm,
+    Sigkill,
+    Pause,
+    Partition,
+    /// The leadership moves to the member, and the processes that serve clients there are killed.
+    Crashes,
+    FullDisk,
+    /// A restart, after which the member can only catch up from a snapshot.
+    Snapshot,
+}
+
+pub(super) struct Cluster<'a> {
+    clients: &'a Clients<'a>,
+    store: EventStore,
+    guest: Option<Beamlink>,
+}
+
+impl<'a> Cluster<'a> {
+    pub(super) fn new(clients: &'a Clients<'a>, store: EventStore) -> Cluster<'a> {
+        let guest = None;
+        Cluster {
+            clients,
+            store,
+            guest,
+        }
+    }
+
+    fn count(&self) -> usize {
+        self.clients.network.hosts.len() - 1
+    }
+
+    /// Evaluates an expression on a member, with the functions of the fixture.
+    fn ask(&mut self, at: usize, expression: &str) -> String {
+        self.store.members[at].value(&imported(expression))
+    }
+
+    fn wait(&mut self, at: usize, expression: &str) {
+        self.store.members[at].wait_until(&imported(expression), "true", LIMIT);
+    }
+
+    /// Causes a fault, and takes its cause away again. Half of the faults hit the leader.
+    pub(super) fn suffer(&mut self, fault: Fault, random: &mut StdRng) {
+        let (count, hosts) = (self.count(), &self.clients.network.hosts);
+        let leader = (0..count).find(|at| self.ask(*at, "leader?()") == "true");
+        let follower = random.random_range(1..count);
+        let at = (leader.unwrap_or(0) + if random.random() { follower } else { 0 }) % count;
+        // The members of the stand-in must not lose each other, and it has no elections to wait for.
+        let longest = if self.store.is_real() { 16_000 } else { 4000 };
+        let time = Duration::from_millis(random.random_range(0..longest));
+        let minority = (at..at + random.random_range(1..=count / 2)).map(|at| &hosts[at % count]);
+        let note = format!("FAULT {fault:?} of node{at} for {time:.1?}; the leader is {leader:?}");
+        self.clients.history.note(note);
+        match fault {
+            Fault::Sigterm | Fault::Sigkill | Fault::Snapshot => {
+                let node = self.store.members.remove(at);
+                match fault {
+                    Fault::Sigkill => node.kill9(),
+                    _ => node.terminate(LIMIT / 2),
+                }
+                match fault {
+                    Fault::Snapshot => drop(self.ask(0, "force_snapshot()")),
+                    _ => sleep(time / 4),
+                }
+                let node = self.store.boot(at, &hosts[at]).unwrap();
+                self.store.members.insert(at, node);
+            }
+            Fault::Pause => {
+                self.store.members[at].freeze();
+                sleep(time);
+                self.store.members[at].thaw();
+            }
+            Fault::Partition => {
+                minority.clone().for_each(|host| host.set_apart(true));
+                sleep(time);
+                minority.for_each(|host| host.set_apart(false));
+            }
+            Fault::Crashes => {
+                self.wait(at, "take_over()");
+                self.wait(at, "kill_requests() > 0");
+                self.ask(
+                    at,
+                    "Process.exit(worker(), :kill) and Process.exit(log(), :kill)",
+                );
+            }
+            Fault::FullDisk => self.fill_disk(at),
+        }
+        self.clients.history.note("the fault is over".to_owned());
+    }
+
+    /// Fills a disk until the doctor has named it.
+    fn fill_disk(&mut self, at: usize) {
+        self.store.disks[at].fill();
+        self.wait(at, ":khepri_cluster.get_store_ids() == []");
+        let (begin, member) = (Instant::now(), self.clients.member(at));
+        let is_named = |fault: &Value| {
+            fault["seen"]
+                .to_string()
+                .contains(&format!("{member} is full"))
+        };
+        while !(self.clients.doctor(at, "--only exesdb").iter()).any(is_named) {
+            assert!(begin.elapsed() < LIMIT, "the doctor does not name the disk");
+            sleep(Duration::from_secs(2));
+        }
+        self.store.disks[at].free();
+    }
+
+    fn lacks(&mut self) -> Vec<String> {
+        let count = self.count();
+        Vec::from_iter((0..count).map(|at| self.ask(at, &format!("lack({count})"))))
+    }
+
+    /// Waits until the store is whole, and checks what the guest and the doctor do then.
+    pub(super) fn recover(&mut self) {
+        let begin = Instant::now();
+        loop {
+            let lacks = self.lacks();
+            if lacks.iter().all(|lack| lack == ":none") {
+                break;
+            }
+            assert!(begin.elapsed() < 3 * LIMIT, "the members lack {lacks:?}");
+            if begin.elapsed() > GRACE || lacks.iter().any(|lack| lack == ":store") {
+                let faults = self.clients.doctor(0, "--only exesdb");
+                faults.iter().for_each(|fault| self.follow(fault));
+            }
+            sleep(Duration::from_millis(500));
+        }
+        self.clients.history.note("the store is whole".to_owned());
+        self.check_guests();
+        self.check_doctor("--only exesdb");
+    }
+
+    /// Runs the commands of a remedy as they are printed.
+    fn follow(&self, fault: &Value) {
+        for command in commands(fault) {
+            let output = self.clients.run(self.count(), command);
+            self.clients.history.note(format!("REMEDY {command}"));
+            assert!(output.status.success(), "{}", said(&output));
+        }
+    }
+
+    /// Checks that the guest of the last fault is listed, and replaces it by a new one.
+    fn check_guests(&mut self) {
+        if let Some(old) = self.guest.take() {
+            self.wait_for_guest("the old guest");
+            old.terminate();
+            for at in 0..self.count() {
+                self.wait(at, &format!("length(Node.list()) < {}", self.count()));
+            }
+        }
+        let file = self.clients.directory.join(".env.cluster");
+        let options = BeamlinkOptions::new(BEAMLINK)
+            .on(&self.clients.network.hosts[self.count()])
+            .env("HOME", "/nonexistent")
+            .env("BEAMLINK_NAME", &self.clients.network.guest(self.count()))
+            .args(&["--env-file", file.to_str().unwrap()]);
+        self.guest = Some(Beamlink::start(options));
+        self.wait_for_guest("a new guest");
+    }
+
+    fn wait_for_guest(&mut self, which: &str) {
+        let (begin, guest) = (Instant::now(), self.clients.network.guest(self.count()));
+        for member in &mut self.store.members {
+            lists(member, &guest, LIMIT);
+        }
+        let note = format!("{which} is listed after {:.2?}", begin.elapsed());
+        self.clients.history.note(note);
+    }
+
+    /// Follows the doctor until it finds no fault. ExESDB does not repair Swarm, so the nodes must
+    /// confirm such a finding. On a loaded machine, an answer can be late for one run, but not for
+    /// each.
+    fn check_doctor(&mut self, flags: &str) {
+        let mut doubted = 0;
+        for round in 0..8 {
+            let faults = self.clients.doctor(round % self.count(), flags);
+            if faults.is_empty() {
+                return;
+            }
+            let is_stuck = (0..self.count()).any(|at| self.ask(at, "swarm_stuck?()") == "true");
+            match is_stuck && faults.iter().all(|it| it["code"] == "swarm-stuck") {
+                true => faults.iter().for_each(|fault| self.follow(fault)),
+                false => doubted += 1,
+            }
+            assert!(doubted < 3, "the store is whole, but: {faults:#?}");
+        }
+        panic!("the doctor's remedies do not repair Swarm");
+    }
+
+    /// Checks the guest and the doctor once more, when no node counts as starting any more.
+    pub(super) fn settle(&mut self) {
+        for at in 0..self.count() {
+            self.wait(at, "elem(:erlang.statistics(:wall_clock), 0) > 31_000");
+        }
+        self.check_guests();
+        self.check_doctor("");
+    }
+
+    /// Returns the events, once all replicas have the same ones.
+    pub(super) fn stored(&mut self) -> Streams {
+        let begin = Instant::now();
+        let events = loop {
+            let mut all = Vec::from_iter((0..self.count()).map(|at| self.ask(at, "events()")));
+            all.dedup();
+            if all.len() == 1 {
+                break all.remove(0);
+            }
+            assert!(begin.elapsed() < LIMIT, "the replicas differ");
+        };
+        let mut streams = Streams::new();
+        for event in Vec::from_iter(events.trim_matches('"').split_whitespace()).chunks(3) {
+            let ids: &mut Vec<_> = streams.entry(event[0].to_owned()).or_default();
+            assert_eq!(event[1].parse(), Ok(ids.len()), "a gap before {event:?}");
+            ids.push(event[2].to_owned());
+        }
+        streams
+    }
+}
+
+fn imported(expression: &str) -> String {
+    let modules = ["Fixture.EventStore", "Fixture.EventStore.Witness"];
+    let imports = modules.map(|module| format!("import {module}, warn: false; "));
+    imports.concat() + expression
+}
