@@ -23,7 +23,8 @@ impl Disk {
 
     /// Leaves no room on it.
     pub fn fill(&self) {
-        let mut filler = File::create(self.0.join("filler")).or_broken(self.0.display());
+        let filler = (File::options().create(true).append(true)).open(self.0.join("filler"));
+        let mut filler = filler.or_broken(self.0.display());
         // The copy ends with the error that the disk is full.
         let _ = io::copy(&mut io::repeat(0), &mut filler);
     }

@@ -701,13 +701,21 @@ codes! {
             stays, and of equal ones a side with events. If two sides have different events in one \
             stream, the import keeps both: see docs/BACKUP.md.",
     }
+    DiskFull = "disk-full", ExEsdb, Fault {
+        title: "The disk of a store is full",
+        means: "appends wait or fail, and the store soon stops on this node",
+        remedy: "make room there, but delete no file of the store, and stop no node. Then run the \
+            doctor again: it prints the command that starts a store which has stopped",
+        more: "Replicas grow alike, so look at the disks of the other members, too. The doctor \
+            can examine the disk only on nodes of OTP 26 or later.",
+    }
     NoQuorum = "no-quorum", ExEsdb, Fault {
         title: "No majority of a store's members can be reached",
         means: "appends through these nodes wait. Members that do not answer may be down, or may \
             run behind a partition",
         remedy: "stop no node: it would delete its replica. Start the members that are down, 3 s \
-            apart, and repair the way to those that run. Where the store has stopped, make room \
-            if the disk is full, and run the command that the doctor prints. Then wait until \
+            apart, and repair the way to those that run. Where the store has stopped, run the \
+            command that the doctor prints. Then wait until \
             `beamlink validate NODE --replicas N --wait 120` succeeds",
         more: "An append that timed out may be stored once the majority is back. Do not pause \
             longer between the starts: see docs/EXESDB.md, section 6.",
@@ -724,10 +732,10 @@ codes! {
     StoreStopped = "store-stopped", ExEsdb, Fault {
         title: "A store is stopped on a node",
         means: "the node is up, but counts as a member that is down",
-        remedy: "make room if the disk is full, or else read the node's log for the reason. Start \
-            the store with the command that the doctor prints. Then run the doctor again: if the \
-            node had left the store, it must still join",
-        more: "From OTP 26 on, the finding says how much room the disk has. If the node still has a gateway worker, this is a fault even after it has left the \
+        remedy: "remove the cause, such as a full disk, which the node's log names. Start the \
+            store with the command that the doctor prints. Then run the doctor again: if the node \
+            had left the store, it must still join",
+        more: "If the node still has a gateway worker, this is a fault even after it has left the \
             store, because the worker tells clients that streams are empty. In a node's first 30 \
             s, this is `store-starting`.",
     }

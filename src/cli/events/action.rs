@@ -8,9 +8,9 @@ use beamlink::node::Visitor;
 
 use super::{search, sides};
 use crate::cli::exit::Exit;
-use crate::cli::limits;
 use crate::cli::settings::{Events, Visit};
 use crate::cli::visit::{self, Answer, Failure};
+use crate::cli::{console, foreign, limits};
 
 /// What a command does with an open store. The methods are those of [`visit::Command`].
 pub(super) trait Action {
@@ -71,10 +71,22 @@ async fn on_store(
     }
     let (visitor, visit) = search::connect(settings).await?;
     let visitor = &*connected.insert(visitor);
-    let mut store = match &settings.store {
-        Some(name) => Store::open_at_once(visitor, name).await?,
-        None => Store::open_at_once(visitor, &only_store(visitor).await?).await?,
+    let name = match &settings.store {
+        Some(name) => name.clone(),
+        None => only_store(visitor).await?,
     };
+    let mut store = Store::open_at_once(visitor, &name).await?;
+    if let Err(StoreError::Starting(node)) = store.last_health().writable()
+        && action.uses_leader()
+    {
+        let note =
+            format!("{node} has just started: waiting up to 30 s for it to meet other nodes");
+        console::note(foreign::line(&note));
+        // With a time limit, the request waits, and fails with the cause.
+        if visit.timeout.is_none() {
+            store = Store::open(visitor, &name).await?;
+        }
+    }
     if let Some(limit) = visit.timeout {
         // The store gives up first, because its error names the cause.
         store = store.with_timeout(limit * 3 / 4);

@@ -1,7 +1,7 @@
 //! Keeps a command from using one side of a split store without saying so.
 
 use beamlink::NodeName;
-use beamlink::eventstore::{Side, Store, StoreError};
+use beamlink::eventstore::{Side, Store};
 
 use crate::cli::visit::Failure;
 use crate::cli::{console, foreign};
@@ -15,9 +15,6 @@ pub(super) fn check(store: &Store, peer: &NodeName, is_named: bool) -> Result<()
     let Some(used) = health.sides.iter().find(has_majority) else {
         return Ok(());
     };
-    if let Err(error @ StoreError::Starting(_)) = health.writable() {
-        console::note(foreign::line(&format!("waiting: {error}")));
-    }
     let mut others = health.sides.iter().filter(|side| *side != used);
     if let (Some(own), Some(member)) = (
         others.find(|side| is_named && side.nodes.contains(peer)),

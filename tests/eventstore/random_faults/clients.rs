@@ -29,6 +29,8 @@ pub(super) struct Clients<'a> {
     /// The directory of `.env.cluster`, and of all files that commands write.
     pub(super) directory: &'a Path,
     pub(super) seed: u64,
+    /// The longest pause between two commands of a client, in milliseconds.
+    pub(super) pause: u64,
     pub(super) is_running: AtomicBool,
 }
 
@@ -90,7 +92,7 @@ impl Clients<'_> {
     pub(super) fn commands(&self, at: usize) {
         let (client, mut random) = (format!("command{at}"), self.random(at));
         for round in self.rounds() {
-            sleep(Duration::from_millis(random.random_range(0..800)));
+            sleep(Duration::from_millis(random.random_range(0..self.pause)));
             let append = self.next_append(vec![format!("c{at}-{round}")], &mut random);
             let begin = Instant::now();
             let outcome = match random.random_range(0..12) {
@@ -194,7 +196,7 @@ impl Clients<'_> {
     pub(super) fn doctors(&self) {
         for round in self.rounds() {
             self.doctor(round % (self.network.hosts.len() - 1), "--only exesdb");
-            sleep(Duration::from_secs(1));
+            sleep(Duration::from_millis(2 * self.pause));
         }
     }
 

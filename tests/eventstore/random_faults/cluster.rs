@@ -67,8 +67,8 @@ impl<'a> Cluster<'a> {
         let leader = (0..count).find(|at| self.ask(*at, "leader?()") == "true");
         let follower = random.random_range(1..count);
         let at = (leader.unwrap_or(0) + if random.random() { follower } else { 0 }) % count;
-        // The members of the stand-in must not lose each other, and it has no elections to wait for.
-        let longest = if self.store.is_real() { 16_000 } else { 4000 };
+        // The stand-in has no elections or ticks to wait for.
+        let longest = if self.store.is_real() { 24_000 } else { 4000 };
         let time = Duration::from_millis(random.random_range(0..longest));
         let minority = (at..at + random.random_range(1..=count / 2)).map(|at| &hosts[at % count]);
         let note = format!("FAULT {fault:?} of node{at} for {time:.1?}; the leader is {leader:?}");
@@ -82,7 +82,7 @@ impl<'a> Cluster<'a> {
                 }
                 match fault {
                     Fault::Snapshot => drop(self.ask(0, "force_snapshot()")),
-                    _ => sleep(time / 4),
+                    _ => sleep(time / 6),
                 }
                 let node = self.store.boot(at, &hosts[at]).unwrap();
                 self.store.members.insert(at, node);
@@ -105,24 +105,22 @@ impl<'a> Cluster<'a> {
                     "Process.exit(worker(), :kill) and Process.exit(log(), :kill)",
                 );
             }
-            Fault::FullDisk => self.fill_disk(at),
+            Fault::FullDisk => self.fill_disk(at, GRACE / 2 + time),
         }
         self.clients.history.note("the fault is over".to_owned());
     }
 
-    /// Fills a disk until the doctor has named it.
-    fn fill_disk(&mut self, at: usize) {
-        self.store.disks[at].fill();
-        self.wait(at, ":khepri_cluster.get_store_ids() == []");
+    /// Fills a disk until the doctor has named it, and then for `time` or until the store stops.
+    fn fill_disk(&mut self, at: usize, time: Duration) {
         let (begin, member) = (Instant::now(), self.clients.member(at));
-        let is_named = |fault: &Value| {
-            fault["seen"]
-                .to_string()
-                .contains(&format!("{member} is full"))
-        };
-        while !(self.clients.doctor(at, "--only exesdb").iter()).any(is_named) {
+        let is_it = |it: &Value| it["code"] == "disk-full" && it["subject"]["node"] == member;
+        let mut is_named = false;
+        while !is_named || begin.elapsed() < time && self.lacks()[at] != ":store" {
             assert!(begin.elapsed() < LIMIT, "the doctor does not name the disk");
+            // ra makes a little room whenever it replaces its log.
+            self.store.disks[at].fill();
             sleep(Duration::from_secs(2));
+            is_named = is_named || self.clients.doctor(at, "--only exesdb").iter().any(is_it);
         }
         self.store.disks[at].free();
     }

@@ -62,14 +62,17 @@ pub(super) fn start(count: usize) -> Result<(Network, EventStore), Missing> {
         .erl("-phoenix_pubsub name ex_esdb_system")
         .env("EX_ESDB_CLUSTER_SECRET", SECRET)
         .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", ENCRYPTED.address);
-    // Real nodes lose each other in the longer pauses and partitions.
-    let (options, what) = match EventStore::is_chosen() {
-        true => (options.net_ticktime(8), "the real ExESDB"),
-        false => (options, "our stand-in for ExESDB"),
-    };
-    let store = EventStore::start_on(&network.hosts[..count], options)?;
-    interop::used(what);
+    let store = EventStore::start_on(&network.hosts[..count], options.net_ticktime(ticktime()))?;
+    interop::used(match store.is_real() {
+        true => "the real ExESDB",
+        false => "our stand-in for ExESDB",
+    });
     Ok((network, store))
+}
+
+/// Real nodes lose each other in the longer pauses and partitions. Those of the stand-in must not.
+fn ticktime() -> u32 {
+    if EventStore::is_chosen() { 12 } else { 60 }
 }
 
 fn run(seed: u64, count: usize, faults: &[Fault]) -> Result<(), Missing> {
@@ -77,8 +80,9 @@ fn run(seed: u64, count: usize, faults: &[Fault]) -> Result<(), Missing> {
     let directory = tempfile::tempdir().unwrap();
     let settings = format!(
         "RELEASE_COOKIE={COOKIE}\nEX_ESDB_CLUSTER_SECRET={SECRET}\n\
-         EX_ESDB_GOSSIP_MULTICAST_ADDR={}\n",
-        ENCRYPTED.address
+         EX_ESDB_GOSSIP_MULTICAST_ADDR={}\nBEAMLINK_NET_TICKTIME={}\n",
+        ENCRYPTED.address,
+        ticktime()
     );
     std::fs::write(directory.path().join(".env.cluster"), settings).unwrap();
     let history = History::new();
@@ -87,6 +91,8 @@ fn run(seed: u64, count: usize, faults: &[Fault]) -> Result<(), Missing> {
         history: &history,
         directory: directory.path(),
         seed,
+        // Each client must write several times while its node boots.
+        pause: if store.is_real() { 2000 } else { 600 },
         is_running: AtomicBool::new(true),
     };
     let stored = catch_unwind(AssertUnwindSafe(|| exercise(&clients, store, faults)));

@@ -18,7 +18,7 @@ use super::probe::{self, Probe};
 use super::questions::{all_facts, views_of_others};
 use super::reach::{Obstacle, Stage, Way};
 use super::services::Services;
-use super::stores::{Stores, stores, streams};
+use super::stores::{Stores, confirm_disagreement, stores, streams};
 use super::tls::TlsUse;
 use super::traffic::{NodeTraffic, Traffic};
 use crate::dist::HandshakeError;
@@ -160,6 +160,11 @@ impl Visits {
             survey.not_listening = recording.take_errors();
             survey.settings = Some(visits.scope.gossip.clone());
         }
+        let answered = visits.done.values_mut().filter_map(|visit| {
+            let peer = Peer::visited(visit.visitor.as_ref()?);
+            Some((peer, &mut visit.examined.stores, &mut visit.services))
+        });
+        confirm_disagreement(answered.collect()).await;
         visits.close().await;
         let named: Vec<NodeName> = visits
             .scope

@@ -158,7 +158,10 @@ impl Locator {
         let (stores, mut answers) = tokio::join!(discover(&self.link), self.ask(&asked));
         let sighting = stores.unwrap_or_default().remove(&self.store);
         let sighting = sighting.unwrap_or_default();
-        self.link.set_relays(sighting.peers.into_iter().collect());
+        // A peer that has forgotten the store for a moment can still pass requests on.
+        if !sighting.peers.is_empty() {
+            self.link.set_relays(sighting.peers.into_iter().collect());
+        }
         let mut named = sighting.nodes;
         let (mut listed, mut strangers) = (BTreeSet::new(), BTreeSet::new());
         loop {

@@ -123,10 +123,11 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         found.push(unsupported);
         return found;
     }
+    found.extend(full_disks(services));
     let judgements = judgements(all, services);
     for (store, judgement) in &judgements {
         let faults = judgement.faults.iter();
-        for new in faults.filter_map(|fault| finding(store, fault, judgement, all, services)) {
+        for new in faults.filter_map(|fault| finding(store, fault, judgement, all)) {
             // A node that is down is one finding, however many stores it has.
             let is_same = |old: &&mut Finding| (old.code, &old.subject) == (new.code, &new.subject);
             match found.iter_mut().find(is_same) {
@@ -211,16 +212,14 @@ fn finding(
     fault: &StoreFault,
     judgement: &Judgement,
     all: &[Examined],
-    services: &BTreeMap<NodeName, Services>,
 ) -> Option<Finding> {
     let new = |code, nodes: &[NodeName]| {
         Finding::new(code, subject(nodes.to_vec()), format!("{store}: {fault}"))
     };
-    let with_start = |finding: Finding, node: &NodeName| {
-        with_disk(finding, node, services).evidence("command", commands::start(store, node))
+    let stopped = |node: &NodeName| {
+        let finding = new(Code::StoreStopped, std::slice::from_ref(node));
+        finding.evidence("command", commands::start(store, node))
     };
-    let stopped =
-        |node: &NodeName| with_start(new(Code::StoreStopped, std::slice::from_ref(node)), node);
     Some(match fault {
         StoreFault::Split(sides) => {
             let others = sides.iter().skip(1).flat_map(|side| side.nodes.clone());
@@ -253,7 +252,8 @@ fn finding(
                     finding.evidence("in another store", member)
                 }
                 Some(node) if node.facts.is_some() => {
-                    with_start(finding.evidence("store stopped", member), member)
+                    let finding = finding.evidence("store stopped", member);
+                    finding.evidence("command", commands::start(store, member))
                 }
                 Some(node) if node.is_frozen() => finding.evidence("frozen", member),
                 Some(node) if node.is_down() => finding.evidence("down", member),
@@ -280,28 +280,15 @@ fn finding(
     })
 }
 
-/// Adds the state of the disk of a node whose store has stopped.
-fn with_disk(
-    mut finding: Finding,
-    node: &NodeName,
-    services: &BTreeMap<NodeName, Services>,
-) -> Finding {
-    /// ra stops again at once if it has less room than this.
+/// Finds the nodes without room for their stores. ra may limp on there for minutes before it stops.
+fn full_disks(services: &BTreeMap<NodeName, Services>) -> Vec<Finding> {
     const FULL_KIB: u64 = 1024;
-    let gateway = services.get(node).and_then(|it| it.gateway.as_ref());
-    let Some(disk) = gateway.and_then(|it| it.disk.as_ref()) else {
-        return finding;
+    let finding = |(node, services): (&NodeName, &Services)| {
+        let (directory, free) = services.gateway.as_ref()?.disk.as_ref()?;
+        let seen = format!("{free} KiB are free in {directory}");
+        (*free < FULL_KIB).then(|| Finding::new(Code::DiskFull, Subject::Node(node.clone()), seen))
     };
-    let place = format!("{} on {node}", disk.directory);
-    let state = match disk.free_kib {
-        Some(..FULL_KIB) => {
-            finding.seen += &format!("; the disk of {place} is full");
-            "is full".to_owned()
-        }
-        Some(free) => format!("has {} MiB free", free / 1024),
-        None => "was not examined".to_owned(),
-    };
-    finding.evidence("disk", format!("{place} {state}"))
+    services.iter().filter_map(finding).collect()
 }
 
 /// Adds the commands that save the events of all sides in the store of the first one.

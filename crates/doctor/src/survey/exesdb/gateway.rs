@@ -1,7 +1,5 @@
 //! What a node says about the gateway of ExESDB, which each of its nodes runs.
 
-use serde::Deserialize;
-
 use crate::NodeName;
 use crate::cluster::exesdb;
 use crate::otp::erpc::Script;
@@ -20,16 +18,8 @@ pub(crate) struct Gateway {
     pub(crate) has_defect: bool,
     /// The guests that are connected to it as hidden nodes because of that defect.
     pub(crate) hidden_guests: Vec<NodeName>,
-    /// Where its stores are kept. It tells that only if all of them have stopped.
-    pub(crate) disk: Option<Disk>,
-}
-
-/// The disk on which a node keeps its stores.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub(crate) struct Disk {
-    pub(crate) directory: String,
-    /// It is `None` if the node cannot tell.
-    pub(crate) free_kib: Option<u64>,
+    /// The directory of its stores and the KiB that are free there, if it can tell.
+    pub(crate) disk: Option<(String, u64)>,
 }
 
 impl Gateway {
@@ -41,7 +31,7 @@ impl Gateway {
         let (runtime, node) = (peer.runtime(), peer.node());
         let script = Script::new(include_bytes!("gateway_workers.etf"));
         let (workers, has_defect) = tokio::join!(
-            peer.run::<(Option<String>, Vec<Atom>, Option<Disk>)>(script),
+            peer.run::<(Option<String>, Vec<Atom>, Option<_>)>(script),
             exesdb::has_defect(runtime, node),
         );
         let ((version, workers, disk), has_defect) = (workers.ok()?, has_defect.ok()?);

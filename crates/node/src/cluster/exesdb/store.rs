@@ -272,9 +272,10 @@ impl<'a> Views<'a> {
     }
 
     /// Returns whether `node` is a new member of `side`. It learns of the other members only with
-    /// the data, and of the leader with the first of it.
+    /// the data, and of the leader with the first of it. A member that starts after a crash has the
+    /// leader remove it, and then add it again.
     fn is_copying(self, node: &NodeName, side: &Side) -> bool {
-        let Some(members) = self.members(node) else {
+        let (Some(members), Some(view)) = (self.members(node), self.0.get(node)) else {
             return false;
         };
         let leader = match self.leader(node) {
@@ -284,7 +285,7 @@ impl<'a> Views<'a> {
         !side.nodes.contains(node)
             && leader.is_some_and(|leader| {
                 let names_it = self.members(leader).is_some_and(|it| it.contains(node));
-                side.nodes.contains(leader) && names_it
+                side.nodes.contains(leader) && (names_it || view.is_starting)
             })
     }
 

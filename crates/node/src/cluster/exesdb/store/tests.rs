@@ -153,6 +153,8 @@ fn a_member_that_is_still_copying_is_not_outside() {
         // It replays a log that begins before its own arrival.
         ("a:abc:a b:abc:a c:ab:a", "a, starting c"),
         ("a:ab:a b:b:a", "-, starting b"),
+        // It has started after a crash, and joins again.
+        ("a:ab:a b:ab:a c:abc:a*!", "a, starting c"),
         // The leader has removed it.
         ("a:ab:a b:ab:a c:c:a", "a, outside c"),
         ("a:ab:a b:ab:a c:c:", "a, outside c"),
