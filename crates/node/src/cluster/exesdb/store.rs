@@ -215,7 +215,8 @@ impl<'a> Views<'a> {
     fn sides(self) -> Vec<Side> {
         let names = |one, other| {
             let members = self.members(one);
-            members.is_some_and(|members| members.is_empty() || members.contains(other))
+            // A list without the node itself is from the time before it joined.
+            members.is_some_and(|it| it.is_empty() || it.contains(one) && it.contains(other))
         };
         let mut groups: Vec<BTreeSet<&NodeName>> = Vec::new();
         for node in self.0.keys().filter(|node| self.members(node).is_some()) {
