@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use interop::{BeamNode, EventStore, Missing};
+use interop::{EventStore, Missing};
 
 use crate::eventstore::ground::LIMIT;
 use crate::eventstore::random_faults::start;
@@ -19,14 +19,14 @@ fn events(network: &Network, words: &str) -> (Option<i32>, String) {
     (output.status.code(), said)
 }
 
-fn refuses_while_it_is_new(network: &Network, node: &mut BeamNode) {
+fn refuses(network: &Network) {
     for words in ["append s t --expect none", "read s", "export -", "health"] {
-        let (status, said) = events(network, &format!("{words} --timeout 3"));
-        // A loaded machine may take that long to get here, or to get an answer.
-        if node.value(IS_OLD) == "false" && status != Some(16) {
-            assert_eq!(status, Some(17), "{words}: {said}");
-            assert!(said.contains("has just started"), "{words}: {said}");
-        }
+        // On a loaded machine, the time can be up before the first answer.
+        let runs = [2, 8].map(|seconds| format!("{words} --timeout {seconds}"));
+        let mut runs = runs.iter().map(|words| events(network, words));
+        let (status, said) = runs.find(|(status, _)| *status != Some(16)).unwrap();
+        assert_eq!(status, Some(17), "{words}: {said}");
+        assert!(said.contains("has just started"), "{words}: {said}");
     }
 }
 
@@ -43,10 +43,15 @@ fn a_store_of_one_node_is_used_once_that_node_has_had_time_to_meet_others() {
     assert!(status == Some(0) && !said.contains("started"), "{said}");
 
     node.value(r#"System.put_env("EX_ESDB_DB_TYPE", "cluster")"#);
-    refuses_while_it_is_new(&network, node);
     let (status, said) = events(&network, "append cluster t");
     assert_eq!(status, Some(0), "{said}");
     assert_eq!(node.value(IS_OLD), "true");
+
+    // ExESDB may start long after its node, and may then be too busy to say so.
+    node.value("Fixture.EventStore.pretend_first_join_is_due()");
+    refuses(&network);
+    node.value(":sys.suspend(Fixture.EventStore.store_cluster())");
+    refuses(&network);
 }
 
 /// docs/SAFETY.md names this order of events.
@@ -69,7 +74,7 @@ fn restart_behind_a_partition() -> Result<(), Missing> {
     let mut node = store.boot(0, &network.hosts[0])?;
     let append = "ExESDBGater.API.append_events(:reg_gh, \"s\", [Fixture.EventStore.event(\"a\")])";
     assert_eq!(node.value(append), "{:ok, 0}");
-    refuses_while_it_is_new(&network, &mut node);
+    refuses(&network);
 
     network.hosts[0].set_apart(false);
     let limit = Duration::from_secs(120);

@@ -716,7 +716,8 @@ codes! {
         remedy: "stop no node: it would delete its replica. Start the members that are down, 3 s \
             apart, and repair the way to those that run. Where the store has stopped, run the \
             command that the doctor prints. Then wait until \
-            `beamlink validate NODE --replicas N --wait 120` succeeds",
+            `beamlink validate NODE --replicas N --wait 120` succeeds, where N is the number of \
+            nodes with the store",
         more: "An append that timed out may be stored once the majority is back. Do not pause \
             longer between the starts: see docs/EXESDB.md, section 6.",
     }
@@ -724,8 +725,8 @@ codes! {
         title: "A store member does not answer",
         means: "the store can lose fewer members before writes stop",
         remedy: "start the node if it is down, and stop no node until `beamlink validate NODE \
-            --replicas N --wait 120` succeeds. Only if it is gone for good, remove it with the \
-            command that the doctor prints",
+            --replicas N --wait 120` succeeds, where N is the number of nodes with the store. \
+            Only if it is gone for good, remove it with the command that the doctor prints",
         more: "A node counts as a member until it is removed, and may still be named as the \
             leader.",
     }
@@ -773,10 +774,11 @@ codes! {
         title: "A node is still joining its store",
         means: "the store is one replica short, and stopping a node now loses another",
         remedy: "stop no other node until `beamlink validate NODE --replicas N --wait 120` \
-            succeeds",
+            succeeds, where N is the number of nodes with the store",
         more: "ExESDB joins after EX_ESDB_TIMEOUT (10 s), and then copies the store, which takes \
             longer the larger it is. A node that has not joined the others after 30 s, or has \
-            events of its own, is a fault.",
+            events of its own, is a fault. A copy has no time limit: if it does not end, read what \
+            ra has logged on that node.",
     }
     ClusterMonitorCrashes = "cluster-monitor-crashes", ExEsdb, Hint {
         title: "Nodes that come and go can erase ExESDB's store",

@@ -79,8 +79,7 @@ async fn on_store(
     if let Err(StoreError::Starting(node)) = store.last_health().writable()
         && action.uses_leader()
     {
-        let note =
-            format!("{node} has just started: waiting up to 30 s for it to meet other nodes");
+        let note = format!("{node} has just started: waiting for it to meet other nodes");
         console::note(foreign::line(&note));
         // With a time limit, the request waits, and fails with the cause.
         if visit.timeout.is_none() {

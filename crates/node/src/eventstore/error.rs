@@ -66,7 +66,7 @@ pub enum StoreError {
     /// deletes if it meets another node with that store.
     #[error(
         "{0} has just started, and deletes its own store if it finds that of other nodes; if it is \
-         the only node, try again 30 s after its start"
+         the only node, try again in 30 s"
     )]
     Starting(NodeName),
     /// A node is the only member of its store, as after a restart, and other nodes may have the

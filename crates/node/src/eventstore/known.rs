@@ -66,11 +66,12 @@ impl Known {
         let silent = (suspects.iter()).filter(|node| !views.contains_key(node) && !is_member(node));
         health.silent = silent.cloned().collect();
         // A store that has shrunk to one member keeps its server. Any other store of one member
-        // may be the empty one of a node that has restarted, and cannot reach the real store.
-        let others = suspects
-            .union(&self.members)
-            .filter(|node| !is_member(node));
-        let others = Vec::from_iter(others.cloned());
+        // may be the empty one of a node that has restarted, and cannot reach the real store. But
+        // a frozen application node must not stop a store that has events.
+        let is_empty = !views.values().any(|view| view.has_events);
+        let suspects = (suspects.iter()).filter(|node| is_empty || views.contains_key(node));
+        let others = BTreeSet::from_iter(suspects.chain(&self.members));
+        let others = Vec::from_iter(others.into_iter().filter(|it| !is_member(it)).cloned());
         let is_doubtful = |node: &mut NodeName| {
             let is_trusted = (self.server(node)).is_some_and(|it| self.trusted.contains(&it));
             views.get(node).is_some_and(|it| it.may_join) && !is_trusted && !others.is_empty()
@@ -103,11 +104,11 @@ mod tests {
     }
 
     /// `a1abc` says that a has the server 1, and the members a, b and c, of which the first leads.
-    /// `a` is listed and does not answer, and `a-` has stopped the store.
+    /// `a` is listed and does not answer, and `a-` has stopped the store. `!` adds events.
     fn survey(words: &str) -> Survey {
         let mut survey = Survey::default();
         for word in words.split_whitespace() {
-            let letters = Vec::from_iter(word.chars());
+            let letters = Vec::from_iter(word.trim_end_matches('!').chars());
             let own = node(letters[0]);
             let replica = match letters[1..] {
                 [] => None,
@@ -122,6 +123,8 @@ mod tests {
             let view = |replica| View {
                 replica,
                 may_join: letters.len() == 3,
+                is_starting: Some(false),
+                has_events: word.ends_with('!'),
                 ..View::UNKNOWN
             };
             (survey.views).extend(replica.map(|it| (own.clone(), view(it))));
@@ -135,14 +138,15 @@ mod tests {
         for (surveys, expected) in [
             (&["a1a"][..], Ok('a')),
             (&["a1a b"], Err("b")),
-            (&["a1a b- c-"], Err("bc")),
+            (&["a1a! b"], Ok('a')),
+            (&["a1a! b- c-"], Err("bc")),
             // A gateway freezes beside a store that is in use.
             (&["a1a", "a1a b"], Ok('a')),
             // The other member has left for good, and then the only one restarts.
             (&["a1ab b1ab", "a1a"], Ok('a')),
             (&["a1ab b1ab", "a1a", "a2a"], Ok('a')),
             // A member restarts behind a partition.
-            (&["a1abc b1abc c1abc", "c2c", "c2c"], Err("ab")),
+            (&["a1abc b1abc c1abc", "c2c", "c2c!"], Err("ab")),
             (&["a1abc b1abc c1abc", "c2c", "a1ab b1ab c2c"], Ok('a')),
         ] {
             let mut known = Known::default();

@@ -79,7 +79,8 @@ pub(super) fn wait(node: &NodeName, replicas: usize) -> String {
 /// Replaces the placeholders in a remedy's command that waits for the store.
 pub(super) fn fill_wait(remedy: &str, node: &NodeName, replicas: usize) -> String {
     let general = "beamlink validate NODE --replicas N --wait 120";
-    remedy.replace(general, &wait(node, replicas))
+    let remedy = remedy.replace(general, &wait(node, replicas));
+    remedy.replace(", where N is the number of nodes with the store", "")
 }
 
 /// Returns the file for the replica on `source`, and the flags that select `store` on `node`.

@@ -69,7 +69,7 @@ fn views(
         let view = View {
             replica,
             has_worker: services.and_then(|it| it.has_worker(id)),
-            is_starting: own.map_or(node.is_starting(), |it| it.is_starting),
+            is_starting: own.map_or(Some(node.is_starting()), |it| it.is_starting),
             may_join: own.is_some_and(|it| it.may_join),
             has_events: services.and_then(|it| it.streams.get(id)) > Some(&0),
         };
@@ -172,22 +172,29 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         let seen = "its Swarm.Tracker did not answer sys:get_state/2 within 3 s";
         Finding::new(Code::SwarmSilent, Subject::Node(node.node.clone()), seen)
     }));
-    // A node that stops gracefully leaves the store, so one that starts is not a member yet.
-    let mut members: BTreeSet<&NodeName> =
-        judgements.values().flat_map(Judgement::members).collect();
-    let booting = answered(all).filter(|(_, it)| it.is_starting() && it.runs("ex_esdb"));
-    members.extend(booting.map(|(node, _)| node));
-    let sides = judgements.values().flat_map(|it| &it.sides);
-    if let Some(node) = sides
-        .flat_map(|side| &side.nodes)
-        .chain(members.clone())
-        .next()
-    {
+    if let Some((node, count)) = store_to_wait_for(all, &judgements) {
         for finding in &mut found {
-            finding.remedy = commands::fill_wait(&finding.remedy, node, members.len());
+            finding.remedy = commands::fill_wait(&finding.remedy, node, count);
         }
     }
     found
+}
+
+/// Returns a node that runs a store, and the number of members that it should have. That is unknown
+/// if all such nodes are starting: they may not have met the others yet.
+fn store_to_wait_for<'a>(
+    all: &'a [Examined],
+    judgements: &'a BTreeMap<&str, Judgement>,
+) -> Option<(&'a NodeName, usize)> {
+    let node = judgements.values().find_map(|store| {
+        let mut nodes = store.sides.iter().flat_map(|side| &side.nodes);
+        nodes.find(|node| !store.starting.contains(node))
+    })?;
+    let mut members = BTreeSet::from_iter(judgements.values().flat_map(Judgement::members));
+    // A node that stops gracefully leaves the store, so one that starts is not a member yet.
+    let booting = answered(all).filter(|(_, it)| it.is_starting() && it.runs("ex_esdb"));
+    members.extend(booting.map(|(node, _)| node));
+    Some((node, members.len()))
 }
 
 /// Returns a finding for each node that others list and that did not answer us, unless `found` has

@@ -36,13 +36,11 @@ pub(super) fn split(replicas: &[(NodeName, Replicas)]) -> Option<Allowance> {
     };
     let all = replicas.iter();
     let all = all.flat_map(|(node, it)| it.stores.iter().map(move |own| (node, own)));
-    let (node, own) = all
-        .filter(is_alone)
-        .min_by_key(|(_, own)| own.is_starting)?;
-    Some(match own.is_starting {
-        true => Allowance::Wait,
-        false => Allowance::Split(node.clone()),
-    })
+    let alone = Vec::from_iter(all.filter(is_alone));
+    match alone.iter().find(|(_, own)| own.is_starting != Some(true)) {
+        Some((node, _)) => Some(Allowance::Split((*node).clone())),
+        None => alone.first().map(|_| Allowance::Wait),
+    }
 }
 
 /// Returns whether no node has had an event for 6 s. `is_steady` says whether the guest itself has

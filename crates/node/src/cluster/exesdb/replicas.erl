@@ -25,13 +25,12 @@ Members = fun(Store) ->
 end,
 
 %% The store may start long after the node. Its StoreCluster notes a leader only after its first
-%% attempt to join the others.
+%% attempt to join the others. The result is nil if that process does not run yet, or is busy.
 IsBeforeFirstJoin = fun(Store) ->
-    Name = fun 'Elixir.ExESDB.StoreNaming':genserver_name/2,
-    case Try(fun() -> sys:get_state(Name('Elixir.ExESDB.StoreCluster', Store), 300) end) of
-        [_ | _] = State -> not lists:keymember(current_leader, 1, State);
-        _ -> false
-    end
+    Module = 'Elixir.ExESDB.StoreCluster',
+    Name = try 'Elixir.ExESDB.StoreNaming':genserver_name(Module, Store) catch _:_ -> Module end,
+    erlang:module_loaded(Module) andalso
+        try not lists:keymember(current_leader, 1, sys:get_state(Name, 300)) catch _:_ -> nil end
 end,
 
 %% A node that joins the others replaces its server, and gets their streams. So both are read

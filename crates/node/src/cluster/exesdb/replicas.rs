@@ -34,7 +34,7 @@ pub struct LocalReplica {
     /// See [`View::may_join`].
     pub may_join: bool,
     /// See [`View::is_starting`].
-    pub is_starting: bool,
+    pub is_starting: Option<bool>,
 }
 
 impl Replicas {
@@ -55,7 +55,7 @@ impl Replicas {
         let Some(own) = self.get(id) else {
             return View {
                 replica: Replica::Stopped,
-                is_starting: self.uptime < STARTING.as_secs(),
+                is_starting: Some(self.uptime < STARTING.as_secs()),
                 ..View::UNKNOWN
             };
         };

@@ -25,8 +25,8 @@ pub struct View {
     /// Whether the node has a gateway worker for the store; `None` if that is unknown.
     pub has_worker: Option<bool>,
     /// Whether the node has run for less than [`STARTING`], or has not tried yet to join the store
-    /// of others.
-    pub is_starting: bool,
+    /// of others; `None` if that is unknown.
+    pub is_starting: Option<bool>,
     /// Whether it is the only member of its store, and would delete that store to join another one.
     /// ExESDB does so unless its `db_type` is `single`.
     pub may_join: bool,
@@ -39,10 +39,14 @@ impl View {
     pub const UNKNOWN: View = View {
         replica: Replica::Unknown,
         has_worker: None,
-        is_starting: false,
+        is_starting: None,
         may_join: false,
         has_events: false,
     };
+
+    fn is_new(&self) -> bool {
+        self.is_starting == Some(true)
+    }
 }
 
 /// The state of a node's copy of a store.
@@ -162,7 +166,7 @@ impl Judgement {
             faults.extend(views.faults_of(first, &starting));
         }
         let misleading = views.0.iter().filter(|(_, view)| {
-            view.has_worker == Some(true) && view.replica == Replica::Stopped && !view.is_starting
+            view.has_worker == Some(true) && view.replica == Replica::Stopped && !view.is_new()
         });
         faults.extend(misleading.map(|(node, _)| StoreFault::WorkerWithoutStore(node.clone())));
         Judgement {
@@ -253,11 +257,9 @@ impl<'a> Views<'a> {
     /// split.
     fn starting(self, sides: &[Side]) -> Vec<NodeName> {
         let is_pending = |node: &NodeName, view: &View| match &view.replica {
-            // It may not have met the others yet.
-            Replica::Running { .. } if sides.len() == 1 => view.may_join,
             Replica::Running { members, leader } => {
                 let has_own_events = view.has_events && leader.as_ref() == Some(node);
-                members.iter().eq([node]) && !has_own_events
+                sides.len() > 1 && members.iter().eq([node]) && !has_own_events
             }
             Replica::Stopped => {
                 view.has_worker == Some(true)
@@ -266,7 +268,9 @@ impl<'a> Views<'a> {
             Replica::Unknown => false,
         };
         let starting = self.0.iter().filter(|(node, view)| {
-            view.is_starting && is_pending(node, view)
+            // The only node with the store may not have met the others yet.
+            sides.len() == 1 && view.may_join && view.is_starting != Some(false)
+                || view.is_new() && is_pending(node, view)
                 || sides.iter().any(|side| self.is_copying(node, side))
         });
         starting.map(|(node, _)| node.clone()).collect()
@@ -286,7 +290,7 @@ impl<'a> Views<'a> {
         !side.nodes.contains(node)
             && leader.is_some_and(|leader| {
                 let names_it = self.members(leader).is_some_and(|it| it.contains(node));
-                side.nodes.contains(leader) && (names_it || view.is_starting)
+                side.nodes.contains(leader) && (names_it || view.is_new())
             })
     }
 

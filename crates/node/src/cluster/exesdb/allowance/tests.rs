@@ -195,7 +195,7 @@ fn a_node_that_is_alone_beside_another_replica_keeps_guests_out() {
                 members: members.iter().copied().map(name).collect(),
                 leader: Some(name(*leader)),
                 may_join: true,
-                is_starting: uptime < 30,
+                is_starting: Some(uptime < 30),
             });
             let stores = Vec::from_iter(own);
             Replicas { uptime, stores }

@@ -8,11 +8,11 @@ fn node(letter: char) -> NodeName {
 
 /// `a:abc:b` says that a names the members a, b and c, and the leader b. `a:-` does not run the
 /// store, and `a:?` did not say. `+` adds a worker, `*` says that the node has just started,
-/// `!` that it has events, and `=` that it never joins another store.
+/// `~` that this is unknown, `!` that it has events, and `=` that it never joins another store.
 fn views(words: &str) -> BTreeMap<NodeName, View> {
     let view = |word: &str| {
         let parts: Vec<&str> = word
-            .trim_end_matches(['+', '*', '!', '='])
+            .trim_end_matches(['+', '*', '!', '=', '~'])
             .split(':')
             .collect();
         let replica = match parts[1] {
@@ -27,7 +27,7 @@ fn views(words: &str) -> BTreeMap<NodeName, View> {
             replica,
             has_worker: Some(word.contains('+')),
             has_events: word.contains('!'),
-            is_starting: word.contains('*'),
+            is_starting: (!word.contains('~')).then(|| word.contains('*')),
             may_join: parts[1] == parts[0] && !word.contains('='),
         };
         (node(word.chars().next().unwrap()), view)
@@ -140,6 +140,8 @@ fn a_new_node_that_knows_no_other_one_is_not_the_store_yet() {
     check(&[
         ("a:a:a*", "-, starting a"),
         ("a:a:a*!", "-, starting a"),
+        ("a:a:a~", "-, starting a"),
+        ("a:ab:a b:ab:a c:c:c~", "a, split ab/c"),
         ("a:a:a*=", "a"),
         ("a:a:a", "a"),
     ]);
