@@ -2,7 +2,7 @@
 
 use std::io::Read;
 use std::process::{Child, ChildStdout};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::visit::ground::{PEER, Target};
 
@@ -15,10 +15,12 @@ fn rpc(ground: &Target, words: &[&str]) -> (Child, ChildStdout) {
     (child, stdout)
 }
 
-fn memory(child: &Child) -> u64 {
+/// Returns the most memory that the command has had. Do not call it right after the spawn, which
+/// can return while the child still shares the memory of this program.
+fn peak_memory(child: &Child) -> u64 {
     let path = format!("/proc/{}/status", child.id());
     let status = std::fs::read_to_string(path).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
     let kib = line.unwrap().trim().trim_end_matches(" kB").trim();
     kib.parse().unwrap()
 }
@@ -27,12 +29,8 @@ fn memory(child: &Child) -> u64 {
 /// nothing to log: a connection that is silent for too long would be.
 fn unread_for_a_while(ground: &mut Target, words: &[&str]) -> (String, String) {
     let (child, mut stdout) = rpc(ground, words);
-    let begin = Instant::now();
-    let mut greatest = 0;
-    while begin.elapsed() < UNREAD {
-        greatest = greatest.max(memory(&child));
-        std::thread::sleep(Duration::from_millis(250));
-    }
+    std::thread::sleep(UNREAD);
+    let greatest = peak_memory(&child);
     let visitors = ground.beam.value("length(Node.list(:hidden))");
     let mut text = String::new();
     stdout.read_to_string(&mut text).unwrap();
