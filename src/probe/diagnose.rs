@@ -111,9 +111,9 @@ fn diagnose(node: &str, seen: &Measurements) -> Inspection {
     if !seen.after.saw_spikes {
         load.account.gaps.push(Gap {
             part: "short spikes".to_owned(),
-            reason:
-                "another tool has the node's system monitor, or the probe could not start its own"
-                    .to_owned(),
+            reason: "another beamlink command or another tool has the node's system monitor, or \
+                     the probe could not start its own"
+                .to_owned(),
             has_failed: false,
         });
     }

@@ -73,6 +73,7 @@ try
             erlang:system_info(trace_control_word) band bnot (255 bsl Shift) bor (Byte bsl Shift)),
         (Before bsr Shift) band 255
     end,
+    % The guard holds the session before it traces anything. script/spikes.erl has the reason.
     Session = trace:session_create(beamlink, self(), []),
     Tracer = self(),
     OnExit(fun(_) ->

@@ -23,6 +23,7 @@ mod remote;
 mod remsh;
 mod routes;
 mod search;
+mod sessions;
 mod shell;
 mod shell_endings;
 mod silence;

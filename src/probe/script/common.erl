@@ -3,7 +3,8 @@
 % Evaluated code is slow. Only compiled functions and match specifications run for each process.
 % scripts/parse-erlang.escript replaces each ets:fun2ms/1 with its match specification.
 %
-% It is given no variables.
+% It is given this variable:
+%   OnExit  sets the fun that the guard calls at the end
 
 % On an overloaded node, each process_info/2 at normal priority would wait for the whole run queue.
 % So this process has high priority, and Yield() lets the others run after each 2 ms of work.
@@ -18,6 +19,13 @@ Yield = fun() ->
 end,
 
 Try = fun(Get) -> try Get() catch _:_ -> nil end end,
+% Sets the fun that the guard calls at the end for Key. OnExit has room for only one.
+put(at_exit, #{}),
+AtExit = fun(Key, Fun) ->
+    put(at_exit, (get(at_exit))#{Key => Fun}),
+    Funs = maps:values(get(at_exit)),
+    OnExit(fun(_) -> lists:foreach(Try, Funs) end)
+end,
 % Notes that a part was left out. Skipped in sample.rs lists the parts.
 put(skipped, []),
 Skip = fun(Part) -> put(skipped, lists:usort([Part | get(skipped)])), [] end,
@@ -304,14 +312,13 @@ CountBinaries = fun(Pid, Estimate) ->
     end
 end,
 
-#{add_to_subset => AddToSubset, ask => Ask, ask_each => AskEach, by_key => ByKey,
+#{add_to_subset => AddToSubset, ask => Ask, ask_each => AskEach, at_exit => AtExit, by_key => ByKey,
   call_on => CallOn, collect => Collect, column => Column, connecting => Connecting,
   count_binaries => CountBinaries, each => Each, estimate_binaries => EstimateBinaries,
   existing => Existing, fold_parts => FoldParts, forget_answers => ForgetAnswers, frames => Frames,
   greatest => Greatest, has_keys => HasKeys, identify => Identify, in_batches => InBatches,
   initial_call => InitialCall, is_probe => IsProbe, is_supervisor => IsSupervisor,
   kind_of => KindOf, local_pids => LocalPids, millis => Millis, name_of => NameOf,
-  read_reply => ReadReply, resolve => Resolve, select => Select, skip => Skip,
-  spawners => Spawners, spread => Spread, state_request => StateRequest, subset => Subset,
-  take_skipped => TakeSkipped, thin => Thin, 'try' => Try, with_label => WithLabel,
-  within => Within, yield => Yield}.
+  read_reply => ReadReply, resolve => Resolve, select => Select, skip => Skip, spawners => Spawners,
+  spread => Spread, state_request => StateRequest, subset => Subset, take_skipped => TakeSkipped,
+  thin => Thin, 'try' => Try, with_label => WithLabel, within => Within, yield => Yield}.

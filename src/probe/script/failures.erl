@@ -1,12 +1,10 @@
 % Counts crashes and other error events with a primary filter of the logger. account.rs has the
 % type. No message and no exit reason leaves the process that logs, only names and pids.
 %
-% It is given these variables:
+% It is given this variable:
 %   CommonFile  what common.erl exports
-%   OnExit      sets the fun that the guard calls at the end
 
-#{name_of := NameOf, 'try' := Try,
-  with_label := WithLabel} = CommonFile,
+#{at_exit := AtExit, name_of := NameOf, 'try' := Try, with_label := WithLabel} = CommonFile,
 
 % {events, Count}, {describe, Fun}, {ready}, and {What describe returns, Count}
 Counts = ets:new(beamlink_probe, [public]),
@@ -106,7 +104,7 @@ end,
 StartCounting = fun() ->
     ets:insert(Counts, [{events, 0}, {describe, Describe}]),
     Remove = Change(none),
-    OnExit(fun(_) -> sys:replace_state(logger, Remove, 1000) end),
+    AtExit(filter, fun() -> sys:replace_state(logger, Remove, 1000) end),
     catch logger ! {system, {self(), ignored}, {replace_state, Change(self())}}
 end,
 

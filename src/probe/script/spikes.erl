@@ -7,8 +7,8 @@
 %   StacksFile  what stacks.erl exports
 %   Send        sends a list of terms to the client
 
-#{ask := Ask, frames := Frames, is_probe := IsProbe, kind_of := KindOf, millis := Millis,
-  'try' := Try, with_label := WithLabel, has_keys := HasKeys} = CommonFile,
+#{ask := Ask, at_exit := AtExit, frames := Frames, is_probe := IsProbe, kind_of := KindOf,
+  millis := Millis, 'try' := Try, with_label := WithLabel, has_keys := HasKeys} = CommonFile,
 #{innermost := Innermost} = StacksFile,
 
 Worker = self(),
@@ -110,23 +110,40 @@ Watch = fun Watch(Session, Least) ->
     Watch(Session, Next)
 end,
 
+% The VM crashes if a session with a system monitor loses its last handle. It then schedules the
+% session's destruction, but each event until then takes a handle and drops it, which schedules
+% another. So the guard holds the session before it has events, and outlives all other holders.
+StartSession = fun(Watcher) ->
+    Session = trace:session_create(beamlink_probe, Watcher, []),
+    End = fun() ->
+        % The VM would go on measuring for a session that is destroyed.
+        catch [trace:system(Session, Event, false)
+               || Event <- [large_heap, long_message_queue, long_schedule]],
+        trace:session_destroy(Session)
+    end,
+    AtExit(session, End),
+    put(end_session, End),
+    Session
+end,
 % The worker's dictionary has the pid of that process in `watcher`. A heap is large from 20 MB, and
 % from 5% of the node's memory.
 WatchSpikes = fun(#{vitals := #{memory := Memory}}) ->
-    Start = fun() ->
+    Run = fun() ->
         put(heaps, #{}),
-        Session = if HasSessions -> trace:session_create(beamlink_probe, self(), []);
-                     true -> none
-                  end,
+        Session = receive {session, Its} -> Its end,
         Least = max(20000000, if Memory =:= nil -> 0; true -> map_get(total, Memory) div 20 end),
         Enable(Session, Least),
         Watch(Session, Least)
     end,
     % A failure must neither be logged nor end the worker.
-    Spawn = fun() -> spawn_opt(fun() -> Try(Start) end, [link, {priority, high}]) end,
+    Start = fun() ->
+        Watcher = spawn_opt(fun() -> Try(Run) end, [link, {priority, high}]),
+        put(watcher, Watcher),
+        Watcher ! {session, if HasSessions -> StartSession(Watcher); true -> none end}
+    end,
     case get(watcher) of
-        Pid when is_pid(Pid) -> Pid ! enable;
-        _ -> put(watcher, Try(Spawn))
+        undefined -> Try(Start);
+        Pid -> Pid ! enable
     end
 end,
 SeesSpikes = fun() ->
@@ -140,7 +157,8 @@ StopWatching = fun() ->
         Monitor() =:= Pid andalso erlang:system_monitor(self(), [busy_dist_port]),
         atomics:put(HasSession, 1, 0),
         unlink(Pid),
-        exit(Pid, kill)
+        exit(Pid, kill),
+        Try(erase(end_session))
     end
 end,
 
