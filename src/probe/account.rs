@@ -307,13 +307,17 @@ impl Gap {
                 "short queues",
                 "over 20,000 processes wait, so the queues are estimated from a part of them",
             ),
-            Skipped::Holders => (
-                "the holders of a pool",
-                "its links and monitors are too many to copy",
+            Skipped::ManyLinks => (
+                "the calls of some processes, or the holders of a pool",
+                "their links and monitors are too many to copy",
+            ),
+            Skipped::HugeMailboxes => (
+                "the memory and binaries of a process with over a million messages",
+                "counting would hold a scheduler, so only the least possible size is shown",
             ),
             Skipped::ManySupervisors => (
                 "the restarts of some supervisors",
-                "over 10,000 have worked, so only a part of them is asked",
+                "only the 1,000 busiest are asked, and only for six seconds",
             ),
             Skipped::LargeSupervisors => (
                 "the restarts of some supervisors",

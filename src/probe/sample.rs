@@ -61,7 +61,8 @@ pub(super) enum Skipped {
     Callers,
     DistantCalls,
     ShortQueues,
-    Holders,
+    ManyLinks,
+    HugeMailboxes,
     ManySupervisors,
 }
 

@@ -26,9 +26,9 @@ AtExit = fun(Key, Fun) ->
     Funs = maps:values(get(at_exit)),
     OnExit(fun(_) -> lists:foreach(Try, Funs) end)
 end,
-% Notes that a part was left out. Skipped in sample.rs lists the parts.
+% Notes that a part was left out, unless a helper calls it. Skipped in sample.rs lists the parts.
 put(skipped, []),
-Skip = fun(Part) -> put(skipped, lists:usort([Part | get(skipped)])), [] end,
+Skip = fun(Part) -> catch put(skipped, lists:usort([Part | get(skipped)])), [] end,
 TakeSkipped = fun() -> put(skipped, []) end,
 % Returns what process_info/2 or ets:info/2 has answered, or fails if its subject is gone.
 Existing = fun(undefined) -> error(gone); (Answer) -> Answer end,
@@ -120,6 +120,84 @@ AllWithin = fun(Limit, Options, Funs) ->
 end,
 Within = fun(Limit, Options, Fun) -> hd(AllWithin(Limit, Options, [Fun])) end,
 
+% Some questions cost more the larger their process is, and hold a scheduler until they are
+% answered. This table has {{Pid, Question}, Answer}, so that they are asked once for each sample.
+Costly = ets:new(beamlink_probe, [public]),
+% {Pid, bytes, when they were counted} of the processes with very many links and monitors. They are
+% asked once a minute.
+Crowded = ets:new(beamlink_probe, [private]),
+ForgetCostly = fun() ->
+    Oldest = Millis() - 60000,
+    ets:select_delete(Crowded, ets:fun2ms(fun({_, _, Time}) -> Time < Oldest end)),
+    ets:delete_all_objects(Costly)
+end,
+LookUpEach = fun(Table, Keys) ->
+    lists:zipwith(fun ets:lookup/2, lists:duplicate(length(Keys), Table), Keys)
+end,
+Once = fun(Key, Get) ->
+    case ets:lookup(Costly, Key) of
+        [{_, Known}] -> Known;
+        [] -> Answer = Get(), ets:insert(Costly, {Key, Answer}), Answer
+    end
+end,
+% Each of these items visits each message, which takes 20 to 50 ms for a million. Beyond that, the
+% answer is the least that so many messages take.
+Sizes = [memory, total_heap_size, garbage_collection_info],
+AskFlooded = fun(Pid, Items) ->
+    #{message_queue_len := Messages} = Others =
+        maps:from_list(Existing(process_info(Pid, [message_queue_len | Items -- Sizes]))),
+    Messages > 1000000 andalso Skip(huge_mailboxes),
+    Size = fun
+        (Item) when Messages =< 1000000 -> element(2, Existing(process_info(Pid, Item)));
+        (memory) -> 11 * Messages * erlang:system_info(wordsize);
+        (total_heap_size) -> 11 * Messages;
+        (Item) -> [{Key, if Key =:= mbuf_size -> 11 * Messages; true -> 0 end}
+                   || {Key, _} <- element(2, process_info(self(), Item))]
+    end,
+    Answer = fun
+        (Item) when is_map_key(Item, Others) -> {Item, map_get(Item, Others)};
+        (Item) -> {Item, Once({Pid, Item}, fun() -> Size(Item) end)}
+    end,
+    lists:map(Answer, Items)
+end,
+LongMailbox = 10000,
+% Does the same as AskEach, in any order, for a list of Items that has some of the sizes.
+AskSizes = fun(Pids, Items) ->
+    Flooded = Select(AskEach(Pids, message_queue_len),
+                     ets:fun2ms(fun({Pid, {_, Messages}}) when Messages >= LongMailbox -> Pid end)),
+    [{Pid, try AskFlooded(Pid, Items) catch error:gone -> undefined end} || Pid <- Flooded]
+        ++ AskEach(Pids -- Flooded, Items)
+end,
+% Returns {Pid, bytes}, in any order. To count them visits each link and monitor, which takes up to
+% 0.3 s for a million. The VM does not tell their number, but they lie outside of the heap, and take
+% 40 to 100 bytes each. Messages can lie there too.
+AskMemory = fun(Pids) ->
+    Earlier = lists:append(LookUpEach(Crowded, Pids)),
+    Items = [memory, total_heap_size, message_queue_len, message_queue_data],
+    Answers = AskSizes(Pids -- Column(1, Earlier), Items),
+    {WordSize, Now} = {erlang:system_info(wordsize), Millis()},
+    ets:insert(Crowded, Select(Answers, ets:fun2ms(
+        fun({Pid, [{_, Bytes}, {_, Words}, {_, Messages}, {_, Place}]})
+                when Bytes - Words * WordSize > 8000000 + 100 * Messages,
+                     Place =:= on_heap orelse Messages =:= 0 ->
+            {Pid, Bytes, Now}
+        end))),
+    Select(Earlier ++ Answers, ets:fun2ms(fun({Pid, Bytes, _}) -> {Pid, Bytes};
+                                             ({Pid, [{_, Bytes} | _]}) -> {Pid, Bytes}
+                                          end))
+end,
+% Returns those of Pids whose links and monitors are few enough to copy.
+WithFewLinks = fun(Pids) ->
+    Keys = lists:zip(Pids, lists:duplicate(length(Pids), links)),
+    New = Select(lists:zip(Keys, LookUpEach(Costly, Keys)),
+                 ets:fun2ms(fun({Key, []}) -> {Key, counted} end)),
+    AskMemory(Column(1, Column(1, New))),
+    ets:insert(Costly, New),
+    Many = Column(1, lists:append(LookUpEach(Crowded, Pids))),
+    Many =/= [] andalso Skip(many_links),
+    Pids -- Many
+end,
+
 % Questions to other nodes. The dictionary has, for the current request:
 %   answers  the result of each [Node, Module, Function, Arguments] that was fetched
 %   silent   the nodes that have not answered in time
@@ -190,7 +268,12 @@ end,
 Cheap = [status, message_queue_len, reductions, current_function, current_stacktrace, stack_size,
          total_heap_size, initial_call, trap_exit, registered_name],
 Ask = fun
-    (Pid, Items) when node(Pid) =:= node() -> maps:from_list(Existing(process_info(Pid, Items)));
+    (Pid, Items) when node(Pid) =:= node() ->
+        IsFlooded = Items -- Sizes =/= Items
+            andalso element(2, Existing(process_info(Pid, message_queue_len))) >= LongMailbox,
+        maps:from_list(if IsFlooded -> AskFlooded(Pid, Items);
+                          true -> Existing(process_info(Pid, Items))
+                       end);
     (Pid, Items) ->
         Asked = case Items -- Cheap of [] -> Cheap; _ -> Items end,
         maps:from_list(Existing(CallOn(node(Pid), erlang, process_info, [Pid, Asked])))
@@ -217,9 +300,16 @@ InitialCall = fun(Pid) ->
                 {_, {_, _, Arity} = Own} when is_integer(Arity) -> Own;
                 _ -> Call
             end;
-        true when Words < 2500000; Traps, Words < 8000000 ->
-            CallOn(node(Pid), proc_lib, translate_initial_call, [Pid]);
-        _ -> Call
+        true when Words >= 2500000, not Traps; Words >= 8000000 -> Call;
+        % A helper takes the copy, which then counts towards no limit and is freed at once.
+        true when Words >= 50000, node(Pid) =:= node() ->
+            Translate = fun() -> proc_lib:translate_initial_call(Pid) end,
+            case Once({Pid, initial_call}, fun() -> Within(5000, [], Translate) end) of
+                {_, _, _} = Own -> Own;
+                _ -> Call
+            end;
+        true -> CallOn(node(Pid), proc_lib, translate_initial_call, [Pid]);
+        false -> Call
     end
 end,
 % A process that was spawned with a fun has only its name or its stack to tell it apart. The same
@@ -312,13 +402,15 @@ CountBinaries = fun(Pid, Estimate) ->
     end
 end,
 
-#{add_to_subset => AddToSubset, ask => Ask, ask_each => AskEach, at_exit => AtExit, by_key => ByKey,
-  call_on => CallOn, collect => Collect, column => Column, connecting => Connecting,
-  count_binaries => CountBinaries, each => Each, estimate_binaries => EstimateBinaries,
-  existing => Existing, fold_parts => FoldParts, forget_answers => ForgetAnswers, frames => Frames,
+#{add_to_subset => AddToSubset, ask => Ask, ask_each => AskEach, ask_memory => AskMemory,
+  ask_sizes => AskSizes, at_exit => AtExit, by_key => ByKey, call_on => CallOn, collect => Collect,
+  column => Column, connecting => Connecting, count_binaries => CountBinaries, each => Each,
+  estimate_binaries => EstimateBinaries, existing => Existing, fold_parts => FoldParts,
+  forget_answers => ForgetAnswers, forget_costly => ForgetCostly, frames => Frames,
   greatest => Greatest, has_keys => HasKeys, identify => Identify, in_batches => InBatches,
   initial_call => InitialCall, is_probe => IsProbe, is_supervisor => IsSupervisor,
-  kind_of => KindOf, local_pids => LocalPids, millis => Millis, name_of => NameOf,
-  read_reply => ReadReply, resolve => Resolve, select => Select, skip => Skip, spawners => Spawners,
-  spread => Spread, state_request => StateRequest, subset => Subset, take_skipped => TakeSkipped,
-  thin => Thin, 'try' => Try, with_label => WithLabel, within => Within, yield => Yield}.
+  kind_of => KindOf, local_pids => LocalPids, look_up_each => LookUpEach, millis => Millis,
+  name_of => NameOf, read_reply => ReadReply, resolve => Resolve, select => Select, skip => Skip,
+  spawners => Spawners, spread => Spread, state_request => StateRequest, subset => Subset,
+  take_skipped => TakeSkipped, thin => Thin, 'try' => Try, with_few_links => WithFewLinks,
+  with_label => WithLabel, within => Within, yield => Yield}.

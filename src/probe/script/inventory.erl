@@ -6,15 +6,16 @@
 %   KindsFile   what kinds.erl exports
 %   SampleFile  what sample.erl exports
 
-#{ask := Ask, ask_each := AskEach, collect := Collect, column := Column, each := Each,
-  local_pids := LocalPids, select := Select} = CommonFile,
+#{ask := Ask, ask_each := AskEach, ask_memory := AskMemory, collect := Collect, column := Column,
+  each := Each, existing := Existing, local_pids := LocalPids, look_up_each := LookUpEach,
+  select := Select} = CommonFile,
 #{kinds_of := KindsOf, last_kinds := LastKinds} = KindsFile,
-#{known := Known, look_up_each := LookUpEach} = SampleFile,
+#{known := Known} = SampleFile,
 
 % Returns {Kind, whether the process is older than the previous sample} for the children of a
 % supervisor, or nil if it has over 200 links. Each link takes some memory.
 ChildKinds = fun(Supervisor) ->
-    Links = map_get(memory, Ask(Supervisor, [memory])) < 1000000
+    Links = Existing(proplists:get_value(Supervisor, AskMemory([Supervisor]))) < 1000000
         andalso map_get(links, Ask(Supervisor, [links])),
     case is_list(Links) andalso length(Links) =< 200 of
         true ->

@@ -4,9 +4,10 @@
 %   CommonFile  what common.erl exports
 %   StacksFile  what stacks.erl exports
 
-#{ask_each := AskEach, by_key := ByKey, collect := Collect, column := Column, each := Each,
-  fold_parts := FoldParts, greatest := Greatest, has_keys := HasKeys, kind_of := KindOf,
-  select := Select, spawners := Spawners, spread := Spread, with_label := WithLabel} = CommonFile,
+#{ask_each := AskEach, ask_sizes := AskSizes, by_key := ByKey, collect := Collect, column := Column,
+  each := Each, fold_parts := FoldParts, greatest := Greatest, has_keys := HasKeys,
+  kind_of := KindOf, select := Select, spawners := Spawners, spread := Spread,
+  with_label := WithLabel} = CommonFile,
 #{group := DescribeGroup, innermost := Innermost, largest_groups := LargestGroups,
   origin_of := OriginOf} = StacksFile,
 
@@ -55,7 +56,7 @@ KindsOf = fun(Pids) ->
             lists:zip(lists:map(fun lists:last/1, Own), Alive)
     end,
     Add = fun(Part, Found) ->
-        Answers = AskEach(Part, [initial_call, total_heap_size, registered_name]),
+        Answers = AskSizes(Part, [initial_call, total_heap_size, registered_name]),
         AddLabels(lists:flatmap(Find, ByKey(Select(Answers, Classes)))) ++ Found
     end,
     FoldParts(Add, [], Pids)

@@ -9,7 +9,7 @@
   column := Column, each := Each, fold_parts := FoldParts, greatest := Greatest,
   identify := Identify, initial_call := InitialCall, local_pids := LocalPids, select := Select,
   skip := Skip, spread := Spread, subset := Subset, 'try' := Try, in_batches := InBatches,
-  within := Within} = CommonFile,
+  with_few_links := WithFewLinks, within := Within} = CommonFile,
 #{group_by_kind := GroupByKind} = KindsFile,
 #{describe_activity := DescribeActivity, queue_kinds := QueueKinds} = WaitsFile,
 
@@ -45,7 +45,7 @@ CallersByServer = fun(Callers) ->
     Spec = ets:fun2ms(fun({Pid, {_, [{process, Server}]}}) -> {Server, Pid};
                          ({Pid, {_, [_, _ | _]}}) -> {several, Pid}
                       end),
-    Add = fun(Part, Found) -> Select(AskEach(Part, monitors), Spec) ++ Found end,
+    Add = fun(Part, Found) -> Select(AskEach(WithFewLinks(Part), monitors), Spec) ++ Found end,
     Pairs = FoldParts(Add, [], Callers),
     Several = proplists:get_all_values(several, Pairs),
     Some = lists:sublist(Spread(10, Several), 10),
@@ -64,22 +64,15 @@ CallersByServer = fun(Callers) ->
         {Pids, Counts} <- [lists:unzip(Parts)]]
 end,
 
-% Returns whether the links and monitors of a process are few enough to copy. They lie outside of
-% its heap, and take 40 to 100 bytes each.
-HasFewMonitors = fun(Pid) ->
-    #{memory := Bytes, total_heap_size := Words} = Ask(Pid, [memory, total_heap_size]),
-    Bytes - Words * erlang:system_info(wordsize) < 8000000
-end,
 % A pool lends a table of which it stays the heir, as DBConnection does, or monitors the borrower,
 % as poolboy does. Heirs is what FindHeirs returns.
 HoldersOf = fun(Server, Heirs, Waiting) ->
     Owners = [Holder || Holder <- proplists:get_all_values(Server, Heirs), Holder =/= Server],
-    case Owners =:= [] andalso HasFewMonitors(Server) of
+    case Owners =:= [] andalso WithFewLinks([Server]) =/= [] of
         true ->
             #{monitored_by := Watchers, monitors := Monitors} =
                 Ask(Server, [monitored_by, monitors]),
             lists:usort(LocalPids(Column(2, Monitors))) -- (Watchers ++ Waiting);
-        false when Owners =:= [] -> Skip(holders);
         false -> Owners
     end
 end,

@@ -13,13 +13,14 @@
 %   Most          how many processes and tables a sample has for each order
 %   Guard         the pid of the job's guard
 %   Owner         the pid of the client
+%   Send          sends a list of terms to the client
 
 #{ask := Ask, ask_each := AskEach, by_key := ByKey, collect := Collect, column := Column,
   count_binaries := CountBinaries, each := Each, estimate_binaries := EstimateBinaries,
   fold_parts := FoldParts, greatest := Greatest, identify := Identify, initial_call := InitialCall,
   connecting := Connecting, name_of := NameOf, select := Select, subset := Subset,
   existing := Existing, take_skipped := TakeSkipped, thin := Thin, 'try' := Try, within := Within,
-  yield := Yield} = CommonFile,
+  ask_memory := AskMemory, ask_sizes := AskSizes, look_up_each := LookUpEach, yield := Yield} = CommonFile,
 #{largest_groups := LargestGroups} = StacksFile,
 #{are_delayed := AreDelayed, read_schedulers := ReadSchedulers,
   read_vitals := ReadVitals} = VitalsFile,
@@ -32,10 +33,6 @@
 % {Pid, Reductions, the number of the sample, the reductions in the previous sample or `new`}
 Known = ets:new(beamlink_probe, [private]),
 WordSize = erlang:system_info(wordsize),
-
-LookUpEach = fun(Table, Keys) ->
-    lists:zipwith(fun ets:lookup/2, lists:duplicate(length(Keys), Table), Keys)
-end,
 
 % Turns the answer of garbage_collection_info into {words of heap, words of binaries}. The keys of
 % that list may change with the release, so the pattern is built from the node's own answer.
@@ -52,8 +49,8 @@ end)(),
 % of binaries, whether it is suspended} for each. Unlike `memory`, these items wake no process.
 MeasurePart = fun(Part, Number) ->
     Items = [garbage_collection_info, reductions, message_queue_len, status],
-    Infos = Each(fun erlang:process_info/2, Part, Items),
-    Answers = lists:zip3(Part, LookUpEach(Known, Part), Infos),
+    {Pids, Infos} = lists:unzip(AskSizes(Part, Items)),
+    Answers = lists:zip3(Pids, LookUpEach(Known, Pids), Infos),
     ets:insert(Known, Select(Answers, ets:fun2ms(fun
         ({Pid, [{_, Before, _, _}], [_, {_, Now} | _]}) -> {Pid, Now, Number, Before};
         ({Pid, [], [_, {_, Now} | _]}) -> {Pid, Now, Number, new}
@@ -86,11 +83,11 @@ Scan = fun(Pids, Number, Step) ->
     {lists:append(Column(3, AllTops)), AllPicked, AllWords}
 end,
 % Monitors, links and messages can lie outside of the heap. Only `memory` counts them, and it wakes
-% each process. Returns {Pid, bytes} of the five largest processes.
+% each process. Returns the five largest processes.
 ScanMemory = fun(Pids) ->
-    Spec = ets:fun2ms(fun({Pid, {_, Bytes}}) when Bytes > 1000000 -> {Pid, Bytes} end),
-    Add = fun(Part, Top) -> Greatest(5, 2, Select(AskEach(Part, memory), Spec) ++ Top) end,
-    FoldParts(Add, [], Pids)
+    Spec = ets:fun2ms(fun({_, Bytes} = Row) when Bytes > 1000000 -> Row end),
+    Add = fun(Part, Top) -> Greatest(5, 2, Select(AskMemory(Part), Spec) ++ Top) end,
+    Column(1, FoldParts(Add, [], Pids))
 end,
 % The leading processes stand for themselves, and each picked one for Step of the others. Besides
 % its heap, a process takes about 800 bytes.
@@ -104,12 +101,8 @@ ReadKinds = fun(Leading, Picked, Step) ->
             {Pid, Step, 800 + Heap * WordSize, Binary * WordSize, Reductions, Messages}
         end)))
 end,
-% To count a million monitors takes a scheduler 50 ms, so known Sizes are not asked for again.
-DescribeProcess = fun({Pid, _, Reductions, _, Words, _}, Waited, Sizes) ->
-    {_, Bytes} = case lists:keyfind(Pid, 1, Sizes) of
-        false -> Existing(process_info(Pid, memory));
-        Size -> Size
-    end,
+DescribeProcess = fun({Pid, _, Reductions, _, Words, _}, Waited) ->
+    Bytes = Existing(proplists:get_value(Pid, AskMemory([Pid]))),
     Info = Ask(Pid, [current_function, message_queue_len, status]),
     Info#{pid => Pid, name => NameOf(Pid), memory => Bytes, reductions => Reductions,
           binaries => CountBinaries(Pid, Words * WordSize),
@@ -237,6 +230,8 @@ TakeSample = fun({Counts, Waited}) ->
     % The scan must not count as the node's load, so the load is read before it.
     #{memory := Memory, run_queues := RunQueues} = Vitals =
         ReadVitals(ets:info(Known, memory) * WordSize),
+    % A starved node may never finish the sample.
+    Number =:= 0 andalso Send([{totals, Vitals}]),
     {Schedulers, Failures} = {ReadSchedulers(), TakeFailures()},
     #{processes := AllProcesses, binary := AllBinaries} =
         if Memory =:= nil -> #{processes => 0, binary => 0}; true -> Memory end,
@@ -245,9 +240,9 @@ TakeSample = fun({Counts, Waited}) ->
     Step = 1 + length(Pids) div 4000,
     {Leading, Picked, Words} = Scan(Pids, Number, Step),
     Unexplained = AllProcesses - 2 * (Words * WordSize + 800 * length(Pids)),
-    Sizes = if Unexplained > 100000000 -> ScanMemory(Pids); true -> [] end,
-    Others = [{Pid, 0, 0, 0, 0, false} || Pid <- maps:keys(Waited) ++ proplists:get_keys(Sizes)],
-    Processes = Collect(fun(Row) -> DescribeProcess(Row, Waited, Sizes) end,
+    Largest = if Unexplained > 100000000 -> ScanMemory(Pids); true -> [] end,
+    Others = [{Pid, 0, 0, 0, 0, false} || Pid <- maps:keys(Waited) ++ Largest],
+    Processes = Collect(fun(Row) -> DescribeProcess(Row, Waited) end,
                         lists:ukeysort(1, Leading ++ Others)),
     % A process that has not run still waits where it did, so idle processes are woken only once.
     Waiting = FindWaiting(case get(waiting) of
@@ -311,4 +306,4 @@ ReadGauges = fun(Pids, Tables, Callers) ->
 end,
 
 #{active => Active, growing_tables => GrowingTables, known => Known, last_waiting => LastWaiting,
-  look_up_each => LookUpEach, read_gauges => ReadGauges, take_sample => TakeSample}.
+  read_gauges => ReadGauges, take_sample => TakeSample}.

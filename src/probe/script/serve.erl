@@ -16,7 +16,8 @@
 %   Send             sends a list of terms to the client
 
 #{ask := Ask, collect := Collect, resolve := Resolve, take_skipped := TakeSkipped,
-  forget_answers := ForgetAnswers, 'try' := Try, yield := Yield} = CommonFile,
+  forget_answers := ForgetAnswers, forget_costly := ForgetCostly, 'try' := Try,
+  yield := Yield} = CommonFile,
 #{update_origins := UpdateOrigins} = StacksFile,
 #{look := Look, take_exited_share := TakeExitedShare} = WorkFile,
 #{sees_spikes := SeesSpikes, stop_watching := StopWatching,
@@ -83,10 +84,16 @@ Handle = fun
     (trees, _) ->
         Complete(lists:append(Collect(fun(Pid) -> DescribeTree(Pid, 0) end, FindRoots())))
 end,
+FollowsSample = fun
+    (Request) when is_tuple(Request) ->
+        lists:member(element(1, Request), [gauges, waits, follow, restarts]);
+    (Request) -> lists:member(Request, [reductions, largest_origin, growing_tables])
+end,
 (fun Serve({Counts, Waited} = Suspensions) ->
     receive
         {request, Number, Request} ->
             ForgetAnswers(),
+            FollowsSample(Request) orelse ForgetCostly(),
             [put(Key, 0) || Key <- [printed, searched, described]],
             UpdateOrigins(),
             Words = 16777216 + 20 * erlang:system_info(process_count),

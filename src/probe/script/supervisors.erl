@@ -11,11 +11,12 @@
   greatest := Greatest, identify := Identify, is_supervisor := IsSupervisor, millis := Millis,
   read_reply := ReadReply, select := Select, state_request := StateRequest, 'try' := Try,
   initial_call := InitialCall, skip := Skip, take_skipped := TakeSkipped,
-  in_batches := InBatches, local_pids := LocalPids, subset := Subset, yield := Yield} = CommonFile,
+  in_batches := InBatches, local_pids := LocalPids, subset := Subset, ask_memory := AskMemory,
+  look_up_each := LookUpEach, yield := Yield} = CommonFile,
 #{kinds_of := KindsOf} = KindsFile,
 #{callee_of := CalleeOf} = FailuresFile,
 #{describe_activity := DescribeActivity} = WaitsFile,
-#{active := Active, known := Known, look_up_each := LookUpEach} = SampleFile,
+#{active := Active, known := Known} = SampleFile,
 
 % The children of a supervisor are the linked processes that it has spawned. Returns their number,
 % and the Most oldest.
@@ -47,15 +48,21 @@ end,
 % InitialCall), is replaced by the list that IfLarge returns for it.
 SupervisorsAmong = fun(Part, IfLarge) ->
     Trapping = Select(AskEach(Part, trap_exit), ets:fun2ms(fun({Pid, {_, true}}) -> Pid end)),
-    Small = Select(AskEach(Trapping, memory),
-                   ets:fun2ms(fun({Pid, {_, Bytes}}) when Bytes < 64000000 -> Pid end)),
-    Large = [Pid || Pid <- Trapping -- Small, Try(fun() ->
-        IsSupervisor(Pid) orelse InitialCall(Pid) =:= {proc_lib, init_p, 5}
-    end) =:= true],
+    Sizes = AskMemory(Trapping),
+    Small = Select(Sizes, ets:fun2ms(fun({Pid, Bytes}) when Bytes < 400000 -> Pid end)),
+    Examine = fun({Pid, Bytes}) ->
+        case {Try(fun() -> InitialCall(Pid) end), Bytes < 64000000} of
+            {{Module, _, _}, IsModest} when Module =:= supervisor; Module =:= supervisor2 ->
+                if IsModest -> [Pid]; true -> IfLarge(Pid) end;
+            {{proc_lib, init_p, 5}, false} -> IfLarge(Pid);
+            _ -> []
+        end
+    end,
+    Larger = Select(Sizes, ets:fun2ms(fun({_, Bytes} = Row) when Bytes >= 400000 -> Row end)),
     Calls = lists:zip(Small, lists:map(fun proc_lib:translate_initial_call/1, Small)),
     Select(Calls, ets:fun2ms(fun({Pid, {supervisor, _, _}}) -> Pid;
                                 ({Pid, {supervisor2, _, _}}) -> Pid
-                             end)) ++ lists:flatmap(IfLarge, Large)
+                             end)) ++ lists:append(Collect(Examine, Larger))
 end,
 % Returns the supervisors that no supervisor has spawned. It refuses more than would fit an answer.
 FindRoots = fun() ->
@@ -107,33 +114,49 @@ ReadRestarts = fun(Whole, Since) ->
         _ when is_list(Times) -> nil
     end
 end,
-% Asks all supervisors at once, because one in a child's `init` answers only after that. Returns
-% {Pid, Restarts} of those in a crash loop, {Pid, unreadable} of those with an unknown kind of
-% state, and those that have not answered within six seconds.
+% The evaluation leaves about 100 kB of garbage in a supervisor, which may not collect for hours. A
+% large one does not notice that much, and collecting it would copy its whole heap.
+CleanUp = fun(Pid) ->
+    Try(fun() ->
+        map_get(total_heap_size, Ask(Pid, [total_heap_size])) < 250000
+            andalso garbage_collect(Pid, [{async, ignored}])
+    end)
+end,
+% Asks 20 supervisors at a time, because one in a child's `init` answers only after that, and asks
+% no further one after six seconds. Returns {Pid, Restarts} of those in a crash loop, {Pid,
+% unreadable} of those with an unknown kind of state, and those that have not answered within six
+% seconds.
 AskSupervisors = fun(Supervisors, Since) ->
-    Tag = make_ref(),
-    Timer = erlang:start_timer(6000, self(), Tag),
+    {Tag, Deadline} = {make_ref(), Millis() + 6000},
     Read = fun(State) -> ReadRestarts(State, Since) end,
-    Request = fun(Pid) ->
-        Pid ! StateRequest({Tag, Pid}, Read),
-        {Pid, monitor(process, Pid)}
-    end,
     (fun
-        Await(Loops, Open) when map_size(Open) =:= 0 -> {Loops, []};
-        Await(Loops, Open) ->
+        Await(Loops, Open, [Pid | Rest], Timer) when map_size(Open) < 20 ->
+            case Millis() < Deadline of
+                true ->
+                    Pid ! StateRequest({Tag, Pid}, Read),
+                    erlang:cancel_timer(Timer),
+                    Await(Loops, Open#{Pid => monitor(process, Pid)}, Rest,
+                          erlang:start_timer(6000, self(), Tag));
+                false -> Await(Loops, Open, Skip(many_supervisors), Timer)
+            end;
+        Await(Loops, Open, [], _) when map_size(Open) =:= 0 -> {Loops, []};
+        Await(Loops, Open, Rest, Timer) ->
             Yield(),
             receive
                 {{Tag, Pid}, Reply} when is_map_key(Pid, Open) ->
                     demonitor(map_get(Pid, Open), [flush]),
+                    CleanUp(Pid),
                     Restarts = try ReadReply(Reply) catch error:_ -> unreadable end,
                     Found = [{Pid, Restarts} || Restarts =/= nil],
-                    Await(Found ++ Loops, maps:remove(Pid, Open));
-                {'DOWN', _, _, Pid, _} -> Await(Loops, maps:remove(Pid, Open));
+                    Await(Found ++ Loops, maps:remove(Pid, Open), Rest, Timer);
+                {'DOWN', _, _, Pid, _} -> Await(Loops, maps:remove(Pid, Open), Rest, Timer);
+                {garbage_collect, _, _} -> Await(Loops, Open, Rest, Timer);
                 {timeout, Timer, _} ->
+                    Rest =/= [] andalso Skip(many_supervisors),
                     lists:foreach(fun erlang:demonitor/1, maps:values(Open)),
                     {Loops, maps:keys(Open)}
             end
-    end)([], maps:from_list(Collect(Request, Supervisors)))
+    end)([], #{}, Supervisors, make_ref())
 end,
 % Returns {Name, Pid} of the children that are not as old as the previous sample.
 NewChildren = fun(Children) ->
@@ -202,16 +225,20 @@ FindSpawner = fun() ->
     true = 2 * length(Same) > length(Parents),
     Identify(Middle)
 end,
-% Examines the supervisors that have worked between the last two samples, which began Seconds ago.
+% Examines the 1,000 supervisors that have worked most between the last two samples, which began
+% Seconds ago. A restart is much more work than a start, because it is logged.
 FindRestarts = fun(Seconds) ->
     Since = erlang:monotonic_time(second) - Seconds,
-    Find = fun(Part) ->
+    Work = ets:fun2ms(fun({Pid, Now, _, new}) -> {Pid, Now};
+                         ({Pid, Now, _, Before}) -> {Pid, Now - Before}
+                      end),
+    Add = fun(Part, Top) ->
         Found = SupervisorsAmong(Part, fun(_) -> Skip(large_supervisors) end),
-        lists:zip(Found, Found)
+        Greatest(1001, 2, Select(lists:append(LookUpEach(Known, Found)), Work) ++ Top)
     end,
-    {Supervisors, Step} = Subset(10000, Find, [Active(50)]),
-    Step > 1 andalso Skip(many_supervisors),
-    {Answers, Stuck} = AskSupervisors(maps:keys(Supervisors), Since),
+    Busiest = Column(1, FoldParts(Add, [], Active(50))),
+    length(Busiest) > 1000 andalso Skip(many_supervisors),
+    {Answers, Stuck} = AskSupervisors(lists:sublist(Busiest, 1000), Since),
     {Unreadable, Loops} = lists:partition(fun({_, Answer}) -> Answer =:= unreadable end, Answers),
     Deadline = Millis() + 3000,
     Describe = fun(Loop) -> DescribeCrashLoop(Loop, Since, Deadline) end,

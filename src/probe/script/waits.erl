@@ -8,7 +8,7 @@
 #{ask := Ask, ask_each := AskEach, column := Column, fold_parts := FoldParts,
   frames := Frames, greatest := Greatest, name_of := NameOf, resolve := Resolve, select := Select,
   call_on := CallOn, connecting := Connecting, in_batches := InBatches, skip := Skip,
-  'try' := Try} = CommonFile,
+  'try' := Try, with_few_links := WithFewLinks} = CommonFile,
 #{own_frame := OwnFrame} = StacksFile,
 
 % The functions in which a process waits for one other process.
@@ -32,8 +32,8 @@ FindCallers = fun(Pids) ->
     Loops = #{gen_server => 1, gen_statem => 1, gen_event => 1},
     ForServers = maps:filter(fun(_, Kind) -> Kind =:= call orelse Kind =:= start end, WaitKinds),
     Add = fun(Part, Found) ->
-        Waiting = Select(AskEach(Part, current_function), ets:fun2ms(
-            fun({Pid, {_, Function}}) when is_map_key(Function, WaitKinds) -> Pid end)),
+        Waiting = WithFewLinks(Select(AskEach(Part, current_function), ets:fun2ms(
+            fun({Pid, {_, Function}}) when is_map_key(Function, WaitKinds) -> Pid end))),
         Calls = Select(AskEach(Waiting, monitors), ets:fun2ms(
             fun({Pid, {_, [{process, Server}]}}) when is_pid(Server), node(Server) =:= node() ->
                 {Pid, Server}
@@ -99,10 +99,12 @@ ResolveValue = fun
         {ok, Name} = erl_parse:parse_term(Tokens),
         Resolve(Node, Name)
 end,
+MayCopyLinks = fun(Pid) -> node(Pid) =/= node() orelse WithFewLinks([Pid]) =/= [] end,
 WaitItems = [current_function, current_stacktrace, stack_size, total_heap_size],
 % A caller monitors its server. With several monitors, the values on its stack decide.
 DescribeWait = fun(Pid, #{current_function := {_, Function, _} = Current} = Info) ->
-    Candidates = case Function of
+    Candidates = case MayCopyLinks(Pid) andalso Function of
+        false -> [];
         sync_start_link -> map_get(links, Ask(Pid, [links]));
         _ -> proplists:get_all_values(process, map_get(monitors, Ask(Pid, [monitors])))
     end,
@@ -129,7 +131,7 @@ end,
 WithUnreached = fun
     (#{kind := rpc, callee := nil} = Wait, Pid) when node(Pid) =:= node() ->
         Answers = fun(Node) -> (catch CallOn(Node, erlang, node, [])) =:= Node end,
-        case {Connecting(), Ask(Pid, [monitors])} of
+        case {Connecting(), MayCopyLinks(Pid) andalso Ask(Pid, [monitors])} of
             {[Only], #{monitors := []}} ->
                 case lists:filter(Answers, nodes()) =:= nodes() of
                     true -> Wait#{callee := {rpc, Only}};

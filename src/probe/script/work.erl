@@ -13,12 +13,13 @@
 #{add_to_subset := AddToSubset, ask_each := AskEach, by_key := ByKey, collect := Collect,
   column := Column, each := Each, fold_parts := FoldParts, frames := Frames, greatest := Greatest,
   identify := Identify, is_probe := IsProbe, select := Select, spawners := Spawners,
-  subset := Subset, 'try' := Try, yield := Yield} = CommonFile,
+  subset := Subset, 'try' := Try, look_up_each := LookUpEach, with_few_links := WithFewLinks,
+  yield := Yield} = CommonFile,
 #{innermost := Innermost, own_frame := OwnFrame} = StacksFile,
 #{kinds_of := KindsOf} = KindsFile,
 #{describe_wait := DescribeWait} = WaitsFile,
 #{may_wait := MayWait} = QueuesFile,
-#{known := Known, look_up_each := LookUpEach} = SampleFile,
+#{known := Known} = SampleFile,
 
 % What a process waits for in a function of these modules,
 Outside = #{prim_inet => socket, socket => socket, httpc => socket, os => port,
@@ -41,8 +42,10 @@ Classify = fun(Pids) ->
                                  is_map_key(element(1, hd(tl(tl(Stack)))), Sockets) ->
             {Pid, {socket, Stack}}
     end)),
-    {Callers, TheirStacks} = lists:unzip(Select(Stacks, ets:fun2ms(
+    Calls = maps:from_list(Select(Stacks, ets:fun2ms(
         fun({Pid, {_, Stack}}) when element(2, hd(Stack)) =:= do_call -> {Pid, Stack} end))),
+    {Callers, TheirStacks} =
+        lists:unzip(maps:to_list(maps:with(WithFewLinks(maps:keys(Calls)), Calls))),
     Found ++ Select(lists:zip(AskEach(Callers, monitors), TheirStacks), ets:fun2ms(
         fun({{Pid, {_, [{process, Server}]}}, Stack})
                 when is_pid(Server), node(Server) =/= node(); element(2, Server) =/= node() ->
