@@ -37,7 +37,7 @@ impl Probe {
     ///
     /// Three seconds are enough for most incidents. If something is growing, the probe watches it
     /// for a second interval. To distinguish restarts from other starts, it sends a system message
-    /// to each supervisor that was active during the interval. If native code blocks the
+    /// to up to 1,000 supervisors that were active during the interval. If native code blocks the
     /// schedulers, this method returns after about eight seconds with only that finding.
     ///
     /// # Errors
@@ -92,7 +92,7 @@ impl Probe {
 /// A problem, and whether it is a finding rather than an observation.
 type Judged = (Problem, bool);
 
-fn diagnose(node: &str, seen: &Measurements) -> Inspection {
+pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
     let mut load = Load::between(node, &seen.before, &seen.after);
     let looks: Vec<_> = seen
         .readings

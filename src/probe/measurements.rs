@@ -114,6 +114,7 @@ impl Probe {
         let begin = Instant::now();
         self.spikes.take();
         let before = self.sample(true).await?;
+        self.note_first(&before);
         let holders = before.processes.iter().filter(|it| it.binaries > 0);
         let holders = holders.map(|process| Term::Pid(process.pid.clone()));
         let queues = || before.queues.iter();
@@ -139,17 +140,16 @@ impl Probe {
             .updates
             .as_ref()
             .is_some_and(|it| it.strong_count() > 0);
-        let after = self.sample(is_watching).await?;
-        let wanted = Term::list(callers(&first).chain(suspects(&after)));
+        (seen.before, seen.after) = (before, self.sample(is_watching).await?);
+        self.note_both(&seen);
+        let wanted = Term::list(callers(&first).chain(suspects(&seen.after)));
         let second: Activities = self.ask(request("waits", wanted)).await?;
-        let wanted = Term::list(callers(&second).chain(suspects(&after)));
+        let wanted = Term::list(callers(&second).chain(suspects(&seen.after)));
         let third = self.ask(request("follow", wanted)).await?;
         let seconds = i64::try_from(begin.elapsed().as_secs()).unwrap_or_default();
         let restarts = self.ask(request("restarts", Term::Int(seconds + 1)));
         Ok(Measurements {
             restarts: restarts.await?,
-            before,
-            after,
             looks: [first, second, third],
             look_step: 0,
             spikes: self.spikes.take(),

@@ -66,6 +66,7 @@ mod measurements;
 mod name;
 mod nodes;
 mod process;
+mod progress;
 mod rank;
 mod sample;
 mod spike;
@@ -79,6 +80,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use tokio::sync::mpsc::WeakSender;
+use tokio::sync::watch::Sender;
 
 pub use account::{Account, Backlog, Errors, Gap, Kind, Queue, Usage};
 pub use activity::{Wait, WaitKind};
@@ -93,6 +95,8 @@ pub use load::{Load, Peer, Process, RunQueues, Table};
 pub use name::ProcessRef;
 pub use nodes::Nodes;
 pub use process::ProcessInfo;
+#[doc(hidden)]
+pub use progress::Progress;
 pub use rank::rank;
 pub use sample::Memory;
 pub use trace::{Call, Coverage, Cut, Outcome, Trace, TraceBuilder, Value};
@@ -143,6 +147,7 @@ pub struct Probe {
     spikes: Spikes,
     /// Where spikes go while [`Probe::watch`] runs.
     updates: Option<WeakSender<Update>>,
+    progress: Sender<Progress>,
 }
 
 impl Probe {
@@ -165,6 +170,7 @@ impl Probe {
             last: None,
             spikes: Spikes::default(),
             updates: None,
+            progress: Sender::default(),
         })
     }
 
@@ -264,7 +270,12 @@ impl Probe {
             };
             match items.first().and_then(Term::as_tuple) {
                 Some([Term::Int(its), answer]) if *its == number => {
+                    self.progress
+                        .send_modify(|it| it.answers = it.answers.saturating_add(1));
                     return ProbeError::result(&self.node, answer);
+                }
+                Some([tag, totals]) if tag.as_atom() == Some("totals") => {
+                    self.note_totals(error::read(totals)?);
                 }
                 Some([Term::Atom(_), spike]) => self.pass_on(spike),
                 // Other numbers belong to futures that were dropped.

@@ -6,6 +6,7 @@ mod changes;
 mod compare;
 mod findings;
 mod process;
+mod slow;
 mod stopped;
 #[cfg(test)]
 mod tests;
@@ -14,15 +15,18 @@ mod watch;
 mod words;
 
 use std::cell::{Cell, RefCell};
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use beamlink::NodeName;
 use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
-use beamlink::probe::{Inspection, Probe};
+use beamlink::probe::{Inspection, Probe, Progress};
 use beamlink::runtime::Item;
 use beamlink::term::{Atom, Term};
 use serde_json::json;
+use tokio::sync::watch::Receiver;
 
 pub(crate) use account::text as account_text;
 pub(crate) use process::rows as process_rows;
@@ -96,6 +100,9 @@ pub(crate) struct InspectArgs {
     /// The number of nodes that are being inspected.
     #[arg(skip)]
     running: Cell<usize>,
+    /// How far each inspection has come, by the label of its node.
+    #[arg(skip)]
+    progress: RefCell<HashMap<Option<NodeName>, Receiver<Progress>>>,
     /// The inspections that are not printed yet.
     #[arg(skip)]
     collected: RefCell<Vec<Inspection>>,
@@ -121,7 +128,7 @@ impl Command for InspectArgs {
     fn timed_out(&self, settings: &Visit, limit: Duration) -> Result<Answer, Failure> {
         match self.watch {
             true => self.watches.result(settings),
-            false => Err(Failure::timeout(limit)),
+            false => self.incomplete(settings, Failure::timeout(limit)),
         }
     }
 
@@ -135,7 +142,10 @@ impl Command for InspectArgs {
         if self.watch {
             return watch::run(self, visitor, settings).await;
         }
-        noting_silence(visitor, self.answer(visitor, settings)).await
+        match noting_silence(visitor, self.answer(visitor, settings)).await {
+            Err(failure) if failure.exit == Exit::Timeout => self.incomplete(settings, failure),
+            result => result,
+        }
     }
 }
 
@@ -172,6 +182,15 @@ impl InspectArgs {
         findings::report(inspections, self.earlier.as_ref(), &self.targets.borrow())
     }
 
+    /// Returns what the node has sent before a timeout. It is too little for a comparison.
+    fn incomplete(&self, settings: &Visit, timeout: Failure) -> Result<Answer, Failure> {
+        let progress = self.progress.borrow_mut().remove(&settings.label);
+        let Some((_, partial)) = progress.and_then(|it| it.borrow().partial.clone()) else {
+            return Err(timeout);
+        };
+        Ok(findings::report(vec![partial], None, &self.targets.borrow()).despite(timeout))
+    }
+
     async fn answer(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let limit = settings.timeout.unwrap_or(AT_ONCE);
         let process: Option<Term> = match &self.named {
@@ -187,7 +206,12 @@ impl InspectArgs {
             Some(process) => return self.show(&mut probe, process, visitor, settings).await,
             None if self.tree => probe.supervision_trees().await?,
             None => {
-                let mut inspection = probe.examine(self.interval).await?;
+                let (label, progress) = (settings.label.clone(), probe.progress());
+                self.progress.borrow_mut().insert(label, progress.clone());
+                let mut inspection = tokio::select! {
+                    inspection = probe.examine(self.interval) => inspection?,
+                    never = slow::note_progress(visitor.peer(), progress, self.interval) => never,
+                };
                 inspection.promote(|problem| findings::is_among(problem, &self.fail_on));
                 if settings.label.is_none() {
                     return Ok(self.report(vec![inspection]));
