@@ -6,6 +6,7 @@ mod beside;
 mod commands;
 mod foreign;
 mod ground;
+mod harm;
 mod harmless;
 mod incidents;
 mod inspect;

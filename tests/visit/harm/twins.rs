@@ -1,0 +1,140 @@
+//! Two nodes with the same extreme, of which only one is visited, and the checks that compare them.
+
+use std::time::{Duration, Instant};
+
+use interop::{AskError, BeamNode, BeamOptions, Missing, Otp};
+
+use super::commands::Budget;
+use super::quota::Quota;
+use crate::visit::ground::{LIMIT, PEER, Target};
+
+/// The share of a core, in percent, that a node with the extreme `quota` gets.
+const QUOTA: u32 = 15;
+
+/// What `Fixture.Meter.read/0` returns.
+#[derive(Debug, Clone, Copy, Default)]
+struct Reading {
+    bytes: i64,
+    peak_bytes: i64,
+    cpu_millis: i64,
+    hold_millis: i64,
+}
+
+pub(super) struct Twins {
+    _quotas: Vec<Quota>,
+    pub(super) visited: Target,
+    twin: BeamNode,
+    pub(super) extreme: String,
+    /// The number of processes and tables.
+    pub(super) size: i64,
+    /// What the manual adds to the peak of `inspect` and `top` on this node.
+    pub(super) copied_bytes: i64,
+    last: [Reading; 2],
+    /// The greatest budget for the peak so far. The kernel remembers the peak of the whole run.
+    peak_budget: i64,
+}
+
+/// Before OTP 26.2, the probe copies one dictionary at a time, of up to this many bytes.
+const DICTIONARY: i64 = 64_000_000;
+
+fn settings(options: BeamOptions<'static>) -> BeamOptions<'static> {
+    options.erl("+S 2:2")
+}
+
+fn read(node: &mut BeamNode) -> Result<Reading, AskError> {
+    let figures = node.ask("Fixture.Meter.read()")?;
+    let [bytes, peak_bytes, cpu_millis, hold_millis] = serde_json::from_str(&figures).unwrap();
+    Ok(Reading {
+        bytes,
+        peak_bytes,
+        cpu_millis,
+        hold_millis,
+    })
+}
+
+impl Twins {
+    pub(super) fn start(otp: &Otp, extreme: &str) -> Result<Twins, Missing> {
+        let mut visited = Target::with(otp, PEER, settings)?;
+        let mut twin = BeamNode::start(settings(visited.beam_options("twin@localhost")))?;
+        std::thread::scope(|scope| {
+            for node in [&mut visited.beam, &mut twin] {
+                scope.spawn(move || node.value(&format!("Fixture.Extreme.start(:{extreme})")));
+            }
+        });
+        let size = "length(Process.list()) + length(:ets.all())";
+        let (mut quotas, mut sizes) = (Vec::new(), Vec::new());
+        for node in [&mut visited.beam, &mut twin] {
+            sizes.push(node.value(size).parse().unwrap());
+            node.value("Fixture.Meter.start()");
+            if extreme == "quota" {
+                let pid = node.value("String.to_integer(System.pid())");
+                quotas.push(Quota::set(pid.parse().unwrap(), QUOTA)?);
+            }
+        }
+        let one_key = "Process.info(self(), {:dictionary, :key})";
+        let copies = extreme == "dictionary" && twin.ask(one_key).is_err();
+        Ok(Twins {
+            copied_bytes: if copies { DICTIONARY } else { 0 },
+            _quotas: quotas,
+            last: [&mut visited.beam, &mut twin].map(|node| read(node).unwrap()),
+            extreme: extreme.to_owned(),
+            size: sizes[0],
+            peak_budget: 0,
+            visited,
+            twin,
+        })
+    }
+
+    /// Waits until the node has no visitor, and has had time to clean up.
+    pub(super) fn settle(&mut self) -> Result<(), AskError> {
+        let begin = Instant::now();
+        while self.visited.beam.ask("Node.list(:hidden)")? != "[]" {
+            assert!(begin.elapsed() < LIMIT, "the node still has a visitor");
+            self.twin.ask("Node.list(:hidden)")?;
+            std::thread::sleep(Duration::from_millis(200));
+        }
+        std::thread::sleep(Duration::from_millis(300));
+        Ok(())
+    }
+
+    /// Returns what the visited node has used beyond its twin since the previous call, and whether
+    /// that is within `budget`.
+    pub(super) fn compare(&mut self, budget: Budget) -> Result<(String, bool), AskError> {
+        let now @ [own, twin] = [read(&mut self.visited.beam)?, read(&mut self.twin)?];
+        let [own_before, twin_before] = std::mem::replace(&mut self.last, now);
+        let twin_cpu = twin.cpu_millis - twin_before.cpu_millis;
+        let cpu = own.cpu_millis - own_before.cpu_millis - twin_cpu;
+        let (peak, hold) = (
+            own.peak_bytes - twin.peak_bytes,
+            own.hold_millis - twin.hold_millis,
+        );
+        self.peak_budget = self.peak_budget.max(budget.peak_bytes);
+        // The same work does not take two nodes the same time.
+        let cpu_budget = budget.cpu_millis + twin_cpu / 2;
+        let (peak_mb, budget_mb) = (peak / 1_000_000, self.peak_budget / 1_000_000);
+        let text = format!(
+            "CPU {cpu} of {cpu_budget} ms, peak {peak_mb} of {budget_mb} MB, hold {hold} of {} ms",
+            budget.hold_millis
+        );
+        let is_within = cpu <= cpu_budget && peak <= self.peak_budget && hold <= budget.hold_millis;
+        Ok((text, is_within))
+    }
+
+    /// Returns the memory of both nodes, and whether the visited one has at most 10 MB or 5% more.
+    /// After a trace session, the VM's own cleaner keeps its heap for a minute.
+    pub(super) fn compare_memory(&mut self) -> Result<(String, bool), AskError> {
+        let begin = Instant::now();
+        loop {
+            let (own, twin) = (
+                read(&mut self.visited.beam)?.bytes,
+                read(&mut self.twin)?.bytes,
+            );
+            let is_within = own - twin <= (twin / 20).max(10_000_000);
+            if is_within || begin.elapsed() > Duration::from_secs(70) {
+                let text = format!("{} MB, the twin {} MB", own / 1_000_000, twin / 1_000_000);
+                return Ok((text, is_within));
+            }
+            std::thread::sleep(Duration::from_millis(500));
+        }
+    }
+}
