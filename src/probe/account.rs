@@ -313,7 +313,7 @@ impl Gap {
             ),
             Skipped::HugeMailboxes => (
                 "the memory and binaries of a process with over a million messages",
-                "counting would hold a scheduler, so only the least possible size is shown",
+                "counting would hold a scheduler, so 100 bytes are assumed for each",
             ),
             Skipped::ManySupervisors => (
                 "the restarts of some supervisors",

@@ -141,17 +141,20 @@ Once = fun(Key, Get) ->
     end
 end,
 % Each of these items visits each message, which takes 20 to 50 ms for a million. Beyond that, the
-% answer is the least that so many messages take.
+% answer assumes 100 bytes for each. The dictionary has `is_exact` while the user asks about certain
+% processes, whose answers have no place to say what is missing.
 Sizes = [memory, total_heap_size, garbage_collection_info],
 AskFlooded = fun(Pid, Items) ->
     #{message_queue_len := Messages} = Others =
         maps:from_list(Existing(process_info(Pid, [message_queue_len | Items -- Sizes]))),
-    Messages > 1000000 andalso Skip(huge_mailboxes),
+    IsCounted = Messages =< 1000000 orelse get(is_exact) =:= true,
+    IsCounted orelse Skip(huge_mailboxes),
+    Words = 100 * Messages div erlang:system_info(wordsize),
     Size = fun
-        (Item) when Messages =< 1000000 -> element(2, Existing(process_info(Pid, Item)));
-        (memory) -> 11 * Messages * erlang:system_info(wordsize);
-        (total_heap_size) -> 11 * Messages;
-        (Item) -> [{Key, if Key =:= mbuf_size -> 11 * Messages; true -> 0 end}
+        (Item) when IsCounted -> element(2, Existing(process_info(Pid, Item)));
+        (memory) -> 100 * Messages;
+        (total_heap_size) -> Words;
+        (Item) -> [{Key, if Key =:= mbuf_size -> Words; true -> 0 end}
                    || {Key, _} <- element(2, process_info(self(), Item))]
     end,
     Answer = fun
@@ -161,13 +164,21 @@ AskFlooded = fun(Pid, Items) ->
     lists:map(Answer, Items)
 end,
 LongMailbox = 10000,
-% Does the same as AskEach, in any order, for a list of Items that has some of the sizes.
-AskSizes = fun(Pids, Items) ->
-    Flooded = Select(AskEach(Pids, message_queue_len),
-                     ets:fun2ms(fun({Pid, {_, Messages}}) when Messages >= LongMailbox -> Pid end)),
-    [{Pid, try AskFlooded(Pid, Items) catch error:gone -> undefined end} || Pid <- Flooded]
-        ++ AskEach(Pids -- Flooded, Items)
+% Returns Pids in any order, and their answers to a list of Items that has some of the sizes.
+SizesOf = fun(Pids, Items) ->
+    Lengths = Each(fun erlang:process_info/2, Pids, message_queue_len),
+    Flooded = case lists:max([undefined | Lengths]) of
+        {_, Longest} when Longest >= LongMailbox ->
+            Select(lists:zip(Pids, Lengths),
+                   ets:fun2ms(fun({Pid, {_, Messages}}) when Messages >= LongMailbox -> Pid end));
+        _ -> []
+    end,
+    Others = Pids -- Flooded,
+    {Flooded ++ Others,
+     [try AskFlooded(Pid, Items) catch error:gone -> undefined end || Pid <- Flooded]
+         ++ Each(fun erlang:process_info/2, Others, Items)}
 end,
+AskSizes = fun(Pids, Items) -> {All, Answers} = SizesOf(Pids, Items), lists:zip(All, Answers) end,
 % Returns {Pid, bytes}, in any order. To count them visits each link and monitor, which takes up to
 % 0.3 s for a million. The VM does not tell their number, but they lie outside of the heap, and take
 % 40 to 100 bytes each. Messages can lie there too.
@@ -410,7 +421,8 @@ end,
   greatest => Greatest, has_keys => HasKeys, identify => Identify, in_batches => InBatches,
   initial_call => InitialCall, is_probe => IsProbe, is_supervisor => IsSupervisor,
   kind_of => KindOf, local_pids => LocalPids, look_up_each => LookUpEach, millis => Millis,
-  name_of => NameOf, read_reply => ReadReply, resolve => Resolve, select => Select, skip => Skip,
-  spawners => Spawners, spread => Spread, state_request => StateRequest, subset => Subset,
-  take_skipped => TakeSkipped, thin => Thin, 'try' => Try, with_few_links => WithFewLinks,
-  with_label => WithLabel, within => Within, yield => Yield}.
+  name_of => NameOf, read_reply => ReadReply, resolve => Resolve, select => Select,
+  sizes_of => SizesOf, skip => Skip, spawners => Spawners, spread => Spread,
+  state_request => StateRequest, subset => Subset, take_skipped => TakeSkipped, thin => Thin,
+  'try' => Try, with_few_links => WithFewLinks, with_label => WithLabel, within => Within,
+  yield => Yield}.

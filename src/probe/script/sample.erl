@@ -20,7 +20,8 @@
   fold_parts := FoldParts, greatest := Greatest, identify := Identify, initial_call := InitialCall,
   connecting := Connecting, name_of := NameOf, select := Select, subset := Subset,
   existing := Existing, take_skipped := TakeSkipped, thin := Thin, 'try' := Try, within := Within,
-  ask_memory := AskMemory, ask_sizes := AskSizes, look_up_each := LookUpEach, yield := Yield} = CommonFile,
+  ask_memory := AskMemory, sizes_of := SizesOf, look_up_each := LookUpEach,
+  yield := Yield} = CommonFile,
 #{largest_groups := LargestGroups} = StacksFile,
 #{are_delayed := AreDelayed, read_schedulers := ReadSchedulers,
   read_vitals := ReadVitals} = VitalsFile,
@@ -49,7 +50,7 @@ end)(),
 % of binaries, whether it is suspended} for each. Unlike `memory`, these items wake no process.
 MeasurePart = fun(Part, Number) ->
     Items = [garbage_collection_info, reductions, message_queue_len, status],
-    {Pids, Infos} = lists:unzip(AskSizes(Part, Items)),
+    {Pids, Infos} = SizesOf(Part, Items),
     Answers = lists:zip3(Pids, LookUpEach(Known, Pids), Infos),
     ets:insert(Known, Select(Answers, ets:fun2ms(fun
         ({Pid, [{_, Before, _, _}], [_, {_, Now} | _]}) -> {Pid, Now, Number, Before};

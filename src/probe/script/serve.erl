@@ -84,16 +84,18 @@ Handle = fun
     (trees, _) ->
         Complete(lists:append(Collect(fun(Pid) -> DescribeTree(Pid, 0) end, FindRoots())))
 end,
-FollowsSample = fun
-    (Request) when is_tuple(Request) ->
-        lists:member(element(1, Request), [gauges, waits, follow, restarts]);
-    (Request) -> lists:member(Request, [reductions, largest_origin, growing_tables])
+% The later requests of an inspection use the costly answers of its last sample.
+Prepare = fun(Request) ->
+    Name = if is_tuple(Request) -> element(1, Request); true -> Request end,
+    IsExact = lists:member(Name, [process, state, messages, tree, trees]),
+    put(is_exact, IsExact),
+    (IsExact orelse Name =:= sample orelse Name =:= all_waits) andalso ForgetCostly()
 end,
 (fun Serve({Counts, Waited} = Suspensions) ->
     receive
         {request, Number, Request} ->
             ForgetAnswers(),
-            FollowsSample(Request) orelse ForgetCostly(),
+            Prepare(Request),
             [put(Key, 0) || Key <- [printed, searched, described]],
             UpdateOrigins(),
             Words = 16777216 + 20 * erlang:system_info(process_count),

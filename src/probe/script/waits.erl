@@ -99,7 +99,9 @@ ResolveValue = fun
         {ok, Name} = erl_parse:parse_term(Tokens),
         Resolve(Node, Name)
 end,
-MayCopyLinks = fun(Pid) -> node(Pid) =/= node() orelse WithFewLinks([Pid]) =/= [] end,
+MayCopyLinks = fun(Pid) ->
+    get(is_exact) =:= true orelse node(Pid) =/= node() orelse WithFewLinks([Pid]) =/= []
+end,
 WaitItems = [current_function, current_stacktrace, stack_size, total_heap_size],
 % A caller monitors its server. With several monitors, the values on its stack decide.
 DescribeWait = fun(Pid, #{current_function := {_, Function, _} = Current} = Info) ->

@@ -67,6 +67,22 @@ fn a_crash_loop_is_found_among_more_busy_supervisors_than_are_asked() {
     });
 }
 
+/// Such an answer has no place to say that a figure is only assumed.
+#[test]
+#[ignore = "system"]
+fn a_process_that_is_named_is_measured_whatever_its_mailbox() {
+    with_each("a named process with a huge mailbox", |ground| {
+        let flood = "pid = spawn(Process, :sleep, [:infinity]); Process.register(pid, :flooded); \
+            Enum.each(1..1_100_000, &send(pid, &1)); elem(Process.info(pid, :memory), 1)";
+        let bytes = ground.beam.value(flood);
+        let said = ground.command(&["inspect", PEER, "flooded", "--json"], "");
+        assert!(
+            said.stdout.contains(&format!(r#""memory":{bytes},"#)),
+            "{said:?}"
+        );
+    });
+}
+
 /// A command, and the signal that it gets after some time.
 #[derive(Debug, Clone, Copy)]
 struct Visit(Command, Option<(&'static str, Duration)>);
