@@ -37,7 +37,7 @@ impl Probe {
     ///
     /// Three seconds are enough for most incidents. If something is growing, the probe watches it
     /// for a second interval. To distinguish restarts from other starts, it sends a system message
-    /// to each supervisor that was active during the interval. If native code blocks the
+    /// to up to 1,000 supervisors that were active during the interval. If native code blocks the
     /// schedulers, this method returns after about eight seconds with only that finding.
     ///
     /// # Errors
@@ -92,7 +92,7 @@ impl Probe {
 /// A problem, and whether it is a finding rather than an observation.
 type Judged = (Problem, bool);
 
-fn diagnose(node: &str, seen: &Measurements) -> Inspection {
+pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
     let mut load = Load::between(node, &seen.before, &seen.after);
     let looks: Vec<_> = seen
         .readings
@@ -111,9 +111,9 @@ fn diagnose(node: &str, seen: &Measurements) -> Inspection {
     if !seen.after.saw_spikes {
         load.account.gaps.push(Gap {
             part: "short spikes".to_owned(),
-            reason:
-                "another tool has the node's system monitor, or the probe could not start its own"
-                    .to_owned(),
+            reason: "another beamlink command or another tool has the node's system monitor, or \
+                     the probe could not start its own"
+                .to_owned(),
             has_failed: false,
         });
     }

@@ -16,7 +16,8 @@
 %   Send             sends a list of terms to the client
 
 #{ask := Ask, collect := Collect, resolve := Resolve, take_skipped := TakeSkipped,
-  forget_answers := ForgetAnswers, 'try' := Try, yield := Yield} = CommonFile,
+  forget_answers := ForgetAnswers, forget_costly := ForgetCostly, 'try' := Try,
+  yield := Yield} = CommonFile,
 #{update_origins := UpdateOrigins} = StacksFile,
 #{look := Look, take_exited_share := TakeExitedShare} = WorkFile,
 #{sees_spikes := SeesSpikes, stop_watching := StopWatching,
@@ -83,10 +84,18 @@ Handle = fun
     (trees, _) ->
         Complete(lists:append(Collect(fun(Pid) -> DescribeTree(Pid, 0) end, FindRoots())))
 end,
+% The later requests of an inspection use the costly answers of its last sample.
+Prepare = fun(Request) ->
+    Name = if is_tuple(Request) -> element(1, Request); true -> Request end,
+    IsExact = lists:member(Name, [process, state, messages, tree, trees]),
+    put(is_exact, IsExact),
+    (IsExact orelse Name =:= sample orelse Name =:= all_waits) andalso ForgetCostly()
+end,
 (fun Serve({Counts, Waited} = Suspensions) ->
     receive
         {request, Number, Request} ->
             ForgetAnswers(),
+            Prepare(Request),
             [put(Key, 0) || Key <- [printed, searched, described]],
             UpdateOrigins(),
             Words = 16777216 + 20 * erlang:system_info(process_count),
