@@ -5,12 +5,13 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use beamlink::Node;
 use beamlink::cluster::{AtGuestLimit, Event, Refusal, RefusalKind};
 use beamlink::dist::HandshakeError;
 use beamlink::epmd::{EpmdError, RegisterError};
 use beamlink::gossip::VerdictKind;
 use beamlink::node::StartError;
+use beamlink::{Node, NodeName};
+use beamlink_wire::shell::quoted;
 use tracing::Level;
 
 use super::console;
@@ -19,7 +20,7 @@ use super::export::Exports;
 use super::log::Scribe;
 use super::output::{self, Notice, Output, start_log_with};
 use super::own_name;
-use super::reload::reload;
+use super::reload::Reload;
 use super::service;
 use super::settings::{Flags, Settings};
 use super::signals::{Hangup, Signals};
@@ -66,70 +67,82 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
         Ok(listener) => listener,
         Err(error) => return not_started(&error, Exit::NotStarted),
     };
-    let node = tokio::select! {
-        started = start(&settings) => match started {
-            Ok(node) => node,
-            Err(error) => return not_started(&error, status(&error)),
-        },
-        name = signals.next() => return left_on(name),
-        () = until(deadline) => return timed_out(),
-    };
-    let view = View {
-        observer: node.observer(),
-        wanted: settings.ready_when,
-    };
-    exports.watch(&view);
-    // It ends with this function.
-    let _http = match serve_http(listener, view) {
-        Ok(server) => server,
-        Err(error) => {
-            node.stop().await;
-            return not_started(&error, Exit::NotStarted);
-        }
-    };
-    let watch = Watch {
-        node: &node,
-        output: Output {
-            json: settings.json,
-        },
-        wanted: settings.exit_when,
-        cookie_origin: settings.cookie_origin(),
-        command_flags: flags.for_command(),
-        is_defect_logged: AtomicBool::new(false),
-    };
-    let exit = tokio::select! {
-        told = watch.run() => match told {
-            Ok(()) => Exit::Done,
+    let mut reload = Reload::new(&settings, flags, hangup);
+    let mut name = None;
+    loop {
+        let node = tokio::select! {
+            started = start(&settings, name.take()) => match started {
+                Ok(node) => node,
+                Err(error) => return not_started(&error, status(&error)),
+            },
+            name = signals.next() => return left_on(name),
+            () = until(deadline) => return timed_out(),
+        };
+        let view = View {
+            observer: node.observer(),
+            wanted: settings.ready_when,
+        };
+        exports.watch(&view);
+        // It ends with this node.
+        let _http = match serve_http(listener.as_ref(), view) {
+            Ok(server) => server,
             Err(error) => {
-                tracing::warn!("cannot write events to stdout ({error}): shutting down");
-                if console::is_closed(&error) {
-                    Exit::Done
-                } else {
-                    Exit::Unwritten
-                }
+                node.stop().await;
+                return not_started(&error, Exit::NotStarted);
             }
-        },
-        name = signals.next() => left_on(name),
-        () = until(deadline) => timed_out(),
-        () = reload(&node, &settings, flags, hangup) => Exit::Done,
-        () = tell_of_silence(&node) => Exit::Done,
-        () = service::tell(node.observer()) => Exit::Done,
-    };
-    service::stopping();
-    // Beside ExESDB's defect, stopping can take seconds. A further signal ends the wait.
-    tokio::select! {
-        () = node.stop() => {}
-        _ = signals.next() => {}
+        };
+        let watch = Watch {
+            node: &node,
+            output: Output {
+                json: settings.json,
+            },
+            wanted: settings.exit_when,
+            cookie_origin: settings.cookie_origin(),
+            command_flags: flags.for_command(),
+            is_name_open: settings.own_hosts.is_some(),
+            is_defect_logged: AtomicBool::new(false),
+        };
+        let exit = tokio::select! {
+            told = watch.run() => Some(told.map_or_else(unwritten, |()| Exit::Done)),
+            name = signals.next() => Some(left_on(name)),
+            () = until(deadline) => Some(timed_out()),
+            () = reload.run(&node) => Some(Exit::Done),
+            () = tell_of_silence(&node, &watch.command_flags) => Some(Exit::Done),
+            () = service::tell(node.observer()) => Some(Exit::Done),
+            corrected = own_name::corrected(&node, &settings) => {
+                tracing::info!("starting again as {corrected}, in the form of the cluster's names");
+                name = Some(corrected);
+                None
+            }
+        };
+        if exit.is_some() {
+            service::stopping();
+        }
+        // Beside ExESDB's defect, stopping can take seconds. A further signal ends the wait.
+        tokio::select! {
+            () = node.stop() => {}
+            name = signals.next() => return exit.unwrap_or_else(|| left_on(name)),
+        }
+        if let Some(exit) = exit {
+            return exit;
+        }
     }
-    exit
+}
+
+fn unwritten(error: io::Error) -> Exit {
+    tracing::warn!("cannot write events to stdout ({error}): shutting down");
+    match console::is_closed(&error) {
+        true => Exit::Done,
+        false => Exit::Unwritten,
+    }
 }
 
 /// Nothing, where no HTTP is wanted.
-fn serve_http(listener: Option<TcpListener>, view: View) -> io::Result<Option<HttpServer>> {
+fn serve_http(listener: Option<&TcpListener>, view: View) -> io::Result<Option<HttpServer>> {
     let Some(listener) = listener else {
         return Ok(None);
     };
-    let server = HttpServer::start(listener, Limits::default(), view)?;
+    let server = HttpServer::start(listener.try_clone()?, Limits::default(), view)?;
     tracing::info!("http://{}/", server.address());
     Ok(Some(server))
 }
@@ -145,12 +158,17 @@ struct HttpNotServed {
     error: io::Error,
 }
 
-async fn start(settings: &Settings) -> Result<Node, StartError> {
+/// Starts the node under `name`, or else under the one that suits the nodes that are listed.
+async fn start(settings: &Settings, name: Option<String>) -> Result<Node, StartError> {
+    let name = match name {
+        Some(name) => name,
+        None => own_name::choose(settings).await,
+    };
     let at_guest_limit = match settings.force_visible {
         true => AtGuestLimit::StayVisible,
         false => AtGuestLimit::HideUntilFree,
     };
-    let mut builder = Node::builder(&own_name::choose(settings).await)
+    let mut builder = Node::builder(&name)
         .cookie(settings.cookie.clone())
         .epmd(settings.epmd)
         .epmd_port(settings.epmd_port)
@@ -210,7 +228,7 @@ async fn start(settings: &Settings) -> Result<Node, StartError> {
 const SILENCE: Duration = Duration::from_secs(10);
 
 /// Says once that nobody was found, which a person would take for a cluster without other nodes. Never ends.
-async fn tell_of_silence(node: &Node) {
+async fn tell_of_silence(node: &Node, command_flags: &str) {
     tokio::time::sleep(SILENCE).await;
     let observer = node.observer();
     let heard = observer.datagrams();
@@ -220,7 +238,9 @@ async fn tell_of_silence(node: &Node) {
     if is_silent && !strategies.is_empty() && *observer.count().borrow() == 0 {
         let names: Vec<String> = strategies.into_iter().map(|by| by.name).collect();
         tracing::warn!(
-            "no node was found by {} in {} s: run `beamlink doctor` to find out why",
+            "no node was found by {} in {} s: if the nodes find each other in another way, name \
+             one (--peer NODE) or that way (--discover); otherwise run `beamlink \
+             doctor{command_flags}` to find out why",
             names.join(", "),
             SILENCE.as_secs()
         );
@@ -262,6 +282,8 @@ struct Watch<'a> {
     cookie_origin: String,
     /// The flags that a printed command needs to reach the same nodes.
     command_flags: String,
+    /// Whether the form of our name may still change.
+    is_name_open: bool,
     is_defect_logged: AtomicBool,
 }
 
@@ -318,7 +340,7 @@ impl Watch<'_> {
                 hidden,
                 reason: reason.to_string(),
             },
-            Event::Refused { node, refusal } => self.refused(node.to_string(), &refusal),
+            Event::Refused { node, refusal } => self.refused(&node, &refusal),
             Event::SortsBefore { node } => Notice::SortsBefore {
                 node: node.to_string(),
                 message,
@@ -363,7 +385,7 @@ impl Watch<'_> {
             } => Notice::HeartbeatRejected {
                 source: address,
                 reason: kind.as_str(),
-                message: detail,
+                message: detail.map(|detail| detail + remedy_for_secret(kind)),
                 count,
             },
             _ => {
@@ -374,25 +396,42 @@ impl Watch<'_> {
         self.say(notice).await
     }
 
-    fn refused(&self, node: String, refusal: &Refusal) -> Notice {
+    fn refused(&self, node: &NodeName, refusal: &Refusal) -> Notice {
         // Kept as it is: the cookie is not the fault of this node.
         let is_attack = refusal.detail == HandshakeError::OwnChallenge.to_string();
+        let (peer, flags) = (quoted(node.as_str()), &self.command_flags);
+        let doctor = format!("`beamlink doctor {peer}{flags}`");
         let message = match refusal.kind {
-            RefusalKind::Cookie if !is_attack => format!(
-                "cookie mismatch: it does not accept the cookie from {}; `beamlink doctor {node}` \
-                 tries others",
+            RefusalKind::Cookie if is_attack => refusal.detail.clone(),
+            RefusalKind::Cookie => format!(
+                "cookie mismatch: it does not accept the cookie from {}; {doctor} tries others",
                 self.cookie_origin
             ),
+            RefusalKind::NameForm => own_name::mismatch(self.node.name(), node, self.is_name_open),
             kind if refusal.detail.is_empty() => kind.to_string(),
-            _ => refusal.detail.clone(),
+            // These are about our own name, which the doctor does not use.
+            RefusalKind::AlreadyConnected | RefusalKind::NameTaken => refusal.detail.clone(),
+            _ => format!("{}; see {doctor}", refusal.detail),
         };
         Notice::Refused {
-            node: Some(node),
+            node: Some(node.to_string()),
             address: refusal.address.map(|address| address.to_string()),
             reason: refusal.kind.as_str(),
             message: Some(message),
             count: 1,
         }
+    }
+}
+
+/// Returns the end of the warning about a heartbeat that our gossip secret does not fit.
+fn remedy_for_secret(kind: VerdictKind) -> &'static str {
+    match kind {
+        VerdictKind::PlainButSecret => "; to join that node, add --no-secret",
+        VerdictKind::EncryptedButNoSecret => " (--secret-file, EX_ESDB_CLUSTER_SECRET)",
+        VerdictKind::Undecryptable => {
+            "; to join that node, give its secret (--secret-file, EX_ESDB_CLUSTER_SECRET)"
+        }
+        _ => "",
     }
 }
 

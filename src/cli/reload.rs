@@ -37,46 +37,77 @@ fn reload_tls(held: Option<&Tls>, read: Option<&Tls>) {
     }
 }
 
-/// Reads them again at each hangup; never ends.
-pub(super) async fn reload(node: &Node, settings: &Settings, flags: &Flags, mut hangup: Hangup) {
-    let mut held = Secrets::of(settings);
-    loop {
-        hangup.next().await;
-        let flags = flags.clone();
-        // The node's main loop goes on meanwhile: a file may be a pipe, or on a network drive that does not answer.
-        let read = tokio::task::spawn_blocking(move || {
-            Settings::resolve(&flags, &Surroundings::of_this_process())
-        });
-        let read = match read.await {
-            Ok(Ok(settings)) => Ok((Secrets::of(&settings), settings.tls)),
-            Ok(Err(error)) => Err(error.to_string()),
-            Err(panicked) => Err(panicked.to_string()),
-        };
-        let (read, tls) = match read {
-            Ok(read) => read,
-            Err(error) => {
-                tracing::error!("SIGHUP: reload failed, nothing was changed: {error}");
-                continue;
-            }
-        };
-        if read.cookie != held.cookie {
-            tracing::info!("SIGHUP: new handshakes use the cookie {}", read.cookie);
-            node.set_cookie(read.cookie.clone());
+/// Reads them again at each hangup.
+pub(super) struct Reload<'a> {
+    settings: &'a Settings,
+    flags: &'a Flags,
+    hangup: Hangup,
+    held: Secrets,
+}
+
+impl<'a> Reload<'a> {
+    pub(super) fn new(settings: &'a Settings, flags: &'a Flags, hangup: Hangup) -> Reload<'a> {
+        let held = Secrets::of(settings);
+        Reload {
+            settings,
+            flags,
+            hangup,
+            held,
         }
-        if (&read.gossip, &read.old) != (&held.gossip, &held.old) {
-            let shown = |secret: &Option<GossipSecret>| {
-                secret
-                    .as_ref()
-                    .map_or("none".to_owned(), GossipSecret::to_string)
+    }
+
+    /// Gives `node` what was read before its start, and then what each hangup brings. Never ends.
+    pub(super) async fn run(&mut self, node: &Node) {
+        let Reload {
+            settings,
+            flags,
+            hangup,
+            held,
+        } = self;
+        if *held != Secrets::of(settings) {
+            node.set_cookie(held.cookie.clone());
+            node.set_gossip_secret(held.gossip.clone(), held.old.clone());
+        }
+        loop {
+            hangup.next().await;
+            let flags = Flags::clone(flags);
+            // The node's main loop goes on meanwhile: a file may be a pipe, or on a network drive that does not answer.
+            let read = tokio::task::spawn_blocking(move || {
+                Settings::resolve(&flags, &Surroundings::of_this_process())
+            });
+            let read = match read.await {
+                Ok(Ok(settings)) => Ok((Secrets::of(&settings), settings.tls)),
+                Ok(Err(error)) => Err(error.to_string()),
+                Err(panicked) => Err(panicked.to_string()),
             };
-            let (gossip, old) = (shown(&read.gossip), shown(&read.old));
-            tracing::info!("SIGHUP: heartbeats use the secret {gossip}; the old secret is {old}");
-            node.set_gossip_secret(read.gossip.clone(), read.old.clone());
+            let (read, tls) = match read {
+                Ok(read) => read,
+                Err(error) => {
+                    tracing::error!("SIGHUP: reload failed, nothing was changed: {error}");
+                    continue;
+                }
+            };
+            if read.cookie != held.cookie {
+                tracing::info!("SIGHUP: new handshakes use the cookie {}", read.cookie);
+                node.set_cookie(read.cookie.clone());
+            }
+            if (&read.gossip, &read.old) != (&held.gossip, &held.old) {
+                let shown = |secret: &Option<GossipSecret>| {
+                    secret
+                        .as_ref()
+                        .map_or("none".to_owned(), GossipSecret::to_string)
+                };
+                let (gossip, old) = (shown(&read.gossip), shown(&read.old));
+                tracing::info!(
+                    "SIGHUP: heartbeats use the secret {gossip}; the old secret is {old}"
+                );
+                node.set_gossip_secret(read.gossip.clone(), read.old.clone());
+            }
+            if read == *held {
+                tracing::info!("SIGHUP: the cookie and the secrets are unchanged");
+            }
+            reload_tls(settings.tls.as_ref(), tls.as_ref());
+            *held = read;
         }
-        if read == held {
-            tracing::info!("SIGHUP: the cookie and the secrets are unchanged");
-        }
-        reload_tls(settings.tls.as_ref(), tls.as_ref());
-        held = read;
     }
 }

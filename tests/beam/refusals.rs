@@ -192,6 +192,8 @@ fn a_long_name_among_short_ones() {
                 message.contains(HOST) && message.contains("long") && message.contains("short"),
                 "{message}"
             );
+            let flag = format!("start it with --name zz_maint_beamlink@{HOST}");
+            assert!(message.ends_with(&flag), "{message}");
             both_stay(&mut beamlink, &mut node);
         },
     );

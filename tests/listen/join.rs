@@ -140,3 +140,58 @@ fn the_test_datagram_of_the_doctor_is_not_reported() {
         assert!(first.to_string().contains("5 bytes"), "{first}");
     });
 }
+
+/// Starts `join` on the host `at`, without a name.
+fn unnamed(ground: &Network, at: usize, cookie: &str, args: &[&str]) -> Beamlink {
+    let options = BeamlinkOptions::new(env!("CARGO_BIN_EXE_beamlink")).on(&ground.hosts[at]);
+    let options = options.env("EX_ESDB_CLUSTER_SECRET", SECRET).args(args);
+    Beamlink::start(options.env("RELEASE_COOKIE", cookie))
+}
+
+fn names(guest: &Beamlink) -> Vec<String> {
+    let ready = guest
+        .events()
+        .into_iter()
+        .filter(|it| it["event"] == "ready");
+    ready
+        .map(|it| it["node"].as_str().unwrap().to_owned())
+        .collect()
+}
+
+#[test]
+#[ignore = "system"]
+fn the_name_takes_the_form_of_the_nodes_that_have_our_cookie() {
+    on(
+        "the_name_takes_the_form",
+        &["n0", "n1", "n2", "n3"],
+        |ground| {
+            let mut options = ground.gossiping("app", 0, Some(GROUP), None);
+            options.name = format!("app@{}", ground.address(0));
+            let mut node = BeamNode::start(options).unwrap();
+            // The guests hear each other, and must not take that for the cluster.
+            let other = ["--no-secret", "--name", "zz_maint_other"];
+            let guests = [
+                unnamed(&ground, 1, COOKIE, &["--no-secret", "--http", "4000"]),
+                unnamed(&ground, 2, COOKIE, &other),
+            ];
+            let stranger = ["--no-secret", "--name", "zz_maint_stranger"];
+            let stranger = unnamed(&ground, 3, "another_cookie", &stranger);
+            let expected = [(1, "beamlink"), (2, "other")]
+                .map(|(at, name)| format!("zz_maint_{name}@{}", ground.address(at)));
+            let listed = format!("[:{:?}, :{:?}]", expected[0], expected[1]);
+            node.wait_until("Enum.sort(Node.list())", &listed, LIMIT);
+            for (guest, name) in guests.iter().zip(expected) {
+                assert_eq!(names(guest)[1..], [name]);
+            }
+            let health = ["health", "http://127.0.0.1:4000/health"];
+            let health = ground.exesdb_command(1, &health).output().unwrap();
+            assert!(health.status.success(), "{health:?}");
+            let warning = stranger.wait_stderr(LIMIT, |line| line.contains("keeping the name"));
+            assert!(warning.contains("cookie"), "{warning}");
+            assert_eq!(names(&stranger).len(), 1);
+
+            let with_secret = unnamed(&ground, 3, COOKIE, &[]);
+            with_secret.wait_stderr(LIMIT, |line| line.ends_with("add --no-secret"));
+        },
+    );
+}

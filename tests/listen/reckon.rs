@@ -28,11 +28,9 @@ fn the_commands_hear_reckon_db_and_announce_nothing() {
                 .env(SECRET.0, SECRET.1);
             objects(&command.output().unwrap()).pop().unwrap()
         };
-        let short = join(&ground, &[]);
-        // The default name is short. The warning names one that works.
-        let warning = short.wait_stderr(LIMIT, |line| line.contains("--name"));
+        // The default name is short.
+        let guest = join(&ground, &[]);
         let long = format!("zz_maint_beamlink@{}", ground.address(1));
-        assert!(warning.contains(&format!("--name {long}")), "{warning}");
 
         // Beside a node, the commands listen only to the groups that it has joined by now.
         let (listened, examined) = std::thread::scope(|scope| {
@@ -49,8 +47,7 @@ fn the_commands_hear_reckon_db_and_announce_nothing() {
             "{examined}"
         );
 
-        assert!(short.terminate().unwrap().success());
-        let _guest = join(&ground, &["--name", &long]);
+        guest.wait_event(LIMIT, |it| it["event"] == "ready" && it["node"] == *long);
         node.wait_until("Node.list()", &format!("[:{long:?}]"), LIMIT);
         assert_eq!(node.value("Fixture.Reckon.discovered()"), "[]");
         assert_eq!(node.log(), "[]");

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 use super::error::{Problem, SettingsError};
 use super::exesdb;
 use super::origin::Origin;
-use super::resolve::{Resolver, parsed, port};
+use super::resolve::{Resolver, parsed, port, switch};
 use super::secret_file::{self, Access, SecretFileError, latin1};
 use super::table::{self, Setting};
 
@@ -57,6 +57,10 @@ impl Resolver<'_> {
     }
 
     pub(super) fn gossip_secret(&mut self) -> Result<Option<GossipSecret>, SettingsError> {
+        if self.with_default(&table::NO_SECRET, switch)? {
+            self.report.unset(&table::SECRET);
+            return Ok(None);
+        }
         let (secret, origin) = match self.secret_or_file(&table::SECRET, &table::SECRET_FILE)? {
             Some(given) => self.secret_of_gossip(given)?,
             // libcluster takes the empty text for a secret.
@@ -109,6 +113,9 @@ impl Resolver<'_> {
         let Some(path) = self.optional(setting, parsed::<PathBuf>)? else {
             return Ok(None);
         };
+        if self.with_default(&table::NO_SECRET, switch)? {
+            return Ok(None);
+        }
         let origin = self.origin(setting);
         match secret_file::gossip_secret(&path) {
             Err(SecretFileError::Empty(_)) => Ok(None),

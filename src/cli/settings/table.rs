@@ -270,6 +270,17 @@ pub(super) const SECRET: Setting = Setting {
            encryption]",
 };
 
+pub(super) const NO_SECRET: Setting = Setting {
+    key: "gossip.no_secret",
+    flag: "no-secret",
+    shape: Shape::Switch,
+    env: &["BEAMLINK_NO_SECRET"],
+    default: Some("false"),
+    expects: A_SWITCH,
+    heading: GOSSIP,
+    help: "Use no gossip secret, even if a variable or a file has one",
+};
+
 pub(super) const SECRET_FILE: Setting = Setting {
     key: "gossip.secret_file",
     flag: "secret-file",
@@ -632,6 +643,7 @@ pub(super) const DOCTOR: &[&Setting] = &[
     &BROADCAST_ONLY,
     &SECRET,
     &SECRET_FILE,
+    &NO_SECRET,
     &DISCOVER,
     &RECKON_SECRET,
     &RECKON_SECRET_FILE,
@@ -650,6 +662,7 @@ pub(super) const HEARTBEAT: &[&Setting] = &[
     &BROADCAST_ONLY,
     &SECRET,
     &SECRET_FILE,
+    &NO_SECRET,
     &ANSWER_JSON,
 ];
 
@@ -750,6 +763,7 @@ pub(super) const ALL: &[&Setting] = &[
     &BROADCAST_ONLY,
     &SECRET,
     &SECRET_FILE,
+    &NO_SECRET,
     &OLD_SECRET_FILE,
     &RECKON_SECRET,
     &RECKON_SECRET_FILE,

@@ -76,7 +76,7 @@ impl Missing {
         let secret = self.secret.as_ref().map(|secret| match secret {
             Secret::None => (
                 "they have no gossip secret, but it has one".to_owned(),
-                "no secret (EX_ESDB_CLUSTER_SECRET unset)".to_owned(),
+                "--no-secret".to_owned(),
             ),
             Secret::Other(theirs) => (
                 format!("their gossip secret is {theirs}, which it does not have"),

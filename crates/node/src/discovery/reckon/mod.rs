@@ -13,12 +13,12 @@ use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, sleep};
 
 use super::gossip::{OUR_NAME, REFRESH, REST};
-use super::{Rejection, Report, Reporter, Strategy, is_here, own_address};
+use super::{Rejection, Report, Reporter, Strategy, is_here};
+use crate::GossipSecret;
 use crate::gossip::{EXESDB_GROUP, Gossip, GossipSocket, MAX_PACKET};
 use crate::log;
 use crate::tally::Tally;
 use crate::timer::until;
-use crate::{GossipSecret, NodeName};
 pub use codec::TOLERANCE as RECKON_TOLERANCE;
 pub use codec::{ReckonCodec, ReckonVerdict};
 pub use datagram::{Datagram as ReckonDatagram, millis};
@@ -208,31 +208,11 @@ impl Listener {
         }
     }
 
-    /// Reports `node`, unless the form of its name rules out a connection.
-    async fn heard(&self, node: &NodeName, from: SocketAddr) {
-        let own = self.reporter.own_name();
-        if node.is_long() == own.is_long() {
-            return self.reporter.heard(node.clone(), from).await;
-        }
-        // The message names no peer, so that it is logged once for all of them.
-        let (theirs, ours, host) = match own_address(from.ip()) {
-            _ if own.is_long() => ("short", "long", "HOST".to_owned()),
-            Some(address) => ("long", "short", address.to_string()),
-            None => ("long", "short", "ADDRESS".to_owned()),
-        };
-        let problem = format!(
-            "ReckonDB nodes with {theirs} names are not dialled, because {own} is a {ours} name. \
-             Give this node a {theirs} name: --name {}@{host}",
-            own.name()
-        );
-        self.reporter.failed(problem).await;
-    }
-
     async fn received(&mut self, packet: &[u8], from: SocketAddr) {
         let verdict = self.codec.decode(packet, SystemTime::now());
         let refused = match &verdict {
             ReckonVerdict::Announced(node) if node != self.reporter.own_name() => {
-                return self.heard(node, from).await;
+                return self.reporter.heard(node.clone(), from).await;
             }
             ReckonVerdict::Announced(_) if !is_here(from.ip()) => Refused::OurName,
             ReckonVerdict::Announced(_) | ReckonVerdict::OwnEcho | ReckonVerdict::NotReckonDb => {
