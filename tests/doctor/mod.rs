@@ -9,4 +9,5 @@ mod network;
 mod newcomers;
 mod releases;
 mod settings;
+mod unanswered;
 mod words;

@@ -291,7 +291,7 @@ pub fn swarm_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) 
     let (mut tracking, mut count) = (0, 0);
     for (node, swarm) in services
         .iter()
-        .filter_map(|(node, it)| Some((node, it.swarm.as_ref()?)))
+        .filter_map(|(node, it)| Some((node, it.swarm.as_ref().ok()?.as_ref()?)))
     {
         match swarm.state.as_deref() {
             None => faults.push(format!("{node}: its tracker does not answer")),
@@ -310,7 +310,7 @@ pub fn swarm_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) 
 fn unknown(services: &BTreeMap<NodeName, Services>, topic: Topic) -> Vec<String> {
     let nodes = services
         .iter()
-        .filter(|(_, it)| it.unknown.contains(&topic));
+        .filter(|(_, it)| it.unknown().contains(&topic));
     let fault = |(node, _)| format!("{node}: a question about {topic} got no answer");
     nodes.map(fault).collect()
 }

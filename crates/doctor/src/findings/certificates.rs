@@ -23,7 +23,7 @@ const TOLERANCE: Duration = Duration::from_secs(60);
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let uses = survey.services.iter();
     let uses: Vec<(&NodeName, &TlsUse)> = uses
-        .filter_map(|(node, services)| Some((node, services.tls.as_ref()?)))
+        .filter_map(|(node, services)| Some((node, services.tls.as_ref().ok()?.as_ref()?)))
         .collect();
     let mut found = of_probes(survey);
     for (owner, own) in &uses {
@@ -42,7 +42,7 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
 }
 
 fn tls_of<'a>(survey: &'a Survey, node: &NodeName) -> Option<&'a TlsUse> {
-    survey.services.get(node)?.tls.as_ref()
+    survey.services.get(node)?.tls.as_ref().ok()?.as_ref()
 }
 
 /// Returns one finding for each node and each reason for which others refuse it.
@@ -251,7 +251,10 @@ fn of_visits(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
         let name = &node.node;
         let (subject, seen) = match error {
             TlsError::Certificate(fault) => {
-                let tls = survey.services.get(name).and_then(|own| own.tls.as_ref());
+                let tls = survey
+                    .services
+                    .get(name)
+                    .and_then(|own| own.tls.as_ref().ok()?.as_ref());
                 let file = tls.and_then(|tls| tls.server.certfile.as_deref());
                 let place = file.map_or_else(String::new, |file| format!(", {file}"));
                 let seen =

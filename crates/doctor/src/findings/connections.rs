@@ -216,7 +216,7 @@ mod tests {
     /// Lets `node` say that only these nodes answer it.
     fn pings(survey: &mut Survey, node: &str, answering: &str) {
         let services = survey.services.entry(name(node)).or_default();
-        services.answering = Some(answering.split_whitespace().map(name).collect());
+        services.answering = Ok(Some(answering.split_whitespace().map(name).collect()));
     }
 
     #[test]

@@ -14,7 +14,7 @@ pub(super) fn findings(
 ) -> Vec<Finding> {
     let mut users: BTreeMap<Library, Vec<&str>> = BTreeMap::new();
     for (node, services) in services {
-        for library in &services.libraries {
+        for library in services.libraries.iter().flatten() {
             users.entry(*library).or_default().push(node.as_str());
         }
     }
@@ -60,7 +60,7 @@ mod tests {
         };
         let nodes = [node("app@h", "BEAM"), node(guest, "beamlink")];
         let services = Services {
-            libraries: libraries.to_vec(),
+            libraries: Ok(libraries.to_vec()),
             ..Services::default()
         };
         let services = BTreeMap::from([(nodes[0].node.clone(), services)]);

@@ -87,7 +87,7 @@ fn stopped(
     };
     let finding = |node: &NodeName| {
         let examined = nodes.iter().find(|examined| examined.node == *node);
-        let is_unknown = |it: &Services| it.unknown.contains(&Topic::Mnesia);
+        let is_unknown = |it: &Services| it.unknown().contains(&Topic::Mnesia);
         if examined.is_some_and(|examined| examined.stopped().is_some())
             || services.get(node).is_some_and(is_unknown)
         {

@@ -9,7 +9,7 @@ use crate::survey::{Survey, TlsRole, TlsUse};
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let uses = survey.services.iter();
     let uses: Vec<(&NodeName, &TlsUse)> = uses
-        .filter_map(|(node, services)| Some((node, services.tls.as_ref()?)))
+        .filter_map(|(node, services)| Some((node, services.tls.as_ref().ok()?.as_ref()?)))
         .collect();
     let mut found = Vec::new();
     let verify = |role: &TlsRole| {
@@ -75,7 +75,7 @@ mod tests {
                 client: role,
             };
             let services = Services {
-                tls: Some(tls),
+                tls: Ok(Some(tls)),
                 ..Services::default()
             };
             let node = format!("n{at}@h").parse().unwrap();

@@ -21,7 +21,7 @@ pub(super) fn finding(
         // Mnesia asks its other members before it answers, and a silent one has its own finding.
         let mut listed = node.listed().unwrap_or_default().iter();
         let waits_for_peer = listed.any(|peer| services.misses(peer));
-        for topic in &services.unknown {
+        for topic in &services.unknown() {
             if *topic != Topic::Swarm && !(*topic == Topic::Mnesia && waits_for_peer) {
                 nodes.insert(node.node.clone());
                 topics.insert(topic.to_string());

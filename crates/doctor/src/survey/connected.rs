@@ -9,10 +9,10 @@ use super::cluster::{Refused, Survey};
 use super::facts::{Facts, Limits};
 use super::gateway::Gateway;
 use super::node::Examined;
-use super::peer::{Peer, Unknown};
+use super::peer::{Known, Peer, Unknown};
 use super::questions::{identity, visible_nodes};
 use super::reach::{Obstacle, Reach, Stage};
-use super::services::{Services, Topic};
+use super::services::{self, Gaps, Services};
 use super::stores::{Stores, stores};
 use super::swarm::Swarm;
 use crate::NodeName;
@@ -84,9 +84,10 @@ struct Identity {
     creation: u32,
     /// See [`identity`].
     facts: Facts,
+    gaps: Gaps,
     /// The answer takes the peer some work.
-    swarm: Result<Option<Swarm>, Unknown>,
-    gateway: Option<Gateway>,
+    swarm: Known<Option<Swarm>>,
+    gateway: Known<Option<Gateway>>,
     /// The number of streams in each store.
     streams: BTreeMap<String, u64>,
     at: Instant,
@@ -167,7 +168,9 @@ fn is_member(observer: &Observer, peer: &PeerInfo) -> bool {
 
 impl Identity {
     fn is_valid(&self, info: &PeerInfo) -> bool {
-        self.creation == info.creation && self.at.elapsed() < IDENTITY_PERIOD
+        self.gaps.0.is_empty()
+            && self.creation == info.creation
+            && self.at.elapsed() < IDENTITY_PERIOD
     }
 }
 
@@ -185,11 +188,12 @@ async fn ask(
     let is_new = known.is_none();
     let known = match known {
         Some(known) => Ok(known),
-        None => identity(peer).await.map(|facts| Identity {
+        None => identity(peer).await.map(|(facts, gaps)| Identity {
             creation: info.creation,
             facts,
+            gaps,
             swarm: Err(Unknown),
-            gateway: None,
+            gateway: Err(Unknown),
             streams: BTreeMap::new(),
             at: Instant::now(),
         }),
@@ -218,7 +222,7 @@ async fn ask(
     };
     let gateway = async {
         match known.gateway.clone() {
-            None => Gateway::ask(peer, &facts).await,
+            Err(Unknown) => services::gateway(peer, &facts).await,
             gateway => gateway,
         }
     };
@@ -228,7 +232,7 @@ async fn ask(
         }
         Limits::ask(peer).await
     };
-    let services = Services::ask_again(peer, &facts);
+    let services = Services::ask_again(peer, &facts, known.gaps.clone());
     let (stores, swarm, gateway, mut services, limits) =
         tokio::join!(stores, swarm, gateway, services, limits);
     let (stores, streams) = stores.unzip();
@@ -236,11 +240,10 @@ async fn ask(
         known.streams = streams.unwrap_or_default();
     }
     (known.swarm, known.gateway) = (swarm, gateway);
-    services.swarm = services.known(Topic::Swarm, known.swarm.clone());
+    services.swarm.clone_from(&known.swarm);
     services.gateway.clone_from(&known.gateway);
     services.streams.clone_from(&known.streams);
-    let answers = services.swarm.as_ref().map(|swarm| swarm.state.is_some());
-    examined.stores = Stores::of(&facts, stores, answers);
+    examined.stores = Stores::of(&facts, stores, services.swarm_answers());
     examined.facts = Some(Facts { limits, ..facts });
     (Some(known), examined, services)
 }

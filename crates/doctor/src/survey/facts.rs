@@ -11,9 +11,8 @@ use super::gossip::Strategy;
 use crate::cluster::exesdb::store::STARTING;
 use crate::{Cookie, NodeName};
 
-/// What a node says about itself. A field is empty if the node has no such value. A node that
-/// leaves a question unanswered has no `Facts` at all, so an empty field does not stand for
-/// "unknown", unless its own description says so.
+/// What a node says about itself. A field is empty if the node has no such value, or did not answer
+/// the question in time. In the second case the doctor reports `node-unexamined`.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Facts {
     /// The node's visible peers, from `Node.list()`.

@@ -62,4 +62,4 @@ pub(super) use tls::{TlsRole, TlsUse};
 pub(super) use traffic::{NodeTraffic, Traffic};
 pub(super) use visits::{MOST_NODES, Scope, Visits};
 #[cfg(test)]
-pub(super) use {gateway::Gateway, swarm::Swarm};
+pub(super) use {gateway::Gateway, peer::Unknown, swarm::Swarm};

@@ -29,6 +29,12 @@ pub(crate) struct Peer<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Unknown;
 
+/// What a node has told, or that it did not answer. A rule must decide what to do without it.
+pub(crate) type Known<T> = Result<T, Unknown>;
+
+/// The time limit for questions that follow each other.
+const GROUP_LIMIT: Duration = Duration::from_secs(8);
+
 /// Questions to one node whose answers are used together.
 ///
 /// [`Peer::get`] returns `None` for a function that the node lacks, and for one that does not
@@ -50,11 +56,12 @@ impl Questions {
     pub(super) fn result<T>(
         &self,
         asking: impl Future<Output = T>,
-    ) -> impl Future<Output = Result<T, Unknown>> {
+    ) -> impl Future<Output = Known<T>> {
         // Without the box, the futures of a visit outgrow the stack in a debug build.
-        Box::pin(asking).map(|value| match self.missed.load(Ordering::Relaxed) {
+        let asking = tokio::time::timeout(GROUP_LIMIT, Box::pin(asking));
+        asking.map(|value| match self.missed.load(Ordering::Relaxed) {
             true => Err(Unknown),
-            false => Ok(value),
+            false => value.or(Err(Unknown)),
         })
     }
 }

@@ -11,7 +11,8 @@ use super::environment::Environment;
 use super::facts::{Facts, Interface, Limits};
 use super::gossip::{self, GossipProcess, Strategy};
 use super::node::Other;
-use super::peer::{Peer, Questions, Unknown};
+use super::peer::{Known, Peer, Questions, Unknown};
+use super::services::{Gaps, Topic};
 use super::terms::{address, cookie, field, ok, text};
 use crate::NodeName;
 use crate::otp::erpc::Script;
@@ -20,8 +21,11 @@ use crate::term::{Atom, Term};
 /// How long a node waits at most for the answers of its peers.
 const PING: Duration = Duration::from_secs(2);
 
+/// The time limit for a simple question, after another one got no answer.
+const AGAIN: Duration = Duration::from_millis(1_500);
+
 /// Returns the nodes that it lists: `Node.list()`.
-pub(super) async fn visible_nodes(peer: Peer<'_>) -> Result<Vec<NodeName>, Unknown> {
+pub(super) async fn visible_nodes(peer: Peer<'_>) -> Known<Vec<NodeName>> {
     let visible = peer.get("erlang", "nodes", vec![Term::atom("visible")]);
     let mut listed = NodeName::all_in(&visible.await.ok_or(Unknown)?);
     listed.sort();
@@ -42,18 +46,35 @@ pub(super) async fn answering_nodes(peer: Peer<'_>, facts: &Facts) -> Option<Vec
 }
 
 /// Returns what hardly changes while a node runs: its runtime, its applications, and the settings of its kernel.
-pub(super) async fn identity(peer: Peer<'_>) -> Result<Facts, Unknown> {
-    let questions = Questions::default();
-    questions.result(ask_identity(questions.to(peer))).await
+///
+/// Each question that waits for another process of the node, or for a file, is in a group of its
+/// own, so that it cannot take the other answers with it.
+pub(super) async fn identity(peer: Peer<'_>) -> Known<(Facts, Gaps)> {
+    let [of_runtime, of_applications, of_ticks]: [Questions; 3] = Default::default();
+    let ticks = of_ticks.to(peer);
+    let (facts, applications, ticktime) = tokio::join!(
+        of_runtime.result(runtime(of_runtime.to(peer))),
+        of_applications.result(applications(of_applications.to(peer))),
+        of_ticks.result(ticks.get("net_kernel", "get_net_ticktime", vec![])),
+    );
+    let (mut facts, mut gaps) = (facts?, Gaps::default());
+    let ticktime = gaps.fill(Topic::Connections, ticktime);
+    facts.net_ticktime = ticktime.as_ref().and_then(seconds);
+    facts.applications = match applications {
+        Ok(applications) => applications,
+        Err(Unknown) => {
+            gaps.0.insert(Topic::Applications);
+            applications_with_processes(peer).await?
+        }
+    };
+    Ok((facts, gaps))
 }
 
-async fn ask_identity(peer: Peer<'_>) -> Facts {
-    let (machine, otp, uptime, applications, ticktime, overlap, connect_all, connect_all_flag) = tokio::join!(
+async fn runtime(peer: Peer<'_>) -> Facts {
+    let (machine, otp, uptime, overlap, connect_all, connect_all_flag) = tokio::join!(
         peer.system_text("machine"),
         peer.system_text("otp_release"),
         peer.uptime(),
-        applications(peer),
-        peer.get("net_kernel", "get_net_ticktime", vec![]),
         peer.kernel("prevent_overlapping_partitions"),
         peer.kernel("connect_all"),
         peer.flag("connect_all"),
@@ -62,8 +83,6 @@ async fn ask_identity(peer: Peer<'_>) -> Facts {
         machine,
         otp,
         uptime,
-        applications,
-        net_ticktime: ticktime.as_ref().and_then(seconds),
         prevent_overlapping_partitions: overlap.as_ref().and_then(text),
         connect_all: connect_all.as_ref().and_then(text).or(connect_all_flag),
         ..Facts::default()
@@ -80,77 +99,93 @@ async fn applications(peer: Peer<'_>) -> Vec<String> {
         .collect()
 }
 
-/// Asks for everything at the same time.
-pub(crate) async fn all_facts(peer: Peer<'_>) -> Result<Facts, Unknown> {
-    let nodes = visible_nodes(peer).await?;
-    let questions = Questions::default();
-    questions.result(ask_facts(questions.to(peer), nodes)).await
+/// Reads the table of the application controller, which does not answer while an application
+/// stops. Remedies must know of a store then, too.
+async fn applications_with_processes(peer: Peer<'_>) -> Known<Vec<String>> {
+    let key = Term::tuple(["application_master", "$1"].map(Term::atom));
+    let arguments = vec![Term::atom("ac_tab"), Term::tuple([key, Term::atom("_")])];
+    let peer = peer.with_limit(peer.limit().min(AGAIN));
+    let rows: Option<Vec<Vec<Atom>>> = peer.value("ets", "match", arguments).await;
+    let names = rows.ok_or(Unknown)?.into_iter().flatten();
+    Ok(names.map(|name| name.as_str().to_owned()).collect())
 }
 
-async fn ask_facts(peer: Peer<'_>, nodes: Vec<NodeName>) -> Facts {
-    let (identity, distribution, cookie_file, limits, interfaces) = tokio::join!(
-        ask_identity(peer),
-        distribution(peer),
-        cookie_file(peer),
-        Limits::ask(peer),
-        interfaces(peer),
+/// Asks for everything at the same time. Fails only if the node does not run the simplest calls.
+pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps)> {
+    let nodes = visible_nodes(peer).await?;
+    let [of_setup, of_peers, of_file, of_limits, of_gossip]: [Questions; 5] = Default::default();
+    let (identity, setup, connections, cookie_file, limits, process) = tokio::join!(
+        identity(peer),
+        of_setup.result(setup(of_setup.to(peer))),
+        of_peers.result(of_peers.to(peer).get("net_kernel", "nodes_info", vec![])),
+        of_file.result(cookie_file(of_file.to(peer))),
+        of_limits.result(Limits::ask(of_limits.to(peer))),
+        of_gossip.result(gossip::process(of_gossip.to(peer))),
     );
-    let elixir = async {
-        if !identity.runs("elixir") {
-            return None;
-        }
-        let arguments = vec![Term::atom("elixir"), Term::atom("vsn")];
-        text(&ok(peer.get("application", "get_key", arguments).await?)?)
-    };
-    let (elixir, environment, process) =
-        tokio::join!(elixir, Environment::ask(peer), gossip::process(peer));
-    let gossips = process
-        .as_ref()
-        .map(|process| !matches!(process, GossipProcess::None));
-    let gossip = match process {
-        Some(GossipProcess::Runs(strategy)) => Some(strategy),
-        Some(GossipProcess::Busy(socket)) => {
-            let configured = gossip::configured(peer, &environment).await;
-            configured.map(|strategy| Strategy {
-                socket: Some(socket),
-                ..strategy
-            })
-        }
-        _ if identity.runs("libcluster") => gossip::configured(peer, &environment).await,
-        _ => None,
-    };
-    Facts {
+    let ((identity, mut gaps), setup) = (identity?, setup?);
+    let connections = gaps.fill(Topic::Connections, connections).and_then(ok);
+    let mut facts = Facts {
         nodes,
-        connections: distribution.connections,
-        proto_dist: distribution.proto_dist,
-        hidden: distribution.hidden,
-        cookie: distribution.cookie,
-        elixir,
-        environment,
-        gossips,
-        gossip,
-        cookie_file,
-        limits,
-        interfaces,
+        connections: connections.map(|list| peers(&list)).unwrap_or_default(),
+        proto_dist: setup.proto_dist,
+        hidden: setup.hidden,
+        cookie: setup.cookie,
+        elixir: setup.elixir.filter(|_| identity.runs("elixir")),
+        environment: setup.environment,
+        interfaces: setup.interfaces,
+        cookie_file: gaps.fill(Topic::CookieFile, cookie_file),
+        limits: gaps.fill(Topic::Limits, limits),
         ..identity
+    };
+    let process = gaps.fill(Topic::Gossip, process);
+    if !gaps.0.is_empty() {
+        // The node or the network may have stopped between two answers.
+        visible_nodes(peer.with_limit(AGAIN)).await?;
+    }
+    facts.gossips = process
+        .as_ref()
+        .map(|it| !matches!(it, GossipProcess::None));
+    let of_settings = Questions::default();
+    let settings = gossip_settings(of_settings.to(peer), process, &facts);
+    facts.gossip = gaps.fill(Topic::Gossip, of_settings.result(settings).await);
+    Ok((facts, gaps))
+}
+
+async fn gossip_settings(
+    peer: Peer<'_>,
+    process: Option<GossipProcess>,
+    facts: &Facts,
+) -> Option<Strategy> {
+    match process {
+        Some(GossipProcess::Runs(strategy)) => Some(strategy),
+        Some(GossipProcess::Busy(socket)) => Some(Strategy {
+            socket: Some(socket),
+            ..gossip::configured(peer, &facts.environment).await?
+        }),
+        _ if facts.runs("libcluster") => gossip::configured(peer, &facts.environment).await,
+        _ => None,
     }
 }
 
-/// Returns its connections, and how it makes new ones.
-async fn distribution(peer: Peer<'_>) -> Facts {
-    let (connections, proto_dist, hidden, own_cookie) = tokio::join!(
-        peer.get("net_kernel", "nodes_info", vec![]),
+/// Returns how it was started, and its interfaces.
+async fn setup(peer: Peer<'_>) -> Facts {
+    let version = vec![Term::atom("elixir"), Term::atom("vsn")];
+    let (proto_dist, hidden, own_cookie, elixir, environment, interfaces) = tokio::join!(
         peer.flag("proto_dist"),
         peer.get("init", "get_argument", vec![Term::atom("hidden")]),
         peer.get("erlang", "get_cookie", vec![]),
+        peer.get("application", "get_key", version),
+        Environment::ask(peer),
+        interfaces(peer),
     );
-    let connections = connections.and_then(ok);
     Facts {
-        connections: connections.map(|list| peers(&list)).unwrap_or_default(),
         proto_dist,
         // The answer is `{ok, [[]]}`, or `error`.
         hidden: hidden.and_then(ok).is_some(),
         cookie: own_cookie.as_ref().and_then(cookie),
+        elixir: elixir.and_then(ok).as_ref().and_then(text),
+        environment,
+        interfaces,
         ..Facts::default()
     }
 }

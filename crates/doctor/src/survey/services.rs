@@ -8,7 +8,7 @@ use super::gateway::Gateway;
 use super::libraries;
 use super::mnesia::Mnesia;
 use super::node::Examined;
-use super::peer::{Peer, Questions, Unknown};
+use super::peer::{Known, Peer, Questions, Unknown};
 use super::questions::answering_nodes;
 use super::swarm::Swarm;
 use super::tls::TlsUse;
@@ -17,7 +17,7 @@ use crate::cluster::Library;
 
 /// The state of the distributed services on a node, such as Mnesia and ExESDB. A field is empty if
 /// the node did not report it.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Services {
     /// Mnesia, running or stopped.
@@ -26,22 +26,55 @@ pub struct Services {
     /// [`ConnectedPeers`](crate::ConnectedPeers) collects it only every 20 seconds.
     pub streams: BTreeMap<String, u64>,
     /// Swarm, if it runs there.
-    pub(crate) swarm: Option<Swarm>,
-    /// The gateway of ExESDB, if it runs there and has answered.
-    pub(crate) gateway: Option<Gateway>,
+    pub(crate) swarm: Known<Option<Swarm>>,
+    /// The gateway of ExESDB, if it runs there.
+    pub(crate) gateway: Known<Option<Gateway>>,
     /// Libraries that give work to guests. Only a visit asks for them: a running node warns of them itself.
-    pub(crate) libraries: Vec<Library>,
+    pub(crate) libraries: Known<Vec<Library>>,
     /// How it uses TLS, if it does. Only a visit asks for it.
-    pub(crate) tls: Option<TlsUse>,
-    /// Those of the nodes that it lists which answer it; `None` if it did not say.
-    pub(crate) answering: Option<Vec<NodeName>>,
-    /// What the node was asked about in vain. The field of such a topic is empty, and says nothing.
-    pub(crate) unknown: BTreeSet<Topic>,
+    pub(crate) tls: Known<Option<TlsUse>>,
+    /// Those of the nodes that it lists which answer it; `None` if it has pinged none.
+    pub(crate) answering: Known<Option<Vec<NodeName>>>,
+    /// The public fields of this type and of [`Facts`] that are empty because they are unknown.
+    /// Their types cannot change. No rule may conclude anything from such an empty field.
+    pub(crate) gaps: Gaps,
+}
+
+impl Default for Services {
+    fn default() -> Services {
+        Services {
+            mnesia: None,
+            streams: BTreeMap::new(),
+            swarm: Ok(None),
+            gateway: Ok(None),
+            libraries: Ok(Vec::new()),
+            tls: Ok(None),
+            answering: Ok(None),
+            gaps: Gaps::default(),
+        }
+    }
+}
+
+/// The topics of public fields that are unknown.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Gaps(pub(crate) BTreeSet<Topic>);
+
+impl Gaps {
+    /// Returns the value for a public field about `topic`, and notes if it is unknown.
+    pub(super) fn fill<T: Default>(&mut self, topic: Topic, answer: Known<T>) -> T {
+        self.0.extend(answer.is_err().then_some(topic));
+        answer.unwrap_or_default()
+    }
 }
 
 /// Something that a node may fail to tell although it answers other questions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Topic {
+    Applications,
+    Connections,
+    CookieFile,
+    Gossip,
+    Limits,
     Peers,
     Mnesia,
     Libraries,
@@ -52,6 +85,11 @@ pub(crate) enum Topic {
 impl fmt::Display for Topic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            Topic::Applications => "its applications",
+            Topic::Connections => "its connections",
+            Topic::CookieFile => "its cookie file",
+            Topic::Gossip => "its gossip settings",
+            Topic::Limits => "its memory and limits",
             Topic::Peers => "its peers",
             Topic::Mnesia => "Mnesia",
             Topic::Libraries => "its libraries",
@@ -72,28 +110,44 @@ impl Examined {
 impl Services {
     /// Returns whether the node has a gateway worker for `store`; `None` if it did not say.
     pub(crate) fn has_worker(&self, store: &str) -> Option<bool> {
-        let workers = &self.gateway.as_ref()?.workers;
+        let workers = &self.gateway.as_ref().ok()?.as_ref()?.workers;
         Some(workers.iter().any(|id| id == store))
+    }
+
+    /// Returns whether Swarm's tracker answers; `None` if there is none, or the node did not say.
+    pub(super) fn swarm_answers(&self) -> Option<bool> {
+        Some(self.swarm.as_ref().ok()?.as_ref()?.state.is_some())
     }
 
     /// Returns whether the node has pinged `peer`, and got no answer.
     pub(crate) fn misses(&self, peer: &NodeName) -> bool {
-        let answering = self.answering.as_ref();
-        answering.is_some_and(|nodes| !nodes.contains(peer))
+        matches!(&self.answering, Ok(Some(nodes)) if !nodes.contains(peer))
     }
 
-    /// Returns the answer about `topic`, or notes that it is unknown.
-    pub(super) fn known<T: Default>(&mut self, topic: Topic, answer: Result<T, Unknown>) -> T {
-        self.unknown.extend(answer.is_err().then_some(topic));
-        answer.unwrap_or_default()
+    /// Returns all that the node was asked about in vain, apart from its stores.
+    pub(crate) fn unknown(&self) -> BTreeSet<Topic> {
+        let topics = [
+            (Topic::Peers, self.answering.is_err()),
+            (Topic::Libraries, self.libraries.is_err()),
+            (Topic::Tls, self.tls.is_err()),
+            (Topic::Swarm, self.swarm.is_err()),
+        ];
+        let unknown = topics.into_iter().filter(|(_, is_unknown)| *is_unknown);
+        let unknown = unknown.map(|(topic, _)| topic);
+        unknown.chain(self.gaps.0.iter().copied()).collect()
     }
 
     /// Asks a node that is visited, for Swarm only if the stores of ExESDB are of interest.
-    pub(super) async fn ask(peer: Peer<'_>, facts: &Facts, with_stores: bool) -> Services {
+    pub(super) async fn ask(
+        peer: Peer<'_>,
+        facts: &Facts,
+        mut gaps: Gaps,
+        with_stores: bool,
+    ) -> Services {
         let of_stores = async {
             match with_stores {
-                true => tokio::join!(Swarm::ask(peer, facts), Gateway::ask(peer, facts)),
-                false => (Ok(None), None),
+                true => tokio::join!(Swarm::ask(peer, facts), gateway(peer, facts)),
+                false => (Ok(None), Ok(None)),
             }
         };
         let [of_peers, of_mnesia, of_libraries, of_tls]: [Questions; 4] = Default::default();
@@ -104,26 +158,38 @@ impl Services {
             of_libraries.result(libraries::ask(of_libraries.to(peer), facts)),
             of_tls.result(TlsUse::ask(of_tls.to(peer), facts)),
         );
-        let mut services = Services::default();
-        services.answering = services.known(Topic::Peers, answering);
-        services.mnesia = services.known(Topic::Mnesia, mnesia);
-        services.swarm = services.known(Topic::Swarm, swarm);
-        services.libraries = services.known(Topic::Libraries, libraries);
-        services.tls = services.known(Topic::Tls, tls);
-        services.gateway = gateway;
-        services
+        Services {
+            mnesia: gaps.fill(Topic::Mnesia, mnesia),
+            swarm,
+            gateway,
+            libraries,
+            tls,
+            answering,
+            gaps,
+            ..Services::default()
+        }
     }
 
     /// Asks a connected peer, again and again: only for what may change at any time, and takes little to answer.
-    pub(super) async fn ask_again(peer: Peer<'_>, facts: &Facts) -> Services {
+    pub(super) async fn ask_again(peer: Peer<'_>, facts: &Facts, mut gaps: Gaps) -> Services {
         let [of_peers, of_mnesia]: [Questions; 2] = Default::default();
         let (answering, mnesia) = tokio::join!(
             of_peers.result(answering_nodes(of_peers.to(peer), facts)),
             of_mnesia.result(Mnesia::ask_running(of_mnesia.to(peer), facts)),
         );
-        let mut services = Services::default();
-        services.answering = services.known(Topic::Peers, answering);
-        services.mnesia = services.known(Topic::Mnesia, mnesia);
-        services
+        Services {
+            mnesia: gaps.fill(Topic::Mnesia, mnesia),
+            answering,
+            gaps,
+            ..Services::default()
+        }
+    }
+}
+
+/// Asks for the gateway of ExESDB, if the node runs one.
+pub(super) async fn gateway(peer: Peer<'_>, facts: &Facts) -> Known<Option<Gateway>> {
+    match facts.runs_exesdb() {
+        true => Gateway::ask(peer, facts).await.map(Some).ok_or(Unknown),
+        false => Ok(None),
     }
 }

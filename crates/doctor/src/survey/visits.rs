@@ -34,9 +34,7 @@ use beamlink_node::discovery::{Access, Reckon};
 const SETTLE: Duration = Duration::from_millis(50);
 /// The longest time for which missing heartbeats are awaited. Each node sends two or more in it.
 const PATIENCE: Duration = Duration::from_secs(12);
-/// The time limit for all answers of one node.
-const NODE_LIMIT: Duration = Duration::from_secs(10);
-/// The time limit for finding out why they did not come.
+/// The time limit for finding out why a node does not answer.
 const PROBE_LIMIT: Duration = Duration::from_secs(5);
 /// With more nodes than this, their cookies and addresses are not compared pair by pair.
 const MOST_PAIRED: usize = 32;
@@ -136,7 +134,7 @@ impl Visits {
         let (probes, by_others) = tokio::join!(visits.probe(), visits.ask_by_others());
         for (node, tls) in by_others {
             if let Some(visit) = visits.done.get_mut(&node) {
-                visit.services.tls = tls;
+                visit.services.tls = Ok(tls);
             }
         }
         let own_addresses = match visits.scope.via {
@@ -492,17 +490,16 @@ async fn visit(way: Way, with_stores: bool) -> Visit {
         return visit;
     };
     let asked = Instant::now();
-    let answers = answers(Peer::visited(&visitor), with_stores);
     let reach = &mut visit.examined.reach;
-    match tokio::time::timeout(NODE_LIMIT, answers).await {
-        Ok(Some(answers)) => {
+    match answers(Peer::visited(&visitor), with_stores).await {
+        Some(answers) => {
             reach.passed.push((Stage::Rpc, asked.elapsed()));
             visit.examined.facts = Some(answers.facts);
             visit.examined.stores = answers.stores;
             visit.services = answers.services;
             visit.socket = answers.socket;
         }
-        _ => {
+        None => {
             reach.stopped = Some((Stage::Rpc, Obstacle::Silent));
             let probed = tokio::time::timeout(PROBE_LIMIT, way.drops_large_packets());
             visit.drops_large_packets = probed.await == Ok(true);
@@ -522,7 +519,7 @@ struct Answers {
 }
 
 async fn answers(peer: Peer<'_>, with_stores: bool) -> Option<Answers> {
-    let facts = all_facts(peer).await.ok()?;
+    let (facts, gaps) = all_facts(peer).await.ok()?;
     let stores = async {
         if with_stores && facts.runs("khepri") {
             stores(peer, facts.runs("ex_esdb")).await
@@ -535,13 +532,11 @@ async fn answers(peer: Peer<'_>, with_stores: bool) -> Option<Answers> {
         let traffic = Traffic::ask(peer, socket).await?;
         Some((Instant::now(), traffic))
     };
-    let services = Services::ask(peer, &facts, with_stores);
+    let services = Services::ask(peer, &facts, gaps, with_stores);
     let (stores, mut services, socket) = tokio::join!(stores, services, socket);
     let (stores, streams) = stores.unzip();
     services.streams = streams.unwrap_or_default();
-    let swarm = services.swarm.as_ref();
-    let swarm = swarm.map(|swarm| swarm.state.is_some());
-    let stores = Stores::of(&facts, stores, swarm).filter(|_| with_stores);
+    let stores = Stores::of(&facts, stores, services.swarm_answers()).filter(|_| with_stores);
     Some(Answers {
         facts,
         stores,

@@ -59,7 +59,7 @@ fn survey(uses: Vec<TlsUse>) -> Survey {
     let mut survey = Survey::default();
     for (host, tls) in ["a", "b", "c"].into_iter().zip(uses) {
         let services = Services {
-            tls: Some(tls),
+            tls: Ok(Some(tls)),
             ..Services::default()
         };
         let node = format!("x@{host}").parse().unwrap();
@@ -162,7 +162,7 @@ fn otp_25_gets_no_advice_that_it_ignores() {
             .contains("server_name_indication")
     );
     for services in survey.services.values_mut() {
-        services.tls.as_mut().unwrap().release = 25;
+        services.tls.as_mut().unwrap().as_mut().unwrap().release = 25;
     }
     assert_eq!(
         findings(&survey)[0].remedy,

@@ -18,7 +18,7 @@ pub(crate) fn finding(
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
 ) -> Option<Finding> {
-    let gateway = |node: &Examined| services.get(&node.node)?.gateway.as_ref();
+    let gateway = |node: &Examined| services.get(&node.node)?.gateway.as_ref().ok()?.as_ref();
     let has_defect = |node: &&Examined| gateway(node).is_some_and(|it| it.has_defect);
     let affected: Vec<&Examined> = all.iter().filter(has_defect).collect();
     let command = fix_command(&affected.first()?.node);
@@ -66,11 +66,11 @@ mod tests {
             others: Vec::new(),
         };
         let defect = Services {
-            gateway: Some(Gateway {
+            gateway: Ok(Some(Gateway {
                 has_defect: true,
                 hidden_guests: vec![name('z')],
                 ..Gateway::default()
-            }),
+            })),
             ..Services::default()
         };
         let services = affected

@@ -10,7 +10,7 @@ use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::findings::majority::{answered, subject};
 use crate::is_of_guest;
-use crate::survey::{Examined, Facts, Matrix, Services, Store, Topic};
+use crate::survey::{Examined, Facts, Matrix, Services, Store};
 
 /// Judges each store that a node runs, or for which it has a gateway worker.
 pub fn judgements<'a>(
@@ -18,7 +18,7 @@ pub fn judgements<'a>(
     services: &'a BTreeMap<NodeName, Services>,
 ) -> BTreeMap<&'a str, Judgement> {
     let running = all.iter().flat_map(Examined::replicas).map(|it| &it.id);
-    let gateways = services.values().flat_map(|services| &services.gateway);
+    let gateways = services.values().flat_map(|it| it.gateway.iter().flatten());
     let served = gateways.flat_map(|gateway| &gateway.workers);
     let ids: BTreeSet<&str> = running.chain(served).map(String::as_str).collect();
     let judged = |id| (id, Judgement::of(&views(id, all, services)));
@@ -154,10 +154,8 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     add(
         Code::StoreUnexamined,
         "a question about its stores, Swarm or ExESDB's gateway got no answer in time",
-        &|node, facts| {
-            let is_unknown = |it: &Services| {
-                facts.runs_exesdb() && it.gateway.is_none() || it.unknown.contains(&Topic::Swarm)
-            };
+        &|node, _| {
+            let is_unknown = |it: &Services| it.gateway.is_err() || it.swarm.is_err();
             services.get(&node.node).is_some_and(is_unknown) || withheld_stores(node)
         },
     );

@@ -16,7 +16,7 @@ pub(crate) fn findings(
 ) -> Vec<Finding> {
     let answers = Vec::from_iter(nodes.iter().filter_map(|node| {
         let services = services.get(&node.node)?;
-        Some((node, services, services.swarm.as_ref()?))
+        Some((node, services, services.swarm.as_ref().ok()?.as_ref()?))
     }));
     // The trackers of the others may wait for that of a node which starts.
     let is_starting = answers.iter().any(|(node, ..)| node.is_starting());
@@ -156,11 +156,11 @@ mod tests {
                 waits_for: None,
             };
             let services = Services {
-                swarm: Some(swarm),
-                gateway: Some(Gateway {
+                swarm: Ok(Some(swarm)),
+                gateway: Ok(Some(Gateway {
                     workers: vec!["s".to_owned(); *workers],
                     ..Gateway::default()
-                }),
+                })),
                 ..Services::default()
             };
             (node.clone(), (node.node, services))

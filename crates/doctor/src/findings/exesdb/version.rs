@@ -13,7 +13,13 @@ use crate::survey::Services;
 /// Swarm, because a store cannot be judged from some of its members.
 pub(crate) fn finding(services: &BTreeMap<NodeName, Services>) -> Option<Finding> {
     let unsupported = services.iter().filter_map(|(node, services)| {
-        let version = services.gateway.as_ref()?.version.as_deref()?;
+        let version = services
+            .gateway
+            .as_ref()
+            .ok()?
+            .as_ref()?
+            .version
+            .as_deref()?;
         is_unsupported(version).then(|| (node.clone(), version))
     });
     let (nodes, versions): (Vec<NodeName>, BTreeSet<&str>) = unsupported.unzip();

@@ -39,10 +39,10 @@ fn cluster(words: &str) -> Survey {
             others: Vec::new(),
         });
         let services = Services {
-            gateway: Some(Gateway {
+            gateway: Ok(Some(Gateway {
                 workers: vec!["s".to_owned()],
                 ..Gateway::default()
-            }),
+            })),
             ..Services::default()
         };
         survey.services.insert(own.clone(), services);
@@ -83,7 +83,11 @@ fn silence(survey: &mut Survey, silent: &str, stopped: (Stage, Obstacle), is_hea
             (node.facts, node.stores, *services) = (None, None, Services::default());
             node.reach.stopped = Some(stopped.clone());
         } else if let Some(facts) = &node.facts {
-            let answering = services.answering.get_or_insert(facts.nodes.clone());
+            let answering = services
+                .answering
+                .as_mut()
+                .unwrap()
+                .get_or_insert(facts.nodes.clone());
             answering.retain(|peer| is_heard || !silent.contains(peer));
         }
     }
@@ -174,14 +178,14 @@ fn a_member_that_runs_another_store_is_not_told_to_start_it() {
 fn the_store_of_an_unsupported_version_is_not_examined() {
     let mut survey = cluster("a:ab:a b:ab:a c:c:c");
     let services = survey.services.get_mut(&name('b')).unwrap();
-    services.swarm = Some(Swarm {
+    services.swarm = Ok(Some(Swarm {
         state: Some("tracking".to_owned()),
         waits_for: None,
-    });
-    services.gateway = Some(Gateway {
+    }));
+    services.gateway = Ok(Some(Gateway {
         version: Some("0.0.17".to_owned()),
         ..Gateway::default()
-    });
+    }));
     assert_eq!(found(&survey), ["exesdb-version-unsupported b@h"]);
     assert!(crate::findings(&survey)[0].seen.ends_with("ExESDB 0.0.17"));
 }
@@ -190,7 +194,8 @@ fn the_store_of_an_unsupported_version_is_not_examined() {
 fn what_a_node_did_not_tell_is_not_missing() {
     let mut survey = cluster("a:a:a");
     let services = survey.services.get_mut(&name('a')).unwrap();
-    services.unknown.extend([Topic::Swarm, Topic::Mnesia]);
+    services.swarm = Err(crate::survey::Unknown);
+    services.gaps.0.insert(crate::survey::Topic::Mnesia);
     assert_eq!(
         found(&survey),
         ["node-unexamined a@h", "store-unexamined a@h"]
@@ -225,7 +230,7 @@ fn a_new_node_has_time_to_join() {
 fn a_question_without_an_answer_is_a_finding() {
     let mut survey = cluster("a:abc:a b:abc:a c:abc:a");
     survey.nodes[2].stores = None;
-    survey.services.get_mut(&name('a')).unwrap().gateway = None;
+    survey.services.get_mut(&name('a')).unwrap().gateway = Err(crate::survey::Unknown);
     assert_eq!(found(&survey), ["store-unexamined a@h, c@h"]);
 }
 
@@ -263,10 +268,10 @@ fn the_remedy_of_a_split_exports_every_side_before_it_deletes_one() {
 #[test]
 fn a_stuck_tracker_comes_before_the_split_that_it_causes() {
     let mut survey = cluster("a:ab:a b:ab:a c:c:c");
-    survey.services.get_mut(&name('c')).unwrap().swarm = Some(Swarm {
+    survey.services.get_mut(&name('c')).unwrap().swarm = Ok(Some(Swarm {
         state: Some("syncing".to_owned()),
         waits_for: None,
-    });
+    }));
     assert_eq!(found(&survey), ["swarm-stuck c@h", "split-brain c@h"]);
     let [cause, split] = &crate::findings(&survey)[..] else {
         panic!()
