@@ -61,7 +61,7 @@ fn nothing_is_found_in_a_sound_cluster_and_nothing_is_left_there() {
         discovery_alone(&mut cluster);
         the_shape_of_the_answer(&cluster);
         hidden(&cluster);
-        let shown = cluster.doctor(&[], &[]);
+        let shown = cluster.doctor(&[], &["--verbose"]);
         let shown = String::from_utf8(shown.stdout).unwrap();
         eprintln!("{shown}");
         assert!(

@@ -123,6 +123,39 @@ codes! {
         more: "The dialling node logs \"System running to use fully qualified hostnames\" or \
             \"System NOT running ...\". libcluster logs at most \"unable to connect\".",
     }
+    StrategyMalformed = "strategy-malformed", Whole, Fault {
+        title: "A topology is malformed",
+        means: "libcluster dials nobody, and may log nothing about it",
+        remedy: "correct the topology, as in [strategy: Cluster.Strategy.Epmd, config: [hosts: \
+            [:\"app@host\"]]], and restart the node",
+        more: "The doctor reads the topologies that `Cluster.Supervisor` was started with. This \
+            and the next two findings are hints if the node has peers all the same.",
+    }
+    StrategyNotRunning = "strategy-not-running", Whole, Fault {
+        title: "A topology does not run",
+        means: "the node dials nobody, because libcluster does not start by itself",
+        remedy: "add {Cluster.Supervisor, [topologies]} to the application's children. If it is \
+            there, read the node's log for why the strategy stopped",
+        more: "The topology is in `config :libcluster, topologies:`, or it was stopped.",
+    }
+    StrategyListsNobody = "strategy-lists-nobody", Whole, Fault {
+        title: "A strategy lists nobody",
+        means: "the node dials nobody",
+        remedy: "correct the strategy's query, selector or file. If that is right, correct the \
+            name servers of the node's host (/etc/resolv.conf), or its access to the source",
+        more: "The node itself asks DNS, Kubernetes or EPMD, as its strategy does. `nxdomain` \
+            means that a name has no address. Kubernetes answers with status 403 if the service \
+            account may not list `endpoints` or `pods`. A list that has only the node itself is a \
+            hint.",
+    }
+    StrategyWrongNames = "strategy-wrong-names", Whole, Fault {
+        title: "A strategy dials names that the nodes do not have",
+        means: "a node answers only to its exact name, so these attempts fail",
+        remedy: "start each node under the name that is dialled (RELEASE_DISTRIBUTION, \
+            RELEASE_NODE), or correct the strategy",
+        more: "Strategies for DNS dial `basename@address`, but a release has a short name by \
+            default. An IPv6 address also needs `-proto_dist inet6_tcp`.",
+    }
     SameNameTwice = "same-name-twice", Discovery, Fault {
         title: "Two nodes have the same name",
         means: "two machines gossip one node name, and each peer reaches only one of them",
@@ -591,8 +624,9 @@ codes! {
     GossipBlocked = "gossip-blocked", Discovery, Fault {
         title: "Heartbeats do not get through",
         means: "the settings agree, but something drops UDP to or from this host",
-        remedy: "allow UDP 45892 (iptables, nft, security groups, multicast snooping on the \
-            switch)",
+        remedy: "allow UDP 45892 (iptables, nft, security groups). If it is allowed, the network \
+            drops multicast: set broadcast_only: true and multicast_addr: \"255.255.255.255\" on \
+            all nodes. If it drops broadcast too, as in clouds, use DNSPoll or Epmd",
         more: "Broadcast and multicast stay within a subnet. Switches with IGMP snooping but no \
             querier forget groups after minutes. The doctor compares datagram counts, so it \
             overlooks a node that misses only one other; run `beamlink gossip listen` on that \
@@ -622,10 +656,26 @@ codes! {
             it now, and set -kernel net_ticktime N for its next start",
         more: "The default is 60 s.",
     }
+    StrategyNeverRetries = "strategy-never-retries", Whole, Fault {
+        title: "A strategy never tries again",
+        means: "nodes that lose their connection stay apart until one of them restarts",
+        remedy: "add timeout: 5_000 to the topology's config",
+        more: "This is the default of libcluster's Epmd and ErlangHosts. It is a hint while the \
+            nodes are connected, or if another finding says why they are not.",
+    }
+    NodeAlone = "node-alone", Whole, Fault {
+        title: "A node wants peers, and has none",
+        means: "no other node runs, or their heartbeats do not reach it",
+        remedy: "start another node. If one runs, name both: beamlink doctor NODE NODE. Many \
+            networks drop multicast: then set broadcast_only: true and multicast_addr: \
+            \"255.255.255.255\" on all nodes. Those of clouds drop broadcast, too: use DNSPoll or \
+            Epmd there",
+        more: "A node without a strategy is no fault, and the verdict then says that it is alone.",
+    }
     Partitioned = "partitioned", Whole, Fault {
         title: "The cluster is partitioned",
         means: "each part believes that it is the whole cluster",
-        remedy: "fix the findings above. If there are none, connect one node of each part \
+        remedy: "if no other finding names a cause, connect one node of each part \
             (Node.connect/1)",
         more: "Nodes list each other for a minute after the network has failed, so the doctor lets \
             each node ping those that it lists. Nodes whose hosts are silent count as a part if \
@@ -637,8 +687,7 @@ codes! {
         title: "An overlapping partition",
         means: "some nodes see only some of the others. With prevent_overlapping_partitions (the \
             default), `global` disconnects nodes until the parts are separate",
-        remedy: "fix the findings above. If there are none, let all nodes dial each other \
-            (connect_all)",
+        remedy: "if no other finding names a cause, connect the pairs (Node.connect/1)",
         more: "Two nodes cannot reach each other, while a third reaches both. `global` logs a \
             warning on each node.",
     }
@@ -647,8 +696,19 @@ codes! {
         means: "calls and messages between these two fail",
         remedy: "connect them (`Node.connect/1` on one of them), and check that gossip reaches \
             both",
-        more: "Causes: a firewall between them, a name that only one resolves, `connect_all \
-            false`, or `Node.disconnect/1`.",
+        more: "Causes: a firewall between them, a name that only one resolves, or \
+            `Node.disconnect/1`. With `-connect_all false`, two nodes need a connection only if a \
+            strategy wants it.",
+    }
+    ConnectionLost = "connection-lost", Whole, Fault {
+        title: "Nodes lose their connections",
+        means: "calls between these nodes failed, and their links and monitors fired",
+        remedy: "nothing, if a node was stopped on purpose. Otherwise read the nodes' logs, and \
+            run `beamlink doctor --watch` to see whether it repeats",
+        more: "`disconnect` means that the node itself ended the connection: `global` does so in an \
+            overlapping partition, and libcluster if a node leaves the list. `net_tick_timeout` \
+            means that the peer was silent, and `connection_closed` that the peer ended it. The \
+            doctor watches while it listens for heartbeats, so not through `--via`.",
     }
     MnesiaSplit = "mnesia-split", Whole, Fault {
         title: "Mnesia is split",
@@ -806,6 +866,14 @@ codes! {
             options",
         more: "Connections between BEAMs are not affected. See docs/PROTOCOL.md, 2.6.",
     }
+    StrategyUnexamined = "strategy-unexamined", Whole, Hint {
+        title: "A strategy was not examined",
+        means: "the doctor does not know which nodes it should find",
+        remedy: "name the nodes that belong to the cluster: beamlink doctor NODE NODE",
+        more: "The doctor knows dns_cluster, and libcluster's Epmd, LocalEpmd, ErlangHosts, \
+            DNSPoll, Gossip and the three strategies for Kubernetes. It does not call a \
+            `resolver` or a `connect` function of the application.",
+    }
     KernelDiffers = "kernel-settings-differ", Whole, Hint {
         title: "Kernel settings differ",
         means: "prevent_overlapping_partitions and connect_all should be the same on all nodes",
@@ -859,12 +927,13 @@ codes! {
         more: "Nothing is wrong with the members.",
     }
     OtherCluster = "other-cluster", Discovery, Hint {
-        title: "Another cluster is on this network",
-        means: "these nodes have neither this cluster's secret nor its cookie",
-        remedy: "nothing, unless they belong to this cluster: then `beamlink doctor NODE` reports \
-            what each lacks",
-        more: "If only the secret or only the cookie differs, the doctor reports a fault instead. \
-            Different gossip ports (`port:`, EX_ESDB_CLUSTER_PORT) keep clusters apart.",
+        title: "Another cluster or application is nearby",
+        means: "these nodes are taken for strangers, and were not compared with the members",
+        remedy: "nothing, unless they belong to this cluster: then `beamlink doctor NODE NODE`, \
+            with a member and one of them, reports what it lacks",
+        more: "A stranger is in no member's list or configuration. It has another cookie and \
+            another gossip secret, or it has another basename and either another cookie or no \
+            strategy. Different gossip ports (`port:`, EX_ESDB_CLUSTER_PORT) keep clusters apart.",
     }
     NotGossip = "not-gossip", Discovery, Hint {
         title: "Another program sends to the gossip port",

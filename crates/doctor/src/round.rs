@@ -74,6 +74,16 @@ impl Report {
         host::try_cookies_over(tls, findings, &self.nodes, own, places).await;
     }
 
+    /// Returns the only member that was found, if it is connected to no other.
+    pub fn lone_node(&self) -> Option<&NodeName> {
+        let mut members = self.matrix.nodes.iter().filter(|it| it.is_of_member());
+        let only = members.next().filter(|_| members.next().is_none())?;
+        let mut nodes = self.nodes.iter();
+        nodes
+            .any(|it| it.node == *only && it.is_alone())
+            .then_some(only)
+    }
+
     /// Returns how many nodes answered.
     pub fn answered(&self) -> usize {
         let answered = self.nodes.iter().filter(|node| node.facts.is_some());
@@ -186,6 +196,7 @@ impl Doctor {
         let access = sources.access(self.epmd_port);
         let scope = Scope {
             nodes: self.nodes.clone(),
+            remembered: sources.remembered.clone(),
             hosts: sources.hosts.clone(),
             via: sources.via.clone(),
             cookie: self.cookie.clone(),
@@ -199,7 +210,7 @@ impl Doctor {
         };
         let (survey, recording, candidates) = Visits::survey(scope, begun).await;
         let findings = of_sections(&survey, |section| self.wants(section));
-        let matrix = Matrix::of(&survey.nodes);
+        let matrix = Matrix::of(&survey.nodes).with_topology(&survey.nodes, &survey.services);
         let mut nodes = survey.nodes;
         nodes.extend(survey.other_clusters);
         nodes.sort_by(|one, other| one.node.cmp(&other.node));

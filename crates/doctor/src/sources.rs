@@ -38,6 +38,7 @@ pub struct Sources {
     tls: Option<Tls>,
     peer_port: Option<u16>,
     pub(super) hosts: BTreeMap<NodeName, String>,
+    pub(super) remembered: Vec<(NodeName, Option<u16>)>,
     pub(super) via: Option<Via>,
 }
 
@@ -85,6 +86,13 @@ impl Sources {
     /// it for a port that a container publishes or a tunnel forwards.
     pub fn at(mut self, node: NodeName, host: &str) -> Sources {
         self.hosts.insert(node, host.to_owned());
+        self
+    }
+
+    /// Also examines `node`, which was a member in an earlier round, so that its loss is reported.
+    /// `port` bypasses EPMD.
+    pub fn remember(mut self, node: NodeName, port: Option<u16>) -> Sources {
+        self.remembered.push((node, port));
         self
     }
 

@@ -48,19 +48,22 @@ pub(super) fn report(report: &Report, conclusion: Conclusion) -> Value {
         "seconds": report.took.as_secs_f64(),
         "findings": report.findings,
         "host": report.host,
-        "nodes": report.nodes.iter().map(node).collect::<Vec<_>>(),
+        "nodes": report.nodes.iter().map(|it| node(it, report)).collect::<Vec<_>>(),
         "lists": lists,
         "heard": heard.collect::<Vec<_>>(),
         "left_out": shown(&report.left_out.0),
         "unreadable": unreadable.collect::<Vec<_>>(),
     });
+    if conclusion == Conclusion::Alone {
+        json["alone"] = true.into();
+    }
     if let Some(error) = could_not_look {
         json["error"] = error;
     }
     json
 }
 
-fn node(node: &Examined) -> Value {
+fn node(node: &Examined, report: &Report) -> Value {
     let stages: Map<String, Value> = node
         .reach
         .passed
@@ -70,7 +73,7 @@ fn node(node: &Examined) -> Value {
             (stage.name().to_lowercase(), json!(millis))
         })
         .collect();
-    json!({
+    let mut json = json!({
         "node": node.node.as_str(),
         "address": node.reach.address,
         "port": node.reach.port,
@@ -78,5 +81,13 @@ fn node(node: &Examined) -> Value {
         "stopped_at": node.reach.stopped.as_ref().map(|(stage, _)| *stage),
         "facts": node.facts,
         "exesdb": node.stores,
-    })
+    });
+    if let Some(strategies) = report
+        .services
+        .get(&node.node)
+        .and_then(|it| it.strategies())
+    {
+        json["strategies"] = json!(strategies);
+    }
+    json
 }

@@ -1,6 +1,8 @@
 //! `beamlink doctor`: why a cluster does not form.
 
+mod brief;
 mod json;
+mod memory;
 mod text;
 
 use std::io;
@@ -16,6 +18,7 @@ use super::terminal::Terminal;
 use super::time::time;
 use super::visit::{Failure, tell};
 use super::{console, foreign};
+use memory::Memory;
 
 /// The pause between two rounds of `--watch`.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -24,8 +27,9 @@ const LONGEST_LISTENING: Duration = Duration::from_secs(3600);
 
 /// Find out why a cluster does not form, or does not stay together
 ///
-/// Examines the given nodes and those that they list, as a hidden node, and listens for their
-/// heartbeats. Reports what is wrong, on which machine, and what to do, the likeliest cause first.
+/// Examines the given nodes, those that they list and those that they want, as a hidden node, and
+/// listens for their heartbeats. Reports what is wrong, on which machine, and what to do, the
+/// likeliest cause first.
 /// Without NODE, it starts with the nodes that it hears and those in this host's EPMD.
 ///
 /// It does not examine the processes of a node. If a node is slow, large or stuck, use `inspect`.
@@ -36,7 +40,7 @@ pub(crate) struct DoctorArgs {
     /// name@host, name@host=port (without EPMD), or the name of a node on this host
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
-    /// Run only this section; may be repeated
+    /// Run and show only this section; may be repeated
     #[arg(long, value_name = "SECTION", value_parser = ["host", "discovery", "nodes", "whole", "exesdb"])]
     only: Vec<String>,
     /// How long to listen for heartbeats. They are up to 5 s apart, so the default misses 0.4% of
@@ -44,9 +48,12 @@ pub(crate) struct DoctorArgs {
     #[arg(long, value_name = "TIME", default_value = "4.7", value_parser = listening_time)]
     #[arg(hide_short_help = true)]
     listen: Duration,
-    /// Repeat until stopped
+    /// Repeat until stopped, and report the loss of any node that was seen
     #[arg(long)]
     watch: bool,
+    /// Also show this host, the heartbeats, each node's timings and counters, and the stores
+    #[arg(long)]
+    verbose: bool,
     #[command(flatten)]
     flags: DoctorFlags,
 }
@@ -79,14 +86,14 @@ pub(crate) fn run(args: &DoctorArgs) -> Exit {
     };
     let exit = runtime.block_on(async {
         if args.watch {
-            watch(&settings).await
+            watch(&settings, args).await
         } else {
             let mut report = settings.doctor.round_with(&settings.sources).await;
             let Doctor {
                 cookie, cookies, ..
             } = &settings.doctor;
             report.try_cookies(cookie, cookies).await;
-            show(report, &settings).0
+            show(report, &settings, args).0
         }
     });
     // A look-up that the resolver does not answer must not hold up the end.
@@ -104,19 +111,21 @@ fn listening_time(text: &str) -> Result<Duration, String> {
     }
 }
 
-async fn watch(settings: &Examine) -> Exit {
+async fn watch(settings: &Examine, args: &DoctorArgs) -> Exit {
     let mut signals = match Signals::new() {
         Ok(signals) => signals,
         Err(error) => return tell(Err(Failure::usage(error)), settings.json),
     };
-    let mut exit = Exit::Usage;
+    let (mut exit, mut memory) = (Exit::Usage, Memory::default());
     loop {
+        let sources = memory.add_to(&settings.sources);
         tokio::select! {
-            mut report = settings.doctor.round_with(&settings.sources) => {
+            mut report = settings.doctor.round_with(&sources) => {
+                memory.note(&report);
                 // To try others in each round would fill the logs of the nodes.
                 let doctor = &settings.doctor;
                 name_cookie(&mut report.findings, &doctor.cookie, &doctor.cookies);
-                let (found, printed) = show(report, settings);
+                let (found, printed) = show(report, settings, args);
                 exit = found;
                 if printed.is_err() {
                     return exit;
@@ -132,11 +141,14 @@ async fn watch(settings: &Examine) -> Exit {
 }
 
 /// Prints the report. The error says that nobody reads the output any more.
-fn show(mut report: Report, settings: &Examine) -> (Exit, io::Result<()>) {
+fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io::Result<()>) {
     let evidence = report.findings.iter_mut().flat_map(|it| &mut it.evidence);
     for (_, command) in evidence.filter(|(_, text)| text.starts_with("beamlink ")) {
         let flags = &settings.command_flags;
         *command = command.replace(" && beamlink ", &format!("{flags} && beamlink ")) + flags;
+    }
+    if !args.verbose && !settings.json {
+        report.findings = brief::findings(&report.findings);
     }
     let report = &report;
     let conclusion = Conclusion::of(report, &settings.doctor);
@@ -152,7 +164,13 @@ fn show(mut report: Report, settings: &Examine) -> (Exit, io::Result<()>) {
         console::try_print(&foreign::safe_json(&json))
     } else {
         let terminal = Terminal::of_stdout();
-        let mut text = text::report(report, conclusion, settings, terminal);
+        let shown: &[Section] = match conclusion {
+            _ if args.verbose || !args.only.is_empty() => &settings.doctor.sections,
+            // The table is all that is known of stores that cannot be judged.
+            Conclusion::Incomplete => &[Section::Whole, Section::ExEsdb],
+            _ => &[Section::Whole],
+        };
+        let mut text = text::report(report, conclusion, settings, shown, terminal);
         if !left_out.is_empty() {
             text += &format!("not examined through --via: {}\n", left_out.join(", "));
         }
@@ -178,6 +196,8 @@ fn has_looked(report: &Report, doctor: &Doctor) -> bool {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Conclusion {
     Healthy,
+    /// Nothing is wrong, but there is only one node, which wants no other.
+    Alone,
     /// Nothing is wrong so far, but a store is not complete yet.
     Starting,
     /// Nothing is wrong in what was examined, but the stores were not.
@@ -201,13 +221,17 @@ impl Conclusion {
                 _ => Conclusion::Incomplete,
             },
             false if has(Code::StoreStarting) => Conclusion::Starting,
+            false if doctor.sections.contains(&Section::Whole) && report.lone_node().is_some() => {
+                Conclusion::Alone
+            }
             false => Conclusion::Healthy,
         }
     }
 
     fn name(self) -> &'static str {
         match self {
-            Conclusion::Healthy => "healthy",
+            // Programs compare the verdict, so a field of its own says that the node is alone.
+            Conclusion::Healthy | Conclusion::Alone => "healthy",
             Conclusion::Starting => "starting",
             Conclusion::Incomplete => "incomplete",
             Conclusion::Faults => "faults",
@@ -217,7 +241,10 @@ impl Conclusion {
 
     fn exit(self) -> Exit {
         match self {
-            Conclusion::Healthy | Conclusion::Starting | Conclusion::Incomplete => Exit::Done,
+            Conclusion::Healthy
+            | Conclusion::Alone
+            | Conclusion::Starting
+            | Conclusion::Incomplete => Exit::Done,
             Conclusion::Faults => Exit::Findings,
             Conclusion::CouldNotLook => Exit::Usage,
         }

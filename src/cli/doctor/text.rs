@@ -26,17 +26,18 @@ const ALARMS: [&str; 5] = [
     "DOES NOT RECEIVE ITS OWN DATAGRAMS",
 ];
 
-/// Returns the report in the form for `terminal`, or as plain text if there is none.
+/// Returns the report in the form for `terminal`, or as plain text if there is none. It has the
+/// tables of the sections in `shown`.
 pub(super) fn report(
     report: &Report,
     conclusion: Conclusion,
     settings: &Examine,
+    shown: &[Section],
     terminal: Option<Terminal>,
 ) -> String {
     let (mut text, doctor) = (String::new(), &settings.doctor);
-    let wants = |section| doctor.sections.contains(&section);
     let mut section = |section: Section, body: String| {
-        if wants(section) && !body.is_empty() {
+        if shown.contains(&section) && !body.is_empty() {
             // Writing to a string does not fail.
             let _ = match terminal {
                 None => writeln!(text, "{}\n{}", section.title(), indented(&body)),
@@ -68,7 +69,7 @@ pub(super) fn report(
     match (terminal, conclusion) {
         (None, _) => text + &last,
         (Some(_), Conclusion::Healthy) => format!("{text}{}\n", terminal::healthy(last.trim_end())),
-        (Some(_), Conclusion::Starting | Conclusion::Incomplete) => {
+        (Some(_), Conclusion::Alone | Conclusion::Starting | Conclusion::Incomplete) => {
             format!("{text}{}\n", terminal::hint(last.trim_end()))
         }
         (Some(_), _) => format!("{text}{}\n", terminal::fault(last.trim_end())),
@@ -290,6 +291,7 @@ fn matrix(report: &Report) -> String {
             let mark = match (node == other, report.matrix.lists(node, other)) {
                 (true, _) => ".",
                 (false, true) => "+",
+                (false, false) if report.matrix.is_optional(node, other) => "-",
                 (false, false) => "MISSING",
             };
             mark.to_owned()
@@ -362,6 +364,12 @@ fn conclusion(report: &Report, conclusion: Conclusion) -> String {
     match conclusion {
         Conclusion::Healthy | Conclusion::Starting => {
             format!("{}{hints}: {looked}\n", conclusion.name())
+        }
+        Conclusion::Alone => {
+            let node = report.lone_node().map_or("NODE", |node| node.as_str());
+            let command = format!("beamlink doctor {} OTHER_NODE", quoted(node));
+            let line = format!("alone{hints}: {looked}; if it should have a peer, run {command}");
+            format!("{}\n", foreign::line(&line))
         }
         Conclusion::Incomplete => {
             format!("no fault, but the stores were not examined{hints}: {looked}\n")

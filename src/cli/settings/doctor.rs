@@ -6,7 +6,7 @@ use beamlink::Cookie;
 use beamlink::doctor::{Doctor, Section, Sources};
 use beamlink::runtime::Route;
 use beamlink::tls::Tls;
-use beamlink_wire::host::Plan;
+use beamlink_wire::host::{LocateError, Plan};
 
 use super::error::SettingsError;
 use super::flags::{Only, Subset};
@@ -92,7 +92,7 @@ impl Examine {
         let (peer_port, epmd_port) = match &first {
             Some(plan) => (plan.peer_port, plan.epmd_port),
             None => (
-                from.peer_port()?,
+                from.peer_port()?.or_else(|| port_of_only_node(&mut from)),
                 from.with_default(&table::EPMD_PORT, resolve::port)?,
             ),
         };
@@ -134,6 +134,7 @@ impl Examine {
                 .cookie()
                 .or_else(|error| match from.plan(".", Origin::Default) {
                     Ok(only) => Ok(from.cookies(&only)?.0),
+                    Err(several @ SettingsError::Locate(LocateError::Several(..))) => Err(several),
                     Err(_) => Err(error),
                 }),
         };
@@ -164,6 +165,16 @@ impl Examine {
             warnings: from.warnings,
         })
     }
+}
+
+/// Returns the port of the only node on this host, if that node uses no EPMD.
+fn port_of_only_node(from: &mut Resolver<'_>) -> Option<u16> {
+    let port = from.plan(".", Origin::Default).ok()?.peer_port;
+    if port.is_none() {
+        // Nothing else shall be taken from that node.
+        from.beams.plan = None;
+    }
+    port
 }
 
 /// Returns the cookie for a node. If two were found, the node decides, because the doctor would

@@ -3,20 +3,27 @@
 //! Guests such as beamlink do not count. They are connected to both parts of a partition, and would hide it. And they may rightly be
 //! in nobody's list: they join one after the other, and return to a node 10 s after they have lost it.
 
+use std::collections::BTreeSet;
+
 use super::majority::subject;
 use crate::NodeName;
 use crate::cluster::exesdb::store::listed;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Examined, Facts, Matrix, ProbeOutcome, Survey};
+use crate::survey::{Examined, Facts, Matrix, ProbeOutcome, Stage, Survey};
 
 /// The remedy if nodes that are not connected reach each other.
-const REACHABLE: &str = "the nodes resolve each other and reach each other's ports. Fix the \
-    findings above. If there are none, nothing tells them to connect: call Node.connect/1 on one \
-    of them, and check how they discover each other";
+const REACHABLE: &str = "the nodes resolve each other and reach each other's ports. If no other \
+    finding says why, nothing tells them to connect: call Node.connect/1 on one of them, and check \
+    how they discover each other";
+
+/// The most losses that a finding lists.
+const MOST_LOSSES: usize = 10;
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let matrix = Matrix::working(&survey.nodes, &survey.services);
+    let has_silent_links = matrix != Matrix::of_those(&survey.nodes, Facts::is_beam);
+    let matrix = matrix.with_topology(&survey.nodes, &survey.services);
     let mut found = of_matrix(&matrix);
     let mut probes = survey
         .probes
@@ -25,7 +32,6 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
         .peekable();
     let is_reachable =
         probes.peek().is_some() && probes.all(|probe| probe.outcome == ProbeOutcome::Passed);
-    let has_silent_links = matrix != Matrix::of_those(&survey.nodes, Facts::is_beam);
     for finding in &mut found {
         if has_silent_links {
             finding.seen += ". Some of the nodes still list each other, but get no answer";
@@ -35,7 +41,39 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
         }
     }
     found.extend(cut_off(survey, &matrix));
+    match (found.first_mut(), lost(survey)) {
+        (Some(first), Some(lost)) => first.evidence.extend(lost.evidence),
+        (_, lost) => found.extend(lost),
+    }
     found
+}
+
+/// Finds the connections between members that ended while the doctor listened.
+fn lost(survey: &Survey) -> Option<Finding> {
+    let is_guest = |node: &NodeName| {
+        let known = survey.nodes.iter().find(|it| it.node == *node);
+        let facts = known.and_then(|it| it.facts.as_ref());
+        !node.is_of_member() || facts.is_some_and(|facts| !facts.is_beam())
+    };
+    let mut losses = BTreeSet::new();
+    for (node, services) in &survey.services {
+        // `unexamined.rs` reports a node that did not say.
+        let Ok(lost) = &services.losses else { continue };
+        let lost = lost.iter().filter(|it| !is_guest(node) && !is_guest(&it.0));
+        losses.extend(lost.map(|(peer, reason)| (peer, node, reason)));
+    }
+    losses.first()?;
+    let peers = BTreeSet::from_iter(losses.iter().map(|it| it.0.clone()));
+    let seen = "connections ended while the doctor listened";
+    let finding = Finding::new(Code::ConnectionLost, subject(Vec::from_iter(peers)), seen);
+    Some(
+        losses
+            .iter()
+            .take(MOST_LOSSES)
+            .fold(finding, |it, (peer, node, reason)| {
+                it.evidence("lost", format!("{node} lost {peer} ({reason})"))
+            }),
+    )
 }
 
 /// Finds the nodes from whose hosts nothing comes back to us, and which answer none of the BEAMs
@@ -48,7 +86,15 @@ fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
         true => is_listed(&node.node),
         false => node.stopped().is_some_and(|it| it.1.is_of_silent_host()),
     };
-    let silent = survey.nodes.iter().filter(is_silent).map(|node| &node.node);
+    // A host whose EPMD answers is up. A node that is only wanted may never have run.
+    let is_part = |node: &&Examined| {
+        let is_wanted = this_side().any(|it| it.wants(&node.node, &survey.services));
+        let is_of_store = this_side().any(|it| it.store_members().any(|it| *it == node.node));
+        let is_known = is_listed(&node.node) || is_of_store || survey.named.contains(&node.node);
+        node.reach.took(Stage::Epmd).is_none() && (is_known || !is_wanted)
+    };
+    let silent = survey.nodes.iter().filter(is_silent).filter(is_part);
+    let silent = silent.map(|node| &node.node);
     let is_heard = |node: &&NodeName| this_side().any(|it| it.hears(node, &survey.services));
     let part = silent.chain(&survey.on_silent_hosts);
     let mut part = Vec::from_iter(part.filter(|node| !is_heard(node)).cloned());
@@ -204,6 +250,19 @@ mod tests {
         assert_eq!(found("abcd", "a-b c-d"), ["partitioned c@h, d@h"]);
         let overlap = found("abcde", "a-b c-d a-e b-e c-e d-e");
         assert_eq!(overlap, ["overlapping-partition a@h, b@h, c@h, d@h"]);
+    }
+
+    #[test]
+    fn spokes_without_connect_all_need_no_connection_unless_both_gossip() {
+        let mut survey = survey("abc", "a-b a-c");
+        let each = |survey: &mut Survey, change: fn(&mut Facts)| {
+            let all = survey.nodes.iter_mut();
+            all.filter_map(|it| it.facts.as_mut()).for_each(change);
+        };
+        each(&mut survey, |it| it.connect_all = Some("false".to_owned()));
+        assert_eq!(shown(&survey), [""; 0]);
+        each(&mut survey, |it| it.gossips = Some(true));
+        assert_eq!(shown(&survey), ["missing-edge b@h, c@h"]);
     }
 
     #[test]

@@ -75,6 +75,9 @@ pub(super) fn without_consequences(mut found: Vec<Finding>) -> Vec<Finding> {
     ]
     .concat();
     found = explained(found, Code::Partitioned, &of_partition);
+    for cause in [Code::NoQuorum, Code::MemberDown] {
+        found = explained(found, cause, &[Code::ConnectionLost]);
+    }
     found = explained(found, Code::NoQuorum, UNREACHED);
     explained(found, Code::MemberDown, UNREACHED)
 }
@@ -178,7 +181,7 @@ fn explained(found: Vec<Finding>, cause: Code, consequences: &[Code]) -> Vec<Fin
 }
 
 /// Returns the names of the nodes that a finding is about. If it is about a host, these are the nodes there that were looked for.
-fn nodes(finding: &Finding) -> Vec<String> {
+pub(super) fn nodes(finding: &Finding) -> Vec<String> {
     match &finding.subject {
         Subject::Node(node) => vec![node.to_string()],
         Subject::Nodes(nodes) => nodes.iter().map(ToString::to_string).collect(),

@@ -32,6 +32,10 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
                 continue;
             }
             let host = other.node.host();
+            if there.is_loopback() && (host == "localhost" || host.parse() == Ok(there)) {
+                found.push(only_for_its_host(&other.node));
+                continue;
+            }
             let shown: Vec<String> = own
                 .iter()
                 .filter(|ip| !ip.is_loopback() && ip.is_ipv4())
@@ -50,6 +54,25 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
     found
 }
 
+/// A node with loopback in its name is visible to nodes on other hosts.
+fn only_for_its_host(node: &NodeName) -> Finding {
+    let seen = format!(
+        "on other hosts, {} is not the host of this node",
+        node.host()
+    );
+    Finding::new(
+        Code::HostResolvesElsewhere,
+        Subject::Node(node.clone()),
+        seen,
+    )
+    .means("those nodes cannot dial it, and `global` then disconnects members from each other")
+    .remedy(
+        "if it is a tool, such as a shell or Livebook, start it with -hidden. If it is a \
+             member, name it by an address that the other hosts reach",
+    )
+    .evidence("name", node.host())
+}
+
 /// The host of a node has no address here.
 pub(super) fn unresolved(node: &NodeName, seen: String) -> Finding {
     let host = Subject::Host(node.host().to_owned());
@@ -57,14 +80,31 @@ pub(super) fn unresolved(node: &NodeName, seen: String) -> Finding {
 }
 
 /// The node `from` has no address for the host of `to`, or none of the family that it uses.
-pub(super) fn unresolved_by(from: &NodeName, to: &NodeName, has_other_family: bool) -> Finding {
+/// `uses_ipv6` is set in the second case.
+pub(super) fn unresolved_by(from: &NodeName, to: &NodeName, uses_ipv6: Option<bool>) -> Finding {
     let host = to.host();
     let seen = format!("{from} cannot resolve {host}, the host of {to}");
     let finding = Finding::new(Code::HostUnresolved, Subject::Node(from.clone()), seen);
-    if has_other_family {
+    if let Some(uses_ipv6) = uses_ipv6 {
+        let (own, other, change) = match uses_ipv6 {
+            true => (
+                "IPv6",
+                "IPv4",
+                "without -proto_dist inet6_tcp (inet_tls for TLS)",
+            ),
+            false => (
+                "IPv4",
+                "IPv6",
+                "with -proto_dist inet6_tcp (inet6_tls for TLS)",
+            ),
+        };
         return finding
-            .means("a node uses either IPv4 or IPv6, and the host has only the other kind")
-            .remedy("start all nodes with the same -proto_dist: inet6_tcp or inet6_tls for IPv6");
+            .means(format!(
+                "the node uses only {own}, and the host has only an {other} address"
+            ))
+            .remedy(format!(
+                "start all nodes {change}, or give them names with {own} addresses"
+            ));
     }
     finding.remedy(format!(
         "add {host} to DNS, or to /etc/hosts on the host of {from}. If it is already there, \
@@ -86,7 +126,9 @@ pub(super) fn resolved_by_peers(node: &NodeName) -> Finding {
 /// Returns whether `finding` says that the node of `probe` has a wrong address for its target.
 pub(super) fn misleads(finding: &Finding, probe: &Probe) -> bool {
     finding.code == Code::HostResolvesElsewhere
-        && finding.subject == Subject::Node(probe.from.clone())
+        && [&probe.from, &probe.to]
+            .iter()
+            .any(|it| finding.subject == Subject::Node((*it).clone()))
         && finding
             .evidence
             .iter()

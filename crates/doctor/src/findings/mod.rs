@@ -11,6 +11,7 @@ mod cookies;
 mod datagrams;
 #[cfg(feature = "dns")]
 mod dns;
+mod doubt;
 mod exesdb;
 mod gossip_address;
 mod gossip_settings;
@@ -32,6 +33,7 @@ mod probes;
 mod reach;
 mod reckon;
 mod secrets;
+mod strategies;
 mod tls;
 #[cfg(feature = "tls")]
 mod tls_options;
@@ -77,6 +79,10 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
     // A partition must not explain these: they are its cause.
     let of_probes = probes::findings(survey, &found).into_iter();
     found.extend(of_probes.filter(|finding| is_wanted(finding.code.section())));
+    if is_wanted(Section::Whole) {
+        strategies::add(survey, &mut found);
+    }
+    doubt::add_separation(survey, &mut found);
     for partition in found.iter_mut().filter(|it| it.code == Code::Partitioned) {
         partition.seen += &stores::quorums(&survey.nodes, &survey.services);
     }
@@ -231,7 +237,7 @@ mod tests {
             let text = std::fs::read_to_string(&path).unwrap();
             let code = text.split("#[cfg(test)]").next().unwrap_or_default();
             // These only compare, order and complete them.
-            let others = ["mod.rs", "consequences.rs", "restarts.rs"];
+            let others = ["mod.rs", "consequences.rs", "doubt.rs", "restarts.rs"];
             if !others.iter().any(|name| path.ends_with(name)) {
                 files.push((path, code.to_owned()));
             }

@@ -11,7 +11,13 @@ use crate::survey::{Examined, Survey};
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut found = names_twice_in_heartbeats(&survey.heartbeats, &survey.nodes);
-    found.extend(forms(&survey.nodes));
+    // A name that only a strategy has made up says nothing about the form of the others.
+    let is_real = |it: &&Examined| {
+        let is_wanted = |other: &Examined| other.wants(&it.node, &survey.services);
+        it.is_connected() || it.real_name().is_none() && !survey.nodes.iter().any(is_wanted)
+    };
+    let real: Vec<Examined> = survey.nodes.iter().filter(is_real).cloned().collect();
+    found.extend(forms(&real));
     found.extend(names_twice(&survey.nodes, &survey.own_addresses));
     found
 }

@@ -1,4 +1,4 @@
-//! Another cluster on the same network.
+//! Another cluster on the same network, or another application on the same host.
 
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -9,11 +9,11 @@ pub(super) fn finding(nodes: &[Examined]) -> Option<Finding> {
     let seen = match nodes {
         [] => return None,
         [one] => format!(
-            "{} has neither our gossip secret nor our cookie, and no node lists it",
+            "{} differs from the members, and none of them lists it",
             one.node
         ),
         many => format!(
-            "{} nodes have neither our gossip secret nor our cookie, and no node here lists them",
+            "{} nodes differ from the members, and no member lists them",
             many.len()
         ),
     };

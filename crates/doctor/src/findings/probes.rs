@@ -8,15 +8,25 @@ use super::{host_names, reach};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Probe, ProbeOutcome, Survey};
+use crate::survey::{Examined, Matrix, Probe, ProbeOutcome, Survey};
 
 /// Returns one finding for each kind of failure. `known` are the other findings.
 pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
     let mut by_code: BTreeMap<Code, Vec<(&Probe, Finding)>> = BTreeMap::new();
     // A node that dials a wrong address has its own finding.
     let misled = |probe: &Probe| known.iter().any(|it| host_names::misleads(it, probe));
-    for probe in survey.probes.iter().filter(|probe| !misled(probe)) {
-        if let Some(finding) = of_probe(probe) {
+    let matrix = Matrix::of(&survey.nodes).with_topology(&survey.nodes, &survey.services);
+    let is_whole = matrix.parts().len() == 1;
+    let matters = |it: &&Probe| !(misled(it) || is_whole && matrix.is_optional(&it.from, &it.to));
+    for probe in survey.probes.iter().filter(matters) {
+        if let Some(mut finding) = of_probe(probe, &survey.nodes) {
+            if survey.via_errors.contains_key(&probe.to) {
+                // The texts of `reach.rs` are about a node that is known to run.
+                if finding.subject == Subject::Node(probe.to.clone()) {
+                    finding = Finding::new(finding.code, finding.subject, finding.seen);
+                }
+                finding = finding.evidence("node", &probe.to);
+            }
             by_code
                 .entry(finding.code)
                 .or_default()
@@ -26,13 +36,14 @@ pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
     by_code.values().filter_map(|all| merged(all)).collect()
 }
 
-fn of_probe(probe: &Probe) -> Option<Finding> {
+fn of_probe(probe: &Probe, all: &[Examined]) -> Option<Finding> {
     let Probe { from, to, .. } = probe;
     let subject = Subject::Node(to.clone());
     Some(match &probe.outcome {
         ProbeOutcome::Passed | ProbeOutcome::Tls { .. } => return None,
         ProbeOutcome::Unresolved { has_other_family } => {
-            host_names::unresolved_by(from, to, *has_other_family)
+            let facts = all.iter().find(|it| it.node == *from)?.facts.as_ref()?;
+            host_names::unresolved_by(from, to, has_other_family.then(|| facts.uses_ipv6()))
         }
         ProbeOutcome::Epmd(address, reason) => {
             let seen = format!("{from} cannot reach the EPMD of {to} at {address}: {reason}");
@@ -42,8 +53,11 @@ fn of_probe(probe: &Probe) -> Option<Finding> {
             let seen = format!("{from} cannot reach the port of {to} at {address}: {reason}");
             reach::from_other_node(subject, seen, address.port(), reach::Port::Node, reason)
         }
-        ProbeOutcome::Unregistered(epmd) => {
-            let seen = format!("{from} queried the EPMD at {epmd}, which does not list {to}");
+        ProbeOutcome::Unregistered(epmd, names) => {
+            let mut seen = format!("{from} queried the EPMD at {epmd}, which does not list {to}");
+            if !names.is_empty() {
+                seen += &format!(", but {}", names.join(", "));
+            }
             reach::unregistered(subject, seen)
         }
     })

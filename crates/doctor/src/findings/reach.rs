@@ -11,12 +11,18 @@ use crate::dist::HandshakeError;
 use crate::epmd::{AskError, LookupError};
 use crate::finding::{Finding, Subject};
 use crate::node::ViaError;
-use crate::survey::{Examined, Obstacle, Refused, Stage, Survey};
+use crate::survey::{Examined, Obstacle, ProbeOutcome, Refused, Stage, Survey};
 use crate::tls::TlsError;
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let nodes = &survey.nodes;
+    // The attempt of a node says more than that of the far end.
+    let is_probed = |node: &Examined| {
+        let mut probes = survey.probes.iter();
+        probes.any(|it| it.to == node.node && it.outcome != ProbeOutcome::Passed)
+    };
     let stopped = |node: &Examined| match survey.via_errors.get(&node.node) {
+        Some(_) if is_probed(node) => None,
         Some(error) => Some(of_via(&node.node, error)),
         None => of_visit(node, survey),
     };
@@ -59,7 +65,17 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
             let seen = format!("the host of {name} does not resolve here: {error}");
             host_names::unresolved(name, seen)
         }
-        Obstacle::Epmd(error) => of_lookup(name, error, home),
+        Obstacle::Epmd(error) => {
+            let mut finding = of_lookup(name, error, home, all.iter().any(|it| it.facts.is_some()));
+            if let Some(names @ [_, ..]) = survey.registered_instead.get(name).map(Vec::as_slice) {
+                finding.seen += &format!(", but {}", names.join(", "));
+                finding.remedy = format!(
+                    "start the node if it is down. If it runs under another name, start it as \
+                     {name} (RELEASE_NODE), or correct the name where it is configured"
+                );
+            }
+            finding
+        }
         Obstacle::Tcp(_) if stage == Stage::Epmd => epmd_on_loopback(name, &at),
         Obstacle::Tcp(None) => {
             let seen = format!("the connection attempt to {at} got no response");
@@ -192,8 +208,8 @@ fn needs_no_epmd(name: &NodeName, port: u16) -> Finding {
         .hint()
 }
 
-/// EPMD did not return the port of a node.
-fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr]) -> Finding {
+/// EPMD did not return the port of a node. `uses_epmd` says that the other nodes are known to use it.
+fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: bool) -> Finding {
     let host = Subject::Host(name.host().to_owned());
     let error = match error {
         LookupError::Ask(error) => error,
@@ -207,14 +223,18 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr]) -> Finding {
         }
     };
     let finding = Finding::new(of_epmd(error), host, error.to_string());
-    let without_epmd =
-        format!("If the cluster uses no EPMD, give the port: {name}=PORT, or ERL_DIST_PORT");
+    let without_epmd = match uses_epmd {
+        true => String::new(),
+        false => {
+            format!(". If the cluster uses no EPMD, give the port: {name}=PORT, or ERL_DIST_PORT")
+        }
+    };
     match (finding.code, error) {
         (Code::EpmdDown, AskError::Unreachable { epmd, .. }) => {
             let start = "start it on that host: epmd -daemon (or beamlink epmd)";
             // Of this host we know that nothing listens there.
             if epmd.ip().is_loopback() || home.contains(&epmd.ip()) {
-                return finding.remedy(format!("{start}. {without_epmd}"));
+                return finding.remedy(format!("{start}{without_epmd}"));
             }
             finding
                 .means(
@@ -222,12 +242,12 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr]) -> Finding {
                      cannot look up the ports of its nodes, so new connections fail",
                 )
                 .remedy(format!(
-                    "{start}. If it runs (`ss -ltn` there shows 127.0.0.1:{}), {LISTEN_EVERYWHERE}. {without_epmd}",
+                    "{start}. If it runs (`ss -ltn` there shows 127.0.0.1:{}), {LISTEN_EVERYWHERE}{without_epmd}",
                     epmd.port()
                 ))
         }
         (Code::EpmdSilent, _) => {
-            let remedy = format!("{}. {without_epmd}", finding.remedy);
+            let remedy = format!("{}{without_epmd}", finding.remedy);
             finding.remedy(remedy)
         }
         _ => finding,

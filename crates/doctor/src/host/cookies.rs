@@ -129,7 +129,12 @@ fn explain(
         match fitting.find(|(node, _)| is_about(finding, node)) {
             Some((node, guess)) => {
                 finding.means = guess.means(node, place);
-                finding.remedy = guess.remedy(is_ours);
+                // What stands around the usual remedy still applies.
+                let (usual, remedy) = (finding.code.remedy(), guess.remedy(is_ours));
+                finding.remedy = match finding.remedy.contains(usual) {
+                    true => finding.remedy.replace(usual, &remedy),
+                    false => remedy,
+                };
             }
             None => finding.means = unknown_means(place, is_ours),
         }

@@ -25,6 +25,10 @@ pub struct Survey {
     /// The failed connection attempts of the running node that took the survey. A `Doctor` records
     /// each of its failures as an [`Obstacle`](super::Obstacle) instead.
     pub refused: Vec<Refused>,
+    /// The nodes that the user has named, or that the user's sources list.
+    pub(crate) named: Vec<NodeName>,
+    /// The members that the EPMD of a node's host lists, if that node is not among them.
+    pub(crate) registered_instead: BTreeMap<NodeName, Vec<String>>,
     /// Nodes of other clusters on the same network.
     pub(crate) other_clusters: Vec<Examined>,
     /// The attempts of nodes to reach each other.

@@ -1,6 +1,6 @@
 //! The matrix that says which node lists which.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::facts::Facts;
 use super::node::Examined;
@@ -16,6 +16,8 @@ pub struct Matrix {
     places: HashMap<NodeName, usize>,
     /// Each row says which nodes one node lists.
     rows: Vec<Vec<bool>>,
+    /// The pairs that need no connection, in both orders.
+    optional: BTreeSet<(usize, usize)>,
 }
 
 impl Matrix {
@@ -64,7 +66,42 @@ impl Matrix {
             nodes,
             places,
             rows,
+            optional: BTreeSet::new(),
         }
+    }
+
+    /// Notes the pairs that are apart on purpose: one of the two has `connect_all` off, and no
+    /// strategy may want to connect them.
+    pub(crate) fn with_topology(
+        mut self,
+        all: &[Examined],
+        services: &BTreeMap<NodeName, Services>,
+    ) -> Matrix {
+        let is_selective = |it: &&Examined| {
+            (it.facts.as_ref()).is_some_and(|facts| facts.connect_all.as_deref() == Some("false"))
+        };
+        for one in all.iter().filter(is_selective) {
+            for other in all {
+                let is_wanted = one.wants(&other.node, services)
+                    || other.wants(&one.node, services)
+                    || one.gossips() && other.gossips();
+                let is_listed = one.lists(&other.node) || other.lists(&one.node);
+                if let (false, Some(&one), Some(&other)) = (
+                    is_wanted || is_listed,
+                    self.places.get(&one.node),
+                    self.places.get(&other.node),
+                ) {
+                    self.optional.extend([(one, other), (other, one)]);
+                }
+            }
+        }
+        self
+    }
+
+    /// Returns whether the two nodes are not connected on purpose, by `-connect_all false`.
+    pub fn is_optional(&self, one: &NodeName, other: &NodeName) -> bool {
+        let places = self.places.get(one).zip(self.places.get(other));
+        places.is_some_and(|(one, other)| self.optional.contains(&(*one, *other)))
     }
 
     /// Returns whether `other` is in the `Node.list()` of `one`. Returns `false` if either node is
@@ -78,12 +115,13 @@ impl Matrix {
         self.rows[one][other] && self.rows[other][one]
     }
 
-    /// Returns the pairs that are not connected.
+    /// Returns the pairs that are not connected, and should be.
     pub(crate) fn missing(&self) -> Vec<(&NodeName, &NodeName)> {
         let pairs = (0..self.nodes.len())
             .flat_map(|one| (one + 1..self.nodes.len()).map(move |other| (one, other)));
         pairs
             .filter(|(one, other)| !self.are_connected(*one, *other))
+            .filter(|pair| !self.optional.contains(pair))
             .map(|(one, other)| (&self.nodes[one], &self.nodes[other]))
             .collect()
     }

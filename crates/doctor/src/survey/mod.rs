@@ -7,6 +7,7 @@
 //! Both ask by the same functions: `questions.rs`, `gossip.rs`, `exesdb/` and `services.rs`.
 
 mod belonging;
+mod changes;
 mod cluster;
 mod connected;
 mod cookie_source;
@@ -34,6 +35,7 @@ mod terms;
 mod tls;
 mod traffic;
 mod visits;
+mod wishes;
 
 use exesdb::{gateway, stores, swarm};
 
@@ -52,6 +54,7 @@ pub use reach::{Obstacle, Reach, Stage};
 pub use services::Services;
 pub use stores::{Store, Stores};
 
+pub(super) use belonging::certain_members;
 #[cfg(feature = "kubernetes")]
 pub(super) use kubernetes::KubernetesAnswers;
 pub(super) use probe::{Probe, ProbeOutcome};
@@ -61,5 +64,6 @@ pub(super) use services::Topic;
 pub(super) use tls::{TlsRole, TlsUse};
 pub(super) use traffic::{NodeTraffic, Traffic};
 pub(super) use visits::{MOST_NODES, Scope, Visits};
+pub(super) use wishes::{Wants, Wish};
 #[cfg(test)]
 pub(super) use {gateway::Gateway, peer::Unknown, swarm::Swarm};

@@ -137,6 +137,14 @@ impl Examined {
         )
     }
 
+    /// Returns the name of the node that answered in its place, if one did.
+    pub(crate) fn real_name(&self) -> Option<NodeName> {
+        match self.stopped()? {
+            (_, Obstacle::Handshake(HandshakeError::WrongName { got, .. })) => got.parse().ok(),
+            _ => None,
+        }
+    }
+
     /// Returns the stage that failed, and the reason.
     pub(crate) fn stopped(&self) -> Option<(Stage, &Obstacle)> {
         let (stage, obstacle) = self.reach.stopped.as_ref()?;

@@ -69,9 +69,14 @@ impl Questions {
 impl<'a> Peer<'a> {
     /// Asks over the connection of a visit.
     pub(crate) fn visited(visitor: &'a Visitor) -> Peer<'a> {
+        Peer::over(visitor.runtime(), visitor.peer())
+    }
+
+    /// Does the same with the parts of a visit.
+    pub(super) fn over(runtime: &'a Runtime, node: &'a NodeName) -> Peer<'a> {
         Peer {
-            runtime: visitor.runtime(),
-            node: visitor.peer(),
+            runtime,
+            node,
             limit: Duration::from_secs(4),
             missed: None,
         }

@@ -18,7 +18,7 @@ use crate::tls::TlsError;
 /// A little more than the time limit of the script.
 const LIMIT: Duration = Duration::from_secs(7);
 /// How many of the nodes that it is not connected to each node tries.
-const MOST_TARGETS: usize = 4;
+pub(super) const MOST_TARGETS: usize = 4;
 
 /// The attempt of one node to reach another.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,8 +39,8 @@ pub(crate) enum ProbeOutcome {
         has_other_family: bool,
     },
     Epmd(SocketAddr, String),
-    /// The EPMD at this address did not return a port.
-    Unregistered(SocketAddr),
+    /// The EPMD at this address did not return a port. It lists these names.
+    Unregistered(SocketAddr, Vec<String>),
     Port(SocketAddr, String),
     /// The name of the alert, such as `unknown_ca`, and OTP's description.
     Tls {
@@ -72,7 +72,7 @@ enum Step {
     Passed,
     Unresolved(Vec<Term>),
     Epmd(Term, u16, Term),
-    Unregistered(Term, u16),
+    Unregistered(Term, u16, Vec<Term>),
     Port(Term, u16, Term),
     Tls(Term, Term),
 }
@@ -86,7 +86,10 @@ impl ProbeOutcome {
                 has_other_family: !families.is_empty(),
             },
             Step::Epmd(ip, port, why) => ProbeOutcome::Epmd(socket(ip, port)?, text(&why)?),
-            Step::Unregistered(ip, port) => ProbeOutcome::Unregistered(socket(ip, port)?),
+            Step::Unregistered(ip, port, names) => ProbeOutcome::Unregistered(
+                socket(ip, port)?,
+                names.iter().filter_map(text).collect(),
+            ),
             Step::Port(ip, port, why) => ProbeOutcome::Port(socket(ip, port)?, text(&why)?),
             Step::Tls(alert, description) => ProbeOutcome::Tls {
                 alert: text(&alert)?,

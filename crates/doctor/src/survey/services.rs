@@ -12,6 +12,7 @@ use super::peer::{Known, Peer, Questions, Unknown};
 use super::questions::answering_nodes;
 use super::swarm::Swarm;
 use super::tls::TlsUse;
+use super::wishes::Wish;
 use crate::NodeName;
 use crate::cluster::Library;
 
@@ -35,6 +36,10 @@ pub struct Services {
     pub(crate) tls: Known<Option<TlsUse>>,
     /// Those of the nodes that it lists which answer it; `None` if it has pinged none.
     pub(crate) answering: Known<Option<Vec<NodeName>>>,
+    /// Its strategies for discovery. Only a visit asks for them.
+    pub(crate) wishes: Known<Vec<Wish>>,
+    /// The peers that it lost while the doctor listened, each with the reason.
+    pub(crate) losses: Known<Vec<(NodeName, String)>>,
     /// The public fields of this type and of [`Facts`] that are empty because they are unknown.
     /// Their types cannot change. No rule may conclude anything from such an empty field.
     pub(crate) gaps: Gaps,
@@ -50,6 +55,8 @@ impl Default for Services {
             libraries: Ok(Vec::new()),
             tls: Ok(None),
             answering: Ok(None),
+            wishes: Ok(Vec::new()),
+            losses: Ok(Vec::new()),
             gaps: Gaps::default(),
         }
     }
@@ -80,6 +87,7 @@ pub(crate) enum Topic {
     Libraries,
     Tls,
     Swarm,
+    Discovery,
 }
 
 impl fmt::Display for Topic {
@@ -95,11 +103,45 @@ impl fmt::Display for Topic {
             Topic::Libraries => "its libraries",
             Topic::Tls => "its TLS options",
             Topic::Swarm => "Swarm",
+            Topic::Discovery => "its strategies for discovery",
         })
     }
 }
 
 impl Examined {
+    /// Returns whether it has answered, and lists no member.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.listed()
+            .is_some_and(|it| !it.iter().any(NodeName::is_of_member))
+    }
+
+    /// Returns the strategies that are known, and that say whom it wants. One that does not run
+    /// may be meant for another environment, so it counts only on a node that is alone.
+    pub(crate) fn wishes<'a>(
+        &self,
+        services: &'a BTreeMap<NodeName, Services>,
+    ) -> impl Iterator<Item = &'a Wish> + use<'a> {
+        let is_alone = self.is_alone();
+        let wishes = services
+            .get(&self.node)
+            .and_then(|it| it.wishes.as_ref().ok());
+        wishes
+            .into_iter()
+            .flatten()
+            .filter(move |it| it.runs || is_alone)
+    }
+
+    /// Returns whether one of its strategies dials `node`.
+    pub(crate) fn wants(&self, node: &NodeName, services: &BTreeMap<NodeName, Services>) -> bool {
+        self.wishes(services).any(|it| it.nodes().contains(node))
+    }
+
+    pub(crate) fn gossips(&self) -> bool {
+        self.facts
+            .as_ref()
+            .is_some_and(|it| it.gossips == Some(true))
+    }
+
     /// Returns whether it is a BEAM that lists `node`, and has not pinged it in vain.
     pub(crate) fn hears(&self, node: &NodeName, services: &BTreeMap<NodeName, Services>) -> bool {
         let misses = services.get(&self.node).is_some_and(|it| it.misses(node));
@@ -108,6 +150,13 @@ impl Examined {
 }
 
 impl Services {
+    /// Returns the node's strategies for discovery and what they yield, for `--json`. Returns
+    /// `None` if none is known.
+    #[doc(hidden)]
+    pub fn strategies(&self) -> Option<impl serde::Serialize> {
+        self.wishes.as_ref().ok().filter(|it| !it.is_empty())
+    }
+
     /// Returns whether the node has a gateway worker for `store`; `None` if it did not say.
     pub(crate) fn has_worker(&self, store: &str) -> Option<bool> {
         let workers = &self.gateway.as_ref().ok()?.as_ref()?.workers;
@@ -129,6 +178,8 @@ impl Services {
         let topics = [
             (Topic::Peers, self.answering.is_err()),
             (Topic::Libraries, self.libraries.is_err()),
+            (Topic::Discovery, self.wishes.is_err()),
+            (Topic::Connections, self.losses.is_err()),
             (Topic::Tls, self.tls.is_err()),
             (Topic::Swarm, self.swarm.is_err()),
         ];

@@ -8,27 +8,29 @@ use futures_util::future::join_all;
 use tokio::task::JoinSet;
 
 use super::belonging::separate;
+use super::changes::Changes;
 use super::cluster::Survey;
 use super::facts::Facts;
 use super::gossip::Strategy;
 use super::names::names_at;
 use super::node::Examined;
-use super::peer::Peer;
-use super::probe::{self, Probe};
+use super::peer::{Known, Peer};
+use super::probe::{self, Probe, ProbeOutcome};
 use super::questions::{all_facts, views_of_others};
 use super::reach::{Obstacle, Stage, Way};
 use super::services::Services;
 use super::stores::{Stores, stores};
 use super::tls::TlsUse;
 use super::traffic::{NodeTraffic, Traffic};
+use super::wishes::Wish;
 use crate::dist::HandshakeError;
 use crate::gossip::Gossip;
 use crate::heartbeats::{Candidate, Candidates, Reason, Recording, Table};
 use crate::interfaces::{host_name, interface_towards, own_addresses};
 use crate::node::{Via, ViaError, Visitor};
 use crate::runtime::{PeerAddress, Route};
-use crate::{Cookie, NodeName};
-use beamlink_node::discovery::{Access, Reckon};
+use crate::{Cookie, NodeName, epmd};
+use beamlink_node::discovery::{Access, Reckon, is_tool};
 
 /// How long a heartbeat needs at most to reach the sockets of all nodes.
 const SETTLE: Duration = Duration::from_millis(50);
@@ -48,6 +50,8 @@ const CLOSING: Duration = Duration::from_millis(500);
 pub(crate) struct Scope {
     /// The nodes to begin with, each with its port if EPMD shall not be asked.
     pub(crate) nodes: Vec<(NodeName, Option<u16>)>,
+    /// The members of earlier rounds. Unlike `nodes`, they do not replace the search for nodes.
+    pub(crate) remembered: Vec<(NodeName, Option<u16>)>,
     /// The hosts of the nodes that are not at the host in their name.
     pub(crate) hosts: BTreeMap<NodeName, String>,
     pub(crate) via: Option<Via>,
@@ -62,7 +66,8 @@ pub(crate) struct Scope {
     pub(crate) follows: bool,
     /// Whether to ask for stores.
     pub(crate) stores: bool,
-    /// Whether to ask each node about the others: its cookie for them, and the way to them.
+    /// Whether to ask each node about the others: whom it wants, its cookie for them, and the way
+    /// to them.
     pub(crate) pairs: bool,
 }
 
@@ -73,8 +78,19 @@ struct Visit {
     visitor: Option<Visitor>,
     drops_large_packets: bool,
     via_error: Option<ViaError>,
+    /// See [`Survey::registered_instead`].
+    registered_instead: Option<Vec<String>>,
     /// When its gossip socket was first read, and the number of datagrams by then.
     socket: Option<(Instant, Traffic)>,
+}
+
+impl Visit {
+    /// Returns the names that the node dials.
+    fn wanted(&self) -> impl Iterator<Item = &NodeName> {
+        let wishes = self.services.wishes.iter().flatten();
+        let wishes = wishes.filter(|wish| wish.runs || self.examined.is_alone());
+        wishes.flat_map(Wish::nodes)
+    }
 }
 
 /// The result of one task.
@@ -88,6 +104,9 @@ enum Outcome {
 pub(crate) struct Visits {
     scope: Scope,
     running: JoinSet<Outcome>,
+    /// Until when the connections of the nodes are watched, and the tasks that do so.
+    watched_until: Option<Instant>,
+    watching: JoinSet<(NodeName, Known<Changes>)>,
     /// The nodes and hosts for which a task was started.
     nodes: BTreeSet<NodeName>,
     hosts: BTreeSet<IpAddr>,
@@ -106,7 +125,10 @@ impl Visits {
     ) -> (Survey, Option<Recording>, Candidates) {
         let listen = scope.listen;
         let mut recording = listen.map(|_| Recording::start(&scope.gossip, scope.reckon.as_ref()));
+        let is_watching = scope.pairs && recording.as_ref().is_some_and(Recording::is_listening);
         let mut visits = Visits {
+            watched_until: listen.filter(|_| is_watching).map(|time| begun + time),
+            watching: JoinSet::new(),
             scope,
             running: JoinSet::new(),
             nodes: BTreeSet::new(),
@@ -116,6 +138,9 @@ impl Visits {
             resolved_by_peers: Vec::new(),
         };
         for (node, port) in visits.scope.nodes.clone() {
+            visits.visit(node, port);
+        }
+        for (node, port) in visits.scope.remembered.clone() {
             visits.visit(node, port);
         }
         if visits.scope.nodes.is_empty() && visits.scope.follows {
@@ -131,6 +156,7 @@ impl Visits {
                 visits.ask_about_others().await;
             }
         }
+        visits.take_changes().await;
         let (probes, by_others) = tokio::join!(visits.probe(), visits.ask_by_others());
         for (node, tls) in by_others {
             if let Some(visit) = visits.done.get_mut(&node) {
@@ -145,6 +171,12 @@ impl Visits {
             probes,
             ..Survey::default()
         };
+        for probe in &survey.probes {
+            if let ProbeOutcome::Unregistered(_, names) = &probe.outcome {
+                let members = members(names.clone()).map(|it| (probe.to.clone(), it));
+                survey.registered_instead.extend(members);
+            }
+        }
         let mut secrets = Candidates::new([]);
         if let Some(recording) = &mut recording {
             survey.traffic = visits.traffic(recording, &own_addresses).await;
@@ -159,12 +191,8 @@ impl Visits {
             survey.settings = Some(visits.scope.gossip.clone());
         }
         visits.close().await;
-        let named: Vec<NodeName> = visits
-            .scope
-            .nodes
-            .iter()
-            .map(|(node, _)| node.clone())
-            .collect();
+        let named = visits.scope.nodes.iter().chain(&visits.scope.remembered);
+        survey.named = named.map(|(node, _)| node.clone()).collect();
         let mut examined = Vec::new();
         for (node, visit) in visits.done {
             examined.push(visit.examined);
@@ -174,6 +202,8 @@ impl Visits {
             survey
                 .via_errors
                 .extend(visit.via_error.map(|error| (node.clone(), error)));
+            let instead = visit.registered_instead.map(|it| (node.clone(), it));
+            survey.registered_instead.extend(instead);
             survey.services.insert(node, visit.services);
         }
         // Beside a cluster that was found, they are other applications.
@@ -181,11 +211,10 @@ impl Visits {
             examined = visits.unnamed;
         }
         survey.resolved_by_peers = visits.resolved_by_peers;
-        let (nodes, others) = separate(examined, &named, &survey.heartbeats);
-        survey.nodes = nodes;
-        survey.other_clusters = others;
+        survey.nodes = examined;
         survey.host_name = host_name();
         survey.own_addresses = own_addresses;
+        separate(&mut survey);
         (survey, recording, secrets)
     }
 
@@ -220,7 +249,7 @@ impl Visits {
         route.ports = PeerAddress::Epmd(scope.access.epmd_port);
         route.tls = scope.access.tls.clone();
         route.via = scope.via.clone();
-        visit(Way::new(route), scope.stores)
+        visit(Way::new(route), scope.stores, scope.pairs)
     }
 
     /// Visits the nodes whose host has no address here, at the address that their peers use.
@@ -282,17 +311,51 @@ impl Visits {
                     let facts = visit.examined.facts.as_ref();
                     let port = facts.and_then(|facts| facts.environment.peer_port());
                     let port = port.or(self.scope.access.peer_port);
-                    for node in listed.chain(mnesia).chain(ra) {
+                    let wanted = visit.wanted();
+                    for node in listed.chain(mnesia).chain(ra).chain(wanted) {
                         self.visit(node.clone(), port);
                     }
                 }
+                self.watch(&visit);
                 self.done.insert(visit.examined.node.clone(), *visit);
             }
             None => {}
         }
     }
 
-    /// Does the same until `end`, and also visits the nodes whose heartbeats arrive. Nodes that are found early are asked
+    /// Starts to watch the connections of a member.
+    fn watch(&mut self, visit: &Visit) {
+        let facts = visit.examined.facts.as_ref();
+        let is_member = facts.is_some_and(|facts| facts.is_beam() && !facts.hidden);
+        if let (true, Some(end), Some(visitor)) = (is_member, self.watched_until, &visit.visitor) {
+            let (runtime, node) = (visitor.runtime().clone(), visit.examined.node.clone());
+            self.watching.spawn(async move {
+                let changes = Changes::until(Peer::over(&runtime, &node), end).await;
+                (node, changes)
+            });
+        }
+    }
+
+    /// Notes the losses, and the connections between known nodes that were made in the meantime.
+    async fn take_changes(&mut self) {
+        for (node, changes) in std::mem::take(&mut self.watching).join_all().await {
+            let Some(visit) = self.done.get_mut(&node) else {
+                continue;
+            };
+            if let (Ok(changes), Some(facts)) = (&changes, &mut visit.examined.facts) {
+                let known = changes.nodes.iter().filter(|it| self.nodes.contains(*it));
+                let new = Vec::from_iter(known.filter(|it| !facts.nodes.contains(it)).cloned());
+                if let Ok(Some(answering)) = &mut visit.services.answering {
+                    answering.extend(new.clone());
+                }
+                facts.nodes.extend(new);
+                facts.nodes.sort();
+            }
+            visit.services.losses = changes.map(|changes| changes.losses);
+        }
+    }
+
+    /// Waits for visits until `end`, and also visits the nodes whose heartbeats arrive. Nodes that are found early are asked
     /// about each other before the end.
     async fn run_while_listening(&mut self, recording: &Recording, end: Instant) {
         let mut look = tokio::time::interval(Duration::from_millis(100));
@@ -373,7 +436,22 @@ impl Visits {
             let Some(peer) = visit.visitor.as_ref().map(Peer::visited) else {
                 continue;
             };
-            let targets = probe::targets(&visit.examined, &all, self.scope.access.tls.is_some());
+            let mut targets =
+                probe::targets(&visit.examined, &all, self.scope.access.tls.is_some());
+            // The far end of a command does not say why it cannot reach a node.
+            let is_unreached = |node: &&NodeName| {
+                let has_failed = self
+                    .done
+                    .get(*node)
+                    .is_some_and(|it| it.via_error.is_some());
+                has_failed && !visit.examined.lists(node)
+            };
+            targets.extend(
+                visit
+                    .wanted()
+                    .filter(is_unreached)
+                    .take(probe::MOST_TARGETS),
+            );
             probes.extend(
                 targets
                     .into_iter()
@@ -470,7 +548,7 @@ fn is_distant(node: &Examined, home: &[IpAddr]) -> bool {
     }
 }
 
-async fn visit(way: Way, with_stores: bool) -> Visit {
+async fn visit(way: Way, with_stores: bool, with_wishes: bool) -> Visit {
     let (reach, visitor, via_error) = way.walk().await;
     let mut visit = Visit {
         examined: Examined {
@@ -484,14 +562,18 @@ async fn visit(way: Way, with_stores: bool) -> Visit {
         visitor: None,
         drops_large_packets: false,
         via_error,
+        registered_instead: None,
         socket: None,
     };
+    if visit.examined.is_down() {
+        visit.registered_instead = registered(&visit.examined, &way).await;
+    }
     let Some(visitor) = visitor else {
         return visit;
     };
     let asked = Instant::now();
     let reach = &mut visit.examined.reach;
-    match answers(Peer::visited(&visitor), with_stores).await {
+    match answers(Peer::visited(&visitor), with_stores, with_wishes).await {
         Some(answers) => {
             reach.passed.push((Stage::Rpc, asked.elapsed()));
             visit.examined.facts = Some(answers.facts);
@@ -509,6 +591,22 @@ async fn visit(way: Way, with_stores: bool) -> Visit {
     visit
 }
 
+/// Returns the members that the EPMD on the host of `node` lists; `None` if it lists no node.
+async fn registered(node: &Examined, way: &Way) -> Option<Vec<String>> {
+    let PeerAddress::Epmd(port) = way.route.ports else {
+        return None;
+    };
+    let names = epmd::names((node.reach.address?, port).into(), CLOSING).await;
+    members(names.ok()?.into_iter().map(|(name, _)| name).collect())
+}
+
+/// Returns the names without those of shells and guests; `None` if there is no name at all.
+fn members(mut names: Vec<String>) -> Option<Vec<String>> {
+    names.first()?;
+    names.retain(|name| !is_tool(name));
+    Some(names)
+}
+
 /// All answers of one node.
 struct Answers {
     facts: Facts,
@@ -518,7 +616,7 @@ struct Answers {
     socket: Option<(Instant, Traffic)>,
 }
 
-async fn answers(peer: Peer<'_>, with_stores: bool) -> Option<Answers> {
+async fn answers(peer: Peer<'_>, with_stores: bool, with_wishes: bool) -> Option<Answers> {
     let (facts, gaps) = all_facts(peer).await.ok()?;
     let stores = async {
         if with_stores && facts.runs("khepri") {
@@ -533,7 +631,14 @@ async fn answers(peer: Peer<'_>, with_stores: bool) -> Option<Answers> {
         Some((Instant::now(), traffic))
     };
     let services = Services::ask(peer, &facts, gaps, with_stores);
-    let (stores, mut services, socket) = tokio::join!(stores, services, socket);
+    let wishes = async {
+        match with_wishes {
+            true => Box::pin(Wish::ask(peer, &facts)).await,
+            false => Ok(Vec::new()),
+        }
+    };
+    let (stores, mut services, socket, wishes) = tokio::join!(stores, services, socket, wishes);
+    services.wishes = wishes;
     let (stores, streams) = stores.unzip();
     services.streams = streams.unwrap_or_default();
     let stores = Stores::of(&facts, stores, services.swarm_answers()).filter(|_| with_stores);

@@ -17,6 +17,12 @@ use crate::survey::{Examined, Services};
 /// The findings whose remedy changes how a node is started.
 const AT_NEXT_START: &[Code] = &[
     Code::NameForm,
+    Code::StrategyMalformed,
+    Code::StrategyNotRunning,
+    Code::StrategyWrongNames,
+    Code::StrategyNeverRetries,
+    Code::NodeAlone,
+    Code::GossipBlocked,
     Code::SameNameTwice,
     Code::TlsOnly,
     Code::PlainOnly,

@@ -115,12 +115,18 @@ EpmdAnswers = fun(Ip) ->
         _ -> passed
     end
 end,
+Registered = fun(Ip) ->
+    case Epmd =:= erl_epmd andalso erl_epmd:names(Ip) of
+        {ok, Names} -> [Known || {Known, _} <- Names];
+        _ -> []
+    end
+end,
 AtAddress = fun(Ip) ->
     case EpmdAnswers(Ip) of
         passed ->
             case Epmd:port_please(Name, Ip) of
                 {port, Port, _} -> AtPort(Ip, Port);
-                _ -> {unregistered, Ip, EpmdPort}
+                _ -> {unregistered, Ip, EpmdPort, Registered(Ip)}
             end;
         Failed -> Failed
     end

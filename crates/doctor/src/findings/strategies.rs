@@ -1,0 +1,194 @@
+//! Strategies for discovery that cannot do their work, and nodes that they leave alone.
+
+use std::net::IpAddr;
+
+use super::consequences::nodes;
+use super::majority::subject;
+use crate::NodeName;
+use crate::code::Code;
+use crate::finding::{Finding, Subject};
+use crate::severity::Severity;
+use crate::survey::{Examined, Survey, Wants, Wish};
+
+/// Adds the findings about strategies to `found`, which has all others.
+pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
+    for node in &survey.nodes {
+        let wishes = survey.services.get(&node.node).map(|it| &it.wishes);
+        // `unexamined.rs` reports a node that did not say.
+        let Some(Ok(wishes)) = wishes else { continue };
+        for wish in wishes {
+            found.extend(broken(node, wish));
+            let wrong = missing(node, wish)
+                .filter(|_| wish.runs)
+                .filter_map(|name| Some((name.to_string(), wrong_name(node, wish, name, survey)?)));
+            let (names, wrong): (Vec<_>, Vec<_>) = wrong.unzip();
+            let is_about_them = |it: &Finding| {
+                let about = nodes(it);
+                let is_dialled =
+                    |(key, name): &(String, String)| key == "node" && names.contains(name);
+                !about.is_empty() && about.iter().all(|name| names.contains(name))
+                    || it.evidence.len() == 1 && it.evidence.iter().any(is_dialled)
+            };
+            found.retain(|it| !is_about_them(it));
+            found.extend(wrong.into_iter().next());
+        }
+    }
+    for finding in found.iter_mut().filter(|it| is_cause(it)) {
+        let about = nodes(finding);
+        let wanting = survey.nodes.iter().find_map(|node| {
+            let is_it = |name: &NodeName| about.contains(&name.to_string());
+            let mut wishes = node.wishes(&survey.services);
+            Some((node, wishes.find(|wish| missing(node, wish).any(is_it))?))
+        });
+        if let Some((node, wish)) = wanting.filter(|it| !about.contains(&it.0.node.to_string())) {
+            let by = format!("{}, by its {wish}", node.node);
+            finding.evidence.push(("wanted by".to_owned(), by));
+        }
+    }
+    let has_cause = found.iter().any(is_cause);
+    found.extend(never_retrying(survey, has_cause));
+    if !survey.is_from_inside && !found.iter().any(|it| it.severity == Severity::Fault) {
+        found.extend(survey.nodes.iter().filter_map(|it| alone(it, survey)));
+    }
+}
+
+/// Returns whether the finding can explain why nodes are not connected.
+fn is_cause(finding: &Finding) -> bool {
+    finding.severity == Severity::Fault && finding.code < Code::StrategyNeverRetries
+}
+
+/// Returns the names that the strategy dials, and that its node does not list.
+fn missing<'a>(node: &'a Examined, wish: &'a Wish) -> impl Iterator<Item = &'a NodeName> {
+    let others = wish.nodes().iter().filter(|name| **name != node.node);
+    others.filter(|name| !node.lists(name))
+}
+
+/// Finds a strategy that dials nobody. That is only a hint if its node has peers all the same.
+fn broken(node: &Examined, wish: &Wish) -> Option<Finding> {
+    let new = |code, seen| Finding::new(code, Subject::Node(node.node.clone()), seen);
+    let lacks_nodes = missing(node, wish).next().is_some();
+    let lists_others = wish.nodes().iter().any(|name| *name != node.node);
+    let finding = match &wish.wants {
+        Wants::Malformed(why) => new(Code::StrategyMalformed, format!("its {wish}: {why}")),
+        Wants::Unexamined => new(Code::StrategyUnexamined, format!("it has the {wish}")),
+        Wants::Failed(why) => new(Code::StrategyListsNobody, format!("its {wish}: {why}")),
+        Wants::Named(_) | Wants::Addresses(_) | Wants::Present(_) if !lists_others => {
+            let seen = format!("its {wish} lists no other node");
+            let remedy = "nothing, if it is the only node. Otherwise add the others to that list";
+            new(Code::StrategyListsNobody, seen).remedy(remedy).hint()
+        }
+        _ if wish.runs => return None,
+        _ => {
+            let seen = format!("its {wish} is configured, but does not run");
+            let finding = new(Code::StrategyNotRunning, seen);
+            if lacks_nodes { finding } else { finding.hint() }
+        }
+    };
+    // A strategy that was not started may be meant for another environment.
+    let is_idle = !wish.runs && matches!(wish.wants, Wants::Failed(_));
+    Some(match node.is_alone() && !is_idle {
+        true => finding,
+        false => finding.hint(),
+    })
+}
+
+/// Finds out whether the strategy dials `name`, although no node can be reached by that name.
+fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) -> Option<Finding> {
+    let target = survey.nodes.iter().find(|it| it.node == *name)?;
+    let (own, facts) = (&node.node, node.facts.as_ref()?);
+    if target.is_connected() {
+        return None;
+    }
+    let registered = survey.registered_instead.get(name);
+    let has_namesake = match target.real_name() {
+        Some(real) => real.name() == own.name() && real.host() == name.host(),
+        None => registered.is_some_and(|all| all.iter().any(|it| it == own.name())),
+    };
+    let address = name.host().parse::<IpAddr>().ok();
+    let proto_dist = match (facts.has_family_of(name), facts.uses_ipv6()) {
+        (true, _) => "",
+        (false, false) => ", and with -proto_dist inet6_tcp (ERL_AFLAGS)",
+        (false, true) => ", and without -proto_dist inet6_tcp",
+    };
+    let host = match address {
+        Some(IpAddr::V4(_)) => "IPV4_ADDRESS",
+        Some(IpAddr::V6(_)) => "IPV6_ADDRESS",
+        None => "HOST",
+    };
+    let form = if name.is_long() { "name" } else { "sname" };
+    let rename = format!(
+        "start each node under the name that is dialled, such as {name} \
+         (RELEASE_DISTRIBUTION={form} RELEASE_NODE={}@{host}){proto_dist}",
+        name.name()
+    );
+    let (why, remedy) = if name.is_long() != own.is_long() {
+        let own = if own.is_long() { "long" } else { "short" };
+        (format!("its own name is {own}"), rename)
+    } else if !facts.has_family_of(name) {
+        let own = if facts.uses_ipv6() { "IPv6" } else { "IPv4" };
+        (format!("it uses only {own}"), rename)
+    } else if has_namesake && !wish.nodes().contains(own) {
+        let (theirs, wanted) = (own.name(), name.name());
+        let remedy = format!("write {theirs} in place of {wanted} in the configuration of {wish}");
+        (format!("the node there is called {theirs}"), remedy)
+    } else {
+        let real = target.real_name()?;
+        let remedy = match wish.wants {
+            Wants::Addresses(_) => rename,
+            _ => format!("list {real} in its place, or start that node as {name}"),
+        };
+        (format!("the node there is called {real}"), remedy)
+    };
+    let seen = format!("its {wish} dials {name}, but {why}");
+    Some(Finding::new(Code::StrategyWrongNames, Subject::Node(own.clone()), seen).remedy(remedy))
+}
+
+/// Finds the nodes that dial only when they start. That is a fault if it alone keeps two apart.
+fn never_retrying(survey: &Survey, has_cause: bool) -> Option<Finding> {
+    let wishes = |node: &Examined| node.wishes(&survey.services).filter(|it| it.runs);
+    let once = survey.nodes.iter().filter_map(|node| {
+        let has_others = |it: &&Wish| it.nodes().iter().any(|name| *name != node.node);
+        let never = !node.gossips() && wishes(node).all(|it| !it.retries);
+        Some((node, wishes(node).find(has_others).filter(|_| never)?))
+    });
+    let once: Vec<(&Examined, &Wish)> = once.collect();
+    let answers =
+        |name: &&NodeName| (survey.nodes.iter()).any(|it| it.node == **name && it.facts.is_some());
+    let mut apart = once.iter().filter(|_| !has_cause);
+    let apart = apart.find_map(|(node, wish)| Some((node, missing(node, wish).find(answers)?)));
+    let (_, wish) = once.first()?;
+    let is_local = wish.strategy == "LocalEpmd";
+    let subject = subject(once.iter().map(|(node, _)| node.node.clone()).collect());
+    let seen = format!("the {wish} dials only when its node starts");
+    let mut finding = Finding::new(Code::StrategyNeverRetries, subject, seen);
+    if is_local {
+        finding = finding.remedy("use a strategy that tries again, such as Gossip");
+    }
+    match apart {
+        Some((node, other)) => {
+            finding.seen += &format!(", and {} is not connected to {other}", node.node);
+            finding.remedy += ". Until the next start, connect the two by hand (Node.connect/1)";
+            Some(finding)
+        }
+        // LocalEpmd has no option for it, and no network that could fail.
+        None => (!is_local).then(|| finding.hint()),
+    }
+}
+
+/// Finds a node that wants others and has none, if nothing says why.
+fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
+    let is_member = node.node.is_of_member() && !node.facts.as_ref()?.hidden;
+    if !is_member || !node.is_alone() {
+        return None;
+    }
+    let new = |seen| Finding::new(Code::NodeAlone, Subject::Node(node.node.clone()), seen);
+    if node.gossips() {
+        return Some(new(
+            "it runs libcluster's Gossip, and has no peer".to_owned()
+        ));
+    }
+    let mut wishes = node.wishes(&survey.services);
+    let (wish, name) = wishes.find_map(|wish| Some((wish, missing(node, wish).next()?)))?;
+    let finding = new(format!("its {wish} dials {name}, and it has no peer"));
+    Some(finding.remedy(format!("run `beamlink doctor {} {name}`", node.node)))
+}

@@ -1,0 +1,155 @@
+//! Whom a node wants to be connected to, according to its strategies for discovery.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+
+use super::facts::Facts;
+use super::peer::{Known, Peer, Unknown};
+use crate::NodeName;
+use crate::otp::erpc::Script;
+use crate::term::{Term, from_term};
+
+/// The time limit of each step on the node. The scripts then stop what they have started.
+const LIMIT: Duration = Duration::from_secs(3);
+
+/// A topology of libcluster, or the query of dns_cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct Wish {
+    pub(crate) topology: String,
+    /// The name of the module, without `Cluster.Strategy`.
+    pub(crate) strategy: String,
+    pub(crate) runs: bool,
+    /// Whether it dials a node again after the start.
+    pub(crate) retries: bool,
+    pub(crate) wants: Wants,
+}
+
+/// What a strategy yields on its node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Wants<N = NodeName> {
+    /// The nodes in its configuration.
+    Named(Vec<N>),
+    /// A name for each host in DNS or Kubernetes. Several may stand for one node.
+    Addresses(Vec<N>),
+    /// All that the EPMDs of some hosts list, which includes other applications.
+    Present(Vec<N>),
+    /// The senders of heartbeats.
+    Heartbeats,
+    Malformed(String),
+    /// Its source returns an error, or nothing.
+    Failed(String),
+    /// We do not know the strategy, or it calls functions of the application.
+    Unexamined,
+}
+
+impl Wish {
+    /// Reads the strategies of a member. A remote shell of a release has the same configuration.
+    pub(super) async fn ask(peer: Peer<'_>, facts: &Facts) -> Known<Vec<Wish>> {
+        if !facts.is_beam() || facts.hidden || !peer.node().is_of_member() {
+            return Ok(Vec::new());
+        }
+        let script = limited(include_bytes!("wishes/topologies.etf"));
+        let rows: Vec<(String, String, bool, bool, Term)> =
+            peer.run(script).await.or(Err(Unknown))?;
+        let wish = |(topology, strategy, runs, retries, source)| async move {
+            let wants = Wants::ask(peer, source).await?.of_own_family(facts);
+            Ok(Wish {
+                runs: runs || wants == Wants::Heartbeats && facts.gossips != Some(false),
+                topology,
+                strategy,
+                retries,
+                wants,
+            })
+        };
+        let wishes = join_all(rows.into_iter().map(wish)).await;
+        wishes.into_iter().collect()
+    }
+
+    /// Returns the names that it dials. That of its own node may be among them.
+    pub(crate) fn nodes(&self) -> &[NodeName] {
+        match &self.wants {
+            Wants::Named(nodes) | Wants::Addresses(nodes) | Wants::Present(nodes) => nodes,
+            _ => &[],
+        }
+    }
+
+    pub(super) fn forget(&mut self, node: &NodeName) {
+        if let Wants::Named(nodes) | Wants::Addresses(nodes) | Wants::Present(nodes) =
+            &mut self.wants
+        {
+            nodes.retain(|known| known != node);
+        }
+    }
+}
+
+impl fmt::Display for Wish {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.strategy.as_str() {
+            "DNSCluster" => f.write_str("dns_cluster"),
+            strategy => write!(f, "topology {} ({strategy})", self.topology),
+        }
+    }
+}
+
+fn limited(parsed: &'static [u8]) -> Script {
+    Script::new(parsed).bind("Limit", i64::try_from(LIMIT.as_millis()).unwrap_or(0))
+}
+
+impl Wants {
+    /// Lets the node look the names up, unless `source` is the result already.
+    async fn ask(peer: Peer<'_>, source: Term) -> Known<Wants> {
+        let wants: Wants<String> = match from_term(&source) {
+            Ok(wants) => wants,
+            Err(_) => {
+                let script = limited(include_bytes!("wishes/listed.etf")).bind("Source", source);
+                peer.run(script).await.or(Err(Unknown))?
+            }
+        };
+        let read = |texts: Vec<String>, kind: fn(Vec<NodeName>) -> Wants| {
+            let name = |text: String| NodeName::new(&text).map_err(|_| text);
+            match texts.into_iter().map(name).collect() {
+                Ok(nodes) => kind(nodes),
+                Err(text) => Wants::Malformed(format!("{text:?} is not a name like app@host")),
+            }
+        };
+        Ok(match wants {
+            Wants::Named(texts) => read(texts, Wants::Named),
+            Wants::Addresses(texts) => read(texts, Wants::Addresses),
+            Wants::Present(texts) => {
+                let nodes = texts.iter().flat_map(|text| NodeName::new(text));
+                Wants::Present(nodes.filter(NodeName::is_of_member).collect())
+            }
+            Wants::Heartbeats => Wants::Heartbeats,
+            Wants::Malformed(why) => Wants::Malformed(why),
+            Wants::Failed(why) => Wants::Failed(why),
+            Wants::Unexamined => Wants::Unexamined,
+        })
+    }
+
+    /// Leaves out the addresses that the node cannot dial, if DNS has both kinds.
+    fn of_own_family(mut self, facts: &Facts) -> Wants {
+        if let Wants::Addresses(nodes) = &mut self
+            && nodes.iter().any(|node| facts.has_family_of(node))
+        {
+            nodes.retain(|node| facts.has_family_of(node));
+        }
+        self
+    }
+}
+
+impl Facts {
+    pub(crate) fn uses_ipv6(&self) -> bool {
+        (self.proto_dist.as_ref()).is_some_and(|it| it.starts_with("inet6"))
+    }
+
+    /// Returns false if `node` is named by an address of the family that this node does not use.
+    pub(crate) fn has_family_of(&self, node: &NodeName) -> bool {
+        let address = node.host().parse::<IpAddr>().ok();
+        address.is_none_or(|address| address.is_ipv6() == self.uses_ipv6())
+    }
+}
