@@ -3,6 +3,7 @@
 mod control_plane;
 mod differential;
 mod dns;
+mod generated;
 mod ground;
 mod hosts;
 mod kubernetes;
