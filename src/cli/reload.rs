@@ -71,7 +71,8 @@ impl<'a> Reload<'a> {
         loop {
             hangup.next().await;
             let flags = Flags::clone(flags);
-            // The node's main loop goes on meanwhile: a file may be a pipe, or on a network drive that does not answer.
+            // The node's main loop goes on meanwhile: a file may be a pipe, or on a network drive
+            // that does not answer.
             let read = tokio::task::spawn_blocking(move || {
                 Settings::resolve(&flags, &Surroundings::of_this_process())
             });

@@ -11,4 +11,5 @@ mod newcomers;
 mod releases;
 mod settings;
 mod unanswered;
+mod wishes;
 mod words;

@@ -705,10 +705,11 @@ codes! {
         means: "calls between these nodes failed, and their links and monitors fired",
         remedy: "nothing, if a node was stopped on purpose. Otherwise read the nodes' logs, and \
             run `beamlink doctor --watch` to see whether it repeats",
-        more: "`disconnect` means that the node itself ended the connection: `global` does so in an \
-            overlapping partition, and libcluster if a node leaves the list. `net_tick_timeout` \
-            means that the peer was silent, and `connection_closed` that the peer ended it. The \
-            doctor watches while it listens for heartbeats, so not through `--via`.",
+        more: "`disconnect` means that the node itself ended the connection: `global` does so in \
+            an overlapping partition, and libcluster if a node leaves the list. \
+            `net_tick_timeout` means that the peer was silent, and `connection_closed` that the \
+            peer ended it. The doctor watches while it listens for heartbeats, so not through \
+            `--via`.",
     }
     MnesiaSplit = "mnesia-split", Whole, Fault {
         title: "Mnesia is split",

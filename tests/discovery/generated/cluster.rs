@@ -51,7 +51,8 @@ impl Cluster {
             }
         }
         let stranger = case.has_stranger.then(|| {
-            let flags = "+S 1 -sname broker@localhost -setcookie another -noinput -eval erlang:display(up).";
+            let flags = "+S 1 -sname broker@localhost -setcookie another -noinput \
+                -eval erlang:display(up).";
             let flags: Vec<&str> = flags.split(' ').collect();
             let host = Some(&network.hosts[0]);
             let stranger = Program::start(Path::new("erl"), host, &flags, &[("HOME", "/")]);

@@ -75,6 +75,7 @@ pub(super) fn without_consequences(mut found: Vec<Finding>) -> Vec<Finding> {
     ]
     .concat();
     found = explained(found, Code::Partitioned, &of_partition);
+    found = explained(found, Code::ConnectionLost, &[Code::NodeUnexamined]);
     for cause in [Code::NoQuorum, Code::MemberDown] {
         found = explained(found, cause, &[Code::ConnectionLost]);
     }

@@ -6,15 +6,13 @@ use crate::survey::Examined;
 
 /// Returns the finding that another cluster is there.
 pub(super) fn finding(nodes: &[Examined]) -> Option<Finding> {
-    let seen = match nodes {
-        [] => return None,
-        [one] => format!(
-            "{} differs from the members, and none of them lists it",
-            one.node
-        ),
-        many => format!(
-            "{} nodes differ from the members, and no member lists them",
-            many.len()
+    let refusing = nodes.iter().filter(|it| it.facts.is_none());
+    let seen = match Vec::from_iter(refusing.map(|it| it.node.as_str())).as_slice() {
+        _ if nodes.is_empty() => return None,
+        [] => "no member lists or wants these nodes".to_owned(),
+        some => format!(
+            "no member lists these nodes; our cookie is refused by {}",
+            some.join(", ")
         ),
     };
     let names = nodes.iter().map(|node| node.node.clone()).collect();

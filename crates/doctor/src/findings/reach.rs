@@ -208,7 +208,7 @@ fn needs_no_epmd(name: &NodeName, port: u16) -> Finding {
         .hint()
 }
 
-/// EPMD did not return the port of a node. `uses_epmd` says that the other nodes are known to use it.
+/// EPMD did not return the port of a node. `uses_epmd` says that other nodes use it.
 fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: bool) -> Finding {
     let host = Subject::Host(name.host().to_owned());
     let error = match error {
@@ -242,7 +242,8 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: b
                      cannot look up the ports of its nodes, so new connections fail",
                 )
                 .remedy(format!(
-                    "{start}. If it runs (`ss -ltn` there shows 127.0.0.1:{}), {LISTEN_EVERYWHERE}{without_epmd}",
+                    "{start}. If it runs (`ss -ltn` there shows 127.0.0.1:{}), \
+                     {LISTEN_EVERYWHERE}{without_epmd}",
                     epmd.port()
                 ))
         }

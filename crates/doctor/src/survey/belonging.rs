@@ -48,8 +48,14 @@ pub(crate) fn certain_members(survey: &Survey) -> BTreeSet<&NodeName> {
     loop {
         let before = members.len();
         for node in &survey.nodes {
-            if members.contains(&node.node) || ties(node, survey).any(|it| members.contains(it)) {
-                members.extend(ties(node, survey).chain([&node.node]));
+            // A node that is dialled and has the cookie joins without any advice of ours.
+            let dialled = survey.nodes.iter().filter(|it| it.facts.is_some());
+            let dialled = dialled
+                .map(|it| &it.node)
+                .filter(|it| node.wants(it, &survey.services));
+            let tied = Vec::from_iter(ties(node, survey).chain(dialled).chain([&node.node]));
+            if tied.iter().any(|it| members.contains(it)) {
+                members.extend(tied);
             }
         }
         if members.len() == before {
@@ -93,6 +99,8 @@ fn is_needless(name: &Examined, survey: &Survey) -> bool {
                 *other == node.node || node.lists(other) || is_wanted
             };
             match (&wish.wants, name.real_name()) {
+                // Nodes on several hosts may all be called app@127.0.0.1.
+                (_, Some(real)) if real == node.node => address.is_none_or(|ip| node.is_at(ip)),
                 (_, Some(real)) if is_covered(&real) => true,
                 (Wants::Present(_), _) => name.node.name() != node.node.name(),
                 (Wants::Addresses(_), _) => {
@@ -164,4 +172,63 @@ fn has_other_secret(node: &Examined, survey: &Survey) -> bool {
     let is_encrypted = |reason| matches!(reason, Reason::OtherSecret | Reason::NoSecret);
     let mut unreadable = survey.heartbeats.unreadable().iter();
     unreadable.any(|row| is_encrypted(row.reason) && node.reach.address == Some(row.source))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::survey::{Facts, Reach, Stage, Wish};
+
+    /// Returns the names that remain if DNS gives `own`, at 10.0.0.1, the address of `real`.
+    fn remaining(own: &str, address: [u8; 4], real: &str) -> usize {
+        let dialled: NodeName = format!("app@{}", std::net::Ipv4Addr::from(address))
+            .parse()
+            .unwrap();
+        let node = |name: NodeName, address: [u8; 4]| Examined {
+            node: name,
+            reach: Reach {
+                address: Some(address.into()),
+                ..Reach::default()
+            },
+            facts: None,
+            stores: None,
+            others: Vec::new(),
+        };
+        let mut nodes = vec![
+            node(own.parse().unwrap(), [10, 0, 0, 1]),
+            node(dialled.clone(), address),
+        ];
+        nodes[0].facts = Some(Facts::default());
+        let error = HandshakeError::WrongName {
+            wanted: dialled.clone(),
+            got: real.to_owned(),
+        };
+        nodes[1].reach.stopped = Some((Stage::Handshake, Obstacle::Handshake(error)));
+        let mut survey = Survey {
+            nodes,
+            ..Survey::default()
+        };
+        let services = survey.services.entry(own.parse().unwrap()).or_default();
+        services.wishes = Ok(vec![Wish {
+            topology: "app".to_owned(),
+            strategy: "DNSPoll".to_owned(),
+            runs: true,
+            retries: true,
+            wants: Wants::Addresses(vec![dialled]),
+        }]);
+        separate(&mut survey);
+        survey.nodes.len()
+    }
+
+    #[test]
+    fn a_namesake_on_another_host_is_not_the_node_itself() {
+        assert_eq!(
+            remaining("app@127.0.0.1", [10, 0, 0, 1], "app@127.0.0.1"),
+            1
+        );
+        assert_eq!(
+            remaining("app@127.0.0.1", [10, 0, 0, 2], "app@127.0.0.1"),
+            2
+        );
+    }
 }

@@ -338,6 +338,7 @@ impl Visits {
 
     /// Notes the losses, and the connections between known nodes that were made in the meantime.
     async fn take_changes(&mut self) {
+        let mut arrived = BTreeSet::new();
         for (node, changes) in std::mem::take(&mut self.watching).join_all().await {
             let Some(visit) = self.done.get_mut(&node) else {
                 continue;
@@ -348,15 +349,27 @@ impl Visits {
                 if let Ok(Some(answering)) = &mut visit.services.answering {
                     answering.extend(new.clone());
                 }
+                arrived.extend(new.clone());
                 facts.nodes.extend(new);
                 facts.nodes.sort();
             }
             visit.services.losses = changes.map(|changes| changes.losses);
         }
+        // These were still booting when they were visited.
+        self.watched_until = None;
+        for node in arrived {
+            let known = self.done.get(&node).map(|visit| &visit.examined);
+            if let Some(known) = known.filter(|it| !it.is_connected() && !it.is_frozen()) {
+                let port = known.reach.port.filter(|_| known.reach.given_port);
+                self.nodes.remove(&node);
+                self.visit(node, port);
+            }
+        }
+        self.run().await;
     }
 
-    /// Waits for visits until `end`, and also visits the nodes whose heartbeats arrive. Nodes that are found early are asked
-    /// about each other before the end.
+    /// Waits for visits until `end`, and also visits the nodes whose heartbeats arrive. Nodes that
+    /// are found early are asked about each other before the end.
     async fn run_while_listening(&mut self, recording: &Recording, end: Instant) {
         let mut look = tokio::time::interval(Duration::from_millis(100));
         let mut compared = 0;

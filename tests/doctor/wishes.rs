@@ -1,0 +1,144 @@
+//! Strategies that do not work, and nodes that are no members. `discovery::generated` has the
+//! faults of the network.
+
+use std::process::Command;
+
+use interop::{BeamNode, BeamOptions, Epmd, Otp};
+use serde_json::Value;
+
+use crate::harness::{COOKIE, LIMIT, Report, on_ground};
+
+/// Runs `test` with two nodes that are not connected. `second` is the name and cookie of one.
+fn with_two(name: &str, second: (&str, &str), test: impl FnOnce(&Doctor, Vec<BeamNode>)) {
+    let started = Otp::host().and_then(|otp| {
+        let epmd = Epmd::start(interop::tcp(), None)?;
+        let options = [("app@localhost", COOKIE), second];
+        let options =
+            options.map(|(name, cookie)| BeamOptions::new(&otp, name, cookie, epmd.port()));
+        Ok((BeamNode::start_all(options.into())?, epmd))
+    });
+    on_ground(name, started, |(nodes, epmd)| test(&Doctor(epmd), nodes));
+}
+
+struct Doctor(Epmd);
+
+impl Doctor {
+    fn report(&self, words: &[&str]) -> Value {
+        let mut doctor = Command::new(env!("CARGO_BIN_EXE_beamlink"));
+        doctor.env_clear().env("RELEASE_COOKIE", COOKIE);
+        doctor.env("PATH", std::env::var_os("PATH").unwrap_or_default());
+        doctor.env("ERL_EPMD_PORT", self.0.port().to_string());
+        doctor.args(["doctor", "--only=nodes", "--only=whole"]);
+        Report::of(doctor.args(words)).0
+    }
+
+    /// Returns the severity and the code of each finding.
+    fn finds(&self, words: &[&str]) -> Vec<String> {
+        let report = self.report(words);
+        let findings = report["findings"].as_array().unwrap().iter();
+        let shown = |it: &Value| format!("{} {}", it["severity"], it["code"]).replace('"', "");
+        findings.map(shown).collect()
+    }
+}
+
+fn configure(node: &mut BeamNode, strategy: &str, config: &str) {
+    let topologies = format!("[app: [strategy: {strategy}, config: {config}]]");
+    node.value(&format!(
+        "Application.put_env(:libcluster, :topologies, {topologies})"
+    ));
+}
+
+#[test]
+fn each_way_in_which_a_strategy_fails_is_found() {
+    with_two(
+        "each_way_in_which_a_strategy_fails",
+        ("two@localhost", COOKIE),
+        |doctor, mut nodes| {
+            const EPMD: &str = "Cluster.Strategy.Epmd";
+            let app = ["app@localhost"];
+            let report = doctor.report(&app);
+            assert_eq!(
+                (&report["verdict"], &report["alone"]),
+                (&"healthy".into(), &true.into())
+            );
+            for (strategy, config, first) in [
+                (
+                    EPMD,
+                    "[:hosts, [:two@localhost]]",
+                    "fault strategy-malformed",
+                ),
+                (
+                    EPMD,
+                    r#"[hosts: ["two@localhost"]]"#,
+                    "fault strategy-malformed",
+                ),
+                (EPMD, "[hosts: [:two]]", "fault strategy-malformed"),
+                (
+                    "Cluster.Strategy.DNSPoll",
+                    r#"[query: "q"]"#,
+                    "fault strategy-malformed",
+                ),
+                (
+                    EPMD,
+                    "[hosts: [:two@localhost]]",
+                    "fault strategy-not-running",
+                ),
+                (EPMD, "[hosts: [node()]]", "hint strategy-lists-nobody"),
+                ("Cluster.Strategy.Gossip", "[]", "hint strategy-not-running"),
+                ("Other.Strategy", "[]", "hint strategy-unexamined"),
+            ] {
+                configure(&mut nodes[0], strategy, config);
+                assert_eq!(doctor.finds(&app)[0], first, "{strategy} {config}");
+            }
+            assert_eq!(nodes[0].value("Node.list()"), "[]");
+
+            nodes[0].value(&format!(
+                "Fixture.Discovery.start({EPMD}, hosts: [:two@localhost])"
+            ));
+            nodes[0].wait_until("Node.list()", "[:two@localhost]", LIMIT);
+            assert_eq!(doctor.finds(&app), ["hint strategy-never-retries"]);
+            nodes[0].value("Node.disconnect(:two@localhost)");
+            for words in [&app[..], &["app@localhost", "--via", "sh -c"]] {
+                assert_eq!(
+                    doctor.finds(words),
+                    ["fault strategy-never-retries", "fault partitioned"]
+                );
+            }
+            assert_eq!(
+                nodes[0].value("Node.list()"),
+                "[]",
+                "the doctor has connected them"
+            );
+
+            nodes[0].value(":sys.suspend(elem(hd(Supervisor.which_children(:discovery)), 1))");
+            assert_eq!(doctor.finds(&app), ["fault node-unexamined"]);
+        },
+    );
+}
+
+#[test]
+fn only_a_member_is_told_to_take_the_cookie() {
+    with_two(
+        "only_a_member_takes_the_cookie",
+        ("broker@localhost", "its_own"),
+        |doctor, mut nodes| {
+            let remedy = |words: &[&str]| {
+                let report = doctor.report(words);
+                let mut findings = report["findings"].as_array().unwrap().iter();
+                let finding = findings.find(|it| it["code"] == "cookie-mismatch").unwrap();
+                finding["remedy"].as_str().unwrap().to_owned()
+            };
+            assert_eq!(doctor.finds(&[]), ["hint other-cluster"]);
+            assert!(remedy(&["app@localhost", "broker@localhost"]).starts_with("give it"));
+            // This strategy dials whatever runs on the host.
+            configure(&mut nodes[0], "Cluster.Strategy.LocalEpmd", "[]");
+            assert!(remedy(&[]).starts_with("if this is another cluster"));
+            configure(
+                &mut nodes[0],
+                "Cluster.Strategy.Epmd",
+                "[hosts: [:broker@localhost]]",
+            );
+            assert!(remedy(&[]).starts_with("give it"));
+        },
+    );
+}
