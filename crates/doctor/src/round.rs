@@ -143,11 +143,9 @@ impl Doctor {
             }
             report.findings = without_known(report.findings, &findings, &facts, &report.nodes);
             report.host = Some(facts);
+            findings.retain(|finding| self.wants(finding.code.section()));
             report.findings.extend(findings);
         }
-        report
-            .findings
-            .retain(|finding| self.wants(finding.code.section()));
         report.findings = ranked(report.findings);
         report.took = begun.elapsed();
         report

@@ -72,6 +72,10 @@ pub fn findings(survey: &Survey) -> Vec<Finding> {
 pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) -> Vec<Finding> {
     let mut found = all(survey);
     found.retain(|finding| is_wanted(finding.code.section()));
+    // These nodes have no other findings, so they must not vanish without a word.
+    if is_wanted(Section::Discovery) || is_wanted(Section::Nodes) {
+        found.extend(other_cluster::finding(&survey.other_clusters));
+    }
     if is_wanted(Section::ExEsdb) && !is_wanted(Section::Nodes) {
         found.extend(stores::unasked(&survey.nodes, &found));
     }
@@ -99,7 +103,6 @@ fn all(survey: &Survey) -> Vec<Finding> {
         &survey.not_listening,
         &survey.host_name,
     ));
-    found.extend(other_cluster::finding(&survey.other_clusters));
     found.extend(reach::findings(survey));
     found.extend(tls::mixed(nodes));
     #[cfg(feature = "tls")]

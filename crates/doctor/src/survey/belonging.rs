@@ -144,7 +144,7 @@ fn is_stranger(node: &Examined, survey: &Survey) -> bool {
     }
     let is_sociable = |it: &Examined| {
         let wishes = survey.services.get(&it.node).map(|it| &it.wishes);
-        let has_none = matches!(wishes, Some(Ok(all)) if all.is_empty());
+        let has_none = survey.has_wishes && matches!(wishes, Some(Ok(all)) if all.is_empty());
         !it.is_alone() || it.gossips() || !has_none
     };
     let has_store = node.facts.as_ref().is_some_and(|it| it.runs_a_store());

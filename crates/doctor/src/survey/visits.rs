@@ -169,6 +169,7 @@ impl Visits {
         };
         let mut survey = Survey {
             probes,
+            has_wishes: visits.scope.pairs,
             ..Survey::default()
         };
         for probe in &survey.probes {
