@@ -52,7 +52,7 @@ impl Cluster {
         }
         let stranger = case.has_stranger.then(|| {
             let flags = "+S 1 -sname broker@localhost -setcookie another -noinput \
-                -eval erlang:display(up).";
+                +sbwt none +sbwtdcpu none +sbwtdio none -eval erlang:display(up).";
             let flags: Vec<&str> = flags.split(' ').collect();
             let host = Some(&network.hosts[0]);
             let stranger = Program::start(Path::new("erl"), host, &flags, &[("HOME", "/")]);
