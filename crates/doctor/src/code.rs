@@ -127,7 +127,7 @@ codes! {
         title: "A topology is malformed",
         means: "libcluster dials nobody, and may log nothing about it",
         remedy: "correct the topology, as in [strategy: Cluster.Strategy.Epmd, config: [hosts: \
-            [:\"app@host\"]]], and restart the node",
+            [:\"app@host\"]]], for the next start of the node",
         more: "The doctor reads the topologies that `Cluster.Supervisor` was started with. This \
             and the next two findings are hints if the node has peers all the same.",
     }
