@@ -11,6 +11,7 @@ mod cookies;
 mod datagrams;
 #[cfg(feature = "dns")]
 mod dns;
+mod doubt;
 mod exesdb;
 mod gossip_address;
 mod gossip_settings;
@@ -32,6 +33,7 @@ mod probes;
 mod reach;
 mod reckon;
 mod secrets;
+mod strategies;
 mod tls;
 #[cfg(feature = "tls")]
 mod tls_options;
@@ -70,6 +72,10 @@ pub fn findings(survey: &Survey) -> Vec<Finding> {
 pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) -> Vec<Finding> {
     let mut found = all(survey);
     found.retain(|finding| is_wanted(finding.code.section()));
+    // These nodes have no other findings, so they must not vanish without a word.
+    if is_wanted(Section::Discovery) || is_wanted(Section::Nodes) {
+        found.extend(other_cluster::finding(&survey.other_clusters));
+    }
     if is_wanted(Section::ExEsdb) && !is_wanted(Section::Nodes) {
         found.extend(stores::unasked(&survey.nodes, &found));
     }
@@ -77,6 +83,10 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
     // A partition must not explain these: they are its cause.
     let of_probes = probes::findings(survey, &found).into_iter();
     found.extend(of_probes.filter(|finding| is_wanted(finding.code.section())));
+    if is_wanted(Section::Whole) {
+        strategies::add(survey, &mut found);
+    }
+    doubt::add_separation(survey, &mut found);
     for partition in found.iter_mut().filter(|it| it.code == Code::Partitioned) {
         partition.seen += &stores::quorums(&survey.nodes, &survey.services);
     }
@@ -93,7 +103,6 @@ fn all(survey: &Survey) -> Vec<Finding> {
         &survey.not_listening,
         &survey.host_name,
     ));
-    found.extend(other_cluster::finding(&survey.other_clusters));
     found.extend(reach::findings(survey));
     found.extend(tls::mixed(nodes));
     #[cfg(feature = "tls")]
@@ -231,7 +240,7 @@ mod tests {
             let text = std::fs::read_to_string(&path).unwrap();
             let code = text.split("#[cfg(test)]").next().unwrap_or_default();
             // These only compare, order and complete them.
-            let others = ["mod.rs", "consequences.rs", "restarts.rs"];
+            let others = ["mod.rs", "consequences.rs", "doubt.rs", "restarts.rs"];
             if !others.iter().any(|name| path.ends_with(name)) {
                 files.push((path, code.to_owned()));
             }

@@ -1,4 +1,4 @@
-//! Another cluster on the same network.
+//! Another cluster on the same network, or another application on the same host.
 
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -6,15 +6,13 @@ use crate::survey::Examined;
 
 /// Returns the finding that another cluster is there.
 pub(super) fn finding(nodes: &[Examined]) -> Option<Finding> {
-    let seen = match nodes {
-        [] => return None,
-        [one] => format!(
-            "{} has neither our gossip secret nor our cookie, and no node lists it",
-            one.node
-        ),
-        many => format!(
-            "{} nodes have neither our gossip secret nor our cookie, and no node here lists them",
-            many.len()
+    let refusing = nodes.iter().filter(|it| it.facts.is_none());
+    let seen = match Vec::from_iter(refusing.map(|it| it.node.as_str())).as_slice() {
+        _ if nodes.is_empty() => return None,
+        [] => "no member lists or wants these nodes".to_owned(),
+        some => format!(
+            "no member lists these nodes; our cookie is refused by {}",
+            some.join(", ")
         ),
     };
     let names = nodes.iter().map(|node| node.node.clone()).collect();
