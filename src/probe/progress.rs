@@ -40,7 +40,12 @@ impl Probe {
 
     pub(super) fn note_first(&self, sample: &Sample) {
         let missing = "errors, calls, supervisors and current rates";
-        self.note("the first sample", missing, || self.unjudged(sample));
+        self.note("the first sample", missing, || {
+            let mut inspection = self.unjudged(sample);
+            // What only a second sample can tell has not failed.
+            inspection.load.account.gaps.retain(|gap| !gap.has_failed);
+            inspection
+        });
     }
 
     pub(super) fn note_both(&self, seen: &Measurements) {

@@ -10,7 +10,7 @@ use beamlink::term::Term;
 
 use crate::visit::ground::{LIMIT, PEER, Target, with_each};
 
-fn visit(ground: &Target) -> Visitor {
+pub(super) fn visit(ground: &Target) -> Visitor {
     let visit = Visitor::to(&PEER.parse().unwrap(), ground.cookie());
     ground
         .run(visit.connect(PeerAddress::Epmd(ground.epmd.port())))
@@ -44,6 +44,20 @@ fn items_are_delivered_or_counted() {
         };
         assert_eq!((items + dropped, value), (500, Term::atom("last")));
         assert!((100..110).contains(&items), "{items} are not 1 MiB");
+    });
+}
+
+/// A probe sets another clean-up function for each inspection.
+#[test]
+fn the_guard_keeps_only_the_last_clean_up() {
+    with_each("the_guard_keeps_only_the_last_clean_up", |ground| {
+        let visitor = visit(ground);
+        let code = "[OnExit(fun(_) -> N end) || N <- lists:seq(1, 100)], \
+            register(guard, Guard), timer:sleep(infinity).";
+        let job = Job::builder(code).start(visitor.runtime(), visitor.peer());
+        let _job = ground.run(job).unwrap();
+        let mailbox = "guard = Process.whereis(:guard); guard && Process.info(guard, :messages)";
+        ground.beam.wait_until(mailbox, "{:messages, []}", LIMIT);
     });
 }
 

@@ -165,7 +165,8 @@ impl Reference {
             stopped: stopped.map(|(part, _)| part.clone()).collect(),
             not_compared: match (&self.parts, &load.account.inventory) {
                 (None, _) => Some(
-                    "what has stopped, because the baseline is from `top` or an older beamlink",
+                    "what has stopped, because the baseline is from `top` or an older beamlink, or \
+                     is incomplete",
                 ),
                 (_, None) => Some("processes and tables, because the node is stuck"),
                 (_, Some(now)) if now.registered.is_none() => {

@@ -123,8 +123,8 @@ Within = fun(Limit, Options, Fun) -> hd(AllWithin(Limit, Options, [Fun])) end,
 % Some questions cost more the larger their process is, and hold a scheduler until they are
 % answered. This table has {{Pid, Question}, Answer}, so that they are asked once for each sample.
 Costly = ets:new(beamlink_probe, [public]),
-% {Pid, bytes, when they were counted} of the processes with very many links and monitors. They are
-% asked once a minute.
+% {Pid, bytes outside of the heap, when they were counted} of the processes with very many links
+% and monitors. These are counted once a minute.
 Crowded = ets:new(beamlink_probe, [private]),
 ForgetCostly = fun() ->
     Oldest = Millis() - 60000,
@@ -191,11 +191,11 @@ AskMemory = fun(Pids) ->
         fun({Pid, [{_, Bytes}, {_, Words}, {_, Messages}, {_, Place}]})
                 when Bytes - Words * WordSize > 8000000 + 100 * Messages,
                      Place =:= on_heap orelse Messages =:= 0 ->
-            {Pid, Bytes, Now}
+            {Pid, Bytes - Words * WordSize, Now}
         end))),
-    Select(Earlier ++ Answers, ets:fun2ms(fun({Pid, Bytes, _}) -> {Pid, Bytes};
-                                             ({Pid, [{_, Bytes} | _]}) -> {Pid, Bytes}
-                                          end))
+    [{Pid, Outside + Words * WordSize}
+     || {Pid, Outside, _} <- Earlier, {_, [{_, Words}]} <- AskSizes([Pid], [total_heap_size])]
+        ++ Select(Answers, ets:fun2ms(fun({Pid, [{_, Bytes} | _]}) -> {Pid, Bytes} end))
 end,
 % Returns those of Pids whose links and monitors are few enough to copy.
 WithFewLinks = fun(Pids) ->
@@ -400,6 +400,8 @@ ReadReply = fun({error, {callback_failed, _, {throw, {read, Value}}}}) -> Value 
 % Returns the bytes of the binaries that a process refers to. The estimate of the garbage collector
 % counts a binary once for each reference, and the exact list is as long as the heap allows.
 EstimateBinaries = fun(Pid) ->
+    % A rate needs a new answer each time. Only a few processes are asked.
+    ets:delete(Costly, {Pid, garbage_collection_info}),
     #{garbage_collection_info := Info} = Ask(Pid, [garbage_collection_info]),
     #{bin_vheap_size := Young, bin_old_vheap_size := Old} = maps:from_list(Info),
     (Young + Old) * erlang:system_info(wordsize)

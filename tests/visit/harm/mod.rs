@@ -3,6 +3,7 @@
 //! commands and endings, and `--nocapture` prints the figures.
 
 mod commands;
+mod growth;
 mod quota;
 mod starved;
 mod twins;

@@ -17,7 +17,7 @@ fn a_timeout_leaves_the_first_sample() {
             "--interval",
             "10m",
             "--timeout",
-            "8s",
+            "15s",
             "--json",
         ];
         let said = ground.command(&words, "");
@@ -40,6 +40,7 @@ fn a_timeout_leaves_the_first_sample() {
             account["kinds"][0]["memory"].as_u64() > Some(0),
             "{account}"
         );
+        assert!(!account["gaps"].to_string().contains("logger"), "{account}");
         // A later comparison must not take what is unknown for stopped.
         assert_eq!(account["inventory"], Value::Null);
     });

@@ -57,10 +57,12 @@ begin
             andalso put(output, spawn(erl_eval, expr, Arguments)),
         is_pid(get(output)) andalso (get(output) ! {stream, Pid})
     end,
+    put(on_exit, fun(_) -> ok end),
     Wait = fun Wait(Reported) ->
         receive
             {read, Bytes} -> atomics:sub(Counters, 1, Bytes), Wait(Reported);
             {stream, Pid} -> catch Stream(Pid), Wait(Reported);
+            {on_exit, Fun} -> put(on_exit, Fun), Wait(Reported);
             done -> done;
             stop -> stop;
             {'DOWN', _, _, _, _} -> stop;
@@ -76,7 +78,7 @@ begin
 
     Led = fun() -> Find(processes(), [Leader, get(output)]) end,
     Last = fun Last(Before) -> receive {on_exit, Fun} -> Last(Fun) after 0 -> Before end end,
-    catch (Last(fun(_) -> ok end))(Led),
+    catch (Last(get(on_exit)))(Led),
 
     % Processes that live on would crash at their next output, and their log events would be lost.
     % They may spawn meanwhile.
