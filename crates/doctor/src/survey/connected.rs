@@ -7,12 +7,13 @@ use futures_util::future::join_all;
 
 use super::cluster::{Refused, Survey};
 use super::facts::{Facts, Limits};
+use super::gaps::Gaps;
 use super::gateway::Gateway;
 use super::node::Examined;
 use super::peer::{Known, Peer, Unknown};
 use super::questions::{identity, visible_nodes};
 use super::reach::{Obstacle, Reach, Stage};
-use super::services::{self, Gaps, Services};
+use super::services::{self, Services};
 use super::stores::{Stores, stores};
 use super::swarm::Swarm;
 use crate::NodeName;

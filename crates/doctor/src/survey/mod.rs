@@ -16,6 +16,7 @@ mod dns;
 mod environment;
 mod exesdb;
 mod facts;
+mod gaps;
 mod gossip;
 pub(super) mod host;
 #[cfg(feature = "kubernetes")]
@@ -55,11 +56,11 @@ pub use services::Services;
 pub use stores::{Store, Stores};
 
 pub(super) use belonging::certain_members;
+pub(super) use gaps::Topic;
 #[cfg(feature = "kubernetes")]
 pub(super) use kubernetes::KubernetesAnswers;
 pub(super) use probe::{Probe, ProbeOutcome};
 pub(super) use reckon::{ReckonAnswers, ReckonNode, Says};
-pub(super) use services::Topic;
 #[cfg(feature = "tls")]
 pub(super) use tls::{TlsRole, TlsUse};
 pub(super) use traffic::{NodeTraffic, Traffic};

@@ -1,9 +1,9 @@
 //! What a node says about the distributed systems that run on it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use super::facts::Facts;
+use super::gaps::{Gaps, Topic};
 use super::gateway::Gateway;
 use super::libraries;
 use super::mnesia::Mnesia;
@@ -59,52 +59,6 @@ impl Default for Services {
             losses: Ok(Vec::new()),
             gaps: Gaps::default(),
         }
-    }
-}
-
-/// The topics of public fields that are unknown.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Gaps(pub(crate) BTreeSet<Topic>);
-
-impl Gaps {
-    /// Returns the value for a public field about `topic`, and notes if it is unknown.
-    pub(super) fn fill<T: Default>(&mut self, topic: Topic, answer: Known<T>) -> T {
-        self.0.extend(answer.is_err().then_some(topic));
-        answer.unwrap_or_default()
-    }
-}
-
-/// Something that a node may fail to tell although it answers other questions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Topic {
-    Applications,
-    Connections,
-    CookieFile,
-    Gossip,
-    Limits,
-    Peers,
-    Mnesia,
-    Libraries,
-    Tls,
-    Swarm,
-    Discovery,
-}
-
-impl fmt::Display for Topic {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Topic::Applications => "its applications",
-            Topic::Connections => "its connections",
-            Topic::CookieFile => "its cookie file",
-            Topic::Gossip => "its gossip settings",
-            Topic::Limits => "its memory and limits",
-            Topic::Peers => "its peers",
-            Topic::Mnesia => "Mnesia",
-            Topic::Libraries => "its libraries",
-            Topic::Tls => "its TLS options",
-            Topic::Swarm => "Swarm",
-            Topic::Discovery => "its strategies for discovery",
-        })
     }
 }
 
