@@ -19,7 +19,7 @@ fn a_lost_connection_and_a_lost_node_are_reported() {
         let watch = Program::start(
             Path::new(env!("CARGO_BIN_EXE_beamlink")),
             Some(&network.hosts[0]),
-            &["doctor", "--watch", "--listen", "3"],
+            &["doctor", "--watch", "--listen", "6"],
             &[("RELEASE_COOKIE", COOKIE), ("HOME", "/nonexistent")],
         );
         watch.wait_line(LONG_LIMIT, |line| line.starts_with("alone: 1 of 1"));
