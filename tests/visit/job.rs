@@ -54,7 +54,8 @@ fn the_guard_keeps_only_the_last_clean_up() {
         let visitor = visit(ground);
         let code = "[OnExit(fun(_) -> N end) || N <- lists:seq(1, 100)], \
             register(guard, Guard), timer:sleep(infinity).";
-        let job = Job::builder(code).start(visitor.runtime(), visitor.peer());
+        let job = Job::builder(code);
+        let job = job.start(visitor.runtime(), visitor.peer());
         let _job = ground.run(job).unwrap();
         let mailbox = "guard = Process.whereis(:guard); guard && Process.info(guard, :messages)";
         ground.beam.wait_until(mailbox, "{:messages, []}", LIMIT);

@@ -23,7 +23,7 @@ use cluster::{Cluster, MEMBERS, STARTED};
 const AT_ONCE: usize = 4;
 
 #[test]
-#[ignore = "system"]
+#[ignore = "system, alone"]
 fn a_sample_of_clusters() {
     with_seeds(&[Otp::chosen()], |otp, random| differences(otp, random, 3));
 }
