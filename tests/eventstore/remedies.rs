@@ -98,6 +98,13 @@ fn no_quorum(ground: &mut OpenStore) {
     for member in [1, 2] {
         ground.ask(member, ":khepri.stop(:reg_gh)");
     }
+    // A node that joins the store holds this lock until it has a quorum.
+    let write = "fn -> :khepri.put(:reg_gh, [:locked], 1, %{timeout: :infinity}) end";
+    let lock = "{{:khepri, :reg_gh}, self()}";
+    ground.ask(
+        0,
+        &format!("spawn(fn -> :global.trans({lock}, {write}) end)"),
+    );
     follow(ground, &["no-quorum"]);
 }
 

@@ -41,11 +41,20 @@ fn start_code(store: &str) -> String {
     format!("{{:ok, _}} = :khepri.start(:khepri, {})", atom(store))
 }
 
-/// Starts a store that has stopped, with the replica that it has. A full disk stops ra's whole
-/// system, and starting that does nothing if it runs.
+/// Starts a store that has stopped, with the replica that it has.
+///
+/// A full disk stops ra's whole system, and starting that does nothing if it runs. khepri needs a
+/// global lock, which a joining node keeps until the store has a quorum. If that lock is taken, ra's
+/// server runs without khepri until it is free.
 pub(super) fn start(store: &str, node: &NodeName) -> String {
-    let system = ":ra_system.start(:ra_system.fetch(:khepri))";
-    rpc(node, &format!("{system}; {}", start_code(store)))
+    let (id, start) = (atom(store), start_code(store));
+    let code = format!(
+        ":ra_system.start(:ra_system.fetch(:khepri)); \
+         {{lock, server}} = {{{{{{:khepri, {id}}}, self()}}, {{{id}, node()}}}}; \
+         :global.set_lock(lock, [node() | Node.list()], 1) || (:ra.restart_server(:khepri, server); \
+         :global.set_lock(lock); :ra.stop_server(:khepri, server)); {start}"
+    );
+    rpc(node, &code)
 }
 
 /// Removes the member `gone` from the store that `node` runs.

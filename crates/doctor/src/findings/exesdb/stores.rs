@@ -236,6 +236,13 @@ fn finding(
             }
             with_rescue(finding, store, sides)
         }
+        // Nobody can join a store without a leader, and a change of its members may be pending.
+        StoreFault::Outside(nodes) if judgement.sides.first()?.leader.is_none() => {
+            new(Code::MembersDiffer, nodes).remedy(
+                "stop no node. Fix the other findings first, so that the store has a leader, and \
+                 run the doctor again",
+            )
+        }
         StoreFault::Outside(nodes) => {
             let mut sides = judgement.sides.clone();
             let first = sides.first()?.clone();

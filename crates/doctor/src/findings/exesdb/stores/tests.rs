@@ -280,3 +280,11 @@ fn a_stuck_tracker_comes_before_the_split_that_it_causes() {
     assert!(cause.remedy.contains("export commands of split-brain"));
     assert!(split.seen.contains("swarm-stuck"));
 }
+
+#[test]
+fn no_replica_is_deleted_while_the_other_side_has_no_quorum() {
+    let findings = crate::findings(&cluster("a:ac:a b:abc:a c:-"));
+    assert!(findings.iter().any(|it| it.code == Code::MembersDiffer));
+    let mut evidence = findings.iter().flat_map(|it| &it.evidence);
+    assert!(evidence.all(|(step, _)| step != "delete"), "{findings:?}");
+}
