@@ -67,9 +67,7 @@ pub(super) async fn corrected(node: &Node, settings: &Settings) -> String {
     let (mut pause, mut visits) = (ROUND, 0_usize);
     while let Some(own) = &settings.own_hosts {
         sleep(pause).await;
-        let known = node.observer().overview().await.map(|it| it.nodes);
-        let mut known = known.unwrap_or_default();
-        known.retain(|view| view.node.is_of_member());
+        let known = members(node).await;
         if known.iter().any(is_up) {
             break;
         }
@@ -86,6 +84,10 @@ pub(super) async fn corrected(node: &Node, settings: &Settings) -> String {
             Ok(visitor) => {
                 visitor.runtime().drain(LIMIT).await;
                 if let Some(host) = host_like(own, peer).await {
+                    // A member may have connected meanwhile, and must not see us leave.
+                    if members(node).await.iter().any(is_up) {
+                        break;
+                    }
                     return format!("{}@{host}", node.name().name());
                 }
             }
@@ -98,6 +100,13 @@ pub(super) async fn corrected(node: &Node, settings: &Settings) -> String {
         pause = (ROUND * u32::try_from(visits / others.len() + 1).unwrap_or(1)).min(LONGEST_PAUSE);
     }
     std::future::pending().await
+}
+
+async fn members(node: &Node) -> Vec<NodeView> {
+    let known = node.observer().overview().await.map(|it| it.nodes);
+    let mut known = known.unwrap_or_default();
+    known.retain(|view| view.node.is_of_member());
+    known
 }
 
 fn is_up(view: &NodeView) -> bool {

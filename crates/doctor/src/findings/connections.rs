@@ -65,7 +65,10 @@ fn lost(survey: &Survey) -> Option<Finding> {
     losses.first()?;
     let peers = BTreeSet::from_iter(losses.iter().map(|it| it.0.clone()));
     let seen = "connections ended while the doctor listened";
+    let is_member = survey.nodes.iter().any(|it| peers.contains(&it.node));
     let finding = Finding::new(Code::ConnectionLost, subject(Vec::from_iter(peers)), seen);
+    // A node that the doctor has never met may be a shell, or a short job.
+    let finding = if is_member { finding } else { finding.hint() };
     Some(
         losses
             .iter()
@@ -90,7 +93,7 @@ fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
     let is_part = |node: &&Examined| {
         let is_wanted = this_side().any(|it| it.wants(&node.node, &survey.services));
         let is_of_store = this_side().any(|it| it.store_members().any(|it| *it == node.node));
-        let is_known = is_listed(&node.node) || is_of_store || survey.named.contains(&node.node);
+        let is_known = is_listed(&node.node) || is_of_store || survey.expected.contains(&node.node);
         node.reach.took(Stage::Epmd).is_none() && (is_known || !is_wanted)
     };
     let silent = survey.nodes.iter().filter(is_silent).filter(is_part);

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use beamlink_wire::shell::quoted;
+
 use super::consequences::nodes;
 use super::majority::subject;
 use crate::NodeName;
@@ -57,10 +59,12 @@ fn is_cause(finding: &Finding) -> bool {
     finding.severity == Severity::Fault && finding.code < Code::StrategyNeverRetries
 }
 
-/// Returns the names that the strategy dials, and that its node does not list.
+/// Returns the names that the strategy dials, and to which its node is not connected. A hidden node
+/// is connected without being listed.
 fn missing<'a>(node: &'a Examined, wish: &'a Wish) -> impl Iterator<Item = &'a NodeName> {
     let others = wish.nodes().iter().filter(|name| **name != node.node);
-    others.filter(|name| !node.lists(name))
+    let connected = || node.facts.iter().flat_map(|it| &it.connections);
+    others.filter(move |name| !node.lists(name) && connected().all(|it| it.0 != **name))
 }
 
 /// Finds a strategy that dials nobody. That is only a hint if its node has peers all the same.
@@ -119,7 +123,7 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
     let rename = format!(
         "start each node under the name that is dialled, such as {name} \
          (RELEASE_DISTRIBUTION={form} RELEASE_NODE={}@{host}){proto_dist}",
-        name.name()
+        quoted(name.name())
     );
     let (why, remedy) = if name.is_long() != own.is_long() {
         let own = if own.is_long() { "long" } else { "short" };
@@ -190,5 +194,7 @@ fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
     let mut wishes = node.wishes(&survey.services);
     let (wish, name) = wishes.find_map(|wish| Some((wish, missing(node, wish).next()?)))?;
     let finding = new(format!("its {wish} dials {name}, and it has no peer"));
-    Some(finding.remedy(format!("run `beamlink doctor {} {name}`", node.node)))
+    let (own, name) = (quoted(node.node.as_str()), quoted(name.as_str()));
+    let finding = finding.means("it cannot reach the nodes that it dials");
+    Some(finding.remedy(format!("run `beamlink doctor {own} {name}`")))
 }

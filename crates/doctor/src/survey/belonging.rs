@@ -85,7 +85,7 @@ fn ties<'a>(node: &'a Examined, survey: &'a Survey) -> impl Iterator<Item = &'a 
 fn is_needless(name: &Examined, survey: &Survey) -> bool {
     let is_listed = survey.nodes.iter().any(|it| it.lists(&name.node));
     let is_there = name.is_connected() || name.is_frozen() || refuses_cookie(name);
-    if is_there || is_listed || survey.named.contains(&name.node) {
+    if is_there || is_listed || survey.expected.contains(&name.node) {
         return false;
     }
     let address = name.reach.address.or(name.node.host().parse().ok());
@@ -102,7 +102,7 @@ fn is_needless(name: &Examined, survey: &Survey) -> bool {
                 // Nodes on several hosts may all be called app@127.0.0.1.
                 (_, Some(real)) if real == node.node => address.is_none_or(|ip| node.is_at(ip)),
                 (_, Some(real)) if is_covered(&real) => true,
-                (Wants::Present(_), _) => name.node.name() != node.node.name(),
+                (Wants::Present(_), _) => name.node.name() != node.node.name() && !node.is_alone(),
                 (Wants::Addresses(_), _) => {
                     let mut peers = survey.nodes.iter().filter(|it| is_covered(&it.node));
                     let is_there = |it: &Examined| address.is_some_and(|ip| it.is_at(ip));
@@ -123,7 +123,8 @@ fn is_stranger(node: &Examined, survey: &Survey) -> bool {
     let is_tied = |other: &Examined| {
         other.lists(&node.node) || ties(other, survey).any(|it| *it == node.node)
     };
-    if survey.named.contains(&node.node) || others().any(is_tied) || answered().next().is_none() {
+    if survey.expected.contains(&node.node) || others().any(is_tied) || answered().next().is_none()
+    {
         return false;
     }
     if refuses_cookie(node) && has_other_secret(node, survey) {
@@ -148,7 +149,7 @@ fn is_stranger(node: &Examined, survey: &Survey) -> bool {
         !it.is_alone() || it.gossips() || !has_none
     };
     let has_store = node.facts.as_ref().is_some_and(|it| it.runs_a_store());
-    refuses_cookie(node) || !is_sociable(node) && !has_store && answered().any(is_sociable)
+    (refuses_cookie(node) || !is_sociable(node) && !has_store) && answered().any(is_sociable)
 }
 
 fn refuses_cookie(node: &Examined) -> bool {

@@ -27,6 +27,8 @@ pub struct Survey {
     pub refused: Vec<Refused>,
     /// The nodes that the user has named, or that the user's sources list.
     pub(crate) named: Vec<NodeName>,
+    /// These, and the nodes of earlier rounds. Each of them is missed if it is absent.
+    pub(crate) expected: Vec<NodeName>,
     /// Whether the nodes were asked whom they want.
     pub(crate) has_wishes: bool,
     /// The members that the EPMD of a node's host lists, if that node is not among them.

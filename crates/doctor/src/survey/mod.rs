@@ -11,6 +11,7 @@ mod changes;
 mod cluster;
 mod connected;
 mod cookie_source;
+mod disagreement;
 #[cfg(feature = "dns")]
 mod dns;
 mod environment;

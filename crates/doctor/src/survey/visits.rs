@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 use super::belonging::separate;
 use super::changes::Changes;
 use super::cluster::Survey;
+use super::disagreement::confirm_disagreement;
 use super::facts::Facts;
 use super::gossip::Strategy;
 use super::names::names_at;
@@ -19,7 +20,7 @@ use super::probe::{self, Probe, ProbeOutcome};
 use super::questions::{all_facts, views_of_others};
 use super::reach::{Obstacle, Stage, Way};
 use super::services::Services;
-use super::stores::{Stores, confirm_disagreement, stores, streams};
+use super::stores::{Stores, stores, streams};
 use super::tls::TlsUse;
 use super::traffic::{NodeTraffic, Traffic};
 use super::wishes::Wish;
@@ -197,8 +198,9 @@ impl Visits {
         });
         confirm_disagreement(answered.collect()).await;
         visits.close().await;
-        let named = visits.scope.nodes.iter().chain(&visits.scope.remembered);
-        survey.named = named.map(|(node, _)| node.clone()).collect();
+        let names = |nodes: &[(NodeName, _)]| Vec::from_iter(nodes.iter().map(|it| it.0.clone()));
+        survey.named = names(&visits.scope.nodes);
+        survey.expected = [&survey.named[..], &names(&visits.scope.remembered)].concat();
         let mut examined = Vec::new();
         for (node, visit) in visits.done {
             examined.push(visit.examined);

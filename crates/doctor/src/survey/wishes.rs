@@ -91,7 +91,10 @@ impl fmt::Display for Wish {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.strategy.as_str() {
             "DNSCluster" => f.write_str("dns_cluster"),
-            strategy => write!(f, "topology {} ({strategy})", self.topology),
+            strategy => {
+                let (topology, strategy) = (self.topology.escape_debug(), strategy.escape_debug());
+                write!(f, "topology {topology} ({strategy})")
+            }
         }
     }
 }

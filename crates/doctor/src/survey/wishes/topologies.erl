@@ -139,7 +139,9 @@ Read = fun() ->
     IsUsed = lists:any(fun erlang:module_loaded/1,
                        ['Elixir.Cluster.Supervisor', 'Elixir.DNSCluster']),
     Masters = lists:append(ets:match(ac_tab, {{application_master, '_'}, '$1'})),
-    Roots = [Pid || IsUsed, Pid <- Masters ++ lists:map(fun erlang:whereis/1, registered()),
+    % A plain process stands between the master of an application and its top supervisor.
+    Tops = fun() -> lists:flatmap(Links, lists:usort(lists:flatmap(Links, Masters))) end,
+    Roots = [Pid || IsUsed, Pid <- Tops() ++ lists:map(fun erlang:whereis/1, registered()),
                     is_pid(Pid)],
     {Extent, Seen} = Search(Roots, #{}),
     Calls = maps:to_list(Seen),
