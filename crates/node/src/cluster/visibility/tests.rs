@@ -62,6 +62,7 @@ impl SpawnService for Arc<Answers> {
         } else {
             function
         };
+        let bindings = || arguments[3].as_list().unwrap()[1].to_erlang().to_string();
         let pid = Term::Pid(process.pid().clone());
         let value = match function.as_atom().unwrap() {
             // OTP accepts this name, and we do not.
@@ -69,14 +70,12 @@ impl SpawnService for Arc<Answers> {
             "system_info" => Term::charlist("BEAM"),
             "whereis" => pid,
             "lib_dir" => Term::nil(),
-            // Only the script about replicas has no variables.
-            "expr" if arguments[3].as_list().unwrap()[1] == Term::Map([].into_iter().collect()) => {
-                Term::parse_erlang("#{uptime => 60, stores => [], alone => []}").unwrap()
+            "expr" if bindings().contains("CountStreams") => {
+                Term::parse_erlang("#{uptime => 60, stores => []}").unwrap()
             }
             "expr" => {
-                let bindings = arguments[3].as_list().unwrap()[1].to_erlang().to_string();
                 let is_taken = self.is_taken.load(Ordering::SeqCst);
-                if !is_taken && bindings.contains("claim") {
+                if !is_taken && bindings().contains("claim") {
                     self.turns.fetch_add(1, Ordering::SeqCst);
                 }
                 let rest = "is_monitor_running => true, place => free, is_quiet => true";
