@@ -62,7 +62,7 @@ fn stores(cluster: &mut Cluster) {
     answer(&mut cluster.nodes[3], "nil", "nil");
     answer(
         &mut cluster.nodes[4],
-        &format!("[:{other}]"),
+        &format!("[:{first}, :{other}]"),
         &format!(":{first}"),
     );
     cluster.finds("members-differ", &other);
