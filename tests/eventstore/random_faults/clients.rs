@@ -179,11 +179,11 @@ impl Clients<'_> {
         let output = self.run(at, &format!("beamlink doctor {node} {flags} --json"));
         let report = json_lines(&output).next().unwrap_or_default();
         let mut faults = report["findings"].as_array().cloned().unwrap_or_default();
-        faults.retain(|it| it["severity"] == "fault");
         let shown = faults
             .iter()
             .map(|it| format!("{}: {}", it["code"], it["seen"]));
         let shown = format!("{}: {}", output.status, Vec::from_iter(shown).join("; "));
+        faults.retain(|it| it["severity"] == "fault");
         let outcome = match faults.iter().any(|it| !it["evidence"]["delete"].is_null()) {
             true => Outcome::Wrong(format!("the doctor would delete a replica: {shown}")),
             false => Outcome::Note(shown),

@@ -130,6 +130,12 @@ impl<'a> Cluster<'a> {
         Vec::from_iter((0..count).map(|at| self.ask(at, &format!("lack({count})"))))
     }
 
+    /// Returns what ra says on each member, and the last errors there.
+    fn states(&mut self) -> String {
+        let states = (0..self.count()).map(|at| format!("\nnode{at}: {}", self.ask(at, "state()")));
+        states.collect()
+    }
+
     /// Waits until the store is whole, and checks what the guest and the doctor do then.
     pub(super) fn recover(&mut self) {
         let begin = Instant::now();
@@ -138,7 +144,11 @@ impl<'a> Cluster<'a> {
             if lacks.iter().all(|lack| lack == ":none") {
                 break;
             }
-            assert!(begin.elapsed() < 3 * LIMIT, "the members lack {lacks:?}");
+            assert!(
+                begin.elapsed() < 3 * LIMIT,
+                "the members lack {lacks:?}: {}",
+                self.states()
+            );
             if begin.elapsed() > GRACE || lacks.iter().any(|lack| lack == ":store") {
                 let faults = self.clients.doctor(0, "--only exesdb");
                 faults.iter().for_each(|fault| self.follow(fault));
@@ -225,7 +235,12 @@ impl<'a> Cluster<'a> {
             if all.len() == 1 {
                 break all.remove(0);
             }
-            assert!(begin.elapsed() < LIMIT, "the replicas differ");
+            assert!(
+                begin.elapsed() < LIMIT,
+                "the replicas differ: {}",
+                self.states()
+            );
+            sleep(Duration::from_secs(1));
         };
         let mut streams = Streams::new();
         for event in Vec::from_iter(events.trim_matches('"').split_whitespace()).chunks(3) {
