@@ -764,11 +764,14 @@ codes! {
     }
     DiskFull = "disk-full", ExEsdb, Fault {
         title: "The disk of a store is full",
-        means: "appends wait or fail, and the store soon stops on this node",
+        means: "appends wait or fail, the store soon stops on this node, and its replica can lose \
+            events without notice",
         remedy: "make room there, but delete no file of the store, and stop no node. Then run the \
-            doctor again: it prints the command that starts a store which has stopped",
-        more: "Replicas grow alike, so look at the disks of the other members, too. The doctor \
-            can examine the disk only on nodes of OTP 26 or later.",
+            command `replace` that the doctor prints, which copies the store from another member. \
+            If it prints none, run the doctor again, and export the store as soon as it runs",
+        more: "A replica can be replaced only if a majority of the members runs without it, and \
+            has room. Replicas grow alike, so look at the other disks, too. The doctor can examine \
+            the disk only on nodes of OTP 26 or later.",
     }
     NoQuorum = "no-quorum", ExEsdb, Fault {
         title: "No majority of a store's members can be reached",
@@ -796,7 +799,8 @@ codes! {
         means: "the node is up, but counts as a member that is down",
         remedy: "remove the cause, such as a full disk, which the node's log names. Start the \
             store with the command that the doctor prints. Then run the doctor again: if the node \
-            had left the store, it must still join",
+            had left the store, it must still join. If its disk was full, or the store stops \
+            again, run the command `replace` instead, because its replica may be damaged",
         more: "If the node still has a gateway worker, this is a fault even after it has left the \
             store, because the worker tells clients that streams are empty. In a node's first 30 \
             s, this is `store-starting`.",

@@ -111,18 +111,25 @@ impl<'a> Cluster<'a> {
     }
 
     /// Fills a disk until the doctor has named it, and then for `time` or until the store stops.
+    /// ExESDB does not repair what that does to a replica, so the remedy is always followed.
     fn fill_disk(&mut self, at: usize, time: Duration) {
         let (begin, member) = (Instant::now(), self.clients.member(at));
-        let is_it = |it: &Value| it["code"] == "disk-full" && it["subject"]["node"] == member;
-        let mut is_named = false;
-        while !is_named || begin.elapsed() < time && self.lacks()[at] != ":store" {
+        let is_it = |it: &Value| {
+            it["code"] == "disk-full"
+                && it["subject"]["node"] == member
+                && it["evidence"]["replace"].is_string()
+        };
+        let mut named = None;
+        while named.is_none() || begin.elapsed() < time && self.lacks()[at] != ":store" {
             assert!(begin.elapsed() < LIMIT, "the doctor does not name the disk");
             // ra makes a little room whenever it replaces its log.
             self.store.disks[at].fill();
             sleep(Duration::from_secs(2));
-            is_named = is_named || self.clients.doctor(at, "--only exesdb").iter().any(is_it);
+            let faults = || self.clients.doctor(at, "--only exesdb");
+            named = named.or_else(|| faults().into_iter().find(is_it));
         }
         self.store.disks[at].free();
+        self.run(named.unwrap()["evidence"]["replace"].as_str().unwrap());
     }
 
     fn lacks(&mut self) -> Vec<String> {
@@ -162,11 +169,13 @@ impl<'a> Cluster<'a> {
 
     /// Runs the commands of a remedy as they are printed.
     fn follow(&self, fault: &Value) {
-        for command in commands(fault) {
-            let output = self.clients.run(self.count(), command);
-            self.clients.history.note(format!("REMEDY {command}"));
-            assert!(output.status.success(), "{}", said(&output));
-        }
+        commands(fault).into_iter().for_each(|it| self.run(it));
+    }
+
+    fn run(&self, command: &str) {
+        let output = self.clients.run(self.count(), command);
+        self.clients.history.note(format!("REMEDY {command}"));
+        assert!(output.status.success(), "{}", said(&output));
     }
 
     /// Checks that the guest of the last fault is listed, and replaces it by a new one.

@@ -7,6 +7,9 @@ use beamlink_wire::shell::quoted;
 use crate::NodeName;
 use crate::term::{Atom, Term};
 
+/// A full disk stops ra's whole system. This does nothing if it runs.
+const START_SYSTEM: &str = ":ra_system.start(:ra_system.fetch(:khepri))";
+
 /// Returns `name` as an Elixir atom, in which nothing is interpolated.
 fn atom(name: &str) -> String {
     let atom = Atom::new(name).map_or_else(|_| Term::atom("nil"), Term::Atom);
@@ -43,13 +46,12 @@ fn start_code(store: &str) -> String {
 
 /// Starts a store that has stopped, with the replica that it has.
 ///
-/// A full disk stops ra's whole system, and starting that does nothing if it runs. khepri needs a
-/// global lock, which a joining node keeps until the store has a quorum. If that lock is taken, ra's
-/// server runs without khepri until it is free.
+/// khepri needs a global lock, which a joining node keeps until the store has a quorum. If that lock
+/// is taken, ra's server runs without khepri until it is free.
 pub(super) fn start(store: &str, node: &NodeName) -> String {
     let (id, start) = (atom(store), start_code(store));
     let code = format!(
-        ":ra_system.start(:ra_system.fetch(:khepri)); \
+        "{START_SYSTEM}; \
          {{lock, server}} = {{{{{{:khepri, {id}}}, self()}}, {{{id}, node()}}}}; \
          :global.set_lock(lock, [node() | Node.list()], 1) || (:ra.restart_server(:khepri, server); \
          :global.set_lock(lock); :ra.stop_server(:khepri, server)); {start}"
@@ -77,6 +79,21 @@ pub(super) fn delete(store: &str, node: &NodeName) -> String {
 pub(super) fn join(store: &str, node: &NodeName, kept: &NodeName) -> String {
     let (start, store, kept) = (start_code(store), atom(store), atom(kept.as_str()));
     let code = format!("{start}; :ok = :khepri_cluster.join({store}, {kept})");
+    rpc(node, &code)
+}
+
+/// Replaces the replica on `node`, which need not be able to start, by a copy of the store on
+/// `kept`. It is deleted only after a majority has agreed to go on without it.
+pub(super) fn replace(store: &str, node: &NodeName, kept: &NodeName) -> String {
+    let (start, store, kept) = (start_code(store), atom(store), atom(kept.as_str()));
+    let code = format!(
+        "{START_SYSTEM}; own = {{{store}, node()}}; :ra.stop_server(:khepri, own); \
+         true = Enum.any?(1..20, fn _ -> Process.sleep(1000); \
+         answer = :ra.remove_member({{{store}, {kept}}}, own); \
+         elem(answer, 0) == :ok or answer == {{:error, :not_member}} end); \
+         :ok = :ra.force_delete_server(:khepri, own); {start}; \
+         :ok = :khepri_cluster.join({store}, {kept})"
+    );
     rpc(node, &code)
 }
 

@@ -123,8 +123,16 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         found.push(unsupported);
         return found;
     }
-    found.extend(full_disks(services));
     let judgements = judgements(all, services);
+    found.extend(services.keys().filter_map(|node| {
+        let (directory, free) = full_disk(node, services)?;
+        let seen = format!("{free} KiB are free in {directory}");
+        Some(Finding::new(
+            Code::DiskFull,
+            Subject::Node(node.clone()),
+            seen,
+        ))
+    }));
     for (store, judgement) in &judgements {
         let faults = judgement.faults.iter();
         for new in faults.filter_map(|fault| finding(store, fault, judgement, all)) {
@@ -170,6 +178,9 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         let seen = "its Swarm.Tracker did not answer sys:get_state/2 within 3 s";
         Finding::new(Code::SwarmSilent, Subject::Node(node.node.clone()), seen)
     }));
+    for finding in &mut found {
+        add_replacement(finding, &judgements, services);
+    }
     if let Some((node, count)) = store_to_wait_for(all, &judgements) {
         for finding in &mut found {
             finding.remedy = commands::fill_wait(&finding.remedy, node, count);
@@ -292,15 +303,37 @@ fn finding(
     })
 }
 
-/// Finds the nodes without room for their stores. ra may limp on there for minutes before it stops.
-fn full_disks(services: &BTreeMap<NodeName, Services>) -> Vec<Finding> {
+/// Returns the directory and the free KiB of a node that has no room for its stores.
+fn full_disk<'a>(
+    node: &NodeName,
+    services: &'a BTreeMap<NodeName, Services>,
+) -> Option<&'a (String, u64)> {
     const FULL_KIB: u64 = 1024;
-    let finding = |(node, services): (&NodeName, &Services)| {
-        let (directory, free) = services.gateway.as_ref().ok()?.as_ref()?.disk.as_ref()?;
-        let seen = format!("{free} KiB are free in {directory}");
-        (*free < FULL_KIB).then(|| Finding::new(Code::DiskFull, Subject::Node(node.clone()), seen))
+    let gateway = services.get(node)?.gateway.as_ref().ok()?.as_ref()?;
+    gateway.disk.as_ref().filter(|(_, free)| *free < FULL_KIB)
+}
+
+/// Adds the commands that replace the replicas on the finding's node, where a majority of the
+/// members runs without that node and has room. ra can lose entries of its log on a full disk.
+fn add_replacement(
+    finding: &mut Finding,
+    judgements: &BTreeMap<&str, Judgement>,
+    services: &BTreeMap<NodeName, Services>,
+) {
+    let (Code::DiskFull | Code::StoreStopped, Subject::Node(node)) =
+        (finding.code, &finding.subject)
+    else {
+        return;
     };
-    services.iter().filter_map(finding).collect()
+    for (store, side) in (judgements.iter()).filter_map(|(id, it)| Some((id, it.sides.first()?))) {
+        let is_sound = |other: &&NodeName| *other != node && full_disk(other, services).is_none();
+        let sound = Vec::from_iter(side.nodes.iter().filter(is_sound));
+        let is_possible = side.members.contains(node) && sound.len() * 2 > side.members.len();
+        if let Some(kept) = sound.first().filter(|_| is_possible) {
+            let command = commands::replace(store, node, kept);
+            finding.evidence.push(("replace".to_owned(), command));
+        }
+    }
 }
 
 /// Adds the commands that save the events of all sides in the store of the first one.
