@@ -172,8 +172,7 @@ impl Clients<'_> {
         output.status.success()
     }
 
-    /// Returns the faults that the doctor finds from the host `at`. No fault of this run splits the
-    /// store, so the advice to delete a replica is always wrong.
+    /// Returns the faults that the doctor finds from the host `at`.
     pub(super) fn doctor(&self, at: usize, flags: &str) -> Vec<Value> {
         let (begin, node) = (Instant::now(), self.member(at));
         let output = self.run(at, &format!("beamlink doctor {node} {flags} --json"));
@@ -185,7 +184,7 @@ impl Clients<'_> {
         let shown = format!("{}: {}", output.status, Vec::from_iter(shown).join("; "));
         faults.retain(|it| it["severity"] == "fault");
         let outcome = match faults.iter().any(|it| !it["evidence"]["delete"].is_null()) {
-            true => Outcome::Wrong(format!("the doctor would delete a replica: {shown}")),
+            true => Outcome::Deletion(format!("the doctor would delete a replica: {shown}")),
             false => Outcome::Note(shown),
         };
         self.history.add(&format!("doctor{at}"), begin, outcome);

@@ -10,7 +10,7 @@ use rand::rngs::StdRng;
 use serde_json::Value;
 
 use super::clients::{Clients, said};
-use super::history::Streams;
+use super::history::{Outcome, Streams};
 use crate::eventstore::commands::BEAMLINK;
 use crate::eventstore::ground::LIMIT;
 use crate::eventstore::remedies::commands;
@@ -36,15 +36,17 @@ pub(super) struct Cluster<'a> {
     clients: &'a Clients<'a>,
     store: EventStore,
     guest: Option<Beamlink>,
+    /// When the last fault began.
+    last_fault: Duration,
 }
 
 impl<'a> Cluster<'a> {
     pub(super) fn new(clients: &'a Clients<'a>, store: EventStore) -> Cluster<'a> {
-        let guest = None;
         Cluster {
             clients,
             store,
-            guest,
+            guest: None,
+            last_fault: Duration::ZERO,
         }
     }
 
@@ -73,6 +75,7 @@ impl<'a> Cluster<'a> {
         let minority = (at..at + random.random_range(1..=count / 2)).map(|at| &hosts[at % count]);
         let note = format!("FAULT {fault:?} of node{at} for {time:.1?}; the leader is {leader:?}");
         self.clients.history.note(note);
+        self.last_fault = self.clients.history.now();
         match fault {
             Fault::Sigterm | Fault::Sigkill | Fault::Snapshot => {
                 let node = self.store.members.remove(at);
@@ -158,7 +161,14 @@ impl<'a> Cluster<'a> {
             );
             if begin.elapsed() > GRACE || lacks.iter().any(|lack| lack == ":store") {
                 let faults = self.clients.doctor(0, "--only exesdb");
+                // A fault can interrupt a node that joins. The others then lack it as a member.
+                let deletes = faults.iter().any(|it| !it["evidence"]["delete"].is_null());
+                let is_outside = deletes && self.lacks().iter().any(|lack| lack == ":members");
                 faults.iter().for_each(|fault| self.follow(fault));
+                if is_outside {
+                    let outside = Outcome::Outside(self.last_fault);
+                    self.clients.history.add("-", begin, outside);
+                }
             }
             sleep(Duration::from_millis(500));
         }

@@ -20,6 +20,10 @@ pub(super) enum Outcome {
     Followed(Vec<(String, usize, String)>),
     /// A fault, a remedy, or a request that has failed without any promise.
     Note(String),
+    /// The doctor has advised deleting a replica.
+    Deletion(String),
+    /// A BEAM has confirmed that a node has stayed outside the store since this time of the run.
+    Outside(Duration),
     /// Something that a client knows to be wrong.
     Wrong(String),
 }
@@ -67,6 +71,10 @@ impl History {
         self.add("-", Instant::now(), Outcome::Note(text));
     }
 
+    pub(super) fn now(&self) -> Duration {
+        self.start.elapsed()
+    }
+
     /// Returns the length of `stream` after the last acknowledged append.
     pub(super) fn length(&self, stream: &str) -> usize {
         let operations = self.operations.lock().unwrap();
@@ -101,7 +109,9 @@ impl fmt::Display for Operation {
             }
             Outcome::Followed(events) => write!(f, "Followed({} events)", events.len()),
             Outcome::Refused(append, reason) => write!(f, "Refused({append:?}) {reason}"),
-            Outcome::Note(text) | Outcome::Wrong(text) => f.write_str(text.trim()),
+            Outcome::Note(text) | Outcome::Deletion(text) | Outcome::Wrong(text) => {
+                f.write_str(text.trim())
+            }
             outcome => write!(f, "{outcome:?}"),
         }
     }
@@ -152,7 +162,16 @@ pub(super) fn violations(operations: &[Operation], stored: &Streams) -> Vec<Stri
                 }
             }
             Outcome::Wrong(_) => require(false, "wrong"),
-            Outcome::Note(_) => {}
+            Outcome::Deletion(_) => {
+                let confirms = |it: &Operation| {
+                    let Outcome::Outside(since) = it.outcome else {
+                        return false;
+                    };
+                    since < operation.end && operation.begin < it.end
+                };
+                require(operations.iter().any(confirms), "needless deletion");
+            }
+            Outcome::Note(_) | Outcome::Outside(_) => {}
         }
     }
     for (client, lengths) in followed {
@@ -182,6 +201,7 @@ fn the_checker_finds_each_kind_of_violation() {
         (Acknowledged(append("b", Some(0)), 1), "not at the expected"),
         (Refused(append("b", None), String::new()), "refused, but"),
         (Unknown(append("c", None)), "stored twice"),
+        (Outcome::Deletion(String::new()), "needless deletion"),
         (Read(None, stream("a x")), "not stored"),
         (Read(None, Streams::new()), "lacks acknowledged"),
         (Read(Some("other".to_owned()), Streams::new()), ""),
