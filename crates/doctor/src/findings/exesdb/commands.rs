@@ -46,15 +46,16 @@ fn start_code(store: &str) -> String {
 
 /// Starts a store that has stopped, with the replica that it has.
 ///
-/// khepri needs a global lock, which a joining node keeps until the store has a quorum. If that lock
-/// is taken, ra's server runs without khepri until it is free.
+/// khepri needs a global lock, which a joining node keeps until the store has a quorum. If that
+/// lock is taken, ra's server runs without khepri until it is free.
 pub(super) fn start(store: &str, node: &NodeName) -> String {
     let (id, start) = (atom(store), start_code(store));
     let code = format!(
         "{START_SYSTEM}; \
          {{lock, server}} = {{{{{{:khepri, {id}}}, self()}}, {{{id}, node()}}}}; \
-         :global.set_lock(lock, [node() | Node.list()], 1) || (:ra.restart_server(:khepri, server); \
-         :global.set_lock(lock); :ra.stop_server(:khepri, server)); {start}"
+         :global.set_lock(lock, [node() | Node.list()], 1) || \
+         (:ra.restart_server(:khepri, server); :global.set_lock(lock); \
+         :ra.stop_server(:khepri, server)); {start}"
     );
     rpc(node, &code)
 }

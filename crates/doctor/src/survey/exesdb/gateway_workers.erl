@@ -1,5 +1,5 @@
-% Returns the version of ExESDB, or nil on a gateway; the store of each gateway worker that Swarm has
-% registered on this node; and the directory of the stores with the KiB that are free there, or nil.
+% Returns the version of ExESDB, or nil on a gateway; the store of each gateway worker that Swarm
+% has registered on this node; and the directory of the stores with its free KiB, or nil.
 Try = fun(Call) -> try Call() catch _:_ -> [] end end,
 %% disksup runs `df', which can hang. It has this function from OTP 26 on.
 Disk = fun() ->

@@ -253,8 +253,8 @@ impl<'a> Views<'a> {
     }
 
     /// A node begins without a store, then leads an empty one until it joins the others, and then
-    /// copies theirs. If its own store has events, joining deletes them, so it counts as a side of a
-    /// split.
+    /// copies theirs. If its own store has events, joining deletes them, so it counts as a side of
+    /// a split.
     fn starting(self, sides: &[Side]) -> Vec<NodeName> {
         let is_pending = |node: &NodeName, view: &View| match &view.replica {
             Replica::Running { members, leader } => {
