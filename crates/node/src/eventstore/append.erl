@@ -1,6 +1,6 @@
 %% Appends `Events`, a list of `{Version, Key, NewEvent}`. The first one goes to `Path`, whose
-%% conditions check the version. Returns `{written, ok | FirstError}`. If ExESDB does not convert
-%% the events, it writes nothing and returns `{refused, Reason}`.
+%% conditions check the version. Returns `{written, ok | FirstError, RaServer}`. If ExESDB does not
+%% convert the events, it writes nothing and returns `{refused, Reason}`.
 %%
 %% The check and all writes are one Ra command, so they are atomic, and no event is overwritten.
 %% The transaction consists of exported functions: khepri would compile any other fun, and would
@@ -35,7 +35,7 @@ try lists:map(Convert, Events) of
                 {ok, Results} -> hd([Failed || Failed <- Results, Failed =/= ok] ++ [ok]);
                 Error -> Error
             end,
-        {written, Result}
+        {written, Result, whereis(Store)}
 catch
     error:Reason -> {refused, Reason}
 end.

@@ -152,7 +152,7 @@ impl Append<'_> {
         let is_expected = |length: &u64| self.expected == length.checked_sub(1).into();
         let length = match self.last_length.filter(is_expected) {
             Some(length) => length,
-            None => leader.length(self.stream).await?,
+            None => leader.unchecked().length(self.stream).await?,
         };
         match self.plan.next(length, &[]) {
             Step::Send { at, skip } => self.send(&leader, at, skip).await,

@@ -7,7 +7,7 @@
 Now = 'Elixir.DateTime':utc_now(),
 Micros = 'Elixir.DateTime':to_unix(Now, microsecond),
 try 'Elixir.ExESDB.StreamsHelper':to_event_record(Event, Stream, Version, Now, Micros) of
-    Record -> {written, khepri:put(Store, Path, Record, #{timeout => Timeout})}
+    Record -> {written, khepri:put(Store, Path, Record, #{timeout => Timeout}), whereis(Store)}
 catch
     error:Reason -> {refused, Reason}
 end.

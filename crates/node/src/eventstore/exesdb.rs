@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use super::error::StoreError;
 use super::event::NewEvent;
 use super::link::{Link, Route, millis, tagged};
-use super::records::{as_map, event, new_event, utf8};
+use super::records::{as_map, event, map, new_event, utf8};
 use crate::NodeName;
 use crate::otp::erpc::{RpcError, Script};
 use crate::term::{Atom, Pid, Term, from_term};
@@ -46,8 +46,8 @@ pub(super) async fn stores(link: &Link, peer: &NodeName) -> Result<Vec<Host>, St
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Appended {
-    /// What khepri has answered.
-    Written(Term),
+    /// What khepri has answered, and the server of ra afterwards.
+    Written(Term, Term),
     Refused(Term),
 }
 
@@ -104,15 +104,25 @@ impl Replica {
         let answer = match (&self.server, tagged(&answer, "ok")) {
             (None, _) => &answer,
             (Some(_), Some([result])) => result,
-            (Some(_), _) => {
-                let reason = "its replica was stopped or replaced meanwhile";
-                return Err(StoreError::failed(&self.node, reason));
-            }
+            (Some(_), _) => return Err(self.replaced()),
         };
         from_term(answer).map_err(|error| {
             let reason = format_args!("it does not answer as ExESDB 0.11 does: {error}");
             StoreError::failed(&self.node, reason)
         })
+    }
+
+    fn replaced(&self) -> StoreError {
+        StoreError::failed(&self.node, "its replica was stopped or replaced meanwhile")
+    }
+
+    /// Returns a clone whose answers may come from another server. That saves a tenth of the time
+    /// of a small request.
+    pub(super) fn unchecked(&self) -> Replica {
+        Replica {
+            server: None,
+            ..self.clone()
+        }
     }
 
     /// Returns a clone with another time limit.
@@ -148,9 +158,18 @@ impl Replica {
         path: Term,
         property: &'static str,
     ) -> Result<Vec<(String, Term)>, StoreError> {
-        let script = Script::new(include_bytes!("entries.etf")).bind("Path", path);
-        let script = script.bind("Property", Term::atom(property));
-        let answer: Term = self.evaluate(script).await?;
+        let options = map([
+            ("props_to_return", Term::list([Term::atom(property)])),
+            ("timeout", millis(self.limit)),
+        ]);
+        let answer: Term = if self.server.is_some() {
+            let script = Script::new(include_bytes!("entries.etf")).bind("Path", path);
+            self.evaluate(script.bind("Options", options)).await?
+        } else {
+            let (function, arguments) =
+                (("khepri_adv", "get_many"), vec![self.id(), path, options]);
+            (self.link.rpc(&self.node, function, arguments, self.limit)).await?
+        };
         let Some([Term::Map(entries)]) = tagged(&answer, "ok") else {
             return Err(self.unexpected(&answer));
         };
@@ -234,10 +253,13 @@ impl Replica {
         let route = self.route().await?;
         note_sent(true);
         let stream = Term::list([Term::atom("streams"), stream.into()]);
-        match self.run(&route, script).await? {
-            Appended::Written(result) if result.as_atom() == Some("ok") => Ok(true),
-            Appended::Written(result) if failed_at(&result) == Some(&stream) => Ok(false),
-            Appended::Written(result) => Err(self.unexpected(&result)),
+        match self.unchecked().run(&route, script).await? {
+            Appended::Written(_, server) if self.server.as_ref() != Some(&server) => {
+                Err(self.replaced())
+            }
+            Appended::Written(result, _) if result.as_atom() == Some("ok") => Ok(true),
+            Appended::Written(result, _) if failed_at(&result) == Some(&stream) => Ok(false),
+            Appended::Written(result, _) => Err(self.unexpected(&result)),
             Appended::Refused(reason) => {
                 note_sent(false);
                 let function = "ExESDB.StreamsHelper.to_event_record/5";
