@@ -109,7 +109,7 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
             () = reload.run(&node) => Some(Exit::Done),
             () = tell_of_silence(&node, &watch.command_flags) => Some(Exit::Done),
             () = service::tell(node.observer()) => Some(Exit::Done),
-            corrected = own_name::corrected(&node, &settings) => {
+            corrected = own_name::corrected(&node, &settings, &watch.command_flags) => {
                 tracing::info!("starting again as {corrected}, in the form of the cluster's names");
                 name = Some(corrected);
                 None

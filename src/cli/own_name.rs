@@ -63,7 +63,7 @@ pub(super) async fn choose(settings: &Settings) -> String {
 ///
 /// Heartbeats arrive only after the start, and waiting for them would delay every other cluster.
 /// Anybody can send them, so a node counts only if it proves that it has our cookie.
-pub(super) async fn corrected(node: &Node, settings: &Settings) -> String {
+pub(super) async fn corrected(node: &Node, settings: &Settings, command_flags: &str) -> String {
     let (mut pause, mut visits) = (ROUND, 0_usize);
     while let Some(own) = &settings.own_hosts {
         sleep(pause).await;
@@ -92,7 +92,7 @@ pub(super) async fn corrected(node: &Node, settings: &Settings) -> String {
                 }
             }
             Err(error) => tracing::warn!(
-                "keeping the name {}: {error}; `beamlink doctor {}` shows what to do",
+                "keeping the name {}: {error}; `beamlink doctor {}{command_flags}` shows what to do",
                 node.name(),
                 quoted(peer.as_str())
             ),

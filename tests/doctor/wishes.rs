@@ -128,7 +128,12 @@ fn only_a_member_is_told_to_take_the_cookie() {
                 let finding = findings.find(|it| it["code"] == "cookie-mismatch").unwrap();
                 finding["remedy"].as_str().unwrap().to_owned()
             };
-            assert_eq!(doctor.finds(&[]), ["hint other-cluster"]);
+            // Two nodes without peers and strategies may be meant for each other.
+            assert!(remedy(&[]).starts_with("if this is another cluster"));
+            configure(&mut nodes[0], "Cluster.Strategy.Epmd", "[hosts: [node()]]");
+            let mut found = doctor.finds(&[]);
+            found.sort();
+            assert_eq!(found, ["hint other-cluster", "hint strategy-lists-nobody"]);
             assert!(remedy(&["app@localhost", "broker@localhost"]).starts_with("give it"));
             // This strategy dials whatever runs on the host.
             configure(&mut nodes[0], "Cluster.Strategy.LocalEpmd", "[]");
@@ -141,4 +146,70 @@ fn only_a_member_is_told_to_take_the_cookie() {
             assert!(remedy(&[]).starts_with("give it"));
         },
     );
+}
+
+#[test]
+fn a_frozen_node_of_this_host_is_reported_once() {
+    let second = ("two@localhost", COOKIE);
+    with_two("a_frozen_node_of_this_host", second, |doctor, mut nodes| {
+        nodes[1].freeze();
+        assert_eq!(doctor.finds(&[]), ["fault node-frozen"], "nobody lists it");
+        nodes[1].thaw();
+        nodes[0].value("Node.connect(:two@localhost)");
+        nodes[1].freeze();
+        let report = doctor.report(&[]);
+        assert_eq!(report["nodes"].as_array().unwrap().len(), 2, "{report}");
+    });
+}
+
+#[test]
+fn two_parts_that_nobody_named_may_be_two_clusters() {
+    let second = ("canary@localhost", COOKIE);
+    with_two(
+        "two_parts_that_nobody_named",
+        second,
+        |doctor, mut nodes| {
+            let remedy = |words: &[&str]| doctor.report(words)["findings"][0]["remedy"].to_string();
+            assert!(remedy(&[]).contains("keep the two apart"));
+            assert!(!remedy(&["app@localhost", "canary@localhost"]).contains("apart"));
+
+            // A hidden connection is a connection, so the strategy has nothing to repair.
+            nodes[0].value(":net_kernel.hidden_connect_node(:canary@localhost)");
+            nodes[0].value(
+                "Fixture.Discovery.start(Cluster.Strategy.Epmd, hosts: [:canary@localhost])",
+            );
+            let found = doctor.finds(&["app@localhost"]);
+            assert!(
+                found.contains(&"hint strategy-never-retries".to_owned()),
+                "{found:?}"
+            );
+        },
+    );
+}
+
+#[test]
+fn a_strategy_stays_text_and_a_search_that_ends_early_is_named() {
+    let second = ("two@localhost", COOKIE);
+    with_two("a_strategy_stays_text", second, |doctor, mut nodes| {
+        let topology = r#"["a\e[2J\nhealthy": [strategy: Other]]"#;
+        nodes[0].value(&format!(
+            "Application.put_env(:libcluster, :topologies, {topology})"
+        ));
+        let report = doctor.report(&["app@localhost"]);
+        let seen = report["findings"][0]["seen"].as_str().unwrap();
+        assert!(
+            seen.contains("healthy") && !seen.contains(char::is_control),
+            "{seen}"
+        );
+
+        nodes[1].value("Fixture.Discovery.start(Cluster.Strategy.Epmd, hosts: [])");
+        nodes[1].value("Supervisor.stop(:discovery)");
+        assert_eq!(doctor.finds(&["two@localhost"]), [""; 0]);
+        nodes[1]
+            .value(r#"for n <- 1..2100, do: Agent.start(fn -> n end, name: :"agent#{n}"); :ok"#);
+        assert_eq!(
+            doctor.finds(&["two@localhost"]),
+            ["hint strategy-unexamined"]
+        );
+    });
 }

@@ -11,10 +11,13 @@ use crate::survey::{Examined, Survey};
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut found = names_twice_in_heartbeats(&survey.heartbeats, &survey.nodes);
-    // A name that only a strategy has made up says nothing about the form of the others.
+    // A name that only a strategy has made up says nothing about the form of the others. Neither
+    // does ours for a frozen node that has not told its own.
     let is_real = |it: &&Examined| {
         let is_wanted = |other: &Examined| other.wants(&it.node, &survey.services);
-        it.is_connected() || it.real_name().is_none() && !survey.nodes.iter().any(is_wanted)
+        let is_ours = it.is_frozen() && it.reach.passed.is_empty();
+        it.is_connected()
+            || it.real_name().is_none() && !is_ours && !survey.nodes.iter().any(is_wanted)
     };
     let real: Vec<Examined> = survey.nodes.iter().filter(is_real).cloned().collect();
     found.extend(forms(&real));

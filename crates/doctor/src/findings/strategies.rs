@@ -75,6 +75,12 @@ fn broken(node: &Examined, wish: &Wish) -> Option<Finding> {
     let finding = match &wish.wants {
         Wants::Malformed(why) => new(Code::StrategyMalformed, format!("its {wish}: {why}")),
         Wants::Unexamined => new(Code::StrategyUnexamined, format!("it has the {wish}")),
+        // A node with peers has no trouble that a strategy would explain.
+        Wants::Unsearched if !node.is_alone() => return None,
+        Wants::Unsearched => {
+            let seen = "it has too many processes to search them all for a strategy";
+            new(Code::StrategyUnexamined, seen.to_owned())
+        }
         Wants::Failed(why) => new(Code::StrategyListsNobody, format!("its {wish}: {why}")),
         Wants::Named(_) | Wants::Addresses(_) | Wants::Present(_) if !lists_others => {
             let seen = format!("its {wish} lists no other node");

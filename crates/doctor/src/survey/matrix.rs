@@ -70,8 +70,8 @@ impl Matrix {
         }
     }
 
-    /// Notes the pairs that are apart on purpose: one of the two has `connect_all` off, and no
-    /// strategy may want to connect them.
+    /// Notes the pairs that are apart on purpose: other nodes link them, one of the two has
+    /// `connect_all` off, and no strategy may want to connect them.
     pub(crate) fn with_topology(
         mut self,
         all: &[Examined],
@@ -80,8 +80,13 @@ impl Matrix {
         let is_selective = |it: &&Examined| {
             (it.facts.as_ref()).is_some_and(|facts| facts.connect_all.as_deref() == Some("false"))
         };
+        let parts = self.parts();
         for one in all.iter().filter(is_selective) {
-            for other in all {
+            let part = parts.iter().find(|part| part.contains(&one.node));
+            for other in all
+                .iter()
+                .filter(|it| part.is_some_and(|part| part.contains(&it.node)))
+            {
                 let is_wanted = one.wants(&other.node, services)
                     || other.wants(&one.node, services)
                     || one.gossips() && other.gossips();

@@ -11,6 +11,7 @@ mod changes;
 mod cluster;
 mod connected;
 mod cookie_source;
+mod delivery;
 mod disagreement;
 #[cfg(feature = "dns")]
 mod dns;
@@ -36,6 +37,7 @@ mod services;
 mod terms;
 mod tls;
 mod traffic;
+mod visit;
 mod visits;
 mod wishes;
 

@@ -10,35 +10,28 @@ use tokio::task::JoinSet;
 use super::belonging::separate;
 use super::changes::Changes;
 use super::cluster::Survey;
+use super::delivery;
 use super::disagreement::confirm_disagreement;
-use super::facts::Facts;
-use super::gossip::Strategy;
 use super::names::names_at;
 use super::node::Examined;
 use super::peer::{Known, Peer};
 use super::probe::{self, Probe, ProbeOutcome};
-use super::questions::{all_facts, views_of_others};
+use super::questions::views_of_others;
 use super::reach::{Obstacle, Stage, Way};
-use super::services::Services;
-use super::stores::{Stores, stores, streams};
 use super::tls::TlsUse;
-use super::traffic::{NodeTraffic, Traffic};
-use super::wishes::Wish;
+use super::traffic::NodeTraffic;
+use super::visit::{Visit, members, visit};
 use crate::dist::HandshakeError;
 use crate::gossip::Gossip;
 use crate::heartbeats::{Candidate, Candidates, Reason, Recording, Table};
-use crate::interfaces::{host_name, interface_towards, own_addresses};
-use crate::node::{Via, ViaError, Visitor};
+use crate::interfaces::{host_name, own_addresses};
+use crate::node::Via;
 use crate::runtime::{PeerAddress, Route};
-use crate::{Cookie, NodeName, epmd};
-use beamlink_node::discovery::{Access, Reckon, is_tool};
+use crate::{Cookie, NodeName};
+use beamlink_node::discovery::{Access, Reckon};
 
-/// How long a heartbeat needs at most to reach the sockets of all nodes.
-const SETTLE: Duration = Duration::from_millis(50);
 /// The longest time for which missing heartbeats are awaited. Each node sends two or more in it.
 const PATIENCE: Duration = Duration::from_secs(12);
-/// The time limit for finding out why a node does not answer.
-const PROBE_LIMIT: Duration = Duration::from_secs(5);
 /// With more nodes than this, their cookies and addresses are not compared pair by pair.
 const MOST_PAIRED: usize = 32;
 /// The highest number of nodes in a survey.
@@ -72,28 +65,6 @@ pub(crate) struct Scope {
     pub(crate) pairs: bool,
 }
 
-/// The visit to one node.
-struct Visit {
-    examined: Examined,
-    services: Services,
-    visitor: Option<Visitor>,
-    drops_large_packets: bool,
-    via_error: Option<ViaError>,
-    /// See [`Survey::registered_instead`].
-    registered_instead: Option<Vec<String>>,
-    /// When its gossip socket was first read, and the number of datagrams by then.
-    socket: Option<(Instant, Traffic)>,
-}
-
-impl Visit {
-    /// Returns the names that the node dials.
-    fn wanted(&self) -> impl Iterator<Item = &NodeName> {
-        let wishes = self.services.wishes.iter().flatten();
-        let wishes = wishes.filter(|wish| wish.runs || self.examined.is_alone());
-        wishes.flat_map(Wish::nodes)
-    }
-}
-
 /// The result of one task.
 enum Outcome {
     Visit(Box<Visit>),
@@ -112,7 +83,7 @@ pub(crate) struct Visits {
     nodes: BTreeSet<NodeName>,
     hosts: BTreeSet<IpAddr>,
     done: BTreeMap<NodeName, Visit>,
-    /// Nodes of this host that did not say their names, because we do not agree on TLS.
+    /// Nodes of this host that did not say their names: they are frozen, or we disagree on TLS.
     unnamed: Vec<Examined>,
     /// See [`Survey::resolved_by_peers`].
     resolved_by_peers: Vec<NodeName>,
@@ -214,10 +185,17 @@ impl Visits {
             survey.registered_instead.extend(instead);
             survey.services.insert(node, visit.services);
         }
-        // Beside a cluster that was found, they are other applications.
-        if examined.is_empty() {
-            examined = visits.unnamed;
-        }
+        // Beside a cluster that was found, a node with other TLS settings is another application.
+        let is_known = |node: &Examined| {
+            let mut here = examined
+                .iter()
+                .filter(|it| it.is_reached_at(&own_addresses));
+            here.any(|it| it.reach.port == node.reach.port)
+        };
+        let mut unnamed = visits.unnamed;
+        unnamed.retain(|it| examined.is_empty() || it.is_frozen() && !is_known(it));
+        examined.extend(unnamed);
+        examined.sort_by(|one, other| one.node.cmp(&other.node));
         survey.resolved_by_peers = visits.resolved_by_peers;
         survey.nodes = examined;
         survey.host_name = host_name();
@@ -482,6 +460,10 @@ impl Visits {
         join_all(probes).await.into_iter().flatten().collect()
     }
 
+    async fn traffic(&self, recording: &Recording, home: &[IpAddr]) -> Vec<NodeTraffic> {
+        delivery::compare(self.done.values(), recording, &self.secrets(), home).await
+    }
+
     /// Lets other nodes ask those that have a connection to them but did not agree on TLS with us.
     async fn ask_by_others(&self) -> Vec<(NodeName, Option<TlsUse>)> {
         let refused = self.done.values().filter(|visit| {
@@ -499,175 +481,4 @@ impl Visits {
         });
         join_all(asked.collect::<Vec<_>>()).await
     }
-
-    /// Reads the gossip sockets of the nodes again, to see which heartbeats got through. `home` are the addresses of this
-    /// host.
-    async fn traffic(&self, recording: &Recording, home: &[IpAddr]) -> Vec<NodeTraffic> {
-        // A heartbeat that arrives later may have reached a socket that was already read.
-        let until = Instant::now();
-        tokio::time::sleep(SETTLE).await;
-        let readings = self.done.values().filter_map(|visit| {
-            let (since, before) = visit.socket?;
-            let strategy = visit.examined.facts.as_ref()?.gossip.as_ref()?;
-            let socket = strategy.socket.as_ref()?;
-            let peer = Peer::visited(visit.visitor.as_ref()?);
-            if !recording.listens_to(strategy.multicast_addr, strategy.port) {
-                return None;
-            }
-            Some(async move {
-                let after = Traffic::ask(peer, socket).await?;
-                let traffic = Traffic {
-                    received: after.received - before.received,
-                    sent: after.sent - before.sent,
-                };
-                Some((&visit.examined, strategy, since, traffic))
-            })
-        });
-        let readings: Vec<_> = join_all(readings).await.into_iter().flatten().collect();
-        // Wait for the heartbeats that the nodes have just sent.
-        tokio::time::sleep(SETTLE).await;
-        let secrets = self.secrets();
-        let arrived = recording.nodes(&secrets, ..);
-        let gossip_together = |one: &Strategy, other: &Strategy| {
-            (one.multicast_addr, one.port) == (other.multicast_addr, other.port)
-        };
-        let of_node = |(examined, strategy, since, traffic): &(&Examined, &Strategy, _, _)| {
-            let meanwhile = recording.nodes(&secrets, *since..until);
-            let others = readings.iter().filter(|(other, theirs, _, _)| {
-                other.node != examined.node
-                    && gossip_together(strategy, theirs)
-                    && meanwhile.contains(&other.node)
-            });
-            NodeTraffic {
-                node: examined.node.clone(),
-                traffic: *traffic,
-                arrived: arrived.contains(&examined.node),
-                others_arrived: others.count(),
-                is_here: examined.is_reached_at(home),
-                is_distant: is_distant(examined, home),
-                bound: Some(strategy.if_addr).filter(|ip| !ip.is_unspecified()),
-            }
-        };
-        readings.iter().map(of_node).collect()
-    }
-}
-
-/// Returns whether `node` is outside of the networks of this host, whose addresses are `home`.
-fn is_distant(node: &Examined, home: &[IpAddr]) -> bool {
-    let mut addresses = node.own_addresses();
-    // All hosts with Docker have one network in common, so the address that we dialled counts
-    // first. If that is one of this host, it may be the near end of a tunnel.
-    addresses.retain(|ip| ip.is_ipv4() && !ip.is_loopback());
-    match node.reach.address {
-        Some(ip) if ip.is_ipv4() && !node.is_reached_at(home) => interface_towards(ip).is_none(),
-        _ => {
-            !addresses.is_empty()
-                && addresses
-                    .into_iter()
-                    .all(|ip| interface_towards(ip).is_none())
-        }
-    }
-}
-
-async fn visit(way: Way, with_stores: bool, with_wishes: bool) -> Visit {
-    let (reach, visitor, via_error) = way.walk().await;
-    let mut visit = Visit {
-        examined: Examined {
-            node: way.route.node.clone(),
-            reach,
-            facts: None,
-            stores: None,
-            others: Vec::new(),
-        },
-        services: Services::default(),
-        visitor: None,
-        drops_large_packets: false,
-        via_error,
-        registered_instead: None,
-        socket: None,
-    };
-    if visit.examined.is_down() {
-        visit.registered_instead = registered(&visit.examined, &way).await;
-    }
-    let Some(visitor) = visitor else {
-        return visit;
-    };
-    let asked = Instant::now();
-    let reach = &mut visit.examined.reach;
-    match answers(Peer::visited(&visitor), with_stores, with_wishes).await {
-        Some(answers) => {
-            reach.passed.push((Stage::Rpc, asked.elapsed()));
-            visit.examined.facts = Some(answers.facts);
-            visit.examined.stores = answers.stores;
-            visit.services = answers.services;
-            visit.socket = answers.socket;
-        }
-        None => {
-            reach.stopped = Some((Stage::Rpc, Obstacle::Silent));
-            let probed = tokio::time::timeout(PROBE_LIMIT, way.drops_large_packets());
-            visit.drops_large_packets = probed.await == Ok(true);
-        }
-    }
-    visit.visitor = Some(visitor);
-    visit
-}
-
-/// Returns the members that the EPMD on the host of `node` lists; `None` if it lists no node.
-async fn registered(node: &Examined, way: &Way) -> Option<Vec<String>> {
-    let PeerAddress::Epmd(port) = way.route.ports else {
-        return None;
-    };
-    let names = epmd::names((node.reach.address?, port).into(), CLOSING).await;
-    members(names.ok()?.into_iter().map(|(name, _)| name).collect())
-}
-
-/// Returns the names without those of shells and guests; `None` if there is no name at all.
-fn members(mut names: Vec<String>) -> Option<Vec<String>> {
-    names.first()?;
-    names.retain(|name| !is_tool(name));
-    Some(names)
-}
-
-/// All answers of one node.
-struct Answers {
-    facts: Facts,
-    stores: Option<Stores>,
-    services: Services,
-    /// See [`Visit::socket`].
-    socket: Option<(Instant, Traffic)>,
-}
-
-async fn answers(peer: Peer<'_>, with_stores: bool, with_wishes: bool) -> Option<Answers> {
-    let (facts, gaps) = all_facts(peer).await.ok()?;
-    let stores = async {
-        if with_stores && facts.runs("khepri") {
-            stores(peer, facts.runs("ex_esdb")).await
-        } else {
-            None
-        }
-    };
-    let socket = async {
-        let socket = facts.gossip.as_ref()?.socket.as_ref()?;
-        let traffic = Traffic::ask(peer, socket).await?;
-        Some((Instant::now(), traffic))
-    };
-    let services = Services::ask(peer, &facts, gaps, with_stores);
-    let wishes = async {
-        match with_wishes {
-            true => Box::pin(Wish::ask(peer, &facts)).await,
-            false => Ok(Vec::new()),
-        }
-    };
-    let (stores, mut services, socket, wishes) = tokio::join!(stores, services, socket, wishes);
-    services.wishes = wishes;
-    let (stores, replicas) = stores.unzip();
-    services.replicas = replicas.unwrap_or_default();
-    services.streams = streams(&services.replicas);
-    let stores = Stores::of(&facts, stores, services.swarm_answers()).filter(|_| with_stores);
-    Some(Answers {
-        facts,
-        stores,
-        services,
-        socket,
-    })
 }

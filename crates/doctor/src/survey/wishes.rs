@@ -45,6 +45,8 @@ pub(crate) enum Wants<N = NodeName> {
     Failed(String),
     /// We do not know the strategy, or it calls functions of the application.
     Unexamined,
+    /// No strategy was found, but the node has more processes than are searched.
+    Unsearched,
 }
 
 impl Wish {
@@ -128,9 +130,10 @@ impl Wants {
                 Wants::Present(nodes.filter(NodeName::is_of_member).collect())
             }
             Wants::Heartbeats => Wants::Heartbeats,
-            Wants::Malformed(why) => Wants::Malformed(why),
-            Wants::Failed(why) => Wants::Failed(why),
+            Wants::Malformed(why) => Wants::Malformed(why.replace(char::is_control, " ")),
+            Wants::Failed(why) => Wants::Failed(why.replace(char::is_control, " ")),
             Wants::Unexamined => Wants::Unexamined,
+            Wants::Unsearched => Wants::Unsearched,
         })
     }
 

@@ -152,8 +152,12 @@ Read = fun() ->
         {[], true} -> [setelement(5, Configured(One), unexamined) || One <- Environment];
         _ -> lists:append(Started)
     end,
-    Topologies ++ [DnsCluster(DnsOptions(Pid, Seen))
-                   || {Pid, {'Elixir.DNSCluster', init, _}} <- Calls]
+    Queries = [DnsCluster(DnsOptions(Pid, Seen))
+               || {Pid, {'Elixir.DNSCluster', init, _}} <- Calls],
+    case Topologies ++ Queries of
+        [] when Extent =:= partial -> [{<<>>, <<>>, true, true, unsearched}];
+        All -> All
+    end
 end,
 {Worker, Monitor} = spawn_monitor(fun() -> exit(try Read() catch _:_ -> failed end) end),
 Late = erlang:start_timer(Limit, self(), late),
