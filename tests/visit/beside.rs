@@ -53,8 +53,9 @@ fn the_only_node_is_taken_and_several_are_listed() {
             2,
             "found no node",
         );
-        // A node that does not run here gets the cookie only on request.
-        let alias = ["ping", "app@127.0.0.1"];
+        expect(&mut bare(ground, &["ping", "app@127.0.0.1"]), 0, "pong");
+        // A node that may not run here gets the cookie only on request.
+        let alias = ["ping", "app=127.0.0.1"];
         expect(&mut bare(ground, &alias), 2, "no cookie");
         expect(
             bare(ground, &alias).args(["--settings-of", "app"]),
@@ -114,7 +115,7 @@ fn config_shows_the_route_with_the_origin_of_each_part() {
             2,
             "no cookie",
         );
-        assert!(other.stdout.contains("only this name"), "{other:?}");
+        assert!(other.stdout.contains("app with any host"), "{other:?}");
 
         let mut ping = bare(ground, &["ping", "other"]);
         ping.env("RELEASE_COOKIE", "visit ");

@@ -56,7 +56,7 @@ fn a_node_answers_to_other_names_of_its_host() {
 }
 
 #[test]
-fn a_full_name_is_the_only_one_that_may_answer() {
+fn at_another_address_the_name_must_fit() {
     let own = hostname::get().unwrap().into_string().unwrap();
     let short = own.split('.').next().unwrap();
     let [prod, staging] = ["prod", "staging"].map(|domain| format!("app@{short}.{domain}.test"));
@@ -68,6 +68,8 @@ fn a_full_name_is_the_only_one_that_may_answer() {
         ground.expect_failure(&["rpc", &(staging.clone() + &place), "1"], 13, &[&called]);
         ground.expect(&["rpc", &(prod.clone() + &place), "1"], "1\n");
         ground.expect(&["rpc", "app", "1"], "1\n");
+        let remedy = format!("write 'app{place}'");
+        ground.expect_failure(&["rpc", &(staging.clone() + &place), "1"], 13, &[&remedy]);
     });
 }
 
@@ -83,7 +85,12 @@ fn a_node_is_reached_by_an_address_apart_from_its_name() {
             let node = format!("app@c0ffee=127.0.0.1:{port}");
             ground.expect(&["rpc", &node, "Node.self()"], ":app@c0ffee\n");
             // Only a node that runs here is looked for on loopback.
-            ground.expect(&["rpc", "app@c0ffee", "Node.self()"], ":app@c0ffee\n");
+            let said = ground.command(&["rpc", "app@c0ffee", "Node.self()"], "");
+            assert_eq!(said.stdout, ":app@c0ffee\n", "{said:?}");
+            assert!(
+                said.stderr.contains("took app@c0ffee on loopback"),
+                "{said:?}"
+            );
             ground.expect_failure(&["ping", "other@c0ffee"], 10, &["c0ffee"]);
         }
         Err(missing) => interop::skip(name, &missing),

@@ -41,13 +41,13 @@ const PAIRS: &[(&str, Option<&str>)] = &[
     ("app@172.20.0.3", Some("app@web1.staging.test on web2")),
     ("app@web1.gone.test", None),
     ("app@web1.unknown.test", None),
-    ("app@web1.alias.test", None),
+    ("app@web1.alias.test", Some("app@web1.prod.test on web1")),
     ("app@web1.prod", None),
     ("app@alias", Some("app@web1.prod.test on web1")),
     ("app@alias=127.0.0.1:9001", None),
     ("app@web2", Some("app@web1.staging.test on web2")),
     ("app@unknown", None),
-    ("app@web2.prod.test", None),
+    ("app@web2.prod.test", Some("app@web1.staging.test on web2")),
     ("App@web1.prod.test", None),
     (
         "app@web1.prod.test=127.0.0.1:9001",
@@ -58,23 +58,30 @@ const PAIRS: &[(&str, Option<&str>)] = &[
     ("app@10.9.9.9=127.0.0.1:9001", None),
     ("app@127.0.0.1=9001", Some("app@web1.prod.test on web1")),
     ("app=web2:9001", Some("app@web1.staging.test on web2")),
+    ("app=web2", Some("app@web1.staging.test on web2")),
+    (
+        "app@web1.staging.test=172.20.0.3",
+        Some("app@web1.staging.test on web2"),
+    ),
+    ("app@web1.prod.test=web2", None),
     ("short", Some("short@web1 on web1")),
     ("short@web1", Some("short@web1 on web1")),
-    ("short@web1.alias.test", None),
+    ("short@web1.alias.test", Some("short@web1 on web1")),
+    ("short@web1.prod.test", Some("short@web1 on web1")),
     ("short@web1.gone.test", None),
     ("short@web2", None),
-    ("short@alias", None),
+    ("short@alias", Some("short@web1 on web1")),
     ("long", Some("long@web1.prod.test on web1")),
     ("long@web1", Some("long@web1.prod.test on web1")),
     ("long@web1.prod.test", Some("long@web1.prod.test on web1")),
     ("long@web1.gone.test", None),
-    ("long@web1.alias.test", None),
+    ("long@web1.alias.test", Some("long@web1.prod.test on web1")),
     ("late", Some("late@pod-0.prod.svc on web1")),
     ("late@pod-0.prod.svc", Some("late@pod-0.prod.svc on web1")),
     ("late@pod-0.staging.svc", None),
     ("late@web1.gone.test", None),
     ("ip@127.0.0.1", Some("ip@127.0.0.1 on web1")),
-    ("ip@127.0.0.2", None),
+    ("ip@127.0.0.2", Some("ip@127.0.0.1 on web1")),
     ("ip@127", None),
     ("ip@172.20.0.2", Some("ip@127.0.0.1 on web1")),
     // web1 is a clone of web2, and has a node of the same name.
@@ -172,15 +179,15 @@ fn code_runs_on_the_intended_node_or_nowhere() {
             ways[1].args(["--via", "env"]);
             ways[2].env("ROUTE_TO", typed);
             for (way, mut command) in ["direct", "via", "Rust"].into_iter().zip(ways) {
-                // Without a cookie, only a local node that was named as such can be reached.
+                // A found cookie is only for a local node, and not under another domain.
                 let is_local = intended.is_some_and(|it| it.ends_with("on web1"));
-                let is_found =
-                    is_local && !["=", "@172", "@alias"].iter().any(|it| typed.contains(it));
+                let is_other = typed.contains(".alias.") && !typed.starts_with("short");
+                let is_found = is_local && !is_other && !typed.contains("=127");
                 for cookie in [COOKIE].into_iter().chain((way == "direct").then_some("")) {
                     let said = Said::of(&command.env("RELEASE_COOKIE", cookie).output().unwrap());
                     let ran = said.stdout.lines().find(|line| line.starts_with('\''));
                     let ran = ran.map(|line| line.trim_matches('\''));
-                    if ran != *intended && (ran.is_some() || is_found || !cookie.is_empty()) {
+                    if ran != intended.filter(|_| is_found || !cookie.is_empty()) {
                         wrong.push(format!(
                             "{typed}, {way}, {cookie:?}: {ran:?} {}",
                             said.stderr
@@ -402,6 +409,85 @@ fn a_failure_names_what_is_there() {
                 "try it without EPMD as app=9001",
             );
             expect(who(web2, "app=9001").args(via), 0, "app@web2 on web2");
+        }
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_namesake_at_another_epmd_takes_nobodys_place() {
+    on_hosts("a namesake at another EPMD", |web1, _| {
+        let staging = "ERL_EPMD_PORT=4370 erl -sname app -setcookie staging";
+        let _staging = start(web1, staging, "ok");
+        let ways = [&[][..], &["--via", "env"]];
+        for via in ways {
+            expect(
+                who(web1, "app").args(via),
+                0,
+                "took app@web1 at the EPMD port 4370",
+            );
+        }
+        // Its EPMD stays.
+        drop(erl(web1, "-sname app"));
+        for via in ways {
+            for name in ["app", "app@web1", "app@web1.prod.test"] {
+                expect(
+                    who(web1, name).args(via),
+                    2,
+                    "has the node app --epmd-port 4370",
+                );
+            }
+            expect(
+                who(web1, "app").args(via).arg("--epmd-port=4370"),
+                0,
+                "on web1",
+            );
+        }
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_listed_name_means_what_it_means_on_the_host_of_its_node() {
+    on_hosts("a listed name", |web1, web2| {
+        // For web2 alone, `db` is web2. Each peer of its `app` has a namesake on web1.
+        web1.set_hosts(&format!("{HOSTS}172.20.0.2 db.test\n"));
+        web2.set_hosts(&format!("{HOSTS}172.20.0.3 db.test\n"));
+        let names = ["-name near@127.0.0.1", "-name db@db.test"];
+        let _namesakes = names.map(|name| erl(web1, name));
+        let mut peers = Vec::from(names.map(|name| erl(web2, name)));
+        let port = "-kernel inet_dist_listen_min 9001";
+        let line = format!("erl -setcookie {COOKIE} -name app@web2.prod.test {port}");
+        let code = "[pong, pong] = [net_adm:ping(N) || N <- ['near@127.0.0.1', 'db@db.test']]";
+        let _app = start(web2, &line, code);
+        for count in [3, 2] {
+            for name in ["app@web2.prod.test", "app@172.20.0.3", "app=web2:9001"] {
+                let mut all = who(web1, name);
+                let said = expect(all.arg("--all").env("RELEASE_COOKIE", COOKIE), 0, "app@");
+                let hosts = ["on web1", "on web2"].map(|it| said.stdout.matches(it).count());
+                assert_eq!(hosts, [0, count], "{said:?}");
+            }
+            peers.pop();
+            let gone = ["rpc", "app", "--erlang", "timer:sleep(200)."];
+            expect(&mut run(web2, BINARY, &gone), 0, "ok");
+        }
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_command_that_waits_reads_a_found_cookie_again() {
+    on_hosts("a new cookie", |web1, _| {
+        for via in [&[][..], &["--via", "env"]] {
+            let log = "spawn(fun L() -> logger:error(erlang:atom_to_list(erlang:get_cookie())), \
+                       timer:sleep(200), L() end)";
+            let old = start(web1, "erl -sname app -setcookie before", log);
+            let words = [&AS_HOST[..], &["web1", BINARY, "logs", ".", "--wait"], via].concat();
+            let logs = Program::start(Path::new("unshare"), Some(web1), &words, &[]);
+            logs.wait_line(LIMIT, |line| line.contains("before"));
+            drop(old);
+            let _new = start(web1, "erl -sname app -setcookie deployed", log);
+            logs.wait_line(LIMIT, |line| line.contains("deployed"));
         }
     });
 }

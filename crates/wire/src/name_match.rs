@@ -9,16 +9,8 @@ use crate::NodeName;
 pub enum NameMatch {
     /// The names are equal, as a BEAM requires.
     Exact,
-    /// Only the letter case may differ.
-    IgnoreCase,
-    /// The node's host may also have a domain.
-    AnyDomain,
-    /// A host without a domain was dialled, which may be an alias. A node with another short name
-    /// is another node.
-    AnyLongName,
-    /// An address was dialled, and the node may have any host name, or be named by loopback. A node
-    /// that is named by another address is another node.
-    AnyHostName,
+    /// The hosts are the same, but one of them may lack the domain.
+    Fitting,
     /// The node may have any host.
     AnyHost,
 }
@@ -27,10 +19,8 @@ impl NameMatch {
     /// Describes the names that may answer for `dialled`.
     pub fn describe(self, dialled: &NodeName) -> String {
         match self {
-            NameMatch::Exact | NameMatch::IgnoreCase => "only this name".to_owned(),
-            NameMatch::AnyDomain => "this name with any domain".to_owned(),
-            NameMatch::AnyLongName => format!("this name, or {} with a long name", dialled.name()),
-            NameMatch::AnyHostName => format!("this name, or {} with a host name", dialled.name()),
+            NameMatch::Exact => "only this name".to_owned(),
+            NameMatch::Fitting => "this name, with or without a domain".to_owned(),
             NameMatch::AnyHost => format!("{} with any host", dialled.name()),
         }
     }
@@ -38,29 +28,36 @@ impl NameMatch {
     /// Returns whether `own` may answer for `dialled`.
     pub fn allows(self, dialled: &NodeName, own: &NodeName) -> bool {
         let (wanted, host) = (dialled.host(), own.host());
-        let is_same = match (address(wanted), address(host)) {
-            (Some(wanted), Some(own)) => wanted == own,
-            _ => host.eq_ignore_ascii_case(wanted.strip_suffix('.').unwrap_or(wanted)),
-        };
-        let is_named = address(host).is_none();
-        let label = first_label(host);
+        let is_short_for =
+            |short, long| domain(long).is_some() && is_same(short, first_label(long));
         let fits = match self {
-            NameMatch::Exact => false,
-            NameMatch::IgnoreCase => is_same,
-            NameMatch::AnyDomain => is_same || is_named && label.eq_ignore_ascii_case(wanted),
-            NameMatch::AnyLongName => is_same || host.contains(['.', ':']) || is_loopback(host),
-            NameMatch::AnyHostName => {
-                is_same || is_named || is_loopback(host) && !is_loopback(wanted)
+            NameMatch::Exact => wanted == host,
+            NameMatch::Fitting => {
+                is_same(wanted, host) || is_short_for(wanted, host) || is_short_for(host, wanted)
             }
             NameMatch::AnyHost => true,
         };
-        dialled == own || fits && dialled.name() == own.name()
+        fits && dialled.name() == own.name()
+    }
+}
+
+/// Returns whether two hosts or domains differ at most in how they are spelled.
+pub(crate) fn is_same(one: &str, other: &str) -> bool {
+    match (address(one), address(other)) {
+        (Some(one), Some(other)) => one == other,
+        _ => (one.trim_end_matches('.')).eq_ignore_ascii_case(other.trim_end_matches('.')),
     }
 }
 
 /// Returns a host name up to its first dot.
 pub(crate) fn first_label(host: &str) -> &str {
     host.split_once('.').map_or(host, |(label, _)| label)
+}
+
+/// Returns a host name after its first dot. An address has no domain.
+pub(crate) fn domain(host: &str) -> Option<&str> {
+    let (_, domain) = host.split_once('.')?;
+    (address(host).is_none() && !domain.is_empty()).then_some(domain)
 }
 
 /// Returns the host of a node name as an IP address, if it is one.

@@ -28,6 +28,8 @@ pub(super) struct Beams {
     pub(super) host: Option<Host>,
     /// The route to the node to visit.
     pub(super) plan: Option<Plan>,
+    /// The flags that a printed command needs for that route, without and with `uses_model`.
+    pub(super) flags: [Vec<String>; 2],
     /// Whether the cookie or the certificates were taken from the model of that node.
     pub(super) uses_model: bool,
     /// Whether the cookie is the one with which that model was started.

@@ -6,7 +6,7 @@ use beamlink::Cookie;
 use beamlink::doctor::{Doctor, Section, Sources};
 use beamlink::runtime::Route;
 use beamlink::tls::Tls;
-use beamlink_wire::host::{LocateError, Plan};
+use beamlink_wire::host::{LocateError, Machine, Network as _, Plan, is_own_address};
 
 use super::error::SettingsError;
 use super::flags::{Only, Subset};
@@ -73,7 +73,7 @@ impl Examine {
             nodes
         };
         // The first node supplies the settings, so its route is decided last.
-        let (mut peers, mut first) = (Vec::new(), None);
+        let (mut peers, mut here, mut first) = (Vec::new(), Vec::new(), None);
         for node in nodes.iter().rev() {
             let plan = from.plan(node, Origin::Argument("NODE"))?;
             let mut peer = plan.peer.clone();
@@ -81,10 +81,17 @@ impl Examine {
             if let Some(local) = plan.local.as_ref().filter(|_| !plan.text.contains('@')) {
                 let name = local
                     .full_name()
-                    .or_else(|| Route::ask_name(&plan, via.as_ref()));
+                    .or_else(|| Some(Route::ask(&plan, via.as_ref())?.0));
                 peer.node = name
                     .filter(|it| it.name() == peer.node.name())
                     .unwrap_or(peer.node);
+            }
+            // On a clone, the host in the node's name is the original.
+            if plan.machine == Machine::This && via.is_none() && plan.local.is_some() {
+                let addresses = Route::addresses(peer.node.host());
+                if !addresses.is_empty() && !addresses.into_iter().any(is_own_address) {
+                    here.push(peer.node.clone());
+                }
             }
             peers.insert(0, peer);
             first = Some(plan);
@@ -102,6 +109,9 @@ impl Examine {
         let sources = hosts.fold(Sources::default(), |all, (node, host)| {
             all.at(node.clone(), host)
         });
+        let sources = here
+            .into_iter()
+            .fold(sources, |all, node| all.at(node, "127.0.0.1"));
         let nodes = peers
             .iter()
             .map(|peer| (peer.node.clone(), peer.port.or(peer_port)));

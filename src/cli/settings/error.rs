@@ -107,6 +107,8 @@ pub(crate) enum Problem {
          for the only node of this host"
     )]
     Code(String),
+    #[error("{0:?} has an address without a port: write name@host=address:port")]
+    NoPort(String),
     #[error(transparent)]
     Peer(#[from] PeerError),
     #[error("runs a program, so an env file cannot set it: use --via")]

@@ -88,7 +88,14 @@ impl<'a> Resolver<'a> {
 
     pub(super) fn peers(&mut self) -> Result<Vec<Peer>, SettingsError> {
         let own_host = host::short(&self.surroundings.hostname);
-        self.list(&table::PEER, |text| Ok(peer::parse(text, own_host)?))
+        self.list(&table::PEER, |text| match peer::parse(text, own_host)? {
+            Peer {
+                host: Some(_),
+                port: None,
+                ..
+            } => Err(Problem::NoPort(text.into())),
+            peer => Ok(peer),
+        })
     }
 
     /// Returns the addresses on which to listen as EPMD besides loopback. If there are none, it listens on all.

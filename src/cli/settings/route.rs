@@ -46,7 +46,7 @@ impl Resolver<'_> {
             epmd_port: self.optional(&table::EPMD_PORT, resolve::port)?,
             asks_epmd: self.origin(&table::EPMD_PORT).rank() == 0,
         };
-        let plan = self.running_host().plan(&given, Route::ask_name);
+        let plan = self.running_host().plan::<Route>(&given);
         let plan = plan.map_err(|error| match error {
             LocateError::Peer(error) => {
                 let is_code = peer::is_code(text);
@@ -59,12 +59,14 @@ impl Resolver<'_> {
             }
             error => error.into(),
         })?;
+        let host = self.running_host();
+        self.beams.flags = [false, true].map(|has_files| host.flags(&plan, &given, has_files));
         Ok(self.beams.plan.insert(plan).clone())
     }
 
     /// Reads the files of a route, and returns it with the origins of its cookies.
     pub(super) fn route(&mut self, plan: &Plan) -> Result<(Route, Vec<String>), SettingsError> {
-        let tls = self.tls(Some(&plan.node), plan.takes_any_certificate())?;
+        let tls = self.tls(Some(&plan.node()), plan.takes_any_certificate())?;
         // Last, so that a missing cookie file does not hide what else is wrong.
         let (cookie, second_cookie, origins) = self.cookies(plan)?;
         let mut route = Route::planned(plan, cookie, tls, self.beams.via.clone());
@@ -113,9 +115,10 @@ impl Resolver<'_> {
                 _ => r#" --via="${BEAMLINK_VIA:?}""#.into(),
             };
         }
-        let plan = self.beams.plan.as_ref();
-        if let Some(name) = plan.and_then(|it| it.lender(self.beams.uses_model)) {
-            words += &format!(" --settings-of={}", quoted(name));
+        if self.beams.plan.is_some() {
+            for flag in &self.beams.flags[usize::from(self.beams.uses_model)] {
+                words += &format!(" {flag}");
+            }
         }
         words
     }

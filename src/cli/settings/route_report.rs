@@ -1,5 +1,6 @@
 //! The parts of a route with their origins, for `beamlink config NODE` and for errors.
 
+use beamlink::epmd::DEFAULT_PORT;
 use beamlink_wire::host::Plan;
 
 use super::error::SettingsError;
@@ -46,16 +47,16 @@ pub(crate) fn route_report(
     ]);
     let local = plan.local.as_ref().map(|it| Origin::Node(it.name.clone()));
     let found = |is_found: bool| local.clone().filter(|_| is_found).unwrap_or(ARGUMENT);
-    let is_completed = node == "." || plan.node != plan.peer.node;
-    report.add("node", &plan.node.as_str(), found(is_completed));
+    let name = plan.node();
     report.add(
-        "accepts",
-        &plan.name_match.describe(&plan.node),
-        found(true),
+        "node",
+        &name.as_str(),
+        found(node == "." || name != plan.peer.node),
     );
-    let first = plan.host.as_deref().unwrap_or(plan.node.host());
-    let second = plan.second_host.as_deref().filter(|host| *host != first);
-    let hosts: Vec<_> = [first].into_iter().chain(second).collect();
+    report.add("accepts", &plan.name_match().describe(&name), found(true));
+    let (first, second) = plan.hosts();
+    let second = second.filter(|host| *host != first);
+    let hosts: Vec<_> = [&*first].into_iter().chain(second.as_deref()).collect();
     report.add("hosts", &hosts, found(second.is_some()));
     report.add(key, &port, port_origin);
     if let (Some(via), Some(found)) = (via, from.sources.find(&table::VIA).next()) {
@@ -77,7 +78,7 @@ impl Resolver<'_> {
             (None, None) => (&table::EPMD_PORT, plan.epmd_port),
         };
         let origin = match (self.origin(setting), &plan.model) {
-            (Origin::Default, Some(model)) if plan.has_its_ports => {
+            (Origin::Default, Some(model)) if plan.peer_port.is_some() || port != DEFAULT_PORT => {
                 Origin::Node(model.name.clone())
             }
             (origin, _) => origin,

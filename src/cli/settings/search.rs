@@ -72,7 +72,7 @@ impl Start {
                     .then(|| Search::of_files(&mut from, &visit.warnings));
                 let search = search.and_then(Result::ok).flatten();
                 let mut cluster = None;
-                if search.is_some() && visit.has_cookie_of_node {
+                if search.is_some() && visit.cookie_owner.is_some() {
                     visit.warnings.push(format!(
                         "{} is the only node of this host, and may not belong to the cluster in \
                          your file: give that cluster's cookie, or name a node",

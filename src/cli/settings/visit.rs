@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use beamlink::NodeName;
 use beamlink::node::Via;
 use beamlink::runtime::Route;
-use beamlink_wire::host::Plan;
+use beamlink_wire::host::{Plan, Running};
 
 use super::error::SettingsError;
 use super::flags::{Only, Subset};
@@ -66,6 +66,8 @@ pub(crate) struct Visit {
     pub(crate) plan: Option<Arc<Plan>>,
     /// Where the port of EPMD, or that of all nodes, came from, unless it is the default.
     pub(crate) port_origin: Option<String>,
+    /// Whether that is a running node.
+    pub(crate) has_port_of_node: bool,
     /// The node as the user has named it, or as it was started if that was `.`.
     pub(crate) node_argument: String,
     /// The flags that a printed command needs to reach the same nodes.
@@ -76,8 +78,8 @@ pub(crate) struct Visit {
     pub(crate) label: Option<NodeName>,
     /// Where the cookies came from.
     pub(crate) cookie_origins: Vec<String>,
-    /// Whether the first cookie is the one with which a running node was started.
-    pub(crate) has_cookie_of_node: bool,
+    /// The running node that was started with the first cookie.
+    pub(crate) cookie_owner: Option<Running>,
     /// The part of `timeout` that the command of `--via` has taken so far.
     pub(crate) elapsed: Duration,
     pub(crate) timeout: Option<Duration>,
@@ -116,13 +118,14 @@ impl Visit {
         Ok(Visit {
             route,
             node_argument: plan.text.clone(),
+            cookie_owner: plan.model.clone().filter(|_| from.beams.has_cookie_of_node),
             plan: Some(Arc::new(plan)),
             port_origin: (!is_plain).then(|| port_origin.to_string()),
+            has_port_of_node: matches!(port_origin, Origin::Node(_)),
             command_flags: String::new(),
             is_found: node == ".",
             label: None,
             cookie_origins,
-            has_cookie_of_node: from.beams.has_cookie_of_node,
             elapsed: via.map_or(Duration::ZERO, |_| begin.elapsed()),
             timeout,
             json,

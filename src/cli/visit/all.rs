@@ -10,6 +10,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
 use super::answer::tell_of;
+use super::listed;
 use super::silence::Listener;
 use super::{Answer, Command, Deadline, Failure, ask, find, prepare, reach, run_on, runs_on_beam};
 use crate::cli::exit::Exit;
@@ -80,20 +81,19 @@ async fn run_on_all(command: impl ForAll, start: &Start) -> Result<Answer, Failu
     };
     let (mut status, mut postponed) = (Exit::Done, Vec::new());
     let largest = limits::message_among(others.len() + 1);
-    let others = others.into_iter().map(|node| {
-        (
-            Visit {
-                label: Some(node.clone()),
-                ..own.of_other(node)
-            },
-            None,
-        )
+    let others = others.into_iter().map(|(node, host)| {
+        let mut settings = own.of_other(node.clone());
+        (settings.label, settings.route.host) = (Some(node), host.as_ref().ok().cloned().flatten());
+        (settings, host.map(|_| None))
     });
-    let mut visits: FuturesUnordered<_> = [(own.clone(), Some(first))]
+    let mut visits: FuturesUnordered<_> = [(own.clone(), Ok(Some(first)))]
         .into_iter()
         .chain(others)
         .map(async |(settings, visitor)| {
-            let outcome = visit(&command, &settings, deadline, visitor, largest).await;
+            let outcome = match visitor {
+                Ok(visitor) => visit(&command, &settings, deadline, visitor, largest).await,
+                Err(failure) => Some(Err(failure)),
+            };
             (settings.label, outcome)
         })
         .collect();
@@ -129,16 +129,20 @@ async fn run_on_all(command: impl ForAll, start: &Start) -> Result<Answer, Failu
 async fn list(
     command: &impl Command,
     start: &Start,
-) -> Result<(Visitor, Visit, Vec<NodeName>), Failure> {
+) -> Result<(Visitor, Visit, Vec<(NodeName, listed::Host)>), Failure> {
     let (visitor, settings) = find(command, start).await?;
     let nodes = ask(&visitor, &settings, "nodes", "visible").await?;
     let nodes = NodeName::all_in(&nodes);
+    let hosts = nodes
+        .iter()
+        .map(|node| listed::host_of(node, &visitor, &settings));
+    let hosts = futures_util::future::join_all(hosts).await;
     // Passwords must be typed before `top` takes the screen, and all nodes should begin together.
     if let (Some(via), count) = (settings.route.via.clone(), nodes.len()) {
         let reserved = tokio::task::spawn_blocking(move || via.reserve(count)).await;
         reserved.map_err(|error| Failure::new(Exit::NotStarted, error))??;
     }
-    Ok((visitor, settings, nodes))
+    Ok((visitor, settings, nodes.into_iter().zip(hosts).collect()))
 }
 
 async fn visit(

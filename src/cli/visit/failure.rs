@@ -58,6 +58,9 @@ impl Failure {
     /// The connection was not made. The message says where the part that failed came from, and
     /// what runs on the host.
     pub(super) fn connecting(error: DialError, settings: &Visit) -> Failure {
+        let is_namesake = matches!(&error, DialError::Handshake(failure)
+            if matches!(&failure.error, HandshakeError::WrongName { wanted, got }
+                if got.split('@').next() == Some(wanted.name())));
         let mut failure = Failure::from(error);
         let plan = settings.plan.as_deref();
         let hints = match failure.exit {
@@ -80,6 +83,7 @@ impl Failure {
                     there,
                 ]
             }
+            _ if is_namesake => [plan.map(any_namesake), None],
             _ => [None, None],
         };
         for hint in hints.iter().flatten() {
@@ -96,8 +100,25 @@ impl Failure {
     }
 }
 
+/// Says how to reach the node that has answered, also after it has restarted under another name.
+fn any_namesake(plan: &Plan) -> String {
+    let host = plan.peer.host.clone().unwrap_or_else(|| plan.hosts().0);
+    let port = plan.peer.port.map(|port| format!(":{port}"));
+    let node = format!(
+        "{}={host}{}",
+        plan.peer.node.name(),
+        port.unwrap_or_default()
+    );
+    let cookie = if plan.takes_cookie && plan.local.is_some() {
+        " with its cookie"
+    } else {
+        ""
+    };
+    format!("if you mean that node, write {}{cookie}", quoted(&node))
+}
+
 fn cookie_remedy(settings: &Visit) -> &'static str {
-    let is_own = |plan: &Plan| settings.has_cookie_of_node && plan.local == plan.model;
+    let is_own = |plan: &Plan| settings.cookie_owner.is_some() && plan.local == plan.model;
     if settings.plan.as_deref().is_some_and(is_own) {
         "the node has probably changed its cookie since its start, as Node.set_cookie does: give \
          the new one with --cookie-file or BEAMLINK_COOKIE"

@@ -7,6 +7,7 @@ mod failure;
 pub(crate) mod follow;
 mod groups;
 pub(crate) mod json;
+mod listed;
 mod nodes;
 pub(crate) mod pids;
 mod ping;
@@ -23,11 +24,14 @@ use std::future::Future;
 use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
+use beamlink::Cookie;
 use beamlink::dist::Flags;
 use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::runtime::{DownReason, Runtime};
 use beamlink::term::{Atom, Term};
+use beamlink_wire::host::peer::is_loopback;
+use beamlink_wire::host::{Host, Machine};
 
 pub(crate) use answer::{Answer, Format, refused, structs, tell};
 pub(crate) use apply::ApplyArgs;
@@ -63,8 +67,8 @@ const CLOSING: Duration = Duration::from_secs(1);
 /// Which node, and how to reach it.
 #[derive(clap::Args)]
 pub(crate) struct Target {
-    /// name@host, name@host=port or name@host=address:port (without EPMD), the name of a node on
-    /// this host, or . for its only node
+    /// name@host, name@host=port or name@host=address:port (without EPMD), name@host=address, the
+    /// name of a node on this host, or . for its only node
     #[arg(value_name = "NODE", required = true)]
     node: Option<String>,
     #[command(flatten)]
@@ -343,18 +347,50 @@ pub(crate) async fn arrive(settings: &Visit) -> Result<Visitor, Failure> {
         console::note(format_args!(
             "found {own_name}, and connected{tls} with the cookie from {origin}"
         ));
-    } else if settings.node_argument.contains('@') && own_name != peer {
-        console::note(format_args!("{peer} is called {own_name}"));
+    } else if let Some(why) = exception(settings, &visitor) {
+        console::note(format_args!("took {own_name} {why}"));
+    } else if settings.node_argument.contains(['@', '=']) && own_name != peer {
+        let written = settings
+            .node_argument
+            .contains('@')
+            .then(|| peer.to_string());
+        let written = written.unwrap_or_else(|| settings.node_argument.clone());
+        console::note(format_args!("{written} is called {own_name}"));
     }
     Ok(visitor)
 }
 
+/// Says where the node was found, if the user has not written that.
+fn exception(settings: &Visit, visitor: &Visitor) -> Option<String> {
+    let plan = settings.plan.as_ref()?;
+    let (host, address) = (
+        plan.peer.node.host(),
+        visitor.runtime().peers().first()?.address,
+    );
+    if plan.machine == Machine::WrittenOrThis && address.ip().is_loopback() && !is_loopback(host) {
+        return Some(format!("on loopback, because {host} leads nowhere"));
+    }
+    let asks_epmd = plan.peer.port.or(plan.peer_port).is_none();
+    let origin = settings
+        .port_origin
+        .as_ref()
+        .filter(|_| asks_epmd && settings.has_port_of_node)?;
+    Some(format!(
+        "at the EPMD port {}, which is that of {origin}",
+        plan.epmd_port
+    ))
+}
+
 /// Connects to the node of `settings` as soon as it is there.
 pub(crate) async fn wait_for(settings: &Visit) -> Result<Visitor, Failure> {
-    let mut has_told = false;
+    let (mut settings, mut has_told) = (settings.clone(), false);
     loop {
-        match arrive(settings).await {
-            Err(failure) if !matches!(failure.exit, Exit::Cookie | Exit::Flags | Exit::Usage) => {
+        match arrive(&settings).await {
+            Err(failure) if failure.exit == Exit::Cookie => match new_cookie(&settings).await {
+                Some(cookie) => settings.route.cookie = cookie,
+                None => return Err(failure),
+            },
+            Err(failure) if !matches!(failure.exit, Exit::Flags | Exit::Usage) => {
                 if !std::mem::replace(&mut has_told, true) {
                     console::note(format_args!("waiting for the node: {}", failure.message));
                 }
@@ -363,6 +399,18 @@ pub(crate) async fn wait_for(settings: &Visit) -> Result<Visitor, Failure> {
             result => return result,
         }
     }
+}
+
+/// Reads a cookie that was found again, because a deployment may have replaced it.
+async fn new_cookie(settings: &Visit) -> Option<Cookie> {
+    let (owner, via) = (settings.cookie_owner.clone()?, settings.route.via.clone());
+    let read = tokio::task::spawn_blocking(move || {
+        let via = via.map(|via| via.reopen()).transpose().ok()?;
+        Host::new(via, "").cookie_after(&owner)
+    });
+    read.await
+        .ok()?
+        .filter(|cookie| *cookie != settings.route.cookie)
 }
 
 /// Connects to the node of `settings`.

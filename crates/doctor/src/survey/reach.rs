@@ -12,13 +12,13 @@ use tokio::time::timeout;
 use super::peer::Peer;
 use crate::Cookie;
 use crate::dist::{Flags, HandshakeError, Initiator};
-use crate::epmd::{self, AskError, LookupError};
+use crate::epmd::{AskError, LookupError};
 use crate::interfaces::own_addresses;
 use crate::node::{ViaError, Visitor};
 use crate::otp::erpc::RpcError;
 use crate::otp::gen_server;
 use crate::proc_net::{self, LISTEN, SocketLine};
-use crate::runtime::{DialError, Item, PeerAddress, Route, resolve};
+use crate::runtime::{DialError, Item, PeerAddress, Route, ask_epmd, connect_tcp, resolve};
 use crate::term::Term;
 use crate::tls::TlsError;
 
@@ -170,11 +170,7 @@ impl Way {
             return None;
         };
         let asked = self.route.port.unwrap_or(asked);
-        let there = self
-            .route
-            .host
-            .as_ref()
-            .and_then(|host| format!("node@{host}").parse().ok());
+        let there = format!("node@{}", self.route.host()).parse();
         let resolved = resolve(
             there.as_ref().unwrap_or(&self.route.node),
             asked,
@@ -190,18 +186,17 @@ impl Way {
         let addresses = match self.route.port {
             Some(_) => addresses,
             None => {
-                let found = self.ask_epmd(&addresses).await;
-                let found = steps.take(Stage::Epmd, found)?;
-                // EPMD does not say on which family of addresses the node listens.
-                let others = addresses
-                    .iter()
-                    .filter(|it| it.is_ipv6() != found.is_ipv6());
-                let others = others.map(|it| SocketAddr::new(it.ip(), found.port()));
-                std::iter::once(found).chain(others).collect()
+                let found = ask_epmd(&addresses, self.route.node.name(), STAGE_LIMIT).await;
+                steps.take(Stage::Epmd, found.map_err(epmd_obstacle))?
             }
         };
         steps.reach.port = addresses.first().map(SocketAddr::port);
-        let connected = connect(&addresses).await;
+        let connected = connect_tcp(&addresses, STAGE_LIMIT)
+            .await
+            .map_err(|failure| {
+                let kind = failure.map(|(_, error)| error.kind());
+                Obstacle::Tcp(kind.filter(|kind| *kind != ErrorKind::TimedOut))
+            });
         let (stream, address) = steps.take(Stage::Tcp, connected)?;
         steps.reach.address = Some(address.ip());
         let visit =
@@ -242,27 +237,16 @@ impl Way {
         };
         matches!(timeout(STAGE_LIMIT, status).await, Ok(Ok(b's')))
     }
+}
 
-    async fn ask_epmd(&self, hosts: &[SocketAddr]) -> Result<SocketAddr, Obstacle> {
-        let mut failure = None;
-        for host in hosts {
-            match epmd::lookup(*host, self.route.node.name(), STAGE_LIMIT).await {
-                Ok(entry) => return Ok(SocketAddr::new(host.ip(), entry.port)),
-                Err(error) => {
-                    let refused = ErrorKind::ConnectionRefused;
-                    let obstacle = match &error {
-                        LookupError::Ask(AskError::Unreachable { kind, .. })
-                            if *kind == refused && is_epmd_on_loopback(*host) =>
-                        {
-                            Obstacle::Tcp(Some(refused))
-                        }
-                        _ => Obstacle::Epmd(error),
-                    };
-                    failure.get_or_insert(obstacle);
-                }
-            }
+fn epmd_obstacle((address, error): (SocketAddr, LookupError)) -> Obstacle {
+    match error {
+        LookupError::Ask(AskError::Unreachable { kind, .. })
+            if kind == ErrorKind::ConnectionRefused && is_epmd_on_loopback(address) =>
+        {
+            Obstacle::Tcp(Some(kind))
         }
-        Err(failure.unwrap_or_else(|| Obstacle::Unresolved("it has no address".to_owned())))
+        error => Obstacle::Epmd(error),
     }
 }
 
@@ -278,20 +262,6 @@ fn listens_on_loopback(sockets: &[SocketLine], port: u16) -> bool {
     let listens = |line: &&SocketLine| line.state == LISTEN && line.local.port() == port;
     let mut listening = sockets.iter().filter(listens).peekable();
     listening.peek().is_some() && listening.all(|line| line.local.ip().is_loopback())
-}
-
-async fn connect(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), Obstacle> {
-    let mut failure = None;
-    for address in addresses {
-        let error = match timeout(STAGE_LIMIT, TcpStream::connect(address)).await {
-            Ok(Ok(stream)) => return Ok((stream, *address)),
-            Ok(Err(error)) if error.kind() == ErrorKind::TimedOut => None,
-            Ok(Err(error)) => Some(error.kind()),
-            Err(_) => None,
-        };
-        failure.get_or_insert(Obstacle::Tcp(error));
-    }
-    Err(failure.unwrap_or(Obstacle::Tcp(None)))
 }
 
 /// Asks as `net_adm:ping/1` does. Any answer will do.

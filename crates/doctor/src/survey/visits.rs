@@ -29,6 +29,7 @@ use crate::node::Via;
 use crate::runtime::{PeerAddress, Route};
 use crate::{Cookie, NodeName};
 use beamlink_node::discovery::{Access, Reckon};
+use beamlink_wire::host::{is_own_address, peer::is_loopback};
 
 /// The longest time for which missing heartbeats are awaited. Each node sends two or more in it.
 const PATIENCE: Duration = Duration::from_secs(12);
@@ -298,6 +299,18 @@ impl Visits {
                     let port = facts.and_then(|facts| facts.environment.peer_port());
                     let port = port.or(self.scope.access.peer_port);
                     let wanted = visit.wanted();
+                    // A peer that is named by loopback runs on the host of the node that lists it.
+                    let address = visit
+                        .examined
+                        .reach
+                        .address
+                        .filter(|it| !is_own_address(*it));
+                    for node in listed.clone().filter(|it| is_loopback(it.host())) {
+                        let host = address.map(|it| (node.clone(), it.to_string()));
+                        self.scope
+                            .hosts
+                            .extend(host.filter(|_| !self.nodes.contains(node)));
+                    }
                     for node in listed.chain(mnesia).chain(ra).chain(wanted) {
                         self.visit(node.clone(), port);
                     }

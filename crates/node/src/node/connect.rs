@@ -1,16 +1,17 @@
 //! Connects to one node with the settings that the environment and the running nodes give.
 
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 use std::{env, fmt};
 
 use beamlink_wire::host::secret_file::{self, Access};
-use beamlink_wire::host::{self, Given, Host, LocateError, Plan, peer};
+use beamlink_wire::host::{self, Given, Host, LocateError, Network, Plan, peer};
 use beamlink_wire::via::{Via, ViaError};
 use futures_util::future::BoxFuture;
 
 use super::visitor::Visitor;
-use crate::runtime::{DialError, Route, ask_name_by};
+use crate::runtime::{DialError, Route, ask_name_by, host_addresses};
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 
@@ -28,8 +29,9 @@ const ASK_LIMIT: Duration = Duration::from_secs(3);
 /// ```
 ///
 /// `node` is a long or a short `name@host`, the `name` of a node on this host, or `.` for the only
-/// node of this host. `name@host=port` and `name@host=address:port` bypass EPMD. If the host has
-/// a domain, no node of another name may answer.
+/// node of this host. The host decides the machine, and the part before the `@` the node there.
+/// `name@host=port` and `name@host=address:port` bypass EPMD, and `name@host=address` asks the EPMD
+/// at that address.
 ///
 /// The cookie comes from the first of these that is set: [`Connect::cookie`], or the environment
 /// variables `BEAMLINK_COOKIE`, `BEAMLINK_COOKIE_FILE` (the path of a file), `RELEASE_COOKIE` and
@@ -141,12 +143,10 @@ impl Connect {
             peer_port,
             has_cookie: cookie.is_some(),
         };
-        let plan = host
-            .plan(&given, Route::ask_name)
-            .map_err(|error| match error {
-                LocateError::NoNode(host) => ConnectError::NoNode(host),
-                error => invalid(error),
-            })?;
+        let plan = host.plan::<Route>(&given).map_err(|error| match error {
+            LocateError::NoNode(host) => ConnectError::NoNode(host),
+            error => invalid(error),
+        })?;
         let (cookie, second_cookie) = match cookie {
             Some(cookie) => (cookie, None),
             None => {
@@ -171,19 +171,28 @@ impl Connect {
     }
 }
 
-impl Route {
-    /// Asks a node of the host for its name, which needs no cookie. This blocks.
-    #[doc(hidden)]
-    pub fn ask_name(plan: &Plan, via: Option<&Via>) -> Option<NodeName> {
+#[doc(hidden)]
+impl Network for Route {
+    fn addresses(host: &str) -> Vec<IpAddr> {
+        let found = block_on(host_addresses(host, 0, ASK_LIMIT)).and_then(Result::ok);
+        found.iter().flatten().map(SocketAddr::ip).collect()
+    }
+
+    fn ask(plan: &Plan, via: Option<&Via>) -> Option<(NodeName, Option<u32>)> {
         let mut route =
             Route::planned(plan, Cookie::new(""), tls_of(plan, via).ok()?, via.cloned());
         route.setup_time = ASK_LIMIT;
-        let mut tokio = tokio::runtime::Builder::new_current_thread();
-        let tokio = tokio.enable_all().build().ok()?;
-        let answer = tokio.block_on(ask_name_by(route));
-        tokio.shutdown_background();
-        Some(answer.ok()?.0)
+        let (name, _, creation) = block_on(ask_name_by(route))?.ok()?;
+        Some((name, creation))
     }
+}
+
+fn block_on<T>(future: impl Future<Output = T>) -> Option<T> {
+    let mut tokio = tokio::runtime::Builder::new_current_thread();
+    let tokio = tokio.enable_all().build().ok()?;
+    let value = tokio.block_on(future);
+    tokio.shutdown_background();
+    Some(value)
 }
 
 /// Leaves out the command, which may contain a token.

@@ -36,7 +36,9 @@ pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
 #[cfg(test)]
 pub(crate) use peers::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
 #[doc(hidden)]
-pub use peers::{ConnectionTable, Stream, When, reach, resolve};
+pub use peers::{
+    ConnectionTable, Stream, When, ask_epmd, connect_tcp, host_addresses, reach, resolve,
+};
 pub use peers::{
     DialError, DownReason, HandshakeFailure, Listener, PeerAddress, PeerInfo, Route, VisitSettings,
 };

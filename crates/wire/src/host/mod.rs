@@ -9,12 +9,13 @@ mod resolve;
 pub mod secret_file;
 mod survey;
 
+use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpStream, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, TcpStream};
 use std::path::{Path, PathBuf};
 
 pub use beam::{Beam, Ports, path_of};
-pub use resolve::{Given, Plan};
+pub use resolve::{Given, Machine, Plan};
 pub use survey::{LocateError, Running, Survey};
 
 use crate::epmd::{self, NamesReply, Request};
@@ -22,6 +23,7 @@ use crate::name_match::{address, first_label};
 use crate::via::{Via, ViaError};
 use crate::{Cookie, NodeName};
 use secret_file::SecretFileError;
+use survey::Lead;
 
 /// The variables with a cookie, of which the first that is set counts.
 pub const COOKIE_VARIABLES: &[&str] = &["BEAMLINK_COOKIE", "RELEASE_COOKIE", "EX_ESDB_COOKIE"];
@@ -54,8 +56,13 @@ pub enum CookiePlace {
 
 type Found = (Cookie, CookiePlace);
 
-/// Asks the node at the end of a plan for its name.
-pub type AskName = fn(&Plan, Option<&Via>) -> Option<NodeName>;
+/// What a plan needs from the network. Both functions block.
+pub trait Network {
+    /// Returns the addresses of `host`.
+    fn addresses(host: &str) -> Vec<IpAddr>;
+    /// Asks the node at the end of a plan for its name and its creation, without a cookie.
+    fn ask(plan: &Plan, via: Option<&Via>) -> Option<(NodeName, Option<u32>)>;
+}
 
 impl Host {
     /// Lists the BEAMs at the far end of `via`, or else those of this host, which is `hostname`.
@@ -86,55 +93,91 @@ impl Host {
     ///
     /// # Errors
     /// See [`LocateError`].
-    pub fn plan(&mut self, given: &Given<'_>, ask: AskName) -> Result<Plan, LocateError> {
-        let usual = given.epmd_port.unwrap_or(epmd::DEFAULT_PORT);
+    pub fn plan<N: Network>(&mut self, given: &Given<'_>) -> Result<Plan, LocateError> {
         let texts = [Some(given.node), given.settings_of].into_iter().flatten();
         let peers: Vec<_> = texts
             .map(|it| peer::parse(it, &self.survey.name).ok())
             .collect();
+        self.add_late_nodes(&peers, given.epmd_port);
+        let is_unusual = |node: &Running| node.epmd_port != epmd::DEFAULT_PORT;
+        let needs_epmd = given.epmd_port.is_none() && self.survey.nodes.iter().any(is_unusual);
+        self.survey.has_usual_epmd = needs_epmd && self.registered(epmd::DEFAULT_PORT).is_some();
+        let written = peers.first().and_then(Option::as_ref);
+        self.survey.lead = written.map_or(Lead::Elsewhere, |peer| self.lead::<N>(peer, given));
+        for peer in peers.iter().flatten() {
+            self.ask_names::<N>(peer, given);
+        }
+        let mut plan = self.survey.resolve(given)?;
+        // The node's own name may lead back to it through NAT, or to the original of a clone.
+        let is_own_cookie = plan.takes_cookie && given.settings_of.is_none() && self.via.is_none();
+        if is_own_cookie && plan.machine == Machine::WrittenOrThis {
+            let ask = |machine| {
+                N::ask(
+                    &Plan {
+                        machine,
+                        ..plan.clone()
+                    },
+                    None,
+                )
+            };
+            if ask(Machine::WrittenOrThis) != ask(Machine::This) {
+                let name = plan.peer.node.name();
+                plan.hint = Some(format!(
+                    "{} leads to another machine; write {name} for the node of this host",
+                    plan.peer.node.host()
+                ));
+                (plan.machine, plan.local, plan.takes_cookie) = (Machine::Written, None, false);
+            }
+        }
+        Ok(plan)
+    }
+
+    /// Returns the flags that a printed command needs; see [`Survey::flags`].
+    pub fn flags(&self, plan: &Plan, given: &Given<'_>, has_its_files: bool) -> Vec<String> {
+        self.survey.flags(plan, given, has_its_files)
+    }
+
+    /// Returns the cookie of the node that has taken the place of `old`.
+    pub fn cookie_after(&mut self, old: &Running) -> Option<Cookie> {
+        self.add_late_nodes(&[None], Some(old.epmd_port));
+        let nodes = self.survey.at(Some(old.epmd_port));
+        let mut nodes = nodes.filter(|it| it.alive_name() == old.alive_name() && it.is_readable());
+        let node = nodes.find(|it| it.fixed_port() == old.fixed_port())?;
+        node.beam.as_ref()?.cookie(self.via.as_ref())
+    }
+
+    fn lead<N: Network>(&self, peer: &peer::Peer, given: &Given<'_>) -> Lead {
+        let (name, host) = (peer.node.name(), peer.node.host());
+        let has_namesake = self.survey.at(None).any(|it| it.alive_name() == name);
+        // The user has given a cookie for whatever is forwarded to loopback.
+        let may_be_forwarded = given.has_cookie && peer::is_loopback(host);
+        let is_open = self.via.is_none() && peer.host.is_none() && !self.survey.is_own_host(host);
+        if !has_namesake || !is_open || may_be_forwarded {
+            return Lead::Elsewhere;
+        }
+        match &N::addresses(host)[..] {
+            [] => Lead::Nowhere,
+            all if all.iter().copied().all(is_own_address) => Lead::Here,
+            _ => Lead::Elsewhere,
+        }
+    }
+
+    /// Asks EPMD for the nodes without a name on their command line, unless all `peers` are known.
+    fn add_late_nodes(&mut self, peers: &[Option<peer::Peer>], epmd_port: Option<u16>) {
+        let usual = epmd_port.unwrap_or(epmd::DEFAULT_PORT);
         let is_known = |peer: &peer::Peer| {
             let mut nodes = self.survey.at(Some(usual));
             nodes.any(|node| node.alive_name() == peer.node.name())
         };
-        if !peers.iter().all(|peer| peer.as_ref().is_some_and(is_known)) {
-            let own = self
-                .survey
-                .nameless
-                .iter()
-                .filter(|it| it.other_user.is_none());
-            let mut ports: Vec<_> = own.map(|beam| beam.flags.epmd_port()).collect();
-            ports.retain(|port| *port != usual && given.epmd_port.is_none());
-            ports.sort_unstable();
-            ports.dedup();
-            for port in [usual].into_iter().chain(ports) {
-                self.add_registered(port);
-            }
+        if peers.iter().all(|peer| peer.as_ref().is_some_and(is_known)) {
+            return;
         }
-        for peer in peers.iter().flatten() {
-            self.ask_names(peer, given, ask);
+        let own = self.survey.nameless.iter();
+        let own = own.filter(|it| it.other_user.is_none() && epmd_port.is_none());
+        let ports = own.map(|beam| beam.flags.epmd_port()).chain([usual]);
+        for port in BTreeSet::from_iter(ports) {
+            self.add_registered(port);
         }
-        let named = peers.first().and_then(Option::as_ref);
-        self.survey.implied_port = named.and_then(|peer| self.implied_port(peer, given));
-        self.survey.resolve(given)
-    }
-
-    /// Returns the unusual EPMD port of the node that `.` stands for, if `peer` has its name and
-    /// cannot be a node of the usual EPMD.
-    fn implied_port(&self, peer: &peer::Peer, given: &Given<'_>) -> Option<u16> {
-        let only = self.survey.only(given).ok()?;
-        let (name, host) = (peer.node.name(), peer.node.host());
-        let is_open = self.via.is_none() && given.epmd_port.is_none() && peer.port.is_none();
-        if !is_open || only.epmd_port == epmd::DEFAULT_PORT || only.alive_name() != name {
-            return None;
-        }
-        let mut usual = self.survey.at(Some(epmd::DEFAULT_PORT));
-        let listed = registered(epmd::DEFAULT_PORT).unwrap_or_default();
-        let has_namesake =
-            usual.any(|it| it.alive_name() == name) || listed.iter().any(|it| it.0 == name);
-        // Only an address of this host can be bound.
-        let is_own_address = address(host).is_some_and(|it| UdpSocket::bind((it, 0)).is_ok());
-        let is_here = is_own_address || self.survey.is_own_host(first_label(host));
-        (!has_namesake && is_here).then_some(only.epmd_port)
     }
 
     /// Returns the cookies to try if the user has given none: that of the running node, and
@@ -176,16 +219,7 @@ impl Host {
         if nameless.is_empty() && cfg!(target_os = "linux") {
             return;
         }
-        let names = match self
-            .via
-            .as_ref()
-            .map(|via| via.names("127.0.0.1", epmd_port))
-        {
-            None => registered(epmd_port),
-            Some(Err(ViaError::NoEpmd { .. })) => None,
-            Some(names) => names.map_err(|it| self.survey.via_error = Some(it)).ok(),
-        };
-        let mut names = names.unwrap_or_default();
+        let mut names = self.registered(epmd_port).unwrap_or_default();
         names.retain(|(name, _)| {
             self.survey
                 .at(Some(epmd_port))
@@ -215,7 +249,7 @@ impl Host {
     }
 
     /// Asks the nodes that may be `peer` for the host in their names, if that matters.
-    fn ask_names(&mut self, peer: &peer::Peer, given: &Given<'_>, ask: AskName) {
+    fn ask_names<N: Network>(&mut self, peer: &peer::Peer, given: &Given<'_>) {
         if peer.host.is_some() || peer.port.is_none() && self.survey.is_own_host(peer.node.host()) {
             return;
         }
@@ -223,7 +257,8 @@ impl Host {
         for at in 0..self.survey.nodes.len() {
             let node = &self.survey.nodes[at];
             let counts = given.epmd_port.is_none_or(|port| port == node.epmd_port);
-            if !counts || !self.survey.may_be(node, peer) && !self.may_differ(node, peer, given) {
+            let is_open = node.host.is_none() && node.alive_name() == peer.node.name();
+            if !counts || !is_open || !self.may_be(node, peer, given) {
                 continue;
             }
             // A port that the user has given may be forwarded to another node.
@@ -235,39 +270,66 @@ impl Host {
                 peer_port: peer.port.or(given.peer_port).filter(is_own),
                 ..Given::default()
             });
-            let name = plan.ok().and_then(|plan| ask(&plan, via));
-            let name = name.filter(|name| name.name() == peer.node.name());
-            self.survey.nodes[at].host = name.map(|name| name.host().to_owned());
+            let name = plan.ok().and_then(|plan| N::ask(&plan, via));
+            let name = name.filter(|(name, _)| name.name() == peer.node.name());
+            self.survey.nodes[at].host = name.map(|(name, _)| name.host().to_owned());
         }
     }
 
-    /// Returns whether `node` may be `peer` although `erl` usually adds our host name. The node may
-    /// be in a container, or the host was renamed. Asking costs a connection, so it is
-    /// avoided if the user has given a cookie, or the far end reaches another node of that name.
-    fn may_differ(&self, node: &Running, peer: &peer::Peer, given: &Given<'_>) -> bool {
-        let host = peer.node.host();
-        let is_same_kind = |beam: &Beam| beam.flags.has_short_name() != host.contains('.');
-        let fits = address(host).is_none() && node.beam.as_ref().is_some_and(is_same_kind);
-        if !fits || node.host.is_some() || node.alive_name() != peer.node.name() {
-            return false;
+    /// Returns whether only `node` itself can say if it is `peer`. Asking costs a connection.
+    fn may_be(&self, node: &Running, peer: &peer::Peer, given: &Given<'_>) -> bool {
+        let Some(beam) = &node.beam else { return false };
+        let (host, lead) = (peer.node.host(), self.survey.lead);
+        // A name that was set at run time can have any host, and `-name app` adds a domain.
+        let is_near = lead == Lead::Here || self.survey.is_own_host(first_label(host));
+        if beam.flags.name().is_none() || is_near && (!node.has_short_name() || peer.port.is_some())
+        {
+            return true;
         }
-        match &self.via {
-            // The far end's only node lends its settings to any node that can be reached.
-            Some(via) if !self.survey.is_own_host(host) => {
-                self.survey.only(given).is_err() || via.names(host, node.epmd_port).is_err()
+        // `erl` adds our host name, unless the node is in a container or the host was renamed.
+        address(host).is_none()
+            && node.has_short_name() != host.contains('.')
+            && match &self.via {
+                // The far end's only node lends its settings to any node that can be reached.
+                Some(via) => {
+                    self.survey.only(given).is_err() || via.names(host, node.epmd_port).is_err()
+                }
+                None => !given.has_cookie || lead == Lead::Nowhere,
             }
-            _ => !given.has_cookie,
+    }
+
+    /// Returns the names and ports that an EPMD of the host knows, or `None` if none answers.
+    fn registered(&mut self, epmd_port: u16) -> Option<Vec<(String, u16)>> {
+        match self
+            .via
+            .as_ref()
+            .map(|via| via.names("127.0.0.1", epmd_port))
+        {
+            Some(Err(ViaError::NoEpmd { .. })) => return None,
+            Some(names) => {
+                return Some(
+                    names
+                        .map_err(|it| self.survey.via_error = Some(it))
+                        .unwrap_or_default(),
+                );
+            }
+            None => {}
         }
+        let address = (Ipv4Addr::LOCALHOST, epmd_port).into();
+        let mut socket = TcpStream::connect_timeout(&address, epmd::TIME_LIMIT).ok()?;
+        let mut names = || {
+            socket.set_read_timeout(Some(epmd::TIME_LIMIT)).ok()?;
+            socket.write_all(&Request::Names.encode().ok()?).ok()?;
+            let mut reply = Vec::new();
+            (&socket).take(1 << 20).read_to_end(&mut reply).ok()?;
+            Some(NamesReply::decode(&reply).ok()?.nodes)
+        };
+        Some(names().unwrap_or_default())
     }
 }
 
-/// Returns the names and ports that an EPMD of this host knows.
-fn registered(epmd_port: u16) -> Option<Vec<(String, u16)>> {
-    let address = (Ipv4Addr::LOCALHOST, epmd_port).into();
-    let mut socket = TcpStream::connect_timeout(&address, epmd::TIME_LIMIT).ok()?;
-    socket.set_read_timeout(Some(epmd::TIME_LIMIT)).ok()?;
-    socket.write_all(&Request::Names.encode().ok()?).ok()?;
-    let mut reply = Vec::new();
-    socket.take(1 << 20).read_to_end(&mut reply).ok()?;
-    Some(NamesReply::decode(&reply).ok()?.nodes)
+/// Returns whether `address` belongs to this host.
+pub fn is_own_address(address: IpAddr) -> bool {
+    let interfaces = || if_addrs::get_if_addrs().unwrap_or_default();
+    address.is_loopback() || interfaces().iter().any(|it| it.ip() == address)
 }

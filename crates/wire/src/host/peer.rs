@@ -13,7 +13,7 @@ pub enum PeerError {
     #[error(transparent)]
     Name(#[from] NodeNameError),
     /// The part after `=` is invalid.
-    #[error("{0:?} is not name@host, name@host=port or name@host=address:port")]
+    #[error("{0:?} is not name@host, name@host=port, name@host=address or name@host=address:port")]
     Place(String),
 }
 
@@ -24,7 +24,7 @@ pub struct Peer {
     pub node: NodeName,
     /// Its port, if EPMD is not to be asked.
     pub port: Option<u16>,
-    /// Where to look for it if not at the host in its name: only with a port.
+    /// Where to look for it if not at the host in its name.
     pub host: Option<String>,
 }
 
@@ -37,20 +37,12 @@ impl Peer {
         }
     }
 
-    /// Returns which nodes may answer for this peer. A host with a domain names one node. An
-    /// address or `localhost` only says where the node is, unless another address follows it.
+    /// Returns which nodes may answer for this peer. Its host only says where it is, unless another
+    /// host follows the `=`.
     pub fn name_match(&self) -> NameMatch {
-        let host = self.node.host();
-        match address(host) {
-            None if host.eq_ignore_ascii_case("localhost") => NameMatch::AnyHost,
-            None if host.contains('.') => NameMatch::IgnoreCase,
-            None if self.host.is_some() => NameMatch::AnyDomain,
-            None => NameMatch::AnyLongName,
-            // A forwarded port leads to a node of any name.
-            Some(ip) if ip.is_loopback() && self.port.is_some() => NameMatch::AnyHost,
-            Some(_) if self.host.is_some() => NameMatch::IgnoreCase,
-            Some(_) if self.port.is_some() => NameMatch::AnyHost,
-            Some(_) => NameMatch::AnyHostName,
+        match self.host.is_some() && !is_loopback(self.node.host()) {
+            true => NameMatch::Fitting,
+            false => NameMatch::AnyHost,
         }
     }
 }
@@ -60,20 +52,21 @@ impl fmt::Display for Peer {
         match (&self.host, self.port) {
             (Some(host), Some(port)) => write!(f, "{}={host}:{port}", self.node),
             (None, Some(port)) => write!(f, "{}={port}", self.node),
-            (_, None) => self.node.fmt(f),
+            (Some(host), None) => write!(f, "{}={host}", self.node),
+            (None, None) => self.node.fmt(f),
         }
     }
 }
 
-/// `name@host`, `name@host=port` or `name@host=address:port`. The node may stand there as IEx prints it (`:"a-b@host"`), or
-/// without a host if it is on `own_host`.
+/// Reads `name@host`, which `=port`, `=address` or `=address:port` may follow. The node may stand
+/// there as IEx prints it (`:"a-b@host"`), or without a host if it is on `own_host`.
 pub fn parse(text: &str, own_host: &str) -> Result<Peer, PeerError> {
     let (node, place) = match text.split_once('=') {
         Some((node, place)) => (node, Some(place)),
         None => (text, None),
     };
     let (host, port) = match place.map(place_of) {
-        Some(Some((host, port))) => (host, Some(port)),
+        Some(Some(place)) => place,
         None => (None, None),
         Some(None) => return Err(PeerError::Place(text.into())),
     };
@@ -86,12 +79,20 @@ pub fn parse(text: &str, own_host: &str) -> Result<Peer, PeerError> {
     Ok(Peer { node, port, host })
 }
 
-/// `port` or `address:port`
-fn place_of(text: &str) -> Option<(Option<String>, u16)> {
+/// Reads `port`, `address` or `address:port`.
+fn place_of(text: &str) -> Option<(Option<String>, Option<u16>)> {
+    let is_name = text
+        .chars()
+        .all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it));
     match text.rsplit_once(':') {
         Some(("", _)) => None,
-        Some((host, digits)) => Some((Some(host.to_owned()), port(digits)?)),
-        None => Some((None, port(text)?)),
+        Some((host, digits)) if address(text).is_none() || address(host).is_some() => {
+            Some((Some(host.to_owned()), Some(port(digits)?)))
+        }
+        None if !is_name || text.bytes().all(|it| it.is_ascii_digit()) => {
+            Some((None, Some(port(text)?)))
+        }
+        _ => Some((Some(text.to_owned()), None)),
     }
 }
 
@@ -131,6 +132,9 @@ mod tests {
             ("app", "app@here"),
             (":\"a-b\"=9000", "a-b@here=9000"),
             ("app@node0=10.0.0.7:9000", "app@node0=10.0.0.7:9000"),
+            ("app=db1", "app@here=db1"),
+            ("app@node0=10.0.0.7", "app@node0=10.0.0.7"),
+            ("app@node0=fd00::2", "app@node0=fd00::2"),
             ("app@node0=[::1]:9000", "app@node0=[::1]:9000"),
             ("app@node0=forwarder:9000", "app@node0=forwarder:9000"),
         ] {
@@ -140,7 +144,8 @@ mod tests {
             "app@node0=",
             "app@node0=0",
             "app@node0=:9000",
-            "app@node0=10.0.0.7",
+            "app@node0=db 1",
+            "app@node0=70000",
         ] {
             assert!(
                 shown(text).contains("address:port"),

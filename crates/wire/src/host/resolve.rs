@@ -1,9 +1,12 @@
 //! Decides the route to a node, from what the user gave and what runs on the host. It does no I/O.
+//! docs/CONNECTING.md begins with the rule that it follows.
 
 use super::Beam;
 use super::peer::{self, Peer};
-use super::survey::{LocateError, Running, Survey};
+use super::survey::{Lead, LocateError, Running, Survey};
 use crate::epmd::DEFAULT_PORT;
+use crate::name_match::is_same;
+use crate::shell::quoted;
 use crate::{NameMatch, NodeName};
 
 const LOOPBACK: &str = "127.0.0.1";
@@ -25,31 +28,32 @@ pub struct Given<'a> {
     pub has_cookie: bool,
 }
 
-/// A route before its files are read. A part that was not given comes from `model`, or is a
-/// default.
+/// The machine on which the node is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Machine {
+    /// This host, or the far end of a command: the user wrote its name, or no host.
+    This,
+    /// The host after the `@`.
+    Written,
+    /// The same, but this host if that name leads nowhere, because a node here has exactly it.
+    WrittenOrThis,
+    /// The host after the `=`.
+    At(String),
+}
+
+/// A route before its files are read.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// The node as the user wrote it, with the name by which it was started in place of `.`.
     pub text: String,
     /// The same, parsed.
     pub peer: Peer,
-    /// How `--settings-of` names `model`, and whether a printed command needs it in any case.
-    lender: Option<String>,
-    needs_lender: bool,
-    /// The name to dial, which is that of `local` if it is known.
-    pub node: NodeName,
-    /// Which nodes may answer.
-    pub name_match: NameMatch,
-    /// Where to look for the node, instead of the host in its name.
-    pub host: Option<String>,
-    /// Where to look if it is not there.
-    pub second_host: Option<String>,
+    /// Where the node is.
+    pub machine: Machine,
     /// The port of EPMD.
     pub epmd_port: u16,
     /// The port of all nodes, if EPMD is not to be asked.
     pub peer_port: Option<u16>,
-    /// Whether one of these ports came from `model`.
-    pub has_its_ports: bool,
     /// The node itself, if it runs on the host.
     pub local: Option<Running>,
     /// The running node whose ports and certificates apply.
@@ -61,23 +65,46 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Returns the name to dial, which is that of `local` if it is known.
+    pub fn node(&self) -> NodeName {
+        let own = self.local.as_ref().and_then(Running::full_name);
+        own.unwrap_or_else(|| self.peer.node.clone())
+    }
+
+    /// Returns where to look for the node, and where to look if it cannot be reached there. A node
+    /// of this host may listen only on loopback, or only on the address in its name.
+    pub fn hosts(&self) -> (String, Option<String>) {
+        let (own, written) = (
+            self.node().host().to_owned(),
+            self.peer.node.host().to_owned(),
+        );
+        match &self.machine {
+            Machine::This if peer::is_loopback(&own) => (own, None),
+            Machine::This => (LOOPBACK.to_owned(), Some(own)),
+            Machine::At(host) => (host.clone(), None),
+            _ => (written, self.local.as_ref().map(|_| LOOPBACK.to_owned())),
+        }
+    }
+
+    /// Returns which nodes may answer.
+    pub fn name_match(&self) -> NameMatch {
+        // A port may be forwarded to a namesake, which must not be taken for the node of this host.
+        match self.local.is_some() && self.peer.port.is_some() {
+            true => NameMatch::Fitting,
+            false if self.text.contains('@') => self.peer.name_match(),
+            false => NameMatch::AnyHost,
+        }
+    }
+
     /// Returns the process of `model`.
     pub fn model_beam(&self) -> Option<&Beam> {
         self.model.as_ref()?.beam.as_ref()
     }
 
-    /// Returns the node that a printed command must name in `--settings-of`, to take this route
-    /// and to reach the rest of the cluster. `has_its_files` says that the cookie or the
-    /// certificates came from `model`.
-    pub fn lender(&self, has_its_files: bool) -> Option<&str> {
-        let is_needed = self.needs_lender || has_its_files || self.has_its_ports;
-        self.lender.as_deref().filter(|_| is_needed)
-    }
-
     /// Returns whether the node's certificate may be for any host, because the user has not named
     /// the one in the node's name.
     pub fn takes_any_certificate(&self) -> bool {
-        self.peer.host.is_none() && (!self.text.contains('@') || self.node != self.peer.node)
+        self.peer.host.is_none() && (!self.text.contains('@') || self.node() != self.peer.node)
     }
 }
 
@@ -92,73 +119,39 @@ impl Survey {
         let peer = peer::parse(text, &self.name)?;
         let chosen = given.settings_of.map(|name| self.chosen(name, given));
         let chosen = chosen.transpose()?;
-        let epmd_port = given.epmd_port.or(chosen.map(|node| node.epmd_port));
-        let among = Given {
-            epmd_port,
-            ..*given
+        let epmd_port = (given.epmd_port)
+            .or(chosen.or(only).map(|node| node.epmd_port))
+            .or(self.unusual_port(&peer, given))
+            .unwrap_or(DEFAULT_PORT);
+        let named = match only {
+            Some(only) => Some(only),
+            None => self.named(&peer, epmd_port, given)?,
         };
-        let named = only.map_or_else(|| self.find(text, &peer, &among), |node| Ok(Some(node)))?;
-        // A port may be forwarded to another node, which must not get the cookie of this one.
-        let may_be_other =
-            |node: &Running| peer.port.is_some() && given.has_cookie && !node.is_called(&peer.node);
-        let local = named.filter(|node| peer.host.is_none() && !may_be_other(node));
-        // The far end was chosen as the way into the cluster of its only node.
-        let entrance = self.only(given).ok().filter(|only| {
-            self.is_far_end && named.is_none_or(|node| node.epmd_port == only.epmd_port)
-        });
         let model = chosen
             .or(named.filter(|node| node.is_readable()))
-            .or(entrance)
+            .or(self.entrance(&peer, epmd_port, given))
             .or(named);
 
-        let (node, name_match) = match local.map(Running::full_name) {
-            Some(Some(name)) => (name, NameMatch::IgnoreCase),
-            Some(None) if peer.port.is_some() => {
-                let name = peer::parse(peer.node.name(), &self.name)?.node;
-                (name, NameMatch::AnyDomain)
-            }
-            None if text.contains('@') => (peer.node.clone(), peer.name_match()),
-            _ => (peer.node.clone(), NameMatch::AnyHost),
+        // A port may be forwarded to another node, for which the user has given a cookie.
+        let is_forwarded =
+            |node: &Running| peer.port.is_some() && given.has_cookie && !node.is_called(&peer.node);
+        let local = named.filter(|node| peer.host.is_none() && !is_forwarded(node));
+        let machine = match &peer.host {
+            Some(host) => Machine::At(host.clone()),
+            None if only.is_some() || self.means_this_host(&peer, local, given) => Machine::This,
+            None if local.is_some() && self.lead != Lead::Here => Machine::WrittenOrThis,
+            None => Machine::Written,
         };
-        // The host in the name of a local node may lead to another machine, as it does on a clone.
-        let is_short = |text: &str| !text.contains(['@', '=']);
-        let means_this_host = match local {
-            Some(local) => {
-                let is_chosen = chosen == Some(local) && given.settings_of.is_some_and(is_short);
-                only.is_some() || is_chosen || self.is_own_host(peer.node.host())
-            }
-            None => peer.host.is_none() && !text.contains('@'),
-        };
-        let (host, second_host) = match means_this_host && !peer::is_loopback(node.host()) {
-            true => (Some(LOOPBACK.to_owned()), Some(node.host().to_owned())),
-            false => (peer.host.clone(), local.map(|_| LOOPBACK.to_owned())),
-        };
-        // A printed command has the node's full name, which by itself is dialled at its host first.
-        let is_needed = host.is_some() && local.is_some() && is_short(given.node);
-        let short = is_needed && self.chosen(given.node, given).ok() == model;
-        let lender = short.then_some(given.node).or(given.settings_of);
-        let fixed_port = model
-            .filter(|_| !given.asks_epmd)
-            .and_then(Running::fixed_port);
-        let peer_port = given.peer_port.or(fixed_port);
-        let epmd_port = epmd_port
-            .or(model.map(|node| node.epmd_port))
-            .unwrap_or(DEFAULT_PORT);
+        let fixed_port = model.and_then(Running::fixed_port);
         let may_lend = self.is_far_end || chosen.or(local).is_some();
         Ok(Plan {
             text: text.to_owned(),
-            lender: lender
-                .map(str::to_owned)
-                .or(model.map(|it| self.exact_name(it))),
-            needs_lender: lender.is_some(),
-            node,
-            name_match,
-            host,
-            second_host,
-            epmd_port,
-            peer_port,
-            has_its_ports: peer_port != given.peer_port
-                || epmd_port != given.epmd_port.unwrap_or(DEFAULT_PORT),
+            machine,
+            epmd_port: given
+                .epmd_port
+                .or(model.map(|it| it.epmd_port))
+                .unwrap_or(epmd_port),
+            peer_port: given.peer_port.or(fixed_port.filter(|_| !given.asks_epmd)),
             local: local.cloned(),
             model: model.cloned(),
             takes_cookie: !given.has_cookie && may_lend && model.is_some_and(Running::is_readable),
@@ -167,48 +160,94 @@ impl Survey {
         })
     }
 
-    /// Returns the node of the host that `peer` names. A name by itself means the usual EPMD,
-    /// unless the user has chosen the host by a command, or only another EPMD has that name.
-    fn find(
-        &self,
-        text: &str,
-        peer: &Peer,
-        given: &Given<'_>,
-    ) -> Result<Option<&Running>, LocateError> {
-        // A port makes EPMD irrelevant, and decides between several nodes.
-        if peer.port.or(given.peer_port).is_some() {
-            return Ok(self
-                .named(text, peer, None, given.epmd_port)
-                .unwrap_or(None));
-        }
-        let usual = (!self.is_far_end).then_some(self.implied_port.unwrap_or(DEFAULT_PORT));
-        self.named(text, peer, given.epmd_port.or(usual), None)
+    /// Returns whether the user has named this host, whatever its name resolves to.
+    fn means_this_host(&self, peer: &Peer, local: Option<&Running>, given: &Given<'_>) -> bool {
+        // Printed commands have the node's full name, which on a clone leads to the original.
+        let is_chosen = given.settings_of.is_some_and(|name| {
+            !name.contains(['@', '=']) && local.is_some() && self.chosen(name, given).ok() == local
+        });
+        let is_forwarded = peer.port.is_some() && local.is_none() && given.node.contains('@');
+        is_chosen || self.is_own_host(peer.node.host()) && !is_forwarded
     }
 
-    /// Returns the node that `peer` names, among those of the EPMD at `required`. Of several, the
-    /// one of exactly that name goes first, then the one at `preferred`, then our own.
+    /// Returns the port of another EPMD that takes the place of the usual one, which does not run.
+    fn unusual_port(&self, peer: &Peer, given: &Given<'_>) -> Option<u16> {
+        let is_meant = |node: &&Running| node.alive_name() == peer.node.name();
+        let node = match self.is_far_end {
+            true => (self
+                .one_of(self.at(None).filter(is_meant).collect(), None)
+                .ok()?)
+            .or(self.only(given).ok()),
+            false => (self.only(given).ok().filter(is_meant)).filter(|_| self.leads_here(peer)),
+        };
+        Some(node.filter(|_| !self.has_usual_epmd)?.epmd_port)
+    }
+
+    /// Returns the node of the host that `peer` names.
     fn named(
         &self,
-        text: &str,
         peer: &Peer,
+        epmd_port: u16,
+        given: &Given<'_>,
+    ) -> Result<Option<&Running>, LocateError> {
+        match peer.port.or(given.peer_port) {
+            None if peer.host.is_some() => Ok(None),
+            None => self.best(peer, self.leads_here(peer), Some(epmd_port), None),
+            // A port makes EPMD irrelevant, and decides between several nodes.
+            Some(_) => Ok(self
+                .best(peer, self.leads_here(peer), None, Some(epmd_port))
+                .unwrap_or(None)),
+        }
+    }
+
+    /// Returns the node that lends its settings because the user has chosen its host as the way
+    /// into the cluster.
+    fn entrance(&self, peer: &Peer, epmd_port: u16, given: &Given<'_>) -> Option<&Running> {
+        let has_port = peer.port.or(given.peer_port).is_some();
+        let only = self.only(given).ok();
+        let only = only.filter(|node| has_port || node.epmd_port == epmd_port);
+        let namesake = || self.best(peer, true, Some(epmd_port), None).ok().flatten();
+        only.or_else(namesake).filter(|_| self.is_far_end)
+    }
+
+    /// Returns the node of `--settings-of`.
+    fn chosen(&self, text: &str, given: &Given<'_>) -> Result<&Running, LocateError> {
+        if text == "." {
+            return self.only(given);
+        }
+        let peer = peer::parse(text, &self.name)?;
+        let is_here = self.is_own_host(peer.node.host());
+        let port = given.epmd_port.unwrap_or(DEFAULT_PORT);
+        let node = match self.best(&peer, is_here, Some(port), None) {
+            Ok(Some(node)) if !text.contains('@') => Some(node),
+            _ => self.best(&peer, is_here, None, given.epmd_port)?,
+        };
+        node.ok_or_else(|| LocateError::NotRunning(self.describe(given.epmd_port), text.to_owned()))
+    }
+
+    /// Returns the node that fits `peer` best, among those of the EPMD at `required`. Of several,
+    /// the one of exactly that name goes first, then the one at `preferred`, then our own.
+    fn best(
+        &self,
+        peer: &Peer,
+        leads_here: bool,
         required: Option<u16>,
         preferred: Option<u16>,
     ) -> Result<Option<&Running>, LocateError> {
         let is_exact = |node: &Running| {
-            let own = NodeName::new(&self.exact_name(node));
-            let is_same = own.is_ok_and(|own| NameMatch::IgnoreCase.allows(&peer.node, &own));
-            node.name == text || text.contains('@') && is_same
+            node.is_called(&peer.node)
+                || node.host.is_none() && is_same(peer.node.host(), &self.name)
         };
-        let is_own_host = self.is_own_host(peer.node.host());
-        let fitting = self
-            .at(required)
-            .filter(|node| is_exact(node) || is_own_host && node.alive_name() == peer.node.name());
+        let fits = |node: &&Running| {
+            let is_here = leads_here && node.has_domain_of(peer.node.host());
+            node.alive_name() == peer.node.name() && (is_here || is_exact(node))
+        };
         let distance = |node: &&Running| {
             let is_elsewhere = |port: Option<u16>| port != Some(node.epmd_port);
             let (other, unusual) = (is_elsewhere(preferred), is_elsewhere(Some(DEFAULT_PORT)));
             (!is_exact(node), other, !node.is_readable(), unusual)
         };
-        let mut nodes: Vec<_> = fitting.collect();
+        let mut nodes: Vec<_> = self.at(required).filter(fits).collect();
         let least = nodes.iter().map(distance).min();
         nodes.retain(|node| Some(distance(node)) == least);
         self.one_of(nodes, required)
@@ -227,17 +266,28 @@ impl Survey {
         self.one_of(nodes, given.epmd_port)?.ok_or_else(missing)
     }
 
-    /// Returns the node of `--settings-of`.
-    fn chosen(&self, text: &str, given: &Given<'_>) -> Result<&Running, LocateError> {
-        if text == "." {
-            return self.only(given);
-        }
-        let peer = peer::parse(text, &self.name)?;
-        let node = match self.find(text, &peer, given) {
-            Ok(Some(node)) if !text.contains('@') => Some(node),
-            _ => self.named(text, &peer, None, given.epmd_port)?,
+    /// Returns the flags that a printed command needs to take the route of `plan`, and to reach
+    /// the rest of its cluster. `has_its_files` says that the model's cookie or certificates apply.
+    pub fn flags(&self, plan: &Plan, given: &Given<'_>, has_its_files: bool) -> Vec<String> {
+        let Some(model) = &plan.model else {
+            return Vec::new();
         };
-        node.ok_or_else(|| LocateError::NotRunning(self.describe(given.epmd_port), text.to_owned()))
+        let mut flags = Vec::new();
+        let is_short = !given.node.contains(['@', '=']) && plan.hosts().1.is_some();
+        let short = is_short && self.chosen(given.node, given).ok() == Some(model);
+        let is_needed = has_its_files || plan.peer_port != given.peer_port;
+        let lender = short.then_some(given.node).or(given.settings_of);
+        let lender = lender.map(str::to_owned);
+        let lender = lender.or(is_needed.then(|| self.exact_name(model)));
+        // While the model is down, the command must not take its namesake at another EPMD.
+        let mut others = self.at(None).filter(|it| it.epmd_port != plan.epmd_port);
+        let has_namesake = others.any(|it| it.alive_name() == model.alive_name());
+        let is_open = given.epmd_port.is_none() && plan.peer_port.is_none();
+        if is_open && (plan.epmd_port != DEFAULT_PORT || has_namesake && lender.is_some()) {
+            flags.push(format!("--epmd-port={}", plan.epmd_port));
+        }
+        flags.extend(lender.map(|name| format!("--settings-of={}", quoted(&name))));
+        flags
     }
 }
 

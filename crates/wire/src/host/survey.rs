@@ -3,10 +3,10 @@
 use super::Beam;
 use super::peer::{Peer, PeerError};
 use crate::epmd::DEFAULT_PORT;
-use crate::name_match::first_label;
+use crate::name_match::{domain, first_label, is_same};
 use crate::shell::quoted;
 use crate::via::ViaError;
-use crate::{NameMatch, NodeName, is_of_guest, is_of_visitor};
+use crate::{NodeName, is_of_guest, is_of_visitor};
 
 /// The most nodes that a hint describes.
 const MOST_DESCRIBED: usize = 5;
@@ -44,9 +44,20 @@ pub struct Survey {
     pub(super) nameless: Vec<Beam>,
     /// Why the EPMD at the far end could not be asked for their names.
     pub(super) via_error: Option<ViaError>,
-    /// The EPMD port of the only node, if the user has named that node and the usual EPMD has none
-    /// of its name.
-    pub(super) implied_port: Option<u16>,
+    /// Whether an EPMD answers at the usual port. It is asked only if a node has another one.
+    pub(super) has_usual_epmd: bool,
+    /// Where the written host leads. It is resolved only if a node here has the written name.
+    pub(super) lead: Lead,
+}
+
+/// Where a host name leads.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Lead {
+    Here,
+    Nowhere,
+    /// To an address of another machine, or only the far end knows.
+    #[default]
+    Elsewhere,
 }
 
 /// A node that runs on a host.
@@ -91,7 +102,20 @@ impl Running {
 
     pub(super) fn is_called(&self, name: &NodeName) -> bool {
         let own = self.full_name();
-        own.is_some_and(|own| NameMatch::IgnoreCase.allows(name, &own))
+        own.is_some_and(|own| own.name() == name.name() && is_same(own.host(), name.host()))
+    }
+
+    /// Returns false if its host and `host` may have different domains.
+    pub(super) fn has_domain_of(&self, host: &str) -> bool {
+        match (domain(host), &self.host) {
+            (Some(written), Some(own)) => domain(own).is_none_or(|own| is_same(own, written)),
+            (Some(_), None) => self.has_short_name(),
+            (None, _) => true,
+        }
+    }
+
+    pub(super) fn has_short_name(&self) -> bool {
+        (self.beam.as_ref()).is_some_and(|beam| beam.flags.has_short_name())
     }
 
     pub(super) fn is_readable(&self) -> bool {
@@ -121,14 +145,8 @@ impl Survey {
         host.eq_ignore_ascii_case(&self.name) || host.eq_ignore_ascii_case("localhost")
     }
 
-    /// Returns whether only `node` itself can say if it is `peer`. `-name app` adds a domain that
-    /// only the node knows, and a name that was set at run time can have any host.
-    pub(super) fn may_be(&self, node: &Running, peer: &Peer) -> bool {
-        let label = first_label(peer.node.host());
-        let is_open = node.beam.as_ref().is_some_and(|beam| {
-            beam.flags.name().is_none() || !beam.flags.has_short_name() && self.is_own_host(label)
-        });
-        is_open && node.host.is_none() && node.alive_name() == peer.node.name()
+    pub(super) fn leads_here(&self, peer: &Peer) -> bool {
+        self.lead == Lead::Here || self.is_own_host(peer.node.host())
     }
 
     /// Returns the name of `node`. If its host is not known, it gets the one that `-sname` adds.
@@ -181,9 +199,13 @@ impl Survey {
             Some(node) => Some(self.sentence(node, epmd_port)),
             None if peer.port.is_some() => None,
             None if self.is_own_host(peer.node.host()) => self.everything(epmd_port),
-            // Such a node has not answered when it was asked for its name, or uses another EPMD.
+            // Such a node has another domain or another EPMD, or has not told its name.
             None => {
-                let fits = |node: &&Running| self.may_be(node, peer) || node.is_called(&peer.node);
+                let is_near =
+                    self.lead != Lead::Elsewhere || self.is_own_host(first_label(peer.node.host()));
+                let fits = |node: &&Running| {
+                    node.is_called(&peer.node) || is_near && node.alive_name() == peer.node.name()
+                };
                 Some(self.sentence(self.at(epmd_port).find(fits)?, epmd_port))
             }
         }

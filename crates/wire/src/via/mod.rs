@@ -73,6 +73,12 @@ impl Via {
         })))
     }
 
+    /// Runs the command anew, to see the BEAMs that the far end has now.
+    #[doc(hidden)]
+    pub fn reopen(&self) -> Result<Via, ViaError> {
+        Via::open(&self.0.command, Some(self.0.limit))
+    }
+
     /// Starts the command in advance for the next `count` connections, so that any password prompts
     /// appear now and not later.
     ///

@@ -25,11 +25,15 @@ pub(crate) async fn ask_name(
 ) -> Result<(NodeName, SocketAddr), DialError> {
     let mut route = Route::new(guess.clone(), Cookie::new(""));
     (route.ports, route.setup_time, route.tls) = (address, limit, tls.cloned());
-    ask_name_by(route).await
+    let (name, address, _) = ask_name_by(route).await?;
+    Ok((name, address))
 }
 
-/// Does the same for the node at the end of `route`.
-pub(crate) async fn ask_name_by(route: Route) -> Result<(NodeName, SocketAddr), DialError> {
+/// Does the same for the node at the end of `route`. If it has the name in the route, its creation
+/// is returned too.
+pub(crate) async fn ask_name_by(
+    route: Route,
+) -> Result<(NodeName, SocketAddr, Option<u32>), DialError> {
     // The certificate is for the host in the true name. It is verified when that name is dialled.
     #[cfg(feature = "tls")]
     let route = Route {
@@ -44,13 +48,15 @@ pub(crate) async fn ask_name_by(route: Route) -> Result<(NodeName, SocketAddr), 
     let mut wire = Wire::new(stream, limit);
     // `shake` answers no challenge that it takes for one of ours.
     let error = match shake(&mut machine, &first, &mut wire, || false, |_| true).await {
-        Ok(_) | Err(HandshakeError::OwnChallenge) => return Ok((guess.clone(), address)),
+        Ok(_) | Err(HandshakeError::OwnChallenge) => {
+            return Ok((guess.clone(), address, machine.peer_creation()));
+        }
         Err(error) => error,
     };
     if let HandshakeError::WrongName { got, .. } = &error
         && let Ok(name) = NodeName::new(got)
     {
-        return Ok((name, address));
+        return Ok((name, address, None));
     }
     Err(DialError::Handshake(HandshakeFailure {
         address,

@@ -314,36 +314,52 @@ async fn look_up(
             return Err(DialError::NoPort { peer });
         }
     };
-    let hosts = match resolve_host(host, asked, limit).await {
-        Ok(hosts) => hosts,
-        // It may be the name of this host, which the resolver does not know.
-        Err(_) if is_this_host(host) => loopback(asked),
-        Err(error) => return Err(unresolvable(peer, &error)),
-    };
+    let hosts = host_addresses(host, asked, limit).await;
+    let hosts = hosts.map_err(|error| unresolvable(peer, &error))?;
     if known.is_some() {
         return Ok(hosts);
     }
+    let found = ask_epmd(&hosts, peer.name(), limit).await;
+    found.map_err(|(address, error)| DialError::Epmd {
+        peer: peer.clone(),
+        address,
+        error,
+    })
+}
+
+/// Resolves `host` as [`resolve`] does. The name of this host needs no resolver.
+pub async fn host_addresses(
+    host: &str,
+    port: u16,
+    limit: Duration,
+) -> Result<Vec<SocketAddr>, String> {
+    match resolve_host(host, port, limit).await {
+        Err(_) if is_this_host(host) => Ok(loopback(port)),
+        resolved => resolved,
+    }
+}
+
+/// Returns the addresses of the node `name`, from the first of these EPMDs that knows it. The error
+/// is that of the first.
+pub async fn ask_epmd(
+    epmds: &[SocketAddr],
+    name: &str,
+    limit: Duration,
+) -> Result<Vec<SocketAddr>, (SocketAddr, LookupError)> {
     let mut failure = None;
-    for &address in &hosts {
-        match epmd::lookup(address, peer.name(), limit).await {
+    for &address in epmds {
+        match epmd::lookup(address, name, limit).await {
             Ok(node) => {
-                // EPMD does not tell whether the node listens on IPv4 or on IPv6. Other addresses may be those of other machines.
-                let is_ipv6 = address.is_ipv6();
-                let others = hosts.iter().filter(|other| other.is_ipv6() != is_ipv6);
+                // EPMD does not tell whether the node listens on IPv4 or on IPv6. Other addresses
+                // of the same family may be those of other machines.
+                let others = epmds.iter().filter(|it| it.is_ipv6() != address.is_ipv6());
                 let ips = std::iter::once(&address).chain(others).map(SocketAddr::ip);
                 return Ok(ips.map(|ip| SocketAddr::new(ip, node.port)).collect());
             }
-            Err(error) => {
-                let peer = peer.clone();
-                failure.get_or_insert(DialError::Epmd {
-                    peer,
-                    address,
-                    error,
-                });
-            }
+            Err(error) => _ = failure.get_or_insert((address, error)),
         }
     }
-    Err(failure.unwrap_or_else(|| unresolvable(peer, "it has no address")))
+    failure.map_or(Ok(Vec::new()), Err)
 }
 
 /// Returns the addresses of the host of `peer`, IPv4 first, each with `port`.
@@ -394,32 +410,49 @@ pub(super) async fn connect(
     limit: Duration,
     tls: Option<&Tls>,
 ) -> Result<(Stream, SocketAddr), DialError> {
-    let mut failure = None;
-    for address in addresses {
-        let (error, silent) = match timeout(limit, TcpStream::connect(*address)).await {
-            Ok(Ok(socket)) => {
-                let stream = Stream::dialled(socket, tls, peer.host(), limit).await;
-                let stream = stream.map_err(|error| HandshakeFailure {
-                    address: *address,
-                    peer: Some(peer.clone()),
-                    error,
-                });
-                return Ok((stream?, *address));
-            }
-            Ok(Err(error)) => {
-                let silent = error.kind() == io::ErrorKind::TimedOut;
-                (error.to_string(), silent)
-            }
-            Err(_) => (format!("no answer within {limit:?}"), true),
+    let (socket, address) = connect_tcp(addresses, limit).await.map_err(|failure| {
+        let Some((address, error)) = failure else {
+            return unresolvable(peer, "it has no address");
         };
-        failure.get_or_insert(DialError::Connect {
+        DialError::Connect {
             peer: peer.clone(),
-            address: *address,
-            error,
-            silent,
-        });
+            address,
+            silent: error.kind() == io::ErrorKind::TimedOut,
+            error: error.to_string(),
+        }
+    })?;
+    let stream = Stream::dialled(socket, tls, peer.host(), limit).await;
+    let stream = stream.map_err(|error| HandshakeFailure {
+        address,
+        peer: Some(peer.clone()),
+        error,
+    });
+    Ok((stream?, address))
+}
+
+/// Opens a socket to the first of `addresses` that accepts it. The error is that of the first.
+pub async fn connect_tcp(
+    addresses: &[SocketAddr],
+    limit: Duration,
+) -> Result<(TcpStream, SocketAddr), Option<(SocketAddr, io::Error)>> {
+    let mut failure = None;
+    for &address in addresses {
+        let silent = |_| {
+            io::Error::new(
+                io::ErrorKind::TimedOut,
+                format!("no answer within {limit:?}"),
+            )
+        };
+        match timeout(limit, TcpStream::connect(address))
+            .await
+            .map_err(silent)
+            .flatten()
+        {
+            Ok(socket) => return Ok((socket, address)),
+            Err(error) => _ = failure.get_or_insert((address, error)),
+        }
     }
-    Err(failure.unwrap_or_else(|| unresolvable(peer, "it has no address")))
+    Err(failure)
 }
 
 /// Runs the handshake of the node that dials, beginning with the message `first`. If the peer answers that it is connected to

@@ -31,7 +31,7 @@ pub(super) use challenges::Challenges;
 pub(super) use connection::Connection;
 pub use connection::{DownReason, PeerInfo};
 pub use dial::{DialError, PeerAddress};
-pub use dial::{reach, resolve};
+pub use dial::{ask_epmd, connect_tcp, host_addresses, reach, resolve};
 pub use handshake_io::HandshakeFailure;
 pub(super) use outbox::Refused;
 pub use outbox::When;

@@ -5,11 +5,11 @@ use std::os::fd::OwnedFd;
 use std::time::Duration;
 
 use beamlink_wire::NameMatch;
-use beamlink_wire::host::{Plan, peer};
+use beamlink_wire::host::{Plan, is_own_address, peer};
 use beamlink_wire::via::{Via, ViaError};
 use tokio::net::TcpStream;
 
-use super::dial::{DialError, PeerAddress, connect, reach};
+use super::dial::{DialError, PeerAddress, connect, host_addresses, reach};
 use super::handshake_io::HandshakeFailure;
 use super::stream::Stream;
 use crate::tls::Tls;
@@ -90,15 +90,16 @@ impl Route {
     /// Creates the route that `plan` describes.
     #[doc(hidden)]
     pub fn planned(plan: &Plan, cookie: Cookie, tls: Option<Tls>, via: Option<Via>) -> Route {
+        let (node, (host, second_host)) = (plan.node(), plan.hosts());
         Route {
-            host: plan.host.clone(),
-            second_host: plan.second_host.clone(),
+            host: Some(host).filter(|host| host != node.host()),
+            second_host,
             port: plan.peer.port,
             ports: (plan.peer_port).map_or(PeerAddress::Epmd(plan.epmd_port), PeerAddress::Port),
-            name_match: plan.name_match,
+            name_match: plan.name_match(),
             tls,
             via,
-            ..Route::new(plan.node.clone(), cookie)
+            ..Route::new(node, cookie)
         }
     }
 
@@ -126,14 +127,24 @@ impl Route {
         let opened = self.open_at(self.host(), address).await;
         let second = self.second_host.as_deref();
         match (opened, second.or(self.is_local.then_some("127.0.0.1"))) {
-            // Loopback is left only for a node that listens on another address of this host.
-            (Err(error), Some(second))
-                if is_closed(&error) || peer::is_loopback(second) && is_unreachable(&error) =>
-            {
+            (Err(error), Some(second)) if self.may_try(second, &error).await => {
                 self.open_at(second, address).await.or(Err(error))
             }
             (opened, _) => opened,
         }
+    }
+
+    /// Returns whether to look for the node at `second`, after `error` at the first host.
+    async fn may_try(&self, second: &str, error: &DialError) -> bool {
+        if peer::is_loopback(second) {
+            return is_closed(error) || is_unreachable(error);
+        }
+        // Loopback is left only for a node that listens on another address of this host.
+        let is_here = async {
+            let addresses = host_addresses(second, 0, self.setup_time).await;
+            addresses.is_ok_and(|all| all.iter().all(|it| is_own_address(it.ip())))
+        };
+        is_closed(error) && (self.via.is_some() || is_here.await)
     }
 
     /// Opens another stream to an address that [`Route::open`] has returned.
@@ -160,7 +171,9 @@ impl Route {
         Ok((stream.await.map_err(failure)?, address))
     }
 
-    fn host(&self) -> &str {
+    /// Returns the host at which the node is looked for first.
+    #[doc(hidden)]
+    pub fn host(&self) -> &str {
         self.host.as_deref().unwrap_or(self.node.host())
     }
 

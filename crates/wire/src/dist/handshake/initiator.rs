@@ -130,6 +130,15 @@ impl Initiator {
         }
     }
 
+    /// Returns the acceptor's creation, once its challenge has arrived.
+    #[doc(hidden)]
+    pub fn peer_creation(&self) -> Option<u32> {
+        match self.state {
+            State::Ack { creation, .. } => Some(creation),
+            _ => None,
+        }
+    }
+
     /// Returns which message the initiator expects next.
     pub fn stage(&self) -> Stage {
         match self.state {

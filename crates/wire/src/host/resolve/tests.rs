@@ -3,6 +3,8 @@ use proptest::sample::select;
 
 use super::*;
 
+mod outages;
+
 const HOSTS: &[&str] = &[
     "",
     "@web1",
@@ -48,22 +50,25 @@ fn survey() -> impl Strategy<Value = Survey> {
         select(flags.to_vec()),
         prop::option::weighted(0.2, Just("shop")),
     );
-    (prop::collection::vec(node, 0..4), any::<bool>()).prop_map(|(nodes, is_far_end)| {
-        let mut all: Vec<Running> = Vec::new();
-        for (name, flags, user) in nodes {
-            let node = running(all.len(), &name, flags, user);
-            // Two nodes of a host cannot have the same name.
-            let full = |node: &Running| peer::parse(&node.name.to_lowercase(), "web1");
-            let is_same = |other: &Running| full(other) == full(&node);
-            if !all.iter().any(is_same) {
-                all.push(node);
+    (prop::collection::vec(node, 0..4), any::<[bool; 2]>()).prop_map(
+        |(nodes, [is_far_end, has_usual_epmd])| {
+            let mut all: Vec<Running> = Vec::new();
+            for (name, flags, user) in nodes {
+                let node = running(all.len(), &name, flags, user);
+                // Two nodes of a host cannot have the same name.
+                let full = |node: &Running| peer::parse(&node.name.to_lowercase(), "web1");
+                let is_same = |other: &Running| full(other) == full(&node);
+                if !all.iter().any(is_same) {
+                    all.push(node);
+                }
             }
-        }
-        Survey {
-            is_far_end,
-            ..web1(all)
-        }
-    })
+            Survey {
+                is_far_end,
+                has_usual_epmd,
+                ..web1(all)
+            }
+        },
+    )
 }
 
 #[derive(Debug)]
@@ -109,9 +114,9 @@ fn input() -> impl Strategy<Value = Input> {
 fn accepted(plan: &Plan) -> Vec<NodeName> {
     let names = HOSTS
         .iter()
-        .filter_map(|it| format!("{}{it}", plan.node.name()).parse().ok());
+        .filter_map(|it| format!("{}{it}", plan.node().name()).parse().ok());
     names
-        .filter(|name| plan.name_match.allows(&plan.node, name))
+        .filter(|name| plan.name_match().allows(&plan.node(), name))
         .collect()
 }
 
@@ -127,12 +132,13 @@ proptest! {
         prop_assert!(!given.asks_epmd || given.peer_port == plan.peer_port);
         prop_assert!(!given.has_cookie || !plan.takes_cookie);
         if let Ok(peer) = peer::parse(given.node, "web1") {
-            prop_assert_eq!((plan.node.name(), plan.peer.port), (peer.node.name(), peer.port));
-            if peer.host.is_some() {
-                prop_assert_eq!((&plan.host, &plan.second_host), (&peer.host, &None));
-            }
-            if peer.node.host().ends_with(".test") {
-                prop_assert_eq!(accepted(&plan), [peer.node]);
+            prop_assert_eq!(plan.peer.port, peer.port);
+            prop_assert!(plan.node().name() == peer.node.name());
+            if let Some(host) = peer.host {
+                prop_assert_eq!(plan.hosts(), (host, None));
+                let mut others = accepted(&plan).into_iter().filter(|it| *it != peer.node);
+                let has_domain = |name: &NodeName| name.host().ends_with(".test");
+                prop_assert!(!has_domain(&peer.node) || !others.any(|it| has_domain(&it)));
             }
         }
     }
@@ -144,37 +150,33 @@ proptest! {
         prop_assert!(owner.is_readable());
         // With --settings-of and --via, the user has chosen the node that lends its cookie.
         if input.settings_of.is_none() && !survey.is_far_end {
-            prop_assert_eq!(owner.alive_name(), plan.node.name());
-            let first = plan.host.as_deref().unwrap_or(plan.node.host());
-            match owner.full_name() {
-                Some(_) => prop_assert!(accepted(&plan).iter().all(|name| owner.is_called(name))),
-                None => prop_assert!(peer::is_loopback(first), "{plan:?}"),
-            }
+            prop_assert_eq!(owner.alive_name(), plan.peer.node.name());
+            prop_assert!(plan.machine == Machine::This || owner.is_called(&plan.peer.node));
         }
     }
 
-    /// Such a command has the node's own name, the same flags, and `--settings-of`.
+    /// Such a command has the node's own name, the same flags, and those of [`Survey::flags`].
     #[test]
     fn a_printed_command_resolves_to_the_same_route(survey in survey(), input in input()) {
         let given = input.given();
         let Ok(plan) = survey.resolve(&given) else { return Ok(()) };
         // One flag cannot say both which of two namesakes is meant and that loopback goes first.
-        let namesakes = survey.nodes.iter().filter(|it| it.alive_name() == plan.node.name());
-        if given.settings_of.is_some() && namesakes.count() > 1 {
+        let namesakes = survey.nodes.iter().filter(|it| it.alive_name() == plan.peer.node.name());
+        let is_plain = given.settings_of.is_none() || namesakes.count() < 2;
+        if !is_plain || plan.local.is_none() || plan.local != plan.model {
             return Ok(());
         }
-        let node = if plan.text.contains(['@', '=']) { &plan.text } else { plan.node.as_str() };
-        let settings_of = plan.lender(plan.takes_cookie);
-        let again = survey.resolve(&Given { node, settings_of, ..given }).unwrap();
-        if plan.local.is_some() && plan.local == plan.model {
-            let ports = |it: &Plan| (it.peer.port.or(it.peer_port), it.epmd_port);
-            let parts = |it: &Plan| (it.node.clone(), it.host.clone(), it.model.clone(), ports(it));
-            prop_assert_eq!(parts(&again), parts(&plan));
-            prop_assert_eq!(again.takes_cookie, plan.takes_cookie);
-        }
-        if given.settings_of.is_none() {
-            prop_assert!(accepted(&again).iter().all(|name| accepted(&plan).contains(name)));
-        }
+        let own = plan.node();
+        let node = if plan.text.contains(['@', '=']) { &plan.text } else { own.as_str() };
+        let flags = survey.flags(&plan, &given, plan.takes_cookie);
+        let flag = |name| flags.iter().find_map(|it| it.strip_prefix(name));
+        let settings_of = flag("--settings-of=");
+        let epmd_port = flag("--epmd-port=").map(|it| it.parse().unwrap()).or(given.epmd_port);
+        let again = survey.resolve(&Given { node, settings_of, epmd_port, ..given }).unwrap();
+        let ports = |it: &Plan| (it.peer.port.or(it.peer_port), it.epmd_port);
+        let parts = |it: &Plan| (it.node(), it.hosts().0, it.model.clone(), ports(it));
+        prop_assert_eq!(parts(&again), parts(&plan));
+        prop_assert_eq!(again.takes_cookie, plan.takes_cookie);
     }
 
     #[test]
