@@ -39,12 +39,13 @@ async fn main() -> Result<(), beamlink::Error> {
     let node = Node::builder("zz_maint_counter@localhost")
         .cookie(Cookie::new("clique"))
         .peer("app@localhost".parse()?)
-        .start()
+        .prepare()
         .await?;
     node.start_server(Counter(0))
         .name("counter")
         .start()
         .await?;
+    let node = node.join();
     tokio::signal::ctrl_c().await?;
     node.stop().await;
     Ok(())

@@ -128,7 +128,7 @@ impl Store {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let node = shared::builder()?.start().await?;
+    let node = shared::builder()?.prepare().await?;
     let name = Atom::from_static("store");
     let options = ServerOptions {
         name: Some(name.clone()),
@@ -140,6 +140,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .child(ChildSpec::server(name, options, Store::default))
         .start(node.runtime())
         .await?;
+    let node = node.join();
     println!("{} is up", node.name());
     tokio::select! {
         exit = supervisor.ended() => println!("the supervisor gave up: {}", exit.reason().to_elixir()),

@@ -108,10 +108,11 @@ async fn snapshot(process: Process, (): ()) -> Result<Term, Raised> {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let node = shared::builder()?.start().await?;
+    let node = shared::builder()?.prepare().await?;
     let metrics = node.start_server(Metrics::default()).name("metrics");
     let metrics = metrics.start().await?;
     node.export_async("Elixir.Metrics", "snapshot", snapshot);
+    let node = node.join();
     println!("{} is up", node.name());
     tokio::select! {
         exit = metrics.ended() => println!("the server ended: {}", exit.reason().to_elixir()),

@@ -27,11 +27,11 @@ struct Health {
 
 /// Sends all requests at once, so a frozen node costs only one timeout.
 async fn ask(node: &Node, peer: &NodeName) -> Result<Health, RpcError> {
-    let erlang = |function, item| node.rpc(peer, "erlang", function, (Atom::from_static(item),));
+    let erlang = |function, item| node.apply(peer, "erlang", function, (Atom::from_static(item),));
     let (run_queue, memory, processes) = tokio::try_join!(
-        erlang("statistics", "run_queue").value(),
-        erlang("memory", "total").value(),
-        erlang("system_info", "process_count").value(),
+        erlang("statistics", "run_queue").into_future(),
+        erlang("memory", "total").into_future(),
+        erlang("system_info", "process_count").into_future(),
     )?;
     Ok(Health {
         run_queue,

@@ -47,10 +47,11 @@ async fn resolve(_: Process, (host, port): (String, u16)) -> Result<Vec<String>,
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let node = shared::builder()?.start().await?;
+    let node = shared::builder()?.prepare().await?;
     node.export(TEXT, "words", words);
     node.export(TEXT, "ratio", ratio);
     node.export_async(TEXT, "resolve", resolve);
+    let node = node.join();
     println!("{} is up", node.name());
     println!("exported {:?}", node.functions());
     tokio::signal::ctrl_c().await?;

@@ -117,7 +117,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .nth(2)
         .ok_or("give the node of the store")?;
     let store = Item::Name(Atom::from_static("store"), Atom::new(&peer)?);
-    let node = shared::builder()?.start().await?;
+    let node = shared::builder()?.prepare().await?;
     let name = Atom::from_static("cache");
     let options = ServerOptions {
         name: Some(name.clone()),
@@ -129,6 +129,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .child(cache)
         .start(node.runtime())
         .await?;
+    let node = node.join();
     println!("{} is up", node.name());
     tokio::select! {
         exit = supervisor.ended() => println!("the supervisor gave up: {}", exit.reason().to_elixir()),

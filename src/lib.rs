@@ -2,8 +2,8 @@
 //! Elixir and Erlang nodes, calls them, and is called by them. It runs on tokio, and needs no
 //! Erlang on its host.
 //!
-//! The default features are for the command-line tool, so turn them off. To depend on a checkout,
-//! write:
+//! The default features bring the whole command, with over 250 crates, so turn them off. A service
+//! or a client needs only the package `beamlink-node`. To depend on a checkout, write:
 //!
 //! ```toml
 //! [dependencies]
@@ -15,7 +15,7 @@
 //! ```no_run
 //! # async fn example() -> Result<(), beamlink::Error> {
 //! let app = beamlink::connect("app@localhost").await?;
-//! let sum: i64 = app.call("Elixir.Enum", "sum", (vec![1, 2, 3],)).await?;
+//! let sum: i64 = app.apply("Elixir.Enum", "sum", (vec![1, 2, 3],)).await?;
 //! # assert_eq!(sum, 6);
 //! # Ok(())
 //! # }
@@ -42,24 +42,34 @@
 //!
 //! - [`connect`] makes a **visit**: a hidden connection to one node, without a port of its own.
 //!   Begin here if you only want to call the node.
-//! - [`Node::builder`] starts a **guest**: a node that finds a cluster, stays in it, and can be
-//!   called. It is visible by default.
+//! - [`Node::from_env_file`] starts a **guest**: a node that finds a cluster, stays in it, and can
+//!   be called. It is visible by default.
 //! - [`serve`] runs a **supervised program**, which an Elixir application starts and restarts.
 //!
 //! The library logs through `tracing`. If a guest does not connect, [`Node::events`] says why.
+//!
+//! # The types that programs use
+//!
+//! | for | types |
+//! |---|---|
+//! | connecting | [`Visitor`](node::Visitor), [`Node`], [`NodeBuilder`](node::NodeBuilder), [`NodeHandle`](node::NodeHandle), [`NodeName`], [`Cookie`] |
+//! | following the cluster | [`MemberEvent`](cluster::MemberEvent) |
+//! | values | [`Term`](term::Term), [`Atom`](term::Atom), [`Pid`](term::Pid) |
+//! | serving | [`GenServer`](otp::gen_server::GenServer), [`Answer`](otp::gen_server::Answer), [`Context`](otp::gen_server::Context), [`ReplyTo`](otp::gen_server::ReplyTo), [`Process`](runtime::Process), [`PubSub`](otp::pubsub::PubSub) |
+//! | errors | [`Error`], [`RpcError`](otp::erpc::RpcError), [`CallError`](otp::gen_server::CallError), [`Raised`](otp::Raised) |
 //!
 //! # What you want to do
 //!
 //! | task | begin with | you will also need |
 //! |---|---|---|
 //! | call one node from outside | [`connect`] | [`Visitor`](node::Visitor), [`Route`](runtime::Route) |
-//! | start a node and find its cluster | [`Node::builder`] | [`NodeBuilder`](node::NodeBuilder), [`NodeName`], [`Cookie`], [`Gossip`](gossip::Gossip), [`GossipSecret`], [strategies](discovery) |
+//! | start a node and find its cluster | [`Node::from_env_file`], [`Node::builder`] | [`NodeBuilder`](node::NodeBuilder), [`NodeName`], [`Cookie`], [`Gossip`](gossip::Gossip), [`GossipSecret`], [strategies](discovery) |
 //! | run under an Elixir supervisor | [`serve`] | [`NodeBuilder::from_stdin`](node::NodeBuilder::from_stdin), [`Node::serve_parent`], [`ParentError`](node::ParentError) |
-//! | see nodes come and go | [`Node::events`], [`Node::nodes`] | [`Event`](cluster::Event), [`DownReason`](cluster::DownReason), [`Refusal`](cluster::Refusal), [`Outage`](cluster::Outage) |
-//! | call a function of a node | [`Node::rpc`], [`Node::multicall`], [`Node::rpc_cast`] | [`Rpc`](otp::erpc::Rpc), [`RpcError`](otp::erpc::RpcError) |
-//! | run Elixir or Erlang code on a node | [`Node::eval_elixir`], [`Node::eval_erlang`] | [`Eval`](otp::eval::Eval), [`Evaluated`](otp::eval::Evaluated) |
+//! | see nodes come and go | [`Node::member_events`], [`Node::members`] | [`Node::events`], [`Event`](cluster::Event), [`DownReason`](cluster::DownReason), [`Refusal`](cluster::Refusal), [`Outage`](cluster::Outage) |
+//! | call a function of a node | [`Node::apply`], [`Node::multicall`], [`Node::rpc_cast`] | [`Apply`](node::Apply), [`RpcError`](otp::erpc::RpcError) |
+//! | run Elixir or Erlang code on a node | [`Node::eval`], [`Node::eval_erlang`] | [`Eval`](otp::eval::Eval), [`Evaluated`](otp::eval::Evaluated) |
 //! | watch a node with Erlang code | [`Job`](otp::job::Job) | [`Report`](otp::job::Report) |
-//! | call a GenServer, or send a message | [`Node::call`], [`Node::cast`], [`Node::send`] | [`CallError`](otp::gen_server::CallError), [`SendError`](runtime::SendError) |
+//! | call a GenServer, or send a message | [`Node::call_server`], [`Node::cast`], [`Node::send`] | [`CallError`](otp::gen_server::CallError), [`SendError`](runtime::SendError) |
 //! | use the node in other tasks, handlers and servers | [`Node::handle`] | [`NodeHandle`](node::NodeHandle), [`Context::call`](otp::gen_server::Context::call), [`Process::call`](runtime::Process::call) |
 //! | send to, and hear from, Phoenix PubSub, channels and LiveViews | [`Node::pubsub`] | [`PubSub`](otp::pubsub::PubSub), [`Subscription`](otp::pubsub::Subscription), [`Broadcast`](otp::pubsub::Broadcast) |
 //! | group processes of the whole cluster (`pg`) | [`Node::groups`] | [`Groups`](otp::pg::Groups), [`GroupEvents`](otp::pg::GroupEvents) |
@@ -79,12 +89,7 @@
 //!
 //! [The guide] has an example for most of these tasks, and the repository has [whole programs].
 //!
-//! # Low-level modules
-//!
-//! [`dist`], [`epmd`] and [`gossip`] implement the three wire protocols, for programs that use them
-//! without a [`Node`]. Their encoders, decoders and state machines perform no I/O. Decoders treat
-//! all input as untrusted: they do not recurse, they allocate only in proportion to the input, and
-//! their errors include the byte offset.
+//! [`protocols`] is only for those who implement a node of their own.
 //!
 #![doc = concat!("[The guide]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/LIBRARY.md")]
 #![doc = concat!("[whole programs]: ", env!("CARGO_PKG_REPOSITORY"), "/tree/HEAD/examples")]
@@ -99,16 +104,16 @@ pub use beamlink_node::eventstore;
 #[doc(inline)]
 pub use beamlink_node::node::{connect, serve};
 #[doc(inline)]
-pub use beamlink_node::{Error, Node, cluster, discovery, node, otp, runtime};
+pub use beamlink_node::{Error, Node, cluster, discovery, node, otp, protocols, runtime};
 #[doc(inline)]
 pub use beamlink_term as term;
 #[cfg(feature = "testing")]
 #[doc(inline)]
 pub use beamlink_testing as testing;
 #[doc(inline)]
-pub use beamlink_wire::{
-    Cookie, GossipSecret, NodeName, NodeNameError, dist, epmd, gossip, throttle, tls,
-};
+pub use beamlink_wire::{Cookie, GossipSecret, NodeName, NodeNameError, gossip, tls};
+#[doc(hidden)]
+pub use beamlink_wire::{dist, epmd, throttle};
 
 /// Compiles the examples of the README and of the pages that have some.
 #[cfg(doctest)]

@@ -301,6 +301,54 @@ fn probe_shows_the_nodes_as_they_come_and_go() {
 }
 
 /// Runs on a host of its own, because every node on the same network would hear its gossip.
+/// The cluster has long names, which the program must learn from a heartbeat.
+#[test]
+#[ignore = "system"]
+fn service_joins_from_an_env_file_with_its_server_ready() {
+    let source = include_str!("../examples/service.rs")
+        .split_once("\n\n")
+        .unwrap()
+        .1;
+    for page in [
+        include_str!("../README.md"),
+        include_str!("../docs/LIBRARY.md"),
+    ] {
+        assert!(page.contains(source) && source.lines().count() <= 20);
+    }
+    let joined = Bridge::new(&["node0", "rust"]).and_then(|(_bridge, hosts)| {
+        let epmd = Epmd::start(4369, Some(&hosts[0]))?;
+        let options = BeamOptions::new(&Otp::host()?, "app@172.20.0.2", COOKIE, epmd.port());
+        let mut beam = BeamNode::start(options.on(&hosts[0]).env("FIXTURE_GOSSIP", "on"))?;
+        beam.value(
+            "spawn(fn -> :net_kernel.monitor_nodes(true); receive do {:nodeup, it} -> \
+             :persistent_term.put(:doubled, GenServer.call({:double, it}, 2)) end end)",
+        );
+        let folder = tempfile::tempdir().unwrap();
+        let file = format!("\u{feff}RELEASE_COOKIE=\"{COOKIE}\"\r\nBEAMLINK_STATE_DIR=none\r\n");
+        std::fs::write(folder.path().join(".env.cluster"), file).unwrap();
+        let program = built("service");
+        let words = [
+            "-C",
+            folder.path().to_str().unwrap(),
+            program.to_str().unwrap(),
+        ];
+        let service = Program::start("env".as_ref(), Some(&hosts[1]), &words, &[]);
+        service.wait_line(LIMIT, |line| {
+            line.starts_with("app@172.20.0.2 runs Elixir 1.")
+        });
+        beam.wait_until(":persistent_term.get(:doubled, nil)", "4", LIMIT);
+        assert_eq!(
+            beam.value("Node.list()"),
+            r#"[:"zz_maint_beamlink@172.20.0.3"]"#
+        );
+        assert_eq!(beam.log(), "[]");
+        Ok(())
+    });
+    if let Err(missing) = joined {
+        interop::skip("service_joins_from_an_env_file", &missing);
+    }
+}
+
 #[test]
 #[ignore = "system"]
 fn join_is_found_by_gossip() {

@@ -110,7 +110,7 @@ async fn who_writes_to_a_peer_that_is_gone_ends_the_connection() {
     peer.join().unwrap();
     let hello = Term::atom("hello");
     for _ in 0..3 {
-        let call = one.call(("nobody", &gone), &hello, LIMIT);
+        let call = one.call_server(("nobody", &gone), &hello, LIMIT);
         let _: Option<Result<Term, _>> = Box::pin(call).now_or_never();
     }
     let down = timeout(LIMIT, events.recv()).await.unwrap();

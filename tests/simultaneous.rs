@@ -79,7 +79,9 @@ async fn round(names: &[&str]) {
             let there = seen_by(&other.node, one.node.name());
             assert_ne!(here.dialled, there.dialled, "two ends of one connection");
             // It bears a call both ways.
-            let call = one.node.rpc(other.node.name(), "erlang", "node", ());
+            let call = one
+                .node
+                .apply::<Term>(other.node.name(), "erlang", "node", ());
             let answer = timeout(LIMIT, call.into_future()).await.unwrap();
             assert_eq!(answer, Ok(Term::Atom(other.node.name().atom().clone())));
         }

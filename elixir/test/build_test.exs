@@ -23,7 +23,12 @@ defmodule Beamlink.BuildTest do
   {:ok, _} = compile.()
   {:ok, _} = Supervisor.start_link([Shop.Pricing], strategy: :one_for_one, max_restarts: 0)
   server = Process.whereis(Shop.Pricing)
+  # The sources must be older than a run of cargo. After that run, nothing needs cargo.
+  Process.sleep(1100)
   compile.()
+  File.rename!("crate/target/debug/.fingerprint", "crate/target/debug/.away")
+  false = Shop.Pricing.__mix_recompile__?()
+  File.rename!("crate/target/debug/.away", "crate/target/debug/.fingerprint")
   {"first", ^server} = {File.read!("version"), Process.whereis(Shop.Pricing)}
 
   File.write!("crate/build.rs", ~s|fn main() { println!("cargo::rustc-env=VERSION=second") }|)

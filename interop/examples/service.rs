@@ -130,7 +130,7 @@ fn functions(node: &Node) {
         let node = handle.clone();
         async move {
             let peer = NodeName::new(peer.as_str())?;
-            Ok(node.rpc(&peer, "erlang", "apply", call).await?)
+            Ok(node.apply::<Term>(&peer, "erlang", "apply", call).await?)
         }
     });
 }

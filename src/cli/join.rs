@@ -5,12 +5,13 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use beamlink::cluster::{AtGuestLimit, Event, Refusal, RefusalKind};
+use beamlink::cluster::{Event, Refusal, RefusalKind};
 use beamlink::dist::HandshakeError;
 use beamlink::epmd::{EpmdError, RegisterError};
 use beamlink::gossip::VerdictKind;
 use beamlink::node::StartError;
 use beamlink::{Node, NodeName};
+use beamlink_node::settings::own_name;
 use beamlink_wire::shell::quoted;
 use tracing::Level;
 
@@ -19,7 +20,6 @@ use super::exit::Exit;
 use super::export::Exports;
 use super::log::Scribe;
 use super::output::{self, Notice, Output, start_log_with};
-use super::own_name;
 use super::reload::Reload;
 use super::service;
 use super::settings::{Flags, Settings};
@@ -162,66 +162,11 @@ struct HttpNotServed {
 async fn start(settings: &Settings, name: Option<String>) -> Result<Node, StartError> {
     let name = match name {
         Some(name) => name,
-        None => own_name::choose(settings).await,
+        None => own_name::by_lists(settings)
+            .await
+            .unwrap_or(settings.name.to_string()),
     };
-    let at_guest_limit = match settings.force_visible {
-        true => AtGuestLimit::StayVisible,
-        false => AtGuestLimit::HideUntilFree,
-    };
-    let mut builder = Node::builder(&name)
-        .cookie(settings.cookie.clone())
-        .epmd(settings.epmd)
-        .epmd_port(settings.epmd_port)
-        .epmd_addresses(settings.epmd_addresses.clone())
-        .dist_port(settings.dist_port.unwrap_or(0))
-        .hidden(settings.hidden)
-        .at_guest_limit(at_guest_limit)
-        .net_ticktime(settings.net_ticktime);
-    if let Some(port) = settings.peer_port {
-        builder = builder.peer_port(port);
-    }
-    if let Some(gossip) = &settings.gossip {
-        builder = builder.gossip(gossip.clone());
-    }
-    for address in &settings.gossip_also_at {
-        builder = builder.gossip_also_at(*address);
-    }
-    if let Some(tls) = &settings.tls {
-        builder = builder.tls(tls.clone());
-    }
-    if let Some(address) = settings.dist_addr {
-        builder = builder.dist_address(address);
-    }
-    for peer in &settings.peers {
-        let node = peer.node.clone();
-        builder = match (&peer.host, peer.port) {
-            (Some(host), Some(port)) => builder.peer_behind(node, host, port),
-            (None, Some(port)) => builder.peer_at(node, port),
-            (_, None) => builder.peer(node),
-        };
-    }
-    for discover in &settings.discover {
-        builder = discover.add_to(builder);
-    }
-    if let Some(reckon) = &settings.reckon {
-        builder = builder.discover(reckon.clone());
-    }
-    let Some(folder) = &settings.state_dir else {
-        return builder.start().await;
-    };
-    let Some(others) = &settings.state_dir_instead else {
-        return builder.state_folder(folder).start().await;
-    };
-    for folder in std::iter::once(folder).chain(others) {
-        match builder.clone().state_folder(folder).start().await {
-            Err(error @ StartError::StateFolder { .. }) => tracing::info!("{error}"),
-            started => return started,
-        }
-    }
-    tracing::info!(
-        "running without a state directory: the time at which this node leaves will not be recorded"
-    );
-    builder.start().await
+    settings.builder().name(&name).start().await
 }
 
 /// libcluster's nodes send a heartbeat every 5 s at least, and lists are read as often.

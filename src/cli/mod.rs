@@ -21,7 +21,6 @@ mod log;
 mod logs;
 mod names;
 mod output;
-mod own_name;
 mod pages;
 mod reload;
 mod remote;
@@ -54,7 +53,7 @@ use logs::LogsArgs;
 use names::NamesArgs;
 use pages::{CompletionsArgs, ManArgs};
 use remote::RemoteArgs;
-use settings::{Flags, Settings, Surroundings};
+use settings::{Joining, Only, Settings, Surroundings};
 use term::TermArgs;
 use top::TopArgs;
 use trace::TraceArgs;
@@ -127,7 +126,7 @@ struct JoinArgs {
     #[arg(value_name = "NODE")]
     nodes: Vec<String>,
     #[command(flatten)]
-    flags: Flags,
+    flags: Only<Joining>,
     /// Print each setting and its source, with secrets as fingerprints, and exit
     #[arg(long, hide_short_help = true)]
     print_config: bool,
@@ -183,8 +182,9 @@ pub(crate) fn run() -> ExitCode {
 }
 
 fn join(mut args: JoinArgs) -> Exit {
-    args.flags.add_peers(&args.nodes);
-    let resolved = Settings::even_without_cookie(&args.flags, &Surroundings::of_this_process());
+    args.flags.flags.add_peers(&args.nodes);
+    let resolved =
+        Settings::even_without_cookie(&args.flags.flags, &Surroundings::of_this_process());
     let error = match resolved {
         Ok((settings, no_cookie)) if args.print_config => {
             let exit = print_config(&settings);
@@ -193,7 +193,7 @@ fn join(mut args: JoinArgs) -> Exit {
                 None => return exit,
             }
         }
-        Ok((settings, None)) => return join::run(settings, &args.flags),
+        Ok((settings, None)) => return join::run(settings, &args.flags.flags),
         Ok((_, Some(error))) | Err(error) => error,
     };
     console::error(error);

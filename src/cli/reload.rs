@@ -77,7 +77,7 @@ impl<'a> Reload<'a> {
                 Settings::resolve(&flags, &Surroundings::of_this_process())
             });
             let read = match read.await {
-                Ok(Ok(settings)) => Ok((Secrets::of(&settings), settings.tls)),
+                Ok(Ok(settings)) => Ok((Secrets::of(&settings), settings.node.tls)),
                 Ok(Err(error)) => Err(error.to_string()),
                 Err(panicked) => Err(panicked.to_string()),
             };

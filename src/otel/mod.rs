@@ -23,7 +23,7 @@ use tokio::sync::oneshot;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::{Layer, Registry};
 
-pub(crate) use endpoint::{Endpoint, EndpointError};
+pub(crate) use endpoint::Endpoint;
 use sender::Sender;
 use spans::Spans;
 

@@ -43,7 +43,7 @@ fn the_first_signal_to_a_node_connects_to_it() {
         let peer = &peer();
         // All of them at once.
         let numbers: Vec<i64> = (0..50).collect();
-        let call = |number| node.call::<i64>(("echo", peer), number, SECONDS);
+        let call = |number| node.call_server::<i64>(("echo", peer), number, SECONDS);
         let answers = ground.run(join_all(numbers.iter().map(call)));
         assert_eq!(answers, numbers.into_iter().map(Ok).collect::<Vec<_>>());
         let is_connected = ":demand@localhost in Node.list(:hidden)";
@@ -52,7 +52,7 @@ fn the_first_signal_to_a_node_connects_to_it() {
         // Of a node that was lost a moment ago, the call fails at once.
         assert_eq!(ground.ask("Node.disconnect(:demand@localhost)"), "true");
         let begin = Instant::now();
-        while let Ok(number) = ground.run(node.call::<i64>(("echo", peer), &1, SECONDS)) {
+        while let Ok(number) = ground.run(node.call_server::<i64>(("echo", peer), &1, SECONDS)) {
             assert_eq!((number, begin.elapsed() < SECONDS), (1, true));
         }
         ground.expect(is_connected, "false");
@@ -104,7 +104,7 @@ fn an_unreachable_node_costs_each_caller_one_set_up_time() {
         let node = ground.run(node.start()).unwrap();
         let nobody: NodeName = "nobody@localhost".parse().unwrap();
         let begin = Instant::now();
-        let calls = (0..20).map(|_| node.call::<Term>(("echo", &nobody), &1, 10 * setup));
+        let calls = (0..20).map(|_| node.call_server::<Term>(("echo", &nobody), &1, 10 * setup));
         let answers = ground.run(join_all(calls));
         let down = CallError::NodeDown(Atom::from_static("nobody@localhost"));
         assert!(answers.iter().all(|answer| *answer == Err(down.clone())));

@@ -22,9 +22,9 @@ fn what_remote_code_prints_comes_to_the_caller() {
             IO.puts(:stdio, "last"); 42"#;
         let answer = ground
             .node()
-            .rpc(&peer(), "Elixir.Code", "eval_string", (code,))
+            .apply(&peer(), "Elixir.Code", "eval_string", (code,))
             .output(move |text| copy.lock().unwrap().push_str(text));
-        let (value, _binding): (i64, Term) = ground.run(answer.value()).unwrap();
+        let (value, _binding): (i64, Term) = ground.run(answer.into_future()).unwrap();
         assert_eq!(value, 42);
         let printed = printed.lock().unwrap().clone();
         assert_eq!(printed, "first ü€\n{a,1} é\nxyz\n%{b: 2}\nlast\n");
@@ -128,9 +128,9 @@ fn a_call_that_ends_early_can_end_its_function() {
         ground.expect("Process.exit(Process.whereis(:sleeper), :kill)", "true");
         let value = ground
             .node()
-            .rpc(&peer(), "Elixir.Enum", "sum", (vec![1, 2],))
+            .apply(&peer(), "Elixir.Enum", "sum", (vec![1, 2],))
             .ends_with_call();
-        assert_eq!(ground.run(value.value::<i64>()), Ok(3));
+        assert_eq!(ground.run(value.into_future()), Ok(3));
     });
 }
 
@@ -141,7 +141,7 @@ fn what_remote_code_logs_comes_to_the_caller() {
         let copy = logged.clone();
         let rpc = ground
             .node()
-            .rpc(
+            .apply::<Term>(
                 &peer(),
                 "logger",
                 "warning",

@@ -43,7 +43,7 @@ async fn with_each(name: &str, test: impl AsyncFn(&Node, &NodeName, ForeignNode)
 /// Returns the number of messages that were not calls, the number of exit signals, and the reason of the last one.
 async fn heard(node: &Node, peer: &NodeName) -> (i64, i64, Term) {
     let heard: Term = node
-        .call(("server", peer), &Atom::from_static("heard"), LIMIT)
+        .call_server(("server", peer), &Atom::from_static("heard"), LIMIT)
         .await
         .unwrap();
     match heard.as_tuple() {
@@ -62,8 +62,10 @@ async fn calls_casts_and_messages_reach_nodes_of_c_and_java() {
     let name = "calls_casts_and_messages_reach_nodes_of_c_and_java";
     with_each(name, async |node, peer, _foreign| {
         for request in ["one", "two"] {
-            let answer: (Atom, String) =
-                node.call(("server", peer), &request, LIMIT).await.unwrap();
+            let answer: (Atom, String) = node
+                .call_server(("server", peer), &request, LIMIT)
+                .await
+                .unwrap();
             assert_eq!((answer.0.as_str(), &*answer.1), ("echo", request));
         }
         node.cast(("server", peer), &"cast").await.unwrap();
@@ -71,7 +73,7 @@ async fn calls_casts_and_messages_reach_nodes_of_c_and_java() {
         assert_eq!(heard(node, peer).await, (2, 0, Term::atom("none")));
         // Nobody says that there is no such server: the time limit does.
         let none: Result<Term, _> = node
-            .call(("rex", peer), &"silence", Duration::from_millis(200))
+            .call_server(("rex", peer), &"silence", Duration::from_millis(200))
             .await;
         assert!(none.unwrap_err().to_string().starts_with("timeout"));
         assert_eq!(node.runtime().peers().len(), 1, "the connection has lasted");
@@ -84,7 +86,7 @@ async fn calls_casts_and_messages_reach_nodes_of_c_and_java() {
 async fn links_and_monitors_of_nodes_of_c_and_java_do_what_they_can() {
     let name = "links_and_monitors_of_nodes_of_c_and_java_do_what_they_can";
     with_each(name, async |node, peer, foreign| {
-        let server: Term = node.call(("server", peer), &Atom::from_static("self"), LIMIT).await.unwrap();
+        let server: Term = node.call_server(("server", peer), &Atom::from_static("self"), LIMIT).await.unwrap();
         let server: Pid = server.as_pid().unwrap().clone();
         let other = server.clone();
         let linked = node.spawn(async move |process: Process| {
@@ -129,7 +131,7 @@ async fn functions_run_by_rex_where_there_is_one() {
         async |node, peer, _foreign| {
             let limit = Duration::from_secs(2);
             let reversed = node
-                .rpc(peer, "java", "reverse", ("abc",))
+                .apply::<Term>(peer, "java", "reverse", ("abc",))
                 .timeout(limit)
                 .await;
             if reversed == Err(RpcError::RunsNoCode(peer.clone())) {
@@ -137,7 +139,7 @@ async fn functions_run_by_rex_where_there_is_one() {
                 return;
             }
             assert_eq!(reversed, Ok(Term::from("cba")));
-            let missing = node.rpc(peer, "lists", "sum", (vec![1],)).await;
+            let missing = node.apply::<Term>(peer, "lists", "sum", (vec![1],)).await;
             assert!(
                 matches!(missing, Err(RpcError::Undefined { arity: 1, .. })),
                 "{missing:?}"

@@ -81,7 +81,7 @@ fn a_frozen_peer_holds_up_nobody_else() {
         let value = ground.run(
             ground
                 .node()
-                .rpc(peer, "erlang", "node", ())
+                .apply::<Term>(peer, "erlang", "node", ())
                 .timeout(TIMEOUT)
                 .into_future(),
         );
@@ -106,7 +106,7 @@ fn a_frozen_peer_holds_up_nobody_else() {
     let value = ground.run(
         ground
             .node()
-            .rpc(&frozen_name, "erlang", "node", ())
+            .apply::<Term>(&frozen_name, "erlang", "node", ())
             .into_future(),
     );
     assert_eq!(value, Ok(Term::Atom(frozen_name.atom().clone())));

@@ -26,20 +26,20 @@ fn a_handle_does_what_the_node_does_and_does_not_keep_it_alive() {
             assert!(matches!(first, Some(Event::Up { node, .. }) if node == *peer));
             let elsewhere = tokio::spawn(async move {
                 let peer = crate::calls::ground::peer();
-                let sum = handle.rpc(&peer, "lists", "sum", (vec![1, 2, 3],));
-                let sum: i64 = sum.value().await.unwrap();
-                let echoed = handle.call(("echo", &peer), &sum, SECONDS).await;
+                let sum = handle.apply(&peer, "lists", "sum", (vec![1, 2, 3],));
+                let sum: i64 = sum.await.unwrap();
+                let echoed = handle.call_server(("echo", &peer), &sum, SECONDS).await;
                 let evaluated = handle.eval_erlang(&peer, "6 * 7").run().await;
                 (echoed, evaluated.unwrap().shown)
             });
             assert_eq!(elsewhere.await.unwrap(), (Ok(6), "42".to_owned()));
 
             node.stop().await;
-            let called = used.call::<Term>(("echo", peer), &1, SECONDS).await;
+            let called = used.call_server::<Term>(("echo", peer), &1, SECONDS).await;
             assert_eq!(called, Err(CallError::NodeDown(peer.atom().clone())));
             let sent = used.send(("echo", peer), &1).await;
             assert_eq!(sent, Err(SendError::NotConnected(peer.atom().clone())));
-            let node = used.rpc(peer, "erlang", "node", ()).await;
+            let node = used.apply::<Term>(peer, "erlang", "node", ()).await;
             assert_eq!(node, Err(RpcError::NoConnection(peer.clone())));
             let peer = peer.clone();
             assert_eq!(used.connect(&peer).await, Err(DialError::Stopped { peer }));

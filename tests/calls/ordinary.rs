@@ -27,17 +27,14 @@ fn names_come_from_strings_and_events_are_streams() {
         let (node, peer) = (ground.node(), &peer());
         node.export(&module, &echo, |(number,): (i64,)| Ok(number));
         ground.run(async {
-            assert_eq!(
-                node.rpc(peer, &module, &function, (-1,)).value().await,
-                Ok(1)
-            );
-            assert_eq!(node.call((&echo, peer), &2, LIMIT).await, Ok(2));
+            assert_eq!(node.apply(peer, &module, &function, (-1,)).await, Ok(1));
+            assert_eq!(node.call_server((&echo, peer), &2, LIMIT).await, Ok(2));
             assert_eq!(node.via(peer, &global).call(&echo, &3, LIMIT).await, Ok(3));
 
-            let called = node.rpc(peer, &long, &function, ()).await;
+            let called = node.apply::<Term>(peer, &long, &function, ()).await;
             assert!(matches!(called, Err(RpcError::Arguments(_))), "{called:?}");
             assert!(node.rpc_cast(peer, &module, &long, ()).await.is_err());
-            let called = node.call::<Term>((&long, peer), &2, LIMIT).await;
+            let called = node.call_server::<Term>((&long, peer), &2, LIMIT).await;
             assert!(matches!(called, Err(CallError::NoProcess(_))), "{called:?}");
             for found in [
                 node.global().whereis(&long).await,

@@ -58,7 +58,7 @@ fn a_call_to_a_lost_peer_says_why_and_how_long_it_is_not_dialled() {
         let peer = peer();
         let call = ground
             .node()
-            .call::<Term>(("echo", &peer), &1, Duration::from_secs(5));
+            .call_server::<Term>(("echo", &peer), &1, Duration::from_secs(5));
         let error = ground.run(call).unwrap_err();
         assert!(matches!(error, CallError::NodeDown(_)), "{error}");
         let outage = ground.run(ground.node().outage(&peer)).unwrap();

@@ -314,12 +314,15 @@ fn a_call_to_a_beam_ends_with_a_value_or_the_reason() {
         |ground| {
             let (node, peer) = (ground.node(), &peer());
             let call = |module, function, arguments: Vec<Term>| {
-                ground.run(node.rpc(peer, module, function, arguments).into_future())
+                ground.run(
+                    node.apply::<Term>(peer, module, function, arguments)
+                        .into_future(),
+                )
             };
             let sum: i64 = ground
                 .run(
-                    node.rpc(peer, "Elixir.Enum", "sum", (vec![1, 2, 3],))
-                        .value(),
+                    node.apply(peer, "Elixir.Enum", "sum", (vec![1, 2, 3],))
+                        .into_future(),
                 )
                 .unwrap();
             assert_eq!(sum, 6);
@@ -356,15 +359,18 @@ fn a_call_to_a_beam_ends_with_a_value_or_the_reason() {
                 other => panic!("{other:?}"),
             }
             let slow = node
-                .rpc(peer, "timer", "sleep", (2000,))
+                .apply::<Term>(peer, "timer", "sleep", (2000,))
                 .timeout(Duration::from_millis(50));
             let slow = ground.run(slow.into_future());
             assert_eq!(slow, Err(RpcError::Timeout(Duration::from_millis(50))));
             let elsewhere = "nobody@localhost".parse().unwrap();
-            let gone = ground.run(node.rpc(&elsewhere, "erlang", "node", ()).into_future());
+            let gone = ground.run(
+                node.apply::<Term>(&elsewhere, "erlang", "node", ())
+                    .into_future(),
+            );
             assert_eq!(gone, Err(RpcError::NoConnection(elsewhere.clone())));
             let own = node.name().clone();
-            let here = ground.run(node.rpc(&own, "erlang", "node", ()).into_future());
+            let here = ground.run(node.apply::<Term>(&own, "erlang", "node", ()).into_future());
             assert_eq!(here, Ok(Term::Atom(own.atom().clone())));
 
             let all = [peer.clone(), elsewhere];
@@ -392,6 +398,6 @@ fn a_call_to_a_beam_ends_with_a_value_or_the_reason() {
 fn echo_pid(ground: &Pair) -> beamlink::term::Pid {
     let pid = ground
         .node()
-        .rpc(&peer(), "erlang", "whereis", (Atom::from_static("echo"),));
-    ground.run(pid.value()).unwrap()
+        .apply(&peer(), "erlang", "whereis", (Atom::from_static("echo"),));
+    ground.run(pid.into_future()).unwrap()
 }

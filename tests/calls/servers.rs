@@ -316,19 +316,19 @@ fn servers_of_the_beam_answer_or_we_know_why_not() {
         let (node, peer) = (ground.node(), &peer());
         let second = Duration::from_secs(5);
         let echoed: (String, i64) = ground
-            .run(node.call(("echo", peer), &("hello", 7), second))
+            .run(node.call_server(("echo", peer), &("hello", 7), second))
             .unwrap();
         assert_eq!(echoed, ("hello".to_owned(), 7));
         ground
             .run(node.cast(("counter", peer), &Term::atom("inc")))
             .unwrap();
         let count: i64 = ground
-            .run(node.call(("counter", peer), &Term::atom("get"), second))
+            .run(node.call_server(("counter", peer), &Term::atom("get"), second))
             .unwrap();
         assert_eq!(count, 1);
 
         let call = |server: &'static str, request: Term, limit: Duration| {
-            ground.run(node.call::<Term>((server, peer), &request, limit))
+            ground.run(node.call_server::<Term>((server, peer), &request, limit))
         };
         let absent = call("nobody", Term::atom("x"), second).unwrap_err();
         assert!(matches!(absent, CallError::NoProcess(_)), "{absent}");
@@ -346,12 +346,12 @@ fn servers_of_the_beam_answer_or_we_know_why_not() {
         );
         let elsewhere = "nobody@localhost".parse().unwrap();
         let gone = ground
-            .run(node.call::<Term>(("echo", &elsewhere), &1, second))
+            .run(node.call_server::<Term>(("echo", &elsewhere), &1, second))
             .unwrap_err();
         assert!(matches!(gone, CallError::NodeDown(_)), "{gone}");
         // An answer of another type is an error.
         let wrong = ground
-            .run(node.call::<i64>(("echo", peer), &"text", second))
+            .run(node.call_server::<i64>(("echo", peer), &"text", second))
             .unwrap_err();
         assert!(matches!(wrong, CallError::Answer(_)), "{wrong}");
 
@@ -375,14 +375,15 @@ fn a_call_of_our_own_server_is_the_same() {
         let own = node.name().clone();
         let add = Term::tuple([Term::atom("add"), Term::from(5)]);
         assert_eq!(
-            ground.run(node.call::<i64>(("store", &own), &add, second)),
+            ground.run(node.call_server::<i64>(("store", &own), &add, second)),
             Ok(5)
         );
         let nobody = ground
-            .run(node.call::<Term>(("nobody", &own), &add, second))
+            .run(node.call_server::<Term>(("nobody", &own), &add, second))
             .unwrap_err();
         assert!(matches!(nobody, CallError::NoProcess(_)), "{nobody}");
-        let panic = ground.run(node.call::<Term>(("store", &own), &Term::atom("panic"), second));
+        let panic =
+            ground.run(node.call_server::<Term>(("store", &own), &Term::atom("panic"), second));
         assert!(matches!(panic, Err(CallError::Exit(_))), "{panic:?}");
     });
 }

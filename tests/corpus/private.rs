@@ -1,11 +1,9 @@
 //! Checks of parsers that do not belong to the public interface.
 #![allow(dead_code, reason = "each target runs one of them")]
 
-#[path = "../../src/cli/settings/env_file.rs"]
-mod env_file;
-
 use beamlink::otp::eval::plain;
 use beamlink::term::Term;
+use beamlink_node::settings::env_file;
 
 /// Every variable and every fault of an environment file has its line.
 pub(crate) fn env_file(bytes: &[u8]) {

@@ -2,7 +2,7 @@
 
 use beamlink::otp::pubsub::{Broadcast, PubSub, PubSubError, Subscription, SubscriptionError};
 use beamlink::runtime::PeerAddress;
-use beamlink::term::Atom;
+use beamlink::term::{Atom, Term};
 use beamlink::{Node, NodeName};
 use interop::BeamNode;
 use serde::Serialize;
@@ -75,7 +75,7 @@ fn no_broadcast_is_missed_after_ready() {
             let broadcast = (&name, "t", number);
             ground.run(async {
                 pubsub.ready().await.unwrap();
-                let sent = node.rpc(&a, "Elixir.Fixture.PubSub", "broadcast", broadcast);
+                let sent = node.apply::<Term>(&a, "Elixir.Fixture.PubSub", "broadcast", broadcast);
                 sent.timeout(LIMIT).await.unwrap();
             });
             assert_eq!(next(ground, &mut t), number);
@@ -205,7 +205,8 @@ fn an_event_names_only_a_dispatcher_that_its_node_has() {
         // A busy machine may delay the answers, and a topic without subscribers is harmless.
         ground.until(|| send("unused"), refused.clone());
         let peer = "without@localhost".parse().unwrap();
-        let same_question = node.rpc(&peer, "code", "ensure_loaded", (Atom::from_static("none"),));
+        let same_question =
+            node.apply::<Term>(&peer, "code", "ensure_loaded", (Atom::from_static("none"),));
         ground.run(same_question.into_future()).unwrap();
         assert_eq!(send("t"), refused);
         frozen.thaw();

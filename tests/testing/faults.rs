@@ -47,7 +47,9 @@ async fn faults(shop: Mix) -> Outcome {
     assert!(cluster[0].eval::<bool>(knows).await?);
 
     cluster.freeze(2);
-    let call = cluster.node().rpc(cluster[2].name(), "erlang", "node", ());
+    let call = cluster
+        .node()
+        .apply::<Term>(cluster[2].name(), "erlang", "node", ());
     assert!(call.timeout(Duration::from_millis(300)).await.is_err());
     assert!(matches!(cluster.heal().await, Err(TestError::Frozen(_))));
     cluster.restart(1).await?;

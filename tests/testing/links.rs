@@ -22,7 +22,7 @@ async fn a_silent_partition_makes_two_holders_of_a_global_name() -> Outcome {
     let mut alive = 0;
     for (node, pid) in cluster.beams().iter().zip(leaders) {
         alive += u8::from(
-            node.call::<bool>("erlang", "is_process_alive", (pid,))
+            node.apply::<bool>("erlang", "is_process_alive", (pid,))
                 .await?,
         );
     }
@@ -62,7 +62,7 @@ async fn a_link_is_held_one_way_delayed_and_limited() -> Outcome {
     let echo = async |bytes: usize| {
         let text: String = ('a'..='w').cycle().take(bytes).collect();
         let begin = Instant::now();
-        let call = rust.rpc(cluster[0].name(), "binary", "copy", (&text,));
+        let call = rust.apply::<Term>(cluster[0].name(), "binary", "copy", (&text,));
         assert!(call.await.unwrap() == Term::from(text));
         begin.elapsed().as_millis()
     };

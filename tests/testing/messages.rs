@@ -76,7 +76,7 @@ async fn a_test_that_passes_shows_the_warnings() -> Outcome {
         let refused = node.start_child("{Agent, fn -> exit(:early) end}").await;
         assert!(refused.is_err());
         let kill = (node.start_child(STAYS).await?, Term::atom("kill"));
-        node.call::<bool>("erlang", "exit", kill).await?;
+        node.apply::<bool>("erlang", "exit", kill).await?;
         node.start_child(CRASHES).await?;
         return Ok(());
     }
@@ -106,13 +106,13 @@ async fn the_crash_of_a_linked_child_fails_the_test() -> Outcome {
     let Some(shop) = shop() else { return Ok(()) };
     let mut cluster = shop.start().await?;
     let stopped = cluster[0].start_linked_child(STAYS).await?;
-    let stop = cluster[0].call::<Atom>("Elixir.Agent", "stop", (stopped,));
+    let stop = cluster[0].apply::<Atom>("Elixir.Agent", "stop", (stopped,));
     stop.await?;
     let kill = (
         cluster[0].start_linked_child(STAYS).await?,
         Term::atom("kill"),
     );
-    cluster[0].call::<bool>("erlang", "exit", kill).await?;
+    cluster[0].apply::<bool>("erlang", "exit", kill).await?;
     let error = cluster.check().await.unwrap_err();
     assert!(
         error.to_string().ends_with("has crashed: killed"),
@@ -136,5 +136,45 @@ async fn the_crash_of_a_linked_child_fails_the_test() -> Outcome {
     let panic = catch_unwind(AssertUnwindSafe(|| drop(cluster))).unwrap_err();
     let message = panic.downcast::<String>().unwrap();
     assert!(message.contains("(RuntimeError) boom"), "{message}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_failed_call_shows_the_stack_the_value_and_its_line() -> Outcome {
+    let Some(shop) = shop() else { return Ok(()) };
+    if std::env::var_os(INNER).is_none() {
+        let output = this_test_again().env("RUST_TEST_NOCAPTURE", "1").output()?;
+        assert!(output.status.success(), "{output:?}");
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(text.contains(concat!("the call at ", file!())), "{text}");
+        let error = shop
+            .setup("Node.set_cookie(:own)")
+            .start()
+            .await
+            .unwrap_err();
+        assert!(
+            error.to_string().contains("has changed the cookie"),
+            "{error}"
+        );
+        return Ok(());
+    }
+    let cluster = shop.start().await?;
+    let raised = cluster[0]
+        .apply::<i64>("Elixir.Enum", "fetch!", (vec![1], 5))
+        .await;
+    let raised = raised.unwrap_err().to_string();
+    assert!(
+        raised.contains("lib/enum.ex:") && raised.contains("Enum.fetch!/2"),
+        "{raised}"
+    );
+    let unfit = cluster[0]
+        .eval::<i64>("{:ok, 7}")
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        unfit.contains("{:ok, 7}; read it as a `Result`") && !unfit.contains("[0]"),
+        "{unfit}"
+    );
     Ok(())
 }

@@ -6,6 +6,7 @@ mod faults;
 mod links;
 mod messages;
 mod phoenix;
+mod services;
 mod settings;
 mod starts;
 

@@ -39,6 +39,28 @@ async fn a_cluster_has_its_own_database_until_it_is_dropped() -> Outcome {
     Ok(())
 }
 
+#[tokio::test]
+async fn a_test_prepares_the_database_itself_and_a_running_node_drops_it() -> Outcome {
+    if !has_elixir() {
+        return Ok(());
+    }
+    let server = tempfile::tempdir()?;
+    let web = super::project("web").env("DATABASE", server.path().join("web_test"));
+    let load = r#"File.write!(Web.Repo.config()[:database], "loaded", [:append])"#;
+    let cluster = web.phoenix_without_migrations().setup(load).start().await?;
+    let read = "File.read!(Web.Repo.config()[:database])";
+    assert_eq!(cluster[0].eval::<String>(read).await?, "loaded");
+    // Another VM would have the project's module, and drop the database without a trace.
+    let traced = r#"defmodule Web.Repo do
+        def storage_down(options), do: File.write(options[:database], "down")
+    end; :ok"#;
+    cluster[0].eval::<()>(traced).await?;
+    drop(cluster);
+    let database = server.path().read_dir()?.next().unwrap()?.path();
+    assert_eq!(std::fs::read_to_string(database)?, "down");
+    Ok(())
+}
+
 /// Sends a request to a node's endpoint, and returns the body of the response.
 async fn request(node: &Beam, request: &str) -> Result<String, beamlink::Error> {
     let url = node.endpoint_url("Catalog.Endpoint").await?;

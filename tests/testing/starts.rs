@@ -17,7 +17,7 @@ async fn a_test_calls_the_application_and_reads_its_log() -> Outcome {
         .start()
         .await?;
     let node = &cluster[0];
-    assert_eq!(node.call::<i64>("Elixir.Shop", "sell", (2,)).await?, 3);
+    assert_eq!(node.apply::<i64>("Elixir.Shop", "sell", (2,)).await?, 3);
     node.eval::<Term>("IO.write(\"no newline\")").await?;
     let log = node.log();
     assert!(
@@ -110,7 +110,7 @@ async fn twenty_clusters_do_not_see_each_other() -> Outcome {
     let Some(shop) = shop() else { return Ok(()) };
     let sell = async |stock: i64| -> Outcome {
         let cluster = shop.clone().env("STOCK", stock.to_string()).start().await?;
-        let left: i64 = cluster[0].call("Elixir.Shop", "sell", (1,)).await?;
+        let left: i64 = cluster[0].apply("Elixir.Shop", "sell", (1,)).await?;
         assert_eq!(left, stock - 1);
         Ok(())
     };

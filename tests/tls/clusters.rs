@@ -64,16 +64,16 @@ fn takes_part(otp: &Otp, way: &Way) -> Result<(), Missing> {
     ground.tokio.block_on(node.connect(&peer())).unwrap();
     beam.wait_until("Node.list()", &format!("[:{OWN}]"), LIMIT);
     let mebibytes = vec![7_u8; 3 << 20];
-    let sum = node.rpc(&peer(), "Elixir.Enum", "sum", (vec![1, 2, 3],));
-    let sum: i64 = ground.tokio.block_on(sum.value()).unwrap();
+    let sum = node.apply(&peer(), "Elixir.Enum", "sum", (vec![1, 2, 3],));
+    let sum: i64 = ground.tokio.block_on(sum.into_future()).unwrap();
     assert_eq!(sum, 6, "{}", way.name);
-    let echoed = node.rpc(
+    let echoed = node.apply::<Term>(
         &peer(),
         "Elixir.Function",
         "identity",
         (Term::Binary(mebibytes.clone().into()),),
     );
-    let echoed: Term = ground.tokio.block_on(echoed.value()).unwrap();
+    let echoed: Term = ground.tokio.block_on(echoed.into_future()).unwrap();
     assert!(echoed == Term::Binary(mebibytes.into()), "{}", way.name);
     let ask = format!(
         "text = :binary.copy(\"x\", 5000000); text == :erpc.call(:\"{OWN}\", Metrics, :echo, [text])"

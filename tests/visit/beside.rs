@@ -137,7 +137,7 @@ fn connect_runs_many_times_at_once_and_leads_to_a_probe() {
                 .take(20);
             let apps = join_all(ways.map(async |way| way.await.unwrap())).await;
             for app in &apps {
-                assert_eq!(app.call("Elixir.Enum", "sum", (vec![1, 2],)).await, Ok(3));
+                assert_eq!(app.apply("Elixir.Enum", "sum", (vec![1, 2],)).await, Ok(3));
             }
             let app = &apps[3];
             let lists = app

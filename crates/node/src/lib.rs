@@ -9,8 +9,8 @@
 //! beamlink = { package = "beamlink-node", path = "../beamlink/crates/node" }
 //! ```
 //!
-//! Begin with [`connect`] to call a node, with [`Node::builder`] to join a cluster, or with
-//! [`serve`] for a program under an Elixir supervisor.
+//! Begin with [`connect`] to call a node, with [`Node::from_env_file`] to join a cluster, or
+//! with [`serve`] for a program under an Elixir supervisor.
 //!
 //! The features are `tls`, `dns`, `kubernetes` and `eventstore`, and for conversions `chrono`,
 //! `rust_decimal` and `eetf`. Items that the documentation hides serve beamlink's other crates, and
@@ -28,6 +28,8 @@ pub mod otp;
 #[doc(hidden)]
 pub mod resolve;
 pub mod runtime;
+#[doc(hidden)]
+pub mod settings;
 mod stderr_log;
 mod stream;
 mod tally;
@@ -39,7 +41,18 @@ use beamlink_wire::{is_of_guest, is_of_visitor, lock, log};
 #[doc(inline)]
 pub use beamlink_term as term;
 #[doc(inline)]
-pub use beamlink_wire::{
-    Cookie, GossipSecret, NodeName, NodeNameError, dist, epmd, gossip, throttle, tls,
-};
+pub use beamlink_wire::{Cookie, GossipSecret, NodeName, NodeNameError, gossip, tls};
+#[doc(hidden)]
+pub use beamlink_wire::{dist, epmd, throttle};
 pub use node::{Error, Node, Visitor, connect, serve};
+
+/// Distribution and EPMD, for programs that implement them without a [`Node`]. [`gossip`] has the
+/// third protocol. Both modules are also at the root of the crate.
+///
+/// Their encoders, decoders and state machines perform no I/O. Decoders treat all input as
+/// untrusted: they do not recurse, they allocate only in proportion to the input, and their errors
+/// include the byte offset.
+pub mod protocols {
+    #[doc(inline)]
+    pub use beamlink_wire::{dist, epmd};
+}

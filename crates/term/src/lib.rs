@@ -27,23 +27,24 @@
 //! | integers of up to 128 bits | integer | |
 //! | [`BigInt`] with [`as_integer`] | integer | |
 //! | `f32`, `f64`, finite | float | integer |
-//! | `char`, `&str`, `String` | binary in UTF-8 | most atoms |
+//! | `char`, `&str`, `String` | binary in UTF-8 | a node name; an atom that is the key of a map |
 //! | … with [`charlist`] | list of code points | |
 //! | … with [`as_atom`] | atom | |
 //! | [`Bytes`](bytes::Bytes), `Vec<u8>` with [`as_binary`] | binary | |
 //! | `Vec`, also `Vec<u8>` | list | |
 //! | tuple, tuple struct, array | tuple | |
-//! | `HashMap`, `BTreeMap` | map; keys convert like other values, so `String`s are binaries | |
+//! | `HashMap`, `BTreeMap` | map; keys convert like other values, so `String`s are binaries | atom keys, as `String`s |
 //! | … with [`atom_keys`] | map with atom keys | |
 //! | map, struct or `Vec` of pairs with [`keyword`] | keyword list | |
 //! | [`Term`], [`Atom`], [`Pid`], [`Reference`], [`Port`] | itself | |
 //!
 //! [`elixir`] has dates, `Decimal`, `MapSet`, ranges, keyword options, records and iodata.
 //!
-//! Lists, atoms and numbers are accepted in all of their encodings. An atom such as a node name can
-//! be read as a `String`, except `nil`, `:undefined`, `:null`, `true`, `false`, `:ok` and `:error`:
-//! functions return these when they have no string. Read an [`Atom`] to accept all of them. A
-//! charlist is not a `String`, and `nil` is not `:undefined`.
+//! Lists, atoms and numbers are accepted in all of their encodings. Only two kinds of atom can be
+//! read as a `String`: one with `@`, which is a node name, and the key of a map. If a map has both
+//! `:a` and `"a"`, only one of them remains. Functions return other atoms when they have no string,
+//! so read those as an [`Atom`] or an enum. A charlist is not a `String`, and `nil` is not
+//! `:undefined`. `serde_json::Value` takes maps, lists, tuples, numbers, strings and atoms.
 //!
 //! ```
 //! use beamlink::term::{Atom, Term, from_term, to_term};

@@ -88,13 +88,75 @@ impl Beam {
         &self.directory
     }
 
-    /// Calls a function, as [`Node::rpc`](beamlink_node::Node::rpc) does. What the function prints
-    /// and logs goes to the [log](Beam::log).
+    /// Calls a function, as [`Node::apply`](beamlink_node::Node::apply) does. What the function
+    /// prints and logs goes to the [log](Beam::log).
     ///
     /// # Errors
-    /// Fails if the function raises, takes too long, or returns another type than `T`. Like each
-    /// step, it also fails if a node of the cluster or an application has exited.
-    pub async fn call<T: DeserializeOwned>(
+    /// Fails if the function raises, takes too long, or returns another type than `T`. It then also
+    /// prints the line of this call, and the exception as the node formats it. Like each step, it
+    /// fails too if a node of the cluster or an application has exited.
+    #[track_caller]
+    pub fn apply<T: DeserializeOwned>(
+        &self,
+        module: &str,
+        function: &str,
+        arguments: impl IntoArguments,
+    ) -> impl Future<Output = Result<T, TestError>> {
+        self.explained(
+            self.checked(module, function, arguments),
+            Location::caller(),
+        )
+    }
+
+    /// The former name of [`Beam::apply`].
+    ///
+    /// # Errors
+    /// As [`Beam::apply`].
+    #[deprecated = "use `apply`, as on a `Node` and a `Visitor`"]
+    #[track_caller]
+    pub fn call<T: DeserializeOwned>(
+        &self,
+        module: &str,
+        function: &str,
+        arguments: impl IntoArguments,
+    ) -> impl Future<Output = Result<T, TestError>> {
+        self.apply(module, function, arguments)
+    }
+
+    /// Prints what the error of a call has no place for. A test that fails shows it.
+    async fn explained<T>(
+        &self,
+        call: impl Future<Output = Result<T, TestError>>,
+        caller: &Location<'_>,
+    ) -> Result<T, TestError> {
+        let error = match call.await {
+            Err(TestError::Call { error, .. }) => error,
+            other => return other,
+        };
+        let raised = match &*error {
+            RpcError::Error { reason, stack } => Some(("error", reason.clone(), stack.clone())),
+            RpcError::Exit(reason) | RpcError::Signal(reason) => {
+                Some(("exit", reason.clone(), Term::nil()))
+            }
+            _ => None,
+        };
+        let mut text = error.to_string();
+        if let Some((class, reason, stack)) = raised {
+            let arguments = Ok(vec![Term::atom(class), reason, stack]);
+            text = self
+                .request("Elixir.Exception", "format", arguments)
+                .await
+                .unwrap_or(text);
+        }
+        eprintln!(
+            "{}: the call at {caller} has failed: {}",
+            self.name,
+            text.trim_end()
+        );
+        Err(self.failed(*error))
+    }
+
+    async fn checked<T: DeserializeOwned>(
         &self,
         module: &str,
         function: &str,
@@ -129,7 +191,7 @@ impl Beam {
     }
 
     /// Calls a function for the cluster itself, which checks the nodes once for a whole step.
-    pub(crate) async fn apply(
+    pub(crate) async fn ask(
         &self,
         module: &str,
         function: &str,
@@ -142,10 +204,21 @@ impl Beam {
     /// Evaluates Elixir code, and returns its value. Use [`Term`] for a value of any type.
     ///
     /// # Errors
-    /// As [`Beam::call`], and if the code does not compile.
-    pub async fn eval<T: DeserializeOwned>(&self, code: &str) -> Result<T, TestError> {
-        let evaluated = self.call("Elixir.Code", "eval_string", (code,)).await;
-        evaluated.map(|(value, IgnoredAny)| value)
+    /// As [`Beam::apply`], and if the code does not compile.
+    #[track_caller]
+    pub fn eval<T: DeserializeOwned>(
+        &self,
+        code: &str,
+    ) -> impl Future<Output = Result<T, TestError>> {
+        self.explained(self.value_of(code), Location::caller())
+    }
+
+    async fn value_of<T: DeserializeOwned>(&self, code: &str) -> Result<T, TestError> {
+        let evaluated = self.checked("Elixir.Code", "eval_string", (code,)).await;
+        let (value, IgnoredAny): (Term, _) = evaluated?;
+        value
+            .into_answer()
+            .map_err(|error| self.failed(RpcError::Answer(error)))
     }
 
     /// Starts a process that outlives the call, as ExUnit's `start_supervised!` does. `child` is
@@ -188,7 +261,7 @@ impl Beam {
               other -> raise \"the child did not start: \" <> inspect(other)
             end"
         );
-        let (pid, printed) = self.eval(&start).await?;
+        let (pid, printed) = self.explained(self.value_of(&start), caller).await?;
         self.health.children.add(Child {
             node: self.name.clone(),
             pid: printed,
@@ -204,11 +277,11 @@ impl Beam {
     /// `http://127.0.0.1:41234`. The port changes with each restart.
     ///
     /// # Errors
-    /// As [`Beam::call`], and if the endpoint does not listen: see
+    /// As [`Beam::apply`], and if the endpoint does not listen: see
     /// [`Mix::phoenix`](crate::Mix::phoenix).
     pub async fn endpoint_url(&self, endpoint: &str) -> Result<String, TestError> {
         let module = format!("Elixir.{}", endpoint.trim_start_matches("Elixir."));
-        let info = self.call(&module, "server_info", (Atom::from_static("http"),));
+        let info = self.checked(&module, "server_info", (Atom::from_static("http"),));
         let info: Result<(IgnoredAny, u16), IgnoredAny> = info.await?;
         let (_, port) = info.map_err(|_| {
             TestError::Settings(format!("{endpoint} does not listen: call `Mix::phoenix`"))
@@ -231,7 +304,7 @@ impl Beam {
     pub fn wait_until(&self, code: &str) -> impl Future<Output = Result<(), TestError>> {
         let caller = Location::caller();
         async move {
-            let parsed = self.call::<IgnoredAny>("Elixir.Code", "string_to_quoted!", (code,));
+            let parsed = self.checked::<IgnoredAny>("Elixir.Code", "string_to_quoted!", (code,));
             let what = format!("`{code}` at {caller}");
             let waited = match parsed.await {
                 Ok(_) => self.retry(&what, || self.evaluate(code, caller)).await,
@@ -250,7 +323,7 @@ impl Beam {
         let binding = vec![(Atom::from_static("code"), code)];
         // The node would send back each variable that the script binds outside a block.
         let script = concat!("if true do\n", include_str!("scripts/condition.exs"), "end");
-        let evaluated = self.call("Elixir.Code", "eval_string", (script, binding));
+        let evaluated = self.checked("Elixir.Code", "eval_string", (script, binding));
         let ((is_done, text), IgnoredAny): ((bool, Option<String>), _) = evaluated.await?;
         if !is_done {
             return Ok(Attempt::NotYet(text.unwrap_or_default()));
@@ -354,11 +427,18 @@ impl Beam {
         };
         let user = async {
             beam.health.connect(&beam.name).await?;
-            beam.apply("erlang", "whereis", &[&Atom::from_static("user")])
+            beam.ask("erlang", "whereis", &[&Atom::from_static("user")])
                 .await
         };
         beam.user = match user.await {
             Ok(user) => user.as_pid().cloned(),
+            Err(error) if error.to_string().contains("cookie mismatch") => {
+                return Err(TestError::Settings(format!(
+                    "{} runs, but its application has changed the cookie, so the test cannot \
+                     connect: leave Node.set_cookie/1 out in tests",
+                    beam.name
+                )));
+            }
             Err(error) => {
                 let output = format!("{}{error}", beam.output());
                 return Err(TestError::Start {
@@ -398,9 +478,32 @@ impl Beam {
 
     /// Connects this node to `other`. That can fail for a moment after a disconnect.
     pub(crate) async fn connect(&self, other: &Beam) -> Result<(), TestError> {
-        let connect = || self.call::<bool>("net_kernel", "connect_node", (other.name.atom(),));
+        let connect = || self.checked::<bool>("net_kernel", "connect_node", (other.name.atom(),));
         let what = format!("a connection to {}", other.name);
         self.retry(&what, connect).await
+    }
+
+    /// Connects this node to a Rust node, as long as that `runs`. Only a ping shows that an earlier
+    /// connection still works.
+    pub(crate) async fn connect_rust(
+        &self,
+        node: &NodeName,
+        runs: impl Fn() -> bool,
+    ) -> Result<(), TestError> {
+        let ping = || async {
+            Ok(!runs()
+                || self.ask("net_adm", "ping", &[node.atom()]).await?.as_atom() == Some("pong"))
+        };
+        self.retry(&format!("a connection to {node}"), ping).await
+    }
+
+    /// Blocks to drop the cluster's databases, which spares the watchdog the boot of another VM.
+    pub(crate) fn drop_databases(&self) -> bool {
+        let code = format!(
+            "Code.eval_string({:?}); :ok",
+            include_str!("scripts/cleanup.exs").as_bytes()
+        );
+        self.state == State::Running && self.vm.ask(&code, self.limit) == Some(Ok(":ok".to_owned()))
     }
 
     /// Blocks until the node is idle and stops no process, which could still take an application

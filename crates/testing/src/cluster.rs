@@ -1,16 +1,19 @@
 //! The running nodes of a test, and the faults that a test can cause.
 
+use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::ops::Index;
 use std::panic::Location;
 use std::path::Path;
-use std::sync::Arc;
+use std::process::Command;
+use std::sync::{Arc, Mutex};
 
 use beamlink_node::Node;
 use beamlink_node::node::NodeBuilder;
 use beamlink_term::Atom;
-use beamlink_wire::Cookie;
 use beamlink_wire::epmd::EpmdMode;
+use beamlink_wire::lock::Lock;
+use beamlink_wire::{Cookie, NodeName};
 use futures_util::future::try_join_all;
 
 use crate::beam::{Beam, State};
@@ -18,6 +21,7 @@ use crate::error::TestError;
 use crate::health::{Check, Health, tail};
 use crate::network::{self, Link, LinkEnd};
 use crate::project::Project;
+use crate::service::Service;
 use crate::settings::NodeSettings;
 use crate::thread::{self, Thread};
 
@@ -40,6 +44,8 @@ pub struct Cluster {
     connects: bool,
     /// The port on which the test's node reaches EPMD.
     epmd_port: u16,
+    /// The hosts of the Rust nodes that the harness connects.
+    rust_hosts: Mutex<BTreeSet<String>>,
     thread: Thread,
 }
 
@@ -76,6 +82,7 @@ impl Cluster {
             common,
             connects,
             epmd_port,
+            rust_hosts: Mutex::default(),
             thread,
         };
         cluster.connect_all().await?;
@@ -109,6 +116,7 @@ impl Cluster {
 
     /// Starts the hidden Rust node `remsh_NAME@127.0.0.1` on the cluster's thread, and connects it
     /// to the running nodes. Horde and the rings of Cachex and libring ignore such a node.
+    /// [`Cluster::restart`], [`Cluster::add`] and [`Cluster::heal`] connect it again.
     ///
     /// # Errors
     /// Fails if the name is invalid or in use, or if the node cannot connect.
@@ -123,7 +131,45 @@ impl Cluster {
             }
             Ok::<_, beamlink_node::Error>(node)
         };
-        thread::run(&self.thread.tokio, start).await
+        let node = thread::run(&self.thread.tokio, start).await?;
+        self.rust_hosts
+            .lock()
+            .unpoisoned()
+            .insert(node.name().to_string());
+        Ok(node)
+    }
+
+    /// Starts the real program of a Rust service, and waits until all running nodes are connected
+    /// to it. [`Cluster::restart`], [`Cluster::add`] and [`Cluster::heal`] connect it again.
+    ///
+    /// The program must start its node with [`Node::from_env`] or [`Node::from_env_file`]. It gets
+    /// the cluster's cookie, EPMD and nodes, and the name `NAME@127.0.0.1`, in variables. Those
+    /// that `command` sets itself stay.
+    ///
+    /// ```no_run
+    /// # async fn example(cluster: beamlink::testing::Cluster) -> Result<(), beamlink::Error> {
+    /// let command = std::process::Command::new("target/debug/pricing");
+    /// let pricing = cluster.start_service("zz_maint_pricing", command).await?;
+    /// pricing.wait_for_log("ready").await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Fails with its output if the program exits, or starts no node within
+    /// [`Mix::start_timeout`](crate::Mix::start_timeout).
+    pub async fn start_service(&self, name: &str, command: Command) -> Result<Service, TestError> {
+        self.health.check().await?;
+        let host: NodeName = format!("{name}@{}", self.project.host)
+            .parse()
+            .map_err(TestError::node)?;
+        let peers: Vec<_> = self.running().map(|beam| beam.name().as_str()).collect();
+        let service = Service::start(&self.project, host.clone(), command, &peers).await?;
+        self.rust_hosts.lock().unpoisoned().insert(host.to_string());
+        for beam in self.running() {
+            self.connect_rust_nodes(beam).await?;
+        }
+        Ok(service)
     }
 
     /// Starts one more node, connects it, and returns its index. Its links have no faults. During a
@@ -277,7 +323,7 @@ impl Cluster {
         }
         for beam in self.running() {
             for other in self.beams.iter().filter(|other| other.side != beam.side) {
-                beam.apply("erlang", "disconnect_node", &[other.name().atom()])
+                beam.ask("erlang", "disconnect_node", &[other.name().atom()])
                     .await?;
             }
         }
@@ -327,6 +373,31 @@ impl Cluster {
 
     /// Connects a node to the running nodes that it can reach.
     async fn connect(&self, beam: &Beam) -> Result<(), TestError> {
+        self.connect_beams(beam).await?;
+        self.connect_rust_nodes(beam).await
+    }
+
+    async fn connect_rust_nodes(&self, beam: &Beam) -> Result<(), TestError> {
+        let (network, hosts) = (
+            &self.project.network,
+            self.rust_hosts.lock().unpoisoned().clone(),
+        );
+        for host in hosts
+            .iter()
+            .filter(|host| !network.is_held(host, beam.name().as_str()))
+        {
+            if let Some(name) = network.nodes_of(host).first() {
+                let node = format!("{name}@{}", self.project.host)
+                    .parse()
+                    .map_err(TestError::node)?;
+                beam.connect_rust(&node, || network.nodes_of(host).contains(name))
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn connect_beams(&self, beam: &Beam) -> Result<(), TestError> {
         let is_peer = |other: &&Beam| {
             other.side == beam.side && other.name() != beam.name() && !self.is_held(beam, other)
         };
@@ -340,7 +411,7 @@ impl Cluster {
         // `global` would wait for a node that is frozen or behind a held link.
         let is_cut_off = |one| self.running().any(|other| self.is_held(one, other));
         if self.refuse_frozen().is_ok() && !self.running().any(is_cut_off) {
-            beam.apply("global", "sync", &[]).await?;
+            beam.ask("global", "sync", &[]).await?;
         }
         Ok(())
     }
@@ -357,7 +428,7 @@ impl Cluster {
                 cookie += &beam.side.to_string();
             }
             let cookie = Atom::new(&cookie).map_err(TestError::node)?;
-            beam.apply("erlang", "set_cookie", &[other.name().atom(), &cookie])
+            beam.ask("erlang", "set_cookie", &[other.name().atom(), &cookie])
                 .await?;
         }
         Ok(())
@@ -408,11 +479,19 @@ impl Drop for Cluster {
         for beam in &self.beams {
             eprintln!("---- log of {} ----\n{}", beam.name(), tail(&beam.log()));
         }
-        if !std::thread::panicking()
-            && let Some(error) = self
-                .health
+        let last = || {
+            self.health
                 .unreported(Check::Last(self.project.start_limit))
-        {
+        };
+        let error = (!std::thread::panicking()).then(last).flatten();
+        let cleanup = self.project.directory.join("cleanup");
+        // Only one node stays, so that no other connects to a database meanwhile.
+        self.beams.retain(|beam| beam.state == State::Running);
+        self.beams.truncate(1);
+        if cleanup.exists() && self.beams.iter().any(Beam::drop_databases) {
+            let _ = std::fs::remove_file(cleanup);
+        }
+        if let Some(error) = error {
             panic!("{error}");
         }
     }

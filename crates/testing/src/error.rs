@@ -6,6 +6,8 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use beamlink_node::otp::erpc::RpcError;
+use beamlink_term::elixir::{Charlist, Keyword};
+use beamlink_term::{Atom, Term, from_term};
 use beamlink_wire::NodeName;
 
 /// Why a step of a test failed. `Debug` writes the message, so that `unwrap` and `?` show it.
@@ -83,7 +85,7 @@ pub enum TestError {
         limit: Duration,
     },
     /// A function or an expression raised, or its node did not answer.
-    #[error("{node}: {error}")]
+    #[error("{node}: {error}{}", stack_of(.error))]
     Call {
         /// The node.
         node: NodeName,
@@ -96,6 +98,38 @@ pub enum TestError {
     /// The test's own node or EPMD did not start, or did not connect.
     #[error(transparent)]
     Node(Box<beamlink_node::Error>),
+}
+
+/// Returns the stack of an exception, with a line for each call.
+fn stack_of(error: &RpcError) -> String {
+    let RpcError::Error { stack, .. } = error else {
+        return String::new();
+    };
+    let line = |call: &Term| {
+        let (module, function, arity, place): (Term, Atom, Term, Keyword<Place>) =
+            from_term(call).ok()?;
+        let arity = arity
+            .as_list()
+            .map_or(arity.to_string(), |it| it.len().to_string());
+        let place = (place.0.file.zip(place.0.line)).map(|(file, line)| format!("{file}:{line}: "));
+        Some(format!(
+            "\n    {}{module}.{}/{arity}",
+            place.unwrap_or_default(),
+            function.as_str()
+        ))
+    };
+    stack
+        .as_list()
+        .unwrap_or_default()
+        .iter()
+        .filter_map(line)
+        .collect()
+}
+
+#[derive(serde::Deserialize)]
+struct Place {
+    file: Option<Charlist>,
+    line: Option<u32>,
 }
 
 impl TestError {

@@ -183,11 +183,11 @@ impl Health {
                 failures += 1;
                 continue;
             }
-            let info = self.test.rpc(node, "application", "info", ());
+            let info = self.test.apply(node, "application", "info", ());
             let Keyword(Applications {
                 mut started,
                 running,
-            }) = match info.value().await {
+            }) = match info.await {
                 Ok(info) => info,
                 // The function gives up if the application controller is busy for 5 s.
                 Err(error) => {

@@ -6,7 +6,7 @@
 //!
 //! # async fn example() -> Result<(), beamlink::Error> {
 //! let mut cluster = Mix::project("../my_app").nodes(3).start().await?;
-//! let sum: i64 = cluster[0].call("Elixir.Enum", "sum", (vec![1, 2],)).await?;
+//! let sum: i64 = cluster[0].apply("Elixir.Enum", "sum", (vec![1, 2],)).await?;
 //! cluster.partition(&[2]).await?;
 //! assert_eq!(cluster[0].eval::<usize>("length(Node.list())").await?, 1);
 //! # Ok(())
@@ -26,6 +26,7 @@ mod network;
 #[doc(hidden)]
 pub mod process;
 mod project;
+mod service;
 mod settings;
 mod thread;
 
@@ -34,4 +35,5 @@ pub use cluster::Cluster;
 pub use error::TestError;
 pub use mix::Mix;
 pub use network::{Link, LinkEnd};
+pub use service::Service;
 pub use settings::NodeSettings;

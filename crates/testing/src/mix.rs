@@ -29,6 +29,7 @@ pub struct Mix {
     /// Elixir code.
     setup: String,
     is_phoenix: bool,
+    migrates: bool,
     limit: Duration,
     start_limit: Option<Duration>,
     connects: bool,
@@ -49,6 +50,7 @@ impl Mix {
             by_index: BTreeMap::new(),
             setup: String::new(),
             is_phoenix: false,
+            migrates: true,
             limit: DEFAULT_LIMIT,
             start_limit: None,
             connects: true,
@@ -122,6 +124,18 @@ impl Mix {
     pub fn phoenix(mut self) -> Mix {
         self.is_phoenix = true;
         self
+    }
+
+    /// Does what [`Mix::phoenix`] does, but leaves the new databases empty. Prepare them with
+    /// [`Mix::task`] or [`Mix::setup`], for example from `structure.sql`:
+    ///
+    /// ```
+    /// let shop = beamlink::testing::Mix::project("../shop").phoenix_without_migrations();
+    /// let shop = shop.task("ecto.load").task("ecto.migrate");
+    /// ```
+    pub fn phoenix_without_migrations(mut self) -> Mix {
+        self.migrates = false;
+        self.phoenix()
     }
 
     /// Sets an environment variable for all nodes. They also inherit those of the test.
@@ -248,6 +262,9 @@ impl Mix {
                 path.join("phoenix.exs"),
                 include_str!("scripts/phoenix.exs"),
             )?;
+        }
+        if !self.migrates {
+            fs::write(path.join("unmigrated"), "")?;
         }
         let mut cleanup = self
             .source

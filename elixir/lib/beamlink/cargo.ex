@@ -2,7 +2,7 @@ defmodule Beamlink.Cargo do
   @moduledoc false
   # Builds the crate of `use Beamlink` while its module is compiled. Failures raise `Mix.Error`.
 
-  alias Beamlink.{Program, Reloader}
+  alias Beamlink.{Inputs, Program, Reloader}
 
   @typedoc "What a module remembers of its build: the stamps of cargo's binary and of its copy."
   @type fingerprint :: %{module: module(), options: keyword(), stamps: [term()]}
@@ -30,10 +30,13 @@ defmodule Beamlink.Cargo do
     end
   end
 
-  @doc "Runs cargo, which alone knows all inputs. Returns whether `build!/2` has work to do."
+  @doc """
+  Returns whether `build!/2` has work to do. It runs cargo, which alone knows all inputs, unless
+  this VM has done so before and none of the files that cargo named has changed since.
+  """
   @spec stale?(fingerprint() | tuple()) :: boolean()
   def stale?(%{module: module, options: options, stamps: stamps}) do
-    case cargo(options) do
+    case Inputs.unchanged(options) || cargo(options) do
       {:ok, built, true, _} ->
         # Another VM may have built and installed it a moment ago.
         Reloader.sync(module)
@@ -84,13 +87,16 @@ defmodule Beamlink.Cargo do
     args = args ++ ["--bin", options[:crate] | options[:cargo_args]]
     settings = [line: 65_536, args: args, cd: crate, env: [{~c"CARGO_TERM_COLOR", ~c"never"}]]
     settings = [:binary, :exit_status, :stderr_to_stdout | settings]
+    begun = System.os_time(:second)
     {status, lines} = read(Port.open({:spawn_executable, cargo}, settings), "", [])
     {json, messages} = Enum.split_with(lines, &String.starts_with?(&1, ~s({"reason":)))
     json = Enum.join(json)
 
     case {status, Regex.run(~r/"executable":"((?:[^"\\]|\\.)+)"/, json)} do
       {0, [_, path]} ->
-        {:ok, String.replace(path, ~r/\\(.)/, "\\1"), not (json =~ ~s("fresh":false)), messages}
+        built = String.replace(path, ~r/\\(.)/, "\\1")
+        Inputs.remember(options, crate, built, begun)
+        {:ok, built, not (json =~ ~s("fresh":false)), messages}
 
       _ ->
         {:error, messages}

@@ -24,7 +24,7 @@ use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::probe::{Inspection, Probe, Progress};
 use beamlink::runtime::Item;
-use beamlink::term::{Atom, Term};
+use beamlink::term::Term;
 use serde_json::json;
 use tokio::sync::watch::Receiver;
 
@@ -152,10 +152,9 @@ impl Command for InspectArgs {
 /// Waits for `work`, and meanwhile tells the user if the node runs no code at all.
 pub(crate) async fn noting_silence<T>(visitor: &Visitor, work: impl Future<Output = T>) -> T {
     let note = async {
-        let (module, function) = (Atom::from_static("erlang"), Atom::from_static("node"));
         loop {
             tokio::time::sleep(SILENCE).await;
-            let call = visitor.rpc(&module, &function, Vec::new());
+            let call = visitor.apply::<Term>("erlang", "node", Vec::new());
             if let Err(RpcError::Timeout(_)) = call.timeout(SILENCE).await
                 && !super::visit::silence::is_silent(visitor.peer())
             {

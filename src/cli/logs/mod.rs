@@ -10,7 +10,7 @@ use beamlink::node::Visitor;
 use beamlink::otp::erpc::Script;
 use beamlink::otp::job::JobBuilder;
 use beamlink::otp::logger::{self, Level};
-use beamlink::term::{Atom, StructTexts, Term};
+use beamlink::term::{StructTexts, Term};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use jiff::tz::TimeZone;
 
@@ -105,8 +105,9 @@ impl Command for LogsArgs {
 
 /// Tells the user if the node discards events of the `wanted` level before any handler sees them.
 async fn check_level(visitor: &Visitor, wanted: Level, limit: Duration) -> Result<(), Failure> {
-    let [module, function] = ["logger", "get_primary_config"].map(Atom::from_static);
-    let config = visitor.rpc(&module, &function, Vec::new()).timeout(limit);
+    let config = visitor
+        .apply::<Term>("logger", "get_primary_config", Vec::new())
+        .timeout(limit);
     if let Term::Map(config) = config.await?
         && let Some(primary) = config.get_atom("level").and_then(Term::as_atom)
         && (primary == "none" || Level::from_name(primary) > Some(wanted))

@@ -1,6 +1,5 @@
 //! I/O: reads `beamlink.toml`, the file of `--config`.
 
-use std::collections::HashMap;
 use std::path::Path;
 
 use toml::Value;
@@ -9,11 +8,9 @@ use zeroize::Zeroizing;
 use super::error::{Problem, SettingsError};
 use super::file;
 use super::origin::Origin;
+use super::source::Config;
 use super::table::{self, Setting, Shape};
 use crate::encoding::in_utf8;
-
-/// The texts in a configuration file, by the keys of the settings.
-pub(super) type Config = HashMap<&'static str, Vec<Zeroizing<String>>>;
 
 /// The tables of the file. The key of a setting begins with the name of its table: `gossip.port`.
 const TABLES: [&str; 4] = ["events", "gossip", "reckon", "tls"];

@@ -15,7 +15,7 @@ use super::release;
 use super::resolve::{self, Resolver};
 use super::source::Surroundings;
 use super::table::{self, Setting};
-use super::{Peer, cookie_sources};
+use super::{Discover, Peer, Way, cookie_sources};
 
 /// The flags of the doctor.
 pub(crate) type DoctorFlags = Only<Examining>;
@@ -119,9 +119,7 @@ impl Examine {
         let name = release::node(&mut from, surroundings)?;
         let gossip = from.gossip()?;
         let (discover, reckon) = from.discover(peer_port)?;
-        let sources = discover
-            .iter()
-            .fold(sources, |all, by| by.add_to_sources(all));
+        let sources = discover.iter().fold(sources, add_source);
         let sources = match reckon {
             Some(reckon) => sources.reckon(reckon),
             None => sources,
@@ -172,8 +170,18 @@ impl Examine {
             command_flags: from.command_flags(&flags.flags),
             has_via: via.is_some(),
             left_out,
-            warnings: from.warnings,
+            warnings: from.0.warnings,
         })
+    }
+}
+
+fn add_source(sources: Sources, by: &Discover) -> Sources {
+    match &by.way {
+        Way::Gossip | Way::Reckon => sources,
+        Way::Dns(dns) => sources.dns(dns.clone()),
+        Way::Srv(srv) => sources.strategy(srv.clone()),
+        Way::Hosts(hosts) => sources.strategy(hosts.clone()),
+        Way::Kubernetes(kubernetes, _) => sources.kubernetes(kubernetes.clone()),
     }
 }
 

@@ -5,7 +5,7 @@ use std::ffi::{OsStr, OsString};
 use std::marker::PhantomData;
 use std::path::PathBuf;
 
-use beamlink_wire::shell::quoted;
+pub(crate) use beamlink_node::settings::Flags;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use zeroize::Zeroizing;
 
@@ -13,67 +13,6 @@ use super::table::{self, Setting, Shape};
 
 /// The flags whose value is a secret.
 const SECRETS: [&str; 2] = [table::COOKIE.flag, table::SECRET.flag];
-
-/// The settings that are given on the command line.
-#[derive(Default, Clone)]
-pub(crate) struct Flags {
-    given: HashMap<&'static str, Vec<Zeroizing<String>>>,
-    pub(super) config: Option<PathBuf>,
-    pub(super) env_file: Option<PathBuf>,
-}
-
-impl Flags {
-    /// Adds nodes to those of `--peer`.
-    pub(crate) fn add_peers(&mut self, nodes: &[String]) {
-        let nodes = nodes.iter().cloned().map(Zeroizing::new);
-        if nodes.len() > 0 {
-            self.given
-                .entry(table::PEER.flag)
-                .or_default()
-                .extend(nodes);
-        }
-    }
-
-    /// Adds a setting whose flag the command defines itself. An empty value counts as none.
-    pub(super) fn with(mut self, setting: &Setting, text: Option<&str>) -> Flags {
-        if let Some(text) = text.filter(|text| !text.is_empty()) {
-            let texts = vec![Zeroizing::new(text.to_owned())];
-            self.given.insert(setting.flag, texts);
-        }
-        self
-    }
-
-    pub(super) fn get(&self, setting: &Setting) -> Option<&[Zeroizing<String>]> {
-        self.given.get(setting.flag).map(Vec::as_slice)
-    }
-
-    /// Returns the given flags that another command needs to reach the same nodes, as shell words
-    /// with a space before each. Secrets are left out.
-    pub(crate) fn for_command(&self) -> String {
-        let files = [("config", &self.config), ("env-file", &self.env_file)];
-        let files = files.map(|(flag, path)| Some((flag, path.as_ref()?.to_str()?)));
-        let own = [table::COOKIE, table::TIMEOUT, table::JSON, table::LOG].map(|it| it.flag);
-        let settings = table::VISIT.iter().filter(|it| !own.contains(&it.flag));
-        let given = settings.flat_map(|setting| {
-            let texts = self.get(setting).unwrap_or_default().iter();
-            texts.map(|text| (setting.flag, text.as_str()))
-        });
-        let words = files.into_iter().flatten().chain(given);
-        let words = words.map(|(flag, text)| format!(" --{flag}={}", quoted(text)));
-        words.collect()
-    }
-
-    /// Returns the same without these settings.
-    pub(super) fn without(&self, settings: &[&Setting]) -> Flags {
-        let kept = |flag: &&str| settings.iter().all(|setting| setting.flag != *flag);
-        let given = self.given.iter().filter(|(flag, _)| kept(flag));
-        Flags {
-            given: given.map(|(flag, texts)| (*flag, texts.clone())).collect(),
-            config: self.config.clone(),
-            env_file: self.env_file.clone(),
-        }
-    }
-}
 
 /// The settings that a command has.
 pub(crate) trait Subset {
@@ -86,6 +25,14 @@ pub(crate) trait Subset {
 pub(crate) struct Only<S> {
     pub(crate) flags: Flags,
     of: PhantomData<S>,
+}
+
+/// The settings of `join`.
+pub(crate) struct Joining;
+
+impl Subset for Joining {
+    const SETTINGS: &'static [&'static Setting] = table::ALL;
+    const COMMON: &'static [&'static Setting] = table::COMMON_OF_JOIN;
 }
 
 /// The settings of `join` and those of a visit.
@@ -126,16 +73,6 @@ impl<S: Subset> clap::FromArgMatches for Only<S> {
     }
 }
 
-impl clap::Args for Flags {
-    fn augment_args(command: Command) -> Command {
-        augmented(command, table::ALL, table::COMMON_OF_JOIN)
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        Flags::augment_args(command)
-    }
-}
-
 fn augmented(
     command: Command,
     settings: &'static [&'static Setting],
@@ -162,17 +99,6 @@ fn augmented(
             .iter()
             .map(|it| flag(it).hide_short_help(is_rare(it))),
     )
-}
-
-impl clap::FromArgMatches for Flags {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Flags, clap::Error> {
-        given(matches, table::ALL)
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Flags::from_arg_matches(matches)?;
-        Ok(())
-    }
 }
 
 fn given(matches: &ArgMatches, settings: &[&'static Setting]) -> Result<Flags, clap::Error> {

@@ -89,7 +89,7 @@ impl Listen {
             reckon: from.reckon(false)?,
             epmd_port: from.with_default(&table::EPMD_PORT, resolve::port)?,
             json: from.with_default(&table::LISTEN_JSON, resolve::switch)?,
-            warnings: from.warnings,
+            warnings: from.0.warnings,
         })
     }
 }
@@ -132,7 +132,7 @@ impl Heartbeat {
             gossip: from.gossip()?,
             also_at: from.gossip_also_at.clone(),
             json: from.with_default(&table::ANSWER_JSON, resolve::switch)?,
-            warnings: from.warnings,
+            warnings: from.0.warnings,
         })
     }
 }

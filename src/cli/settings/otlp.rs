@@ -14,7 +14,10 @@ impl Resolver<'_> {
     #[cfg(feature = "otel")]
     pub(super) fn otlp(&mut self) -> Result<Option<crate::otel::Endpoint>, SettingsError> {
         let setting = &table::OTLP;
-        let parse = |found: &Found| Ok(found.text().parse::<crate::otel::Endpoint>()?);
+        let parse = |found: &Found| {
+            let endpoint = found.text().parse::<crate::otel::Endpoint>();
+            endpoint.map_err(|error| super::error::Problem::Endpoint(error.to_string()))
+        };
         let Some((endpoint, found)) = self.first(setting, parse)? else {
             self.report.unset(setting);
             return Ok(None);

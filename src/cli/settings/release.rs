@@ -15,14 +15,6 @@ static NODE: Setting = Setting {
     ..table::NAME
 };
 
-/// The name of the release on this host. Unlike [`NODE`], it is never beamlink's own.
-static RELEASE_NODE: Setting = Setting {
-    key: "",
-    flag: "",
-    env: &["RELEASE_NODE"],
-    ..table::NAME
-};
-
 /// `name` for a long name, `sname` for a short one, `none` for a node that is not distributed.
 static DISTRIBUTION: Setting = Setting {
     key: "",
@@ -45,14 +37,6 @@ pub(crate) fn long_names(
         "sname" => Some(false),
         _ => None,
     }))
-}
-
-/// Returns the part before the `@` in the name of the release on this host, if that is set.
-pub(super) fn basename(from: &mut Resolver<'_>) -> Result<Option<String>, SettingsError> {
-    let found = from.find(&RELEASE_NODE)?;
-    let name = found.as_ref().and_then(|it| it.text().split('@').next());
-    let is_valid = |name: &&str| NodeName::new(&format!("{name}@host")).is_ok();
-    Ok(name.filter(is_valid).map(str::to_owned))
 }
 
 /// Returns the node that is configured on this host. A name that OTP refuses is ignored, because the release reports it itself.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use beamlink::Cookie;
 use beamlink::node::Via;
 use beamlink::runtime::Route;
-use beamlink_wire::host::{CookiePlace, Given, Host, LocateError, Plan};
+use beamlink_wire::host::{CookiePlace, Given, LocateError, Plan};
 use beamlink_wire::shell::quoted;
 
 use super::error::{Problem, SettingsError};
@@ -26,12 +26,6 @@ impl Resolver<'_> {
         }
         self.beams.via = Some(Via::open(found.text(), limit)?);
         Ok(self.beams.via.clone())
-    }
-
-    /// Returns this host, or the far end of `--via`.
-    pub(super) fn running_host(&mut self) -> &mut Host {
-        let read = || Host::new(self.beams.via.clone(), &self.surroundings.hostname);
-        self.beams.host.get_or_insert_with(read)
     }
 
     /// Decides the route to the node `text`. Further settings may then come from a running node.

@@ -36,7 +36,7 @@ pub(crate) fn route_report(
     let plan = from.plan(node, ARGUMENT)?;
     let error = from.route(&plan).err();
     let (key, port, port_origin) = from.port_of(&plan);
-    let mut report = from.report.only(&[
+    let mut report = Report(std::mem::take(&mut from.report)).only(&[
         &table::COOKIE,
         &table::TLS_OPTFILE,
         &table::TLS_CERT,
@@ -48,24 +48,28 @@ pub(crate) fn route_report(
     let local = plan.local.as_ref().map(|it| Origin::Node(it.name.clone()));
     let found = |is_found: bool| local.clone().filter(|_| is_found).unwrap_or(ARGUMENT);
     let name = plan.node();
-    report.add(
+    report.0.add(
         "node",
         &name.as_str(),
         found(node == "." || name != plan.peer.node),
     );
-    report.add("accepts", &plan.name_match().describe(&name), found(true));
+    report
+        .0
+        .add("accepts", &plan.name_match().describe(&name), found(true));
     let (first, second) = plan.hosts();
     let second = second.filter(|host| *host != first);
     let hosts: Vec<_> = [&*first].into_iter().chain(second.as_deref()).collect();
-    report.add("hosts", &hosts, found(second.is_some()));
-    report.add(key, &port, port_origin);
+    report.0.add("hosts", &hosts, found(second.is_some()));
+    report.0.add(key, &port, port_origin);
     if let (Some(via), Some(found)) = (via, from.sources.find(&table::VIA).next()) {
-        report.add("via", &via.shown().unwrap_or("(hidden)"), found.origin);
+        report
+            .0
+            .add("via", &via.shown().unwrap_or("(hidden)"), found.origin);
     }
     Ok(RouteReport {
         report,
         error,
-        warnings: from.warnings,
+        warnings: from.0.warnings,
     })
 }
 

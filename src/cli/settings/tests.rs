@@ -2,7 +2,8 @@ use std::ffi::OsString;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
-use beamlink::GossipSecret;
+use beamlink::epmd::EpmdMode;
+use beamlink::{Cookie, GossipSecret};
 use clap::Parser;
 use serde_json::json;
 
@@ -56,7 +57,7 @@ impl Machine {
         #[derive(Parser)]
         struct Line {
             #[command(flatten)]
-            flags: Flags,
+            flags: Only<Joining>,
         }
         let folder = format!("{}/", self.folder.path().display());
         let words = flags
@@ -69,7 +70,7 @@ impl Machine {
                 .map(OsString::from),
         ))
         .unwrap();
-        Settings::resolve(&line.flags, &self.surroundings)
+        Settings::resolve(&line.flags.flags, &self.surroundings)
     }
 
     fn origin(&self, flags: &str, setting: &table::Setting) -> Origin {
@@ -105,7 +106,7 @@ fn without_anything_only_the_cookie_is_missing() {
         (settings.exit_when, settings.timeout, settings.log.as_str()),
         (None, None, "info")
     );
-    let gossip = settings.gossip.unwrap();
+    let gossip = settings.node.gossip.unwrap();
     assert_eq!(
         (gossip.port, gossip.if_addr),
         (45892, Ipv4Addr::UNSPECIFIED)
@@ -260,7 +261,7 @@ fn the_configuration_file_knows_every_key() {
         (settings.timeout, settings.exit_when),
         (Some(Duration::from_millis(1500)), Some(2))
     );
-    let gossip = settings.gossip.unwrap();
+    let gossip = settings.node.gossip.unwrap();
     assert_eq!(gossip.multicast_if, Some(Ipv4Addr::new(10, 0, 0, 2)));
     assert_eq!(
         (gossip.multicast_addr, gossip.multicast_ttl),
@@ -399,7 +400,7 @@ fn the_name_of_a_release_is_not_ours() {
     let machine = with_cookie()
         .file("env", "RELEASE_NODE=ex_esdb@node0\n")
         .env("RELEASE_NODE", "ex_esdb@node0");
-    let name = machine.join("--env-file {env}").unwrap().name;
+    let name = machine.join("--env-file {env}").unwrap().node.name;
     assert_eq!(name.as_str(), "zz_maint_beamlink@node7");
 }
 
@@ -417,7 +418,7 @@ fn switches_can_be_turned_off_again() {
 #[test]
 fn peers_are_collected() {
     let shown = |machine: &Machine, flags| {
-        let peers = machine.join(flags).unwrap().peers;
+        let peers = machine.join(flags).unwrap().node.peers;
         peers.iter().map(Peer::to_string).collect::<Vec<_>>()
     };
     let machine = with_cookie().env("BEAMLINK_PEER", "a@b, c@d=5,");

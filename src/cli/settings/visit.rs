@@ -43,7 +43,7 @@ impl Subset for Serving {
 impl<S> Only<S> {
     /// Returns whether any source sets `--via`.
     pub(crate) fn have_via(&self, surroundings: &Surroundings) -> bool {
-        let sources = Sources::read(&self.flags, surroundings);
+        let sources = resolve::sources(&self.flags, surroundings);
         sources.is_ok_and(|sources| sources.find(&table::VIA).next().is_some())
     }
 
@@ -51,7 +51,7 @@ impl<S> Only<S> {
     /// too.
     pub(crate) fn want_json(&self, surroundings: &Surroundings) -> bool {
         let flags = &self.flags;
-        let sources = Sources::read(flags, surroundings)
+        let sources = resolve::sources(flags, surroundings)
             .unwrap_or_else(|_| Sources::without_files(flags, surroundings));
         let found = sources.find(&table::JSON).next();
         found.is_some_and(|found| resolve::switch(found.text()) == Some(true))

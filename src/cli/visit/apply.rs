@@ -86,7 +86,11 @@ impl Command for ApplyArgs {
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let limit = settings.timeout.unwrap_or(AT_ONCE);
         let called = pids::on_node(visitor, limit, |pids| self.called(pids)).await?;
-        let rpc = visitor.rpc(&called.module, &called.function, called.arguments);
+        let rpc = visitor.apply::<Term>(
+            called.module.as_str(),
+            called.function.as_str(),
+            called.arguments,
+        );
         let printed = self.printed.of(settings);
         let mut rpc = rpc
             .timeout(settings.timeout.unwrap_or(AS_LONG_AS_IT_TAKES))

@@ -99,9 +99,8 @@ async fn call(
     (module, function): (&'static str, &'static str),
     arguments: Vec<Term>,
 ) -> Option<Term> {
-    let [module, function] = [module, function].map(Atom::from_static);
     visitor
-        .rpc(&module, &function, arguments)
+        .apply::<Term>(module, function, arguments)
         .timeout(LIMIT)
         .ends_with_call()
         .await

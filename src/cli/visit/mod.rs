@@ -29,7 +29,7 @@ use beamlink::dist::Flags;
 use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::runtime::{DownReason, Runtime};
-use beamlink::term::{Atom, Term};
+use beamlink::term::Term;
 use beamlink_wire::host::peer::is_loopback;
 use beamlink_wire::host::{Host, Machine};
 
@@ -441,8 +441,7 @@ async fn ask(
     function: &'static str,
     argument: &'static str,
 ) -> Result<Term, RpcError> {
-    let [module, function] = ["erlang", function].map(Atom::from_static);
-    let rpc = visitor.rpc(&module, &function, vec![Term::atom(argument)]);
+    let rpc = visitor.apply::<Term>("erlang", function, vec![Term::atom(argument)]);
     rpc.timeout(settings.timeout.unwrap_or(AT_ONCE)).await
 }
 

@@ -1,7 +1,7 @@
 //! `beamlink nodes`: the nodes to which a node is connected.
 
 use beamlink::node::Visitor;
-use beamlink::term::{Atom, Term};
+use beamlink::term::Term;
 use clap::ArgAction;
 
 use super::{AT_ONCE, Answer, Command, Failure, Format, Target};
@@ -28,9 +28,10 @@ impl Command for NodesArgs {
 
     async fn run(&self, visitor: &Visitor, settings: &Visit) -> Result<Answer, Failure> {
         let kind = Term::atom(if self.all { "connected" } else { "visible" });
-        let (module, function) = (Atom::from_static("erlang"), Atom::from_static("nodes"));
         let limit = settings.timeout.unwrap_or(AT_ONCE);
-        let rpc = visitor.rpc(&module, &function, vec![kind]).timeout(limit);
+        let rpc = visitor
+            .apply::<Term>("erlang", "nodes", vec![kind])
+            .timeout(limit);
         let own = visitor.name().as_str();
         let mut nodes: Vec<Term> = rpc.await?.as_list().unwrap_or_default().to_vec();
         nodes.retain(|node| node.as_atom() != Some(own));

@@ -6,7 +6,7 @@ use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::otp::eval::EvalError;
 use beamlink::otp::logger::LogEvent;
-use beamlink::term::{Atom, StructTexts, Term};
+use beamlink::term::{StructTexts, Term};
 use serde_json::Value;
 
 use super::all::{All, ForAll};
@@ -141,13 +141,9 @@ pub(super) async fn explained(visitor: &Visitor, error: RpcError) -> Failure {
         }
         _ => return error.into(),
     };
-    let (module, function) = (
-        Atom::from_static("Elixir.Exception"),
-        Atom::from_static("format"),
-    );
     let arguments = vec![Term::atom(kind), reason.clone(), stack];
-    let words = visitor.rpc(&module, &function, arguments);
-    match words.value::<String>().await {
+    let words = visitor.apply::<String>("Elixir.Exception", "format", arguments);
+    match words.await {
         Ok(words) if matches!(error, RpcError::Signal(_)) => {
             let words = words.trim_start_matches("** (exit) ");
             Failure::remote(format!(

@@ -7,7 +7,7 @@ use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::otp::gen_server::{self, CallError};
 use beamlink::runtime::{Item, Process, Received, SpawnOptions};
-use beamlink::term::{Atom, Term};
+use beamlink::term::Term;
 use tokio::sync::oneshot;
 
 use super::pids::{self, Pids};
@@ -114,8 +114,7 @@ async fn by_peer(
     arguments: Vec<Term>,
     limit: Duration,
 ) -> Result<Term, Failure> {
-    let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-    let called = visitor.rpc(&module, &function, arguments);
+    let called = visitor.apply::<Term>(module, function, arguments);
     match called.timeout(limit).await {
         Ok(answer) => Ok(answer),
         Err(error) => Err(explained(visitor, error).await),
@@ -124,12 +123,8 @@ async fn by_peer(
 
 /// Why the server ended before it answered, in the words of Elixir where the node has it.
 async fn exited(visitor: &Visitor, reason: Term) -> Failure {
-    let (module, function) = (
-        Atom::from_static("Elixir.Exception"),
-        Atom::from_static("format_exit"),
-    );
-    let words = visitor.rpc(&module, &function, vec![reason.clone()]);
-    match words.value::<String>().await {
+    let words = visitor.apply::<String>("Elixir.Exception", "format_exit", vec![reason.clone()]);
+    match words.await {
         Ok(words) => failed(visitor, &format!("the server exited: {words}")),
         Err(RpcError::Undefined { .. } | RpcError::RunsNoCode(_)) => CallError::Exit(reason).into(),
         Err(_) => failed(visitor, &format!("the server exited: {}", opaque(&reason))),

@@ -145,7 +145,8 @@ impl Process {
         Ok(match self {
             Process::Registered { module, name } => {
                 let whereis = Atom::from_static("whereis_name");
-                let found = visitor.rpc(module, &whereis, vec![name.clone()]);
+                let found =
+                    visitor.apply::<Term>(module.as_str(), whereis.as_str(), vec![name.clone()]);
                 match found.timeout(limit).await? {
                     Term::Pid(pid) => Item::Pid(pid),
                     _ => {

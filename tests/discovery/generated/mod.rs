@@ -46,7 +46,15 @@ fn a_hundred_cases_have_each_possible_pair_of_values() {
 fn differences(otp: &Otp, mut random: StdRng, count: usize) -> Result<Vec<String>, Missing> {
     interop::installed("ip6tables")?;
     interop::used(interop::chosen_gossip_library());
-    let cases = Mutex::new(Case::choose(count, &mut random));
+    let mut cases = Case::choose(count, &mut random);
+    // To repeat a failure, set this variable to a part of the case that it prints.
+    if let Ok(part) = std::env::var("GENERATED_CASE") {
+        let all = Case::all()
+            .into_iter()
+            .filter(|it| format!("{it:?}").contains(&part));
+        cases = all.cycle().take(count).collect();
+    }
+    let cases = Mutex::new(cases);
     let work = || {
         let mut found = Vec::new();
         let next = || cases.lock().unwrap().pop();
@@ -99,7 +107,8 @@ fn judge(mut cluster: Cluster) -> Result<(), String> {
     let flags = cluster.discovery();
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let host = &cluster.network.hosts[MEMBERS];
-    Guest::start(host, &flags, &cluster.variables()).wait(&members, LIMIT);
+    let variables = [&cluster.variables()[..], &[("BEAMLINK_LOG", "debug")]].concat();
+    Guest::start(host, &flags, &variables).wait(&members, LIMIT);
     Ok(())
 }
 

@@ -89,12 +89,13 @@ fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
         true => is_listed(&node.node),
         false => node.stopped().is_some_and(|it| it.1.is_of_silent_host()),
     };
-    // A host whose EPMD answers is up. A node that is only wanted may never have run.
+    // A host is up if its EPMD answers or its heartbeats arrive. A node that is only wanted may never have run.
     let is_part = |node: &&Examined| {
         let is_wanted = this_side().any(|it| it.wants(&node.node, &survey.services));
         let is_of_store = this_side().any(|it| it.store_members().any(|it| *it == node.node));
         let is_known = is_listed(&node.node) || is_of_store || survey.expected.contains(&node.node);
-        node.reach.took(Stage::Epmd).is_none() && (is_known || !is_wanted)
+        let gossips = (survey.heartbeats.nodes().iter()).any(|row| row.node == node.node);
+        node.reach.took(Stage::Epmd).is_none() && (is_known || !is_wanted && !gossips)
     };
     let silent = survey.nodes.iter().filter(is_silent).filter(is_part);
     let silent = silent.map(|node| &node.node);

@@ -47,6 +47,8 @@ pub(crate) struct DriverSettings {
     pub(crate) visibility: Arc<Visibility>,
     /// What happens to the connections of its hidden node.
     pub(crate) hidden_events: Option<UnboundedReceiver<PeerEvent>>,
+    /// Whether the node may meet the cluster.
+    pub(crate) joined: watch::Receiver<bool>,
 }
 
 /// How long a caller waits before it asks again whether it may dial, while another node has our name.
@@ -92,6 +94,8 @@ pub(crate) struct Driver {
     /// Whether another node has our name at EPMD. Until we have it back we dial nobody: a peer that is connected to that
     /// node would drop its connection for ours (docs/PROTOCOL.md, 2.2).
     displaced: bool,
+    /// `None` once the node has joined.
+    joined: Option<watch::Receiver<bool>>,
 }
 
 impl Driver {
@@ -127,6 +131,7 @@ impl Driver {
             hidden_events: settings.hidden_events,
             reconnecting: HashSet::new(),
             displaced: false,
+            joined: Some(settings.joined),
         }
     }
 
@@ -157,17 +162,19 @@ impl Driver {
     }
 
     async fn drive(&mut self, peers: &mut UnboundedReceiver<PeerEvent>) {
-        for node in std::mem::take(&mut self.named) {
-            self.membership.named(self.now(), &node);
-        }
-        self.start_strategies();
         let mut mesh = tokio::time::interval(mesh::INTERVAL);
         loop {
+            if self.joined.take_if(|joined| *joined.borrow()).is_some() {
+                for node in std::mem::take(&mut self.named) {
+                    self.membership.named(self.now(), &node);
+                }
+                self.start_strategies();
+            }
             let visibility_changed = self.visibility.changed();
             self.follow_visibility();
             self.carry_out_actions();
             let wakeup = self.membership.next_wakeup();
-            let wakeup = wakeup.filter(|_| !self.displaced);
+            let wakeup = wakeup.filter(|_| !self.displaced && self.joined.is_none());
             let wakeup = wakeup.and_then(|at| self.moment(at));
             self.update_presence();
             let counted = self.strangers.next_due().map(Instant::from_std);
@@ -188,6 +195,7 @@ impl Driver {
                 Some(request) = self.requests.recv() => self.answer(request),
                 Ok(()) = self.epmd.changed() => self.registration(),
                 () = visibility_changed => {}
+                Some(()) = async { self.joined.as_mut()?.changed().await.ok() } => {}
                 Some(event) = async { self.hidden_events.as_mut()?.recv().await } => {
                     self.hidden_node_event(event);
                 }
@@ -200,6 +208,7 @@ impl Driver {
     /// Carries out the orders of the membership, and reports its events.
     fn carry_out_actions(&mut self) {
         while !self.displaced
+            && self.joined.is_none()
             && let Some(action) = self.membership.poll(self.now())
         {
             let runtime = self.runtime.clone();

@@ -119,16 +119,21 @@ mod snapshot;
 mod tests;
 mod visibility;
 
+#[doc(hidden)]
 pub use backoff::Backoff;
 pub use config::{AtGuestLimit, MembershipConfig};
-pub use event::{Action, Direction, DownReason, Event, Refusal, RefusalKind};
+#[doc(hidden)]
+pub use event::Action;
+pub use event::{Direction, DownReason, Event, Refusal, RefusalKind};
 #[doc(hidden)]
 pub use libraries::LibrariesInUse;
 pub use libraries::Library;
-pub use membership::{Counters, Membership};
+pub use membership::Counters;
+#[doc(hidden)]
+pub use membership::Membership;
 pub use outage::Outage;
 pub use overview::{Overview, SourceView};
-pub use shared::Events;
+pub use shared::{Events, MemberEvent, MemberEvents};
 pub use snapshot::{NodeState, NodeView};
 
 pub(crate) use demand::Demand;

@@ -2,6 +2,7 @@
 
 mod events;
 mod late;
+mod members;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -12,6 +13,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{oneshot, watch};
 
 pub use events::Events;
+pub use members::{MemberEvent, MemberEvents};
 
 use super::{Event, Outage, Overview, RefusalKind, Request};
 use crate::NodeName;
@@ -45,6 +47,7 @@ struct Members {
     events: Option<broadcast::Sender<Event>>,
     /// Keeps the events from before the first call of `events`, because a refusal is reported only once.
     unheard: Option<broadcast::Receiver<Event>>,
+    of_cluster: members::OfCluster,
 }
 
 impl Shared {
@@ -57,6 +60,7 @@ impl Shared {
             is_beyond_limit: false,
             events: Some(events),
             unheard: Some(unheard),
+            of_cluster: Default::default(),
         };
         let (driver, requests) = unbounded_channel();
         let shared = Shared {
@@ -153,6 +157,8 @@ impl Shared {
         };
         let count = members.up.keys().filter(counts).count();
         self.count.send_replace(count);
+        let hides_all = members.hidden || members.is_beyond_limit;
+        members.of_cluster.note(&event, hides_all);
         if let Some(events) = &members.events {
             // There may be no receiver.
             let _ = events.send(event);
@@ -164,6 +170,7 @@ impl Shared {
         let mut members = self.lock();
         members.up.clear();
         members.events = None;
+        members.of_cluster = Default::default();
         self.count.send_replace(0);
     }
 

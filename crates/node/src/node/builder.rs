@@ -1,5 +1,6 @@
 //! Describes a node and starts it.
 
+use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use tokio::time::timeout;
 use super::last_life::{LastLife, RENEWAL};
 use super::parent::Parent;
 use super::start_error::StartError;
-use super::{Node, NodeHandle};
+use super::{Node, NodeHandle, Unjoined};
 use crate::cluster::{
     self, AtGuestLimit, Demand, ListenAt, Shared, Visibility, VisibilityConfig, exesdb::ExEsdb,
 };
@@ -25,10 +26,22 @@ use crate::runtime::{
 };
 use crate::timer::after;
 use crate::tls::Tls;
-use crate::{Cookie, NodeName, otp, task};
+use crate::{Cookie, NodeName, log, otp, task};
 
 /// How long a resolver may take to say where our own name leads.
 const ELSEWHERE: Duration = Duration::from_secs(1);
+
+/// Finds the host for our name, given the cookie.
+#[derive(Clone)]
+pub(crate) struct HostFinder(pub(crate) Arc<FindHost>);
+
+type FindHost = dyn Fn(Cookie) -> BoxFuture<'static, Option<String>> + Send + Sync;
+
+impl fmt::Debug for HostFinder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
+}
 
 /// Configures and starts a node.
 #[derive(Debug, Clone)]
@@ -38,7 +51,7 @@ pub struct NodeBuilder {
     cookie: Option<Cookie>,
     gossip: Option<Gossip>,
     gossip_also_at: Vec<Ipv4Addr>,
-    strategies: Vec<Wanted>,
+    pub(crate) strategies: Vec<Wanted>,
     epmd_mode: EpmdMode,
     epmd_port: u16,
     epmd_addresses: Vec<IpAddr>,
@@ -56,9 +69,13 @@ pub struct NodeBuilder {
     connects_on_demand: bool,
     busy_wait: bool,
     peer_cookies: Vec<(NodeName, Cookie)>,
-    state_folder: Option<PathBuf>,
+    pub(crate) state_folder: Option<PathBuf>,
+    /// The folders to try if that one cannot be used. Without them, that is an error.
+    pub(crate) state_folders_instead: Option<Vec<PathBuf>>,
+    /// Set if the host in `name` is a guess.
+    pub(crate) host_finder: Option<HostFinder>,
     cluster: cluster::MembershipConfig,
-    tls: Option<Tls>,
+    pub(crate) tls: Option<Tls>,
     pub(super) parent: Option<Parent>,
 }
 
@@ -86,10 +103,22 @@ impl NodeBuilder {
             busy_wait: true,
             peer_cookies: Vec::new(),
             state_folder: None,
+            state_folders_instead: None,
+            host_finder: None,
             cluster: cluster::MembershipConfig::default(),
             tls: None,
             parent: None,
         }
+    }
+
+    /// Replaces the name. With `name@host` it replaces all of it, and otherwise only the part
+    /// before the `@`. Keep the prefix `zz_maint_` in clusters with ExESDB or Swarm.
+    pub fn name(mut self, name: &str) -> NodeBuilder {
+        match self.name.split_once('@').filter(|_| !name.contains('@')) {
+            Some((_, host)) => self.name = format!("{name}@{host}"),
+            None => (self.name, self.host_finder) = (name.to_owned(), None),
+        }
+        self
     }
 
     /// Sets the cookie that all nodes of the cluster share. A cookie is required.
@@ -259,7 +288,7 @@ impl NodeBuilder {
     /// passed since its previous run. The directory must persist across restarts, and be owned by
     /// the user who runs the program.
     pub fn state_folder(mut self, folder: impl Into<PathBuf>) -> NodeBuilder {
-        self.state_folder = Some(folder.into());
+        (self.state_folder, self.state_folders_instead) = (Some(folder.into()), None);
         self
     }
 
@@ -278,14 +307,26 @@ impl NodeBuilder {
 
     /// A hidden node flaps for nobody.
     fn last_life(&self, name: &NodeName) -> Result<Option<LastLife>, StartError> {
-        let folder = self.state_folder.as_ref().filter(|_| !self.hidden);
-        let opened = folder.map(|folder| {
-            LastLife::new(folder, name).map_err(|error| StartError::StateFolder {
-                folder: folder.clone(),
-                error,
-            })
-        });
-        opened.transpose()
+        let Some(first) = self.state_folder.as_ref().filter(|_| !self.hidden) else {
+            return Ok(None);
+        };
+        let instead = self.state_folders_instead.as_ref();
+        for folder in std::iter::once(first).chain(instead.into_iter().flatten()) {
+            let (error, folder) = match LastLife::new(folder, name) {
+                Ok(life) => return Ok(Some(life)),
+                Err(error) => (error, folder.clone()),
+            };
+            match (StartError::StateFolder { folder, error }, instead) {
+                (error, Some(_)) => log!(info, "{error}"),
+                (error, None) => return Err(error),
+            }
+        }
+        log!(
+            info,
+            "running without a state directory: the time at which this node leaves will not be \
+             recorded"
+        );
+        Ok(None)
     }
 
     /// Registers the name and opens the gossip socket, for a node that takes connections at `dist_port`.
@@ -344,22 +385,45 @@ impl NodeBuilder {
     ///
     /// The node opens its port and registers its name before it announces itself to other nodes. A
     /// [supervised](NodeBuilder::from_stdin) node also connects to its parent and to the parent's
-    /// cluster.
+    /// cluster. If the node has servers or functions, use [`NodeBuilder::prepare`] instead.
     ///
     /// # Errors
     /// See [`StartError`].
     pub async fn start(self) -> Result<Node, StartError> {
-        self.starting().await
+        self.starting(true).await
+    }
+
+    /// Starts the node, but keeps it out of the cluster until [`Unjoined::join`]. Start your
+    /// servers and export your functions in between, so that a peer can call them on `nodeup`.
+    ///
+    /// ```no_run
+    /// # async fn example() -> Result<(), beamlink::Error> {
+    /// let node = beamlink::Node::from_env()?.prepare().await?;
+    /// node.export("Elixir.Metrics", "add", |(one, other): (i64, i64)| Ok(one + other));
+    /// let node = node.join();
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// See [`StartError`].
+    pub async fn prepare(self) -> Result<Unjoined, StartError> {
+        self.starting(false).await.map(Unjoined)
     }
 
     /// In a box, so that the code is not compiled again in the caller's crate.
-    fn starting(self) -> BoxFuture<'static, Result<Node, StartError>> {
-        Box::pin(self.start_parts())
+    fn starting(self, joins: bool) -> BoxFuture<'static, Result<Node, StartError>> {
+        Box::pin(self.start_parts(joins))
     }
 
-    async fn start_parts(self) -> Result<Node, StartError> {
-        let name = NodeName::new(&self.name)?;
+    async fn start_parts(self, joins: bool) -> Result<Node, StartError> {
+        let mut name = NodeName::new(&self.name)?;
         let cookie = self.cookie.clone().ok_or(StartError::NoCookie)?;
+        if let Some(HostFinder(find)) = &self.host_finder
+            && let Some(host) = find(cookie.clone()).await
+        {
+            name = NodeName::new(&format!("{}@{host}", name.name()))?;
+        }
         // A supervised node dials its parent, so nobody has to know its port.
         if self.epmd_mode == EpmdMode::None && self.dist_port == 0 && self.parent.is_none() {
             return Err(StartError::NoPort);
@@ -407,11 +471,16 @@ impl NodeBuilder {
         let epmd_address = PeerAddress::Epmd(self.epmd_port);
         let address = self.peer_port.map_or(epmd_address, PeerAddress::Port);
         let named = self.peers.clone();
+        // The parent of a supervised node holds its calls back until the program serves them.
+        let joined = watch::Sender::new(joins || self.parent.is_some());
+        let has_joined = joined.subscribe();
         runtime.admit_beams_if(move |peer| {
             let port = named.iter().find(|(node, _)| *node == peer);
             let port = port.and_then(|(_, port)| port.map(PeerAddress::Port));
-            let gate = gate.clone();
-            Box::pin(async move { gate.accepts(&peer, port.unwrap_or(address)).await })
+            let (gate, has_joined) = (gate.clone(), *has_joined.borrow());
+            Box::pin(
+                async move { has_joined && gate.accepts(&peer, port.unwrap_or(address)).await },
+            )
         });
         let (alive, ended) = watch::channel(());
         listener.serve(runtime.clone(), ended.clone());
@@ -443,6 +512,7 @@ impl NodeBuilder {
             peers: self.peers,
             visibility: visibility.clone(),
             hidden_events,
+            joined: joined.subscribe(),
         });
         if let Some(last_life) = last_life {
             task::spawn(keep_noted(last_life, shared.count(), ended.clone()));
@@ -454,6 +524,7 @@ impl NodeBuilder {
             shared,
             visibility,
             address,
+            joined,
             ended: ended.clone(),
         };
         let node = Node {

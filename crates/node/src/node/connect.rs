@@ -23,7 +23,7 @@ const ASK_LIMIT: Duration = Duration::from_secs(3);
 /// ```no_run
 /// # async fn example() -> Result<(), beamlink::Error> {
 /// let app = beamlink::connect("app@host").await?;
-/// let sum: i64 = app.call("Elixir.Enum", "sum", (vec![1, 2],)).await?;
+/// let sum: i64 = app.apply("Elixir.Enum", "sum", (vec![1, 2],)).await?;
 /// # Ok(())
 /// # }
 /// ```
@@ -52,6 +52,7 @@ pub fn connect(node: &str) -> Connect {
         epmd_port: None,
         tls: None,
         via: None,
+        reconnects: false,
     }
 }
 
@@ -64,6 +65,7 @@ pub struct Connect {
     epmd_port: Option<u16>,
     tls: Option<Tls>,
     via: Option<String>,
+    reconnects: bool,
 }
 
 /// An error returned by [`connect`].
@@ -119,6 +121,21 @@ impl Connect {
     pub fn via(mut self, command: &str) -> Connect {
         self.via = Some(command.to_owned());
         self
+    }
+
+    /// Lets the visitor connect again at its next call after the connection was lost, so that it can
+    /// live as long as a web server. It finds the node and its cookie anew each time.
+    ///
+    /// No call is repeated. Calls that were under way fail, and so do those made while the node is
+    /// down. All callers share one attempt, and the next begins half a second later at the earliest.
+    pub fn reconnect(mut self) -> Connect {
+        self.reconnects = true;
+        self
+    }
+
+    async fn find_route(self) -> Result<Route, ConnectError> {
+        let route = tokio::task::spawn_blocking(|| self.route()).await;
+        route.map_err(invalid)?
     }
 
     fn route(self) -> Result<Route, ConnectError> {
@@ -207,9 +224,15 @@ impl IntoFuture for Connect {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async {
-            let route = tokio::task::spawn_blocking(|| self.route()).await;
-            Ok(route.map_err(invalid)??.connect().await?)
+        Box::pin(async move {
+            let visitor = self.clone().find_route().await?.connect().await?;
+            if !self.reconnects {
+                return Ok(visitor);
+            }
+            Ok(visitor.reconnecting(Box::new(move || {
+                let route = self.clone().find_route();
+                Box::pin(async { route.await.map_err(|error| error.to_string()) })
+            })))
         })
     }
 }

@@ -6,32 +6,50 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
+use super::apply::{Apply, Peer, encoded};
 use super::methods::methods_of;
 use super::{Node, NodeHandle, Observer};
 use crate::NodeName;
-use crate::otp::blocking::Pooled;
+use crate::otp::blocking::{CORES, Pooled};
 use crate::otp::erpc::{self, Request, Rpc, RpcError};
-use crate::otp::eval::Eval;
+use crate::otp::eval::{Eval, EvalError};
 use crate::otp::registry::Registry;
 use crate::otp::{Failure, FromArguments, IntoArguments, Raised};
 use crate::runtime::{Process, SendError};
 use crate::term::{Atom, Term, to_term};
 
 methods_of! { Node, NodeHandle, Observer => {
-    /// Calls `module:function(arguments…)` on `peer`, as `:erpc.call/5` does.
+    /// Calls a function of `peer` with a tuple of arguments, as `:erpc.call/5` does. The name of an
+    /// Elixir module begins with `Elixir.`.
     ///
-    /// Await the result to get a term, or use [`Rpc::value`] to get a Rust value. The peer must be
-    /// connected, for example through discovery, [`NodeBuilder::peer`](super::NodeBuilder::peer) or
-    /// [`Node::connect`].
+    /// The peer must be connected, for example through discovery,
+    /// [`NodeBuilder::peer`](super::NodeBuilder::peer) or [`Node::connect`].
     ///
     /// ```no_run
     /// # async fn example(node: beamlink::Node) -> Result<(), Box<dyn std::error::Error>> {
     /// let peer = "app@host".parse()?;
-    /// let sum: i64 = node.rpc(&peer, "Elixir.Enum", "sum", (vec![1, 2, 3],)).value().await?;
+    /// let sum: i64 = node.apply(&peer, "Elixir.Enum", "sum", (vec![1, 2, 3],)).await?;
     /// # Ok(())
     /// # }
     /// ```
+    ///
+    /// # Errors
+    /// Awaiting the call fails with an [`RpcError`].
+    pub fn apply<T>(
+        &self,
+        peer: &NodeName,
+        module: &str,
+        function: &str,
+        arguments: impl IntoArguments,
+    ) -> Apply<'_, T> {
+        let peer = Peer::Connected(self.runtime().clone(), peer.clone());
+        Apply::new(peer, encoded(module, function, arguments))
+    }
+
+    /// The former way of [`Node::apply`].
+    #[deprecated = "use `apply`, which a `Visitor` has too, and which needs no `value`"]
     pub fn rpc(
         &self,
         peer: &NodeName,
@@ -66,7 +84,16 @@ methods_of! { Node, NodeHandle => {
         Registry::via(self.runtime(), peer, module)
     }
 
-    /// Evaluates Elixir code on `peer`.
+    /// Evaluates Elixir code on `peer`, and returns its value. Use [`Term`] for any value.
+    ///
+    /// # Errors
+    /// Fails as [`Node::apply`] does, or if the code does not compile.
+    pub async fn eval<T: DeserializeOwned>(&self, peer: &NodeName, code: &str) -> Result<T, EvalError> {
+        let evaluated = self.eval_elixir(peer, code).without_text().run().await?;
+        Ok(evaluated.value.into_answer().map_err(RpcError::Answer)?)
+    }
+
+    /// Prepares [`Node::eval`] with more options, and with the value as the node prints it.
     ///
     /// ```no_run
     /// # async fn example(node: beamlink::Node) -> Result<(), Box<dyn std::error::Error>> {
@@ -130,15 +157,6 @@ methods_of! { Node, NodeHandle => {
     }
 } }
 
-pub(super) fn encoded(
-    module: &str,
-    function: &str,
-    arguments: impl IntoArguments,
-) -> Result<(Atom, Atom, Vec<Term>), crate::term::SerializeError> {
-    let arguments = arguments.into_arguments()?;
-    Ok((Atom::new(module)?, Atom::new(function)?, arguments))
-}
-
 impl Node {
     /// Exports `body` as `module:function/arity`, so that peers can call it.
     ///
@@ -150,7 +168,8 @@ impl Node {
     /// that names the argument and the field.
     ///
     /// Each call runs on tokio's blocking pool, so `body` may block. At most one call of the
-    /// function per core runs at a time. Switching threads costs about 30 µs; use
+    /// function per core runs at a time, and further ones wait; [`Node::export_with_limit`] sets
+    /// another number. Switching threads costs about 30 µs; use
     /// [`Node::export_async`] to avoid that for a function that never blocks. For long-running
     /// work, use [`Node::export_blocking`], which supports cancellation.
     ///
@@ -169,8 +188,25 @@ impl Node {
         function: &str,
         body: impl Fn(A) -> Result<R, Raised> + Send + Sync + 'static,
     ) {
+        self.export_with_limit(module, function, *CORES, body);
+    }
+
+    /// Exports a function as [`Node::export`] does, and runs up to `limit` of its calls at a time.
+    /// Raise it for a function that mostly waits. A limit of 0 counts as 1, and tokio's blocking
+    /// pool has 512 threads by default.
+    ///
+    /// # Panics
+    /// Panics if `module` or `function` has more than 255 characters.
+    #[track_caller]
+    pub fn export_with_limit<A: FromArguments, R: Serialize>(
+        &self,
+        module: &str,
+        function: &str,
+        limit: usize,
+        body: impl Fn(A) -> Result<R, Raised> + Send + Sync + 'static,
+    ) {
         let rust = type_name_of_val(&body);
-        let pooled = Pooled::new(move |given| returned(&body(taken::<A>(&given)?)?));
+        let pooled = Pooled::new(limit, move |given| returned(&body(taken::<A>(&given)?)?));
         self.export_pooled([module, function], A::ARITY, rust, pooled);
     }
 

@@ -21,7 +21,7 @@ use crate::runtime::{PeerAddress, Runtime};
 ///
 /// async fn report(node: NodeHandle) -> Result<(), Error> {
 ///     let peer = "app@host".parse()?;
-///     let sum: i64 = node.rpc(&peer, "Elixir.Enum", "sum", (vec![1, 2, 3],)).value().await?;
+///     let sum: i64 = node.apply(&peer, "Elixir.Enum", "sum", (vec![1, 2, 3],)).await?;
 ///     println!("{sum}");
 ///     Ok(())
 /// }
@@ -37,6 +37,8 @@ pub struct NodeHandle {
     pub(super) visibility: Arc<Visibility>,
     /// Where the port of a peer is asked for, or the port itself.
     pub(super) address: PeerAddress,
+    /// Whether the node may meet the cluster.
+    pub(super) joined: watch::Sender<bool>,
     /// Its sender is dropped when the node stops.
     pub(super) ended: watch::Receiver<()>,
 }

@@ -4,7 +4,7 @@ use futures_util::future::BoxFuture;
 
 use super::{Node, NodeHandle, Observer};
 use crate::NodeName;
-use crate::cluster::Events;
+use crate::cluster::{Events, MemberEvents};
 use crate::runtime::{DialError, Runtime};
 
 /// Writes the same methods for several types. Each of these types has a function `inner` that returns a [`NodeHandle`].
@@ -21,7 +21,35 @@ methods_of! { Node, NodeHandle, Observer => {
         self.inner().runtime.name()
     }
 
-    /// Returns the visible nodes that are connected now, as `Node.list()` does.
+    /// Returns the members of the cluster that are connected now, also if this node is hidden.
+    ///
+    /// Visitors, remote shells and other hidden nodes are not members. Neither are guests such as
+    /// `zz_maint_beamlink`, which run no Elixir code.
+    pub fn members(&self) -> Vec<NodeName> {
+        self.inner().shared.members()
+    }
+
+    /// Returns a stream of the [members](Node::members) that come and go, like
+    /// `:net_kernel.monitor_nodes(true)`. It begins with those that are already connected.
+    ///
+    /// ```no_run
+    /// use beamlink::cluster::MemberEvent;
+    ///
+    /// # async fn example(node: beamlink::Node) {
+    /// let mut members = node.member_events();
+    /// while let Some(event) = members.recv().await {
+    ///     if let MemberEvent::Up(member) = event {
+    ///         println!("{member} is up");
+    ///     }
+    /// }
+    /// # }
+    /// ```
+    pub fn member_events(&self) -> MemberEvents {
+        self.inner().shared.member_events()
+    }
+
+    /// Returns the visible nodes that are connected now, as `Node.list()` does. That list is empty
+    /// on a hidden node; see [`Node::members`].
     pub fn nodes(&self) -> Vec<NodeName> {
         self.inner().shared.nodes()
     }
@@ -64,6 +92,7 @@ impl NodeHandle {
     /// In a box, so that the code is not compiled again in the caller's crate.
     fn connecting<'a>(&'a self, peer: &'a NodeName) -> BoxFuture<'a, Result<(), DialError>> {
         let mut ended = self.ended.clone();
+        self.joined.send_replace(true);
         let connected = async {
             self.visibility.permit(peer, self.address).await?;
             self.runtime.connect(peer, self.address).await

@@ -3,6 +3,7 @@
 //! [`Node::builder`] configures a [`Node`] that joins a cluster. A [`Visitor`] is a connection to
 //! one node, for programs that only make calls.
 
+mod apply;
 mod builder;
 mod connect;
 mod error;
@@ -25,13 +26,17 @@ mod stop;
 #[cfg(feature = "eventstore")]
 mod stores;
 mod supervised;
+mod unjoined;
 mod visitor;
+mod visitor_calls;
 
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
+pub use apply::Apply;
 #[doc(inline)]
 pub use beamlink_wire::via::{Via, ViaError};
+pub(crate) use builder::HostFinder;
 pub use builder::NodeBuilder;
 pub use connect::{Connect, ConnectError, connect};
 pub use error::Error;
@@ -39,11 +44,13 @@ pub use handle::NodeHandle;
 pub use observer::Observer;
 pub use parent_error::ParentError;
 pub use serve::serve;
-/// An alias for [`ServerBuilder`].
+#[doc(hidden)]
 pub use servers::ServerBuilder as Starting;
 pub use servers::{MultiAnswer, ServerBuilder};
 pub use start_error::StartError;
+pub use unjoined::Unjoined;
 pub use visitor::{VisitBuilder, Visitor};
+pub use visitor_calls::Recipient;
 
 use crate::cluster::Events;
 use crate::epmd::EpmdKeeper;
@@ -106,7 +113,10 @@ impl Node {
         self.handle.clone()
     }
 
-    /// Returns a stream of cluster events. The first stream has all events since the node started.
+    /// Returns a stream of all events, also of refusals, visitors and other hidden nodes. To act on
+    /// the nodes of the cluster, use [`Node::member_events`].
+    ///
+    /// The first stream has all events since the node started.
     /// A later one begins with one [`Event::Up`](crate::cluster::Event::Up) for each node that is
     /// already connected. So does the first one if more than 1,024 events have happened; it then
     /// reports [`Event::Missed`](crate::cluster::Event::Missed).

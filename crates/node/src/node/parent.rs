@@ -104,8 +104,8 @@ impl Parent {
     /// Lets the functions that the program calls print and log as the parent's application does.
     async fn adopt_leader(&self, node: &NodeHandle) {
         let arguments = vec![Term::Pid(self.process.clone()), Term::atom("group_leader")];
-        let info = node.rpc(&self.node, "erlang", "process_info", arguments);
-        match info.value::<(Atom, Pid)>().await {
+        let info = node.apply::<(Atom, Pid)>(&self.node, "erlang", "process_info", arguments);
+        match info.await {
             Ok((_, leader)) => node.runtime.set_default_leader(leader),
             Err(error) => log!(debug, %error, "the parent's group leader is unknown"),
         }

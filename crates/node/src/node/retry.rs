@@ -103,6 +103,34 @@ impl Error {
     }
 }
 
+/// Gives the error of a call the questions of [`Error`].
+macro_rules! questions_of {
+    ($type:ident, $class:ident) => {
+        impl $type {
+            /// See [`Error::is_transient`].
+            pub fn is_transient(&self) -> bool {
+                $class(self).0
+            }
+
+            /// See [`Error::may_have_acted`].
+            pub fn may_have_acted(&self) -> bool {
+                $class(self).1
+            }
+
+            /// Returns the answer, if the call has succeeded and the answer did not fit its type.
+            pub fn answer(&self) -> Option<&Term> {
+                match self {
+                    $type::Answer(error) => error.answer(),
+                    _ => None,
+                }
+            }
+        }
+    };
+}
+
+questions_of!(RpcError, of_rpc);
+questions_of!(CallError, of_call);
+
 /// Whether an error is transient, and whether the other side may have acted.
 type Class = (bool, bool);
 

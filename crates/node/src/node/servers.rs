@@ -95,14 +95,14 @@ methods_of! { Node, NodeHandle => {
     /// # use std::time::Duration;
     /// # async fn example(node: beamlink::Node) -> Result<(), Box<dyn std::error::Error>> {
     /// let peer = "app@host".parse()?;
-    /// let count: i64 = node.call(("counter", &peer), &("add", 2), Duration::from_secs(5)).await?;
+    /// let count: i64 = node.call_server(("counter", &peer), &("add", 2), Duration::from_secs(5)).await?;
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
     /// See [`CallError`].
-    pub async fn call<R: DeserializeOwned>(
+    pub async fn call_server<R: DeserializeOwned>(
         &self,
         server: impl Into<Item>,
         request: &(impl Serialize + Sync),
@@ -114,6 +114,20 @@ methods_of! { Node, NodeHandle => {
             self.explain(error).await;
         }
         called
+    }
+
+    /// The former name of [`Node::call_server`].
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    #[deprecated = "use `call_server`, which a `Visitor` has too"]
+    pub async fn call<R: DeserializeOwned>(
+        &self,
+        server: impl Into<Item>,
+        request: &(impl Serialize + Sync),
+        timeout: Duration,
+    ) -> Result<R, CallError> {
+        self.call_server(server, request, timeout).await
     }
 
     /// Logs why the peer of a failed call is not connected, if this node waits before it dials the peer again.
@@ -169,7 +183,7 @@ methods_of! { Node, NodeHandle => {
         }
         let mut answers = Vec::new();
         for (node, body) in bodies {
-            match Body::typed(body) {
+            match Body::answer(body) {
                 Ok(answer) => answers.push((node, answer)),
                 Err(error) => failures.push((node, CallError::Answer(error))),
             }

@@ -15,6 +15,9 @@ pub enum StartError {
     /// The name is not a valid node name.
     #[error(transparent)]
     Name(#[from] NodeNameError),
+    /// A variable or a file of [`Node::from_env_file`](super::Node::from_env_file) cannot be used.
+    #[error("{0}")]
+    Settings(String),
     /// No cookie was given.
     #[error("no cookie was given: use the cluster's cookie (RELEASE_COOKIE)")]
     NoCookie,

@@ -92,7 +92,7 @@ impl Node {
     /// ```no_run
     /// # async fn example(node: beamlink::Node) -> Result<(), beamlink::Error> {
     /// if let Some(app) = node.parent() {
-    ///     let limit: u32 = node.rpc(app, "Elixir.MyApp", "limit", ()).value().await?;
+    ///     let limit: u32 = node.apply(app, "Elixir.MyApp", "limit", ()).await?;
     /// }
     /// # Ok(())
     /// # }

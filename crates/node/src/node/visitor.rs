@@ -2,22 +2,21 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::Mutex;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
-use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinHandle;
 
+use super::apply::LIMIT;
 use crate::dist::{Flags, HandshakeError};
 use crate::lock::Lock;
-use crate::otp::erpc::{Request, Rpc, RpcError};
-use crate::otp::eval::{Eval, EvalError};
-use crate::otp::{IntoArguments, gen_server};
+use crate::otp::gen_server;
 use crate::runtime::{DialError, DownReason, Item, PeerAddress, PeerEvent, Route, Runtime};
-use crate::term::{Atom, Term, from_term};
+use crate::term::Term;
+use crate::throttle::log_throttled;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName, otp, task};
 
@@ -26,9 +25,10 @@ use crate::{Cookie, NodeName, otp, task};
 /// The peer sees a hidden node whose name is `remsh` followed by a number, like a remote shell. It
 /// therefore does not appear in `Node.list()`, and libraries give it no work.
 ///
-/// A visitor opens no port and does not reconnect: after [`RpcError::NoConnection`], connect again.
-/// Call [`Visitor::close`] to wait until the peer has read all messages. Dropping a visitor closes
-/// the connection without waiting.
+/// A visitor opens no port. Its clones share the connection, and can call at the same time. After
+/// [`RpcError::NoConnection`](otp::erpc::RpcError::NoConnection), connect again, or let it
+/// [do so by itself](super::Connect::reconnect). Call [`Visitor::close`] to wait until the peer has
+/// read all messages. Dropping the last clone closes the connection without waiting.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), beamlink::Error> {
@@ -37,16 +37,38 @@ use crate::{Cookie, NodeName, otp, task};
 /// # Ok(())
 /// # }
 /// ```
+#[derive(Clone)]
 pub struct Visitor {
+    connection: Arc<Connection>,
+    /// The time limit of calls.
+    pub(super) limit: Duration,
+    again: Option<Arc<Again>>,
+}
+
+struct Connection {
     runtime: Runtime,
     peer: NodeName,
     route: Route,
-    /// The time limit of calls.
-    limit: Duration,
     functions: otp::Functions,
     events: Mutex<UnboundedReceiver<PeerEvent>>,
     ticktime: JoinHandle<()>,
 }
+
+/// Finds the route to the node anew.
+pub(super) type FindRoute =
+    Box<dyn Fn() -> BoxFuture<'static, Result<Route, String>> + Send + Sync>;
+
+/// What the clones of a visitor that reconnects have in common.
+struct Again {
+    find_route: FindRoute,
+    /// The newest connection, unless the visitor was closed.
+    newest: Mutex<Option<Arc<Connection>>>,
+    /// Held during an attempt. Contains the time from which the next one may begin.
+    attempt: Arc<tokio::sync::Mutex<Instant>>,
+}
+
+/// The pause after an attempt that has failed. A node logs each one with a wrong cookie.
+const PAUSE: Duration = Duration::from_millis(500);
 
 /// Configures and connects a [`Visitor`]. [`Visitor::to`] returns it.
 #[derive(Debug, Clone)]
@@ -107,7 +129,7 @@ impl VisitBuilder {
     /// See [`DialError`].
     pub async fn connect(mut self, address: PeerAddress) -> Result<Visitor, DialError> {
         self.route.ports = address;
-        Visitor::start(self.route, self.own_host, None).await
+        Visitor::start(self.route, self.own_host, None, Default::default()).await
     }
 
     /// Runs the handshake over `stream`, which is already connected to the peer at `address`.
@@ -115,7 +137,13 @@ impl VisitBuilder {
     /// # Errors
     /// Returns a [`DialError`] if the TLS handshake or the distribution handshake fails.
     pub async fn over(self, stream: TcpStream, address: SocketAddr) -> Result<Visitor, DialError> {
-        Visitor::start(self.route, self.own_host, Some((stream, address))).await
+        Visitor::start(
+            self.route,
+            self.own_host,
+            Some((stream, address)),
+            Default::default(),
+        )
+        .await
     }
 }
 
@@ -125,16 +153,20 @@ impl Route {
     /// # Errors
     /// See [`DialError`].
     pub async fn connect(&self) -> Result<Visitor, DialError> {
+        self.connect_with(otp::Functions::default()).await
+    }
+
+    async fn connect_with(&self, functions: otp::Functions) -> Result<Visitor, DialError> {
         use HandshakeError::{CookieDiffers, CookieRefused};
 
         let mut route = self.clone();
-        let first = Visitor::start(route.clone(), String::new(), None).await;
+        let first = Visitor::start(route.clone(), String::new(), None, functions.clone()).await;
         match (first, &mut route.second_cookie) {
             (Err(DialError::Handshake(failure)), Some(second))
                 if matches!(failure.error, CookieDiffers | CookieRefused) =>
             {
                 std::mem::swap(&mut route.cookie, second);
-                Visitor::start(route, String::new(), None).await
+                Visitor::start(route, String::new(), None, functions).await
             }
             (result, _) => result,
         }
@@ -146,6 +178,7 @@ impl Visitor {
         route: Route,
         own_host: String,
         socket: Option<(TcpStream, SocketAddr)>,
+        functions: otp::Functions,
     ) -> BoxFuture<'static, Result<Visitor, DialError>> {
         Box::pin(async move {
             let stream = match socket {
@@ -153,25 +186,33 @@ impl Visitor {
                 None => route.open().await?,
             };
             let (runtime, events) = Runtime::visit_by(&route, stream, &own_host, None).await?;
-            Ok(Visitor::new(runtime, events, route))
+            Ok(Visitor::new(runtime, events, route, functions))
         })
     }
 
-    fn new(runtime: Runtime, events: UnboundedReceiver<PeerEvent>, route: Route) -> Visitor {
-        let functions = otp::Functions::default();
+    fn new(
+        runtime: Runtime,
+        events: UnboundedReceiver<PeerEvent>,
+        route: Route,
+        functions: otp::Functions,
+    ) -> Visitor {
         if let Err(error) = otp::install(&runtime, &functions) {
             unreachable!("a new runtime has no names yet: {error}");
         }
         let connected = runtime.peers().into_iter().next();
         let peer = connected.map_or(route.node.clone(), |connected| connected.name);
-        Visitor {
+        let connection = Connection {
             ticktime: task::spawn(follow_ticktime(runtime.clone(), peer.clone())),
             runtime,
             peer,
             route,
-            limit: Duration::from_secs(5),
             functions,
             events: Mutex::new(events),
+        };
+        Visitor {
+            connection: Arc::new(connection),
+            limit: LIMIT,
+            again: None,
         }
     }
 
@@ -185,43 +226,48 @@ impl Visitor {
 
     /// Returns the visitor's own node name.
     pub fn name(&self) -> &NodeName {
-        self.runtime.name()
+        self.connection.runtime.name()
     }
 
     /// Returns the name of the node at the other end of the connection.
     pub fn peer(&self) -> &NodeName {
-        &self.peer
+        &self.connection.peer
     }
 
     /// Returns the route by which the peer was reached. Use [`Route::to`] to derive a route to
     /// another node of the same cluster.
     pub fn route(&self) -> &Route {
-        &self.route
+        &self.connection.route
     }
 
     /// Returns the [`Runtime`] that manages the visitor's processes and its connection.
     pub fn runtime(&self) -> &Runtime {
-        &self.runtime
+        &self.connection.runtime
     }
 
     /// Returns the functions that the peer may call here. There are none until one is
     /// [exported](otp::Functions::export).
     pub fn functions(&self) -> &otp::Functions {
-        &self.functions
+        &self.connection.functions
     }
 
-    /// Closes the connection. Returns whether the peer has read everything within `limit`, as
+    /// Closes the connection of all clones. Returns whether the peer has read everything within `limit`, as
     /// [`Runtime::close`] does. It returns false if the connection had ended before.
     #[must_use = "false means that messages may not have arrived"]
     pub async fn close(&self, limit: Duration) -> bool {
-        let is_connected = self.runtime.is_connected(&self.peer);
-        self.runtime.close(limit).await && is_connected
+        let newest = self
+            .again
+            .as_ref()
+            .and_then(|it| it.newest.lock().unpoisoned().take());
+        let connection = newest.as_ref().unwrap_or(&self.connection);
+        let is_connected = connection.runtime.is_connected(&connection.peer);
+        connection.runtime.close(limit).await && is_connected
     }
 
     /// Takes the reason why the connection was closed. Returns `None` if the connection is still
     /// open, or if the reason was already taken.
     pub fn take_down_reason(&self) -> Option<DownReason> {
-        let mut events = self.events.lock().unpoisoned();
+        let mut events = self.connection.events.lock().unpoisoned();
         std::iter::from_fn(|| events.try_recv().ok()).find_map(|event| match event {
             PeerEvent::Down { reason, .. } => Some(reason),
             _ => None,
@@ -235,46 +281,81 @@ impl Visitor {
         self
     }
 
-    /// Calls a function of the peer with a tuple of arguments, and returns its value. The name of
-    /// an Elixir module begins with `Elixir.`.
+    /// Returns a visitor on the newest connection, and reconnects first if that is lost. Use it for
+    /// [`Visitor::peer`], [`Visitor::runtime`] and the like, which stay with their own connection.
     ///
-    /// # Errors
-    /// Fails if the function raises an exception or [times out](Visitor::timeout), if its result
-    /// cannot be converted to `T`, or if the connection is lost.
-    pub async fn call<T: DeserializeOwned>(
-        &self,
-        module: &str,
-        function: &str,
-        arguments: impl IntoArguments,
-    ) -> Result<T, RpcError> {
-        let encoded = super::functions::encoded(module, function, arguments);
-        let (module, function, arguments) = encoded.map_err(RpcError::Arguments)?;
-        self.rpc(&module, &function, arguments).value().await
+    /// It returns a clone if the visitor does not [reconnect](super::Connect::reconnect), or if the
+    /// node cannot be reached within the visitor's time limit. The reason is logged.
+    pub async fn current(&self) -> Visitor {
+        let Some(again) = &self.again else {
+            return self.clone();
+        };
+        if again.is_lost() {
+            let _ = tokio::time::timeout(self.limit, again.clone().connect()).await;
+        }
+        let newest = again.newest.lock().unpoisoned().clone();
+        Visitor {
+            connection: newest.unwrap_or_else(|| self.connection.clone()),
+            ..self.clone()
+        }
     }
 
-    /// Evaluates Elixir code on the peer, and returns its value. Use [`Term`] for any value.
-    ///
-    /// # Errors
-    /// Fails for the same reasons as [`Visitor::call`], or if the code does not compile.
-    pub async fn eval<T: DeserializeOwned>(&self, code: &str) -> Result<T, EvalError> {
-        let evaluated = self.eval_elixir(code).without_text().run().await?;
-        Ok(from_term(&evaluated.value).map_err(RpcError::Answer)?)
+    pub(super) fn reconnects(&self) -> bool {
+        self.again.is_some()
     }
 
-    /// Calls `module:function(arguments…)` on the peer, as `:erpc.call/5` does.
-    pub fn rpc(&self, module: &Atom, function: &Atom, arguments: Vec<Term>) -> Rpc<'_> {
-        let request = Request::new(&self.peer, module, function, arguments);
-        Rpc::new(&self.runtime, Ok(request)).timeout(self.limit)
+    pub(super) fn reconnecting(mut self, find_route: FindRoute) -> Visitor {
+        self.again = Some(Arc::new(Again {
+            find_route,
+            newest: Mutex::new(Some(self.connection.clone())),
+            attempt: Arc::new(Instant::now().into()),
+        }));
+        self
+    }
+}
+
+impl Again {
+    fn is_lost(&self) -> bool {
+        let newest = self.newest.lock().unpoisoned();
+        newest
+            .as_ref()
+            .is_some_and(|it| !it.runtime.is_connected(&it.peer))
     }
 
-    /// Evaluates Elixir code on the peer.
-    pub fn eval_elixir(&self, source: &str) -> Eval<'_> {
-        Eval::elixir(&self.runtime, &self.peer, source).timeout(self.limit)
+    /// Makes one attempt for all callers. It runs in a task, because they may give up early.
+    fn connect(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut next = self.attempt.clone().lock_owned().await;
+            let Some(old) = self.newest.lock().unpoisoned().clone() else {
+                return;
+            };
+            if !self.is_lost() || Instant::now() < *next {
+                return;
+            }
+            let attempt = task::spawn(async move {
+                match self.connect_like(&old).await {
+                    Ok(new) => {
+                        old.runtime.stop();
+                        if let Some(newest) = &mut *self.newest.lock().unpoisoned() {
+                            *newest = new.connection;
+                        }
+                    }
+                    Err(why) => log_throttled!(warn, "cannot reconnect to {}: {why}", old.peer),
+                }
+                *next = Instant::now() + PAUSE;
+            });
+            let _ = attempt.await;
+        })
     }
 
-    /// Evaluates Erlang expressions on the peer.
-    pub fn eval_erlang(&self, source: &str) -> Eval<'_> {
-        Eval::erlang(&self.runtime, &self.peer, source).timeout(self.limit)
+    async fn connect_like(&self, old: &Connection) -> Result<Visitor, String> {
+        let route = (self.find_route)().await?;
+        // `.` may stand for another application now.
+        if route.node.name() != old.peer.name() {
+            return Err(format!("found only {}", route.node));
+        }
+        let connected = route.connect_with(old.functions.clone()).await;
+        connected.map_err(|error| error.to_string())
     }
 }
 
@@ -302,7 +383,7 @@ async fn follow_ticktime(runtime: Runtime, peer: NodeName) {
     }
 }
 
-impl Drop for Visitor {
+impl Drop for Connection {
     fn drop(&mut self) {
         self.ticktime.abort();
         self.runtime.stop();
@@ -313,7 +394,7 @@ impl fmt::Debug for Visitor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Visitor")
             .field("name", self.name())
-            .field("peer", &self.peer)
+            .field("peer", self.peer())
             .finish_non_exhaustive()
     }
 }

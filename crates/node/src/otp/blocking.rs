@@ -18,7 +18,8 @@ use crate::term::Term;
 /// How often a running function's caller is checked.
 const CHECK: Duration = Duration::from_millis(20);
 
-static CORES: LazyLock<usize> = LazyLock::new(|| available_parallelism().map_or(1, NonZero::get));
+pub(crate) static CORES: LazyLock<usize> =
+    LazyLock::new(|| available_parallelism().map_or(1, NonZero::get));
 /// All blocking functions of the program share the cores.
 static THREADS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(*CORES)));
 
@@ -112,10 +113,13 @@ pub(crate) struct Pooled {
 }
 
 impl Pooled {
-    pub(crate) fn new(body: impl Fn(Vec<Term>) -> Returned + Send + Sync + 'static) -> Arc<Self> {
+    pub(crate) fn new(
+        limit: usize,
+        body: impl Fn(Vec<Term>) -> Returned + Send + Sync + 'static,
+    ) -> Arc<Self> {
         Arc::new(Pooled {
             body: Box::new(body),
-            threads: Arc::new(Semaphore::new(*CORES)),
+            threads: Arc::new(Semaphore::new(limit.clamp(1, Semaphore::MAX_PERMITS))),
         })
     }
 

@@ -17,7 +17,7 @@ use tracing::field::Empty;
 
 use super::{SPANS, erlang, live_dashboard, observer_backend};
 use crate::lock::Lock;
-use crate::runtime::{Phase, Process, catch_panic};
+use crate::runtime::{Exit, Phase, Process, catch_panic};
 use crate::term::{Atom, DeserializeError, Reference, Term};
 
 /// An exception that a function raises. The variants are Erlang's three exception classes.
@@ -84,6 +84,16 @@ const MAX_SOURCES: usize = 32;
 impl<'a, E: Into<Box<dyn Error + 'a>>> From<E> for Raised {
     fn from(error: E) -> Raised {
         Raised::with_sources(&*error.into())
+    }
+}
+
+/// Lets a process return `Result<(), Raised>`, in which `?` works on any error, also on anyhow's.
+impl From<Raised> for Exit {
+    fn from(raised: Raised) -> Exit {
+        Exit::with(match raised {
+            Raised::Throw(value) => Term::tuple([Term::atom("nocatch"), value]),
+            Raised::Exit(reason) | Raised::Error(reason) => reason,
+        })
     }
 }
 

@@ -50,7 +50,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::erpc::{self, Request, RpcError, Script, guarded, parts};
 use crate::NodeName;
 use crate::runtime::{Destination, Process, ProcessHandle, Received, Runtime, SpawnOptions};
-use crate::term::{Pid, Term, from_term};
+use crate::term::{Pid, Term};
 
 /// How long a peer may take to parse the code, and again to start it.
 const START_LIMIT: Duration = Duration::from_secs(30);
@@ -197,7 +197,10 @@ impl JobBuilder {
         runtime: &Runtime,
         peer: &NodeName,
     ) -> Result<T, RpcError> {
-        from_term(&self.run(runtime, peer).await?).map_err(RpcError::Answer)
+        self.run(runtime, peer)
+            .await?
+            .into_answer()
+            .map_err(RpcError::Answer)
     }
 
     /// Runs the code on `peer`, and returns the value of its last expression. Items are discarded.

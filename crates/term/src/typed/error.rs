@@ -34,6 +34,15 @@ pub enum DeserializeFault {
     /// what was expected.
     #[error("{0}")]
     Mismatch(Box<str>),
+    /// The answer to a call does not match the Rust type. [`DeserializeError::answer`] returns it.
+    #[error("{reason}")]
+    #[non_exhaustive]
+    Answer {
+        /// What was found and what was expected.
+        reason: Box<str>,
+        /// The whole answer.
+        answer: Box<Term>,
+    },
 }
 
 /// Not known yet where; the reader fills it in when the error passes by.
@@ -186,7 +195,13 @@ impl fmt::Display for DeserializeError {
             }
             f.write_str(" ")?;
         }
-        write!(f, "at byte {}", self.offset)
+        write!(f, "at byte {}", self.offset)?;
+        match &self.fault {
+            DeserializeFault::Answer { reason, answer } => {
+                super::answer::describe(answer, reason, &self.path, f)
+            }
+            _ => Ok(()),
+        }
     }
 }
 

@@ -1,10 +1,13 @@
 //! Typed values from and to the wire by serde, without a tree of terms in between.
 
+mod answer;
 mod error;
 mod pass;
 mod read;
 mod refuse;
 mod source;
+#[cfg(test)]
+mod table_tests;
 mod visit;
 mod with;
 mod write;

@@ -30,6 +30,8 @@ pub(super) struct Reader<'de> {
     levels: u32,
     /// Whether keys of the next map are atoms that are wanted as texts.
     pub(super) atom_keys: bool,
+    /// The position of the last key of a map.
+    pub(super) key: Option<usize>,
 }
 
 pub(super) enum Number<'de> {
@@ -49,6 +51,7 @@ impl<'de> Reader<'de> {
             owed: 0,
             levels: DEEPEST,
             atom_keys: false,
+            key: None,
         }
     }
 

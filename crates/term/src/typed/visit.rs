@@ -136,10 +136,11 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        // Any other atom, such as `nil` or `not_found`, means that there is no string.
+        // Any atom but a key or a node name, such as `nil` or `not_found`, means that there is no string.
         let atom =
             || <String as serde::Deserialize>::deserialize(Name(&mut self.reread(self.position())));
-        if self.is_atom() && atom().is_ok_and(|atom| atom.contains('@')) {
+        let is_key = self.key == Some(self.position());
+        if self.is_atom() && (is_key || atom().is_ok_and(|atom| atom.contains('@'))) {
             return Name(self).deserialize_any(visitor);
         }
         let bytes = self.binary(&visitor)?;

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use super::Network;
 use super::relay::Faults;
 
-/// One end of a [`Link`]. It converts from an index and from a `&Node`.
+/// One end of a [`Link`]. It converts from an index, a `&Node` and a `&Service`.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum LinkEnd {

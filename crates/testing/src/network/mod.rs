@@ -102,6 +102,13 @@ impl Network {
         Ok(epmd_port)
     }
 
+    /// Returns the names before the `@` of the nodes that run on `host`.
+    pub(crate) fn nodes_of(&self, host: &str) -> Vec<String> {
+        let state = self.state();
+        let own = state.nodes.values().filter(|(owner, _)| owner == host);
+        own.map(|(_, entry)| entry.name.clone()).collect()
+    }
+
     /// Returns whether a link between these hosts is held in either direction.
     pub(crate) fn is_held(&self, one: &str, other: &str) -> bool {
         let is_held = |from, to| self.state().faults(from, to).borrow().is_held;

@@ -1,4 +1,4 @@
-# Drops the databases that phoenix.exs has created. The watchdog runs it when all nodes are gone.
+# Drops the databases that phoenix.exs has created. The last node runs it, or else the watchdog.
 spawn(fn ->
   Process.sleep(60_000)
   System.halt(1)

@@ -30,13 +30,16 @@ for repo <- Enum.uniq(repos ++ Keyword.values(configured.(:__adapter__))),
     old[:database] in databases do
   database = "#{old[:database]}_#{String.downcase(Path.basename(shared.("")))}"
 
+  # What the test itself has configured.
+  own = config[old[:otp_app]][repo]
+
   update.(old[:otp_app], repo, fn options ->
     options
-    |> Enum.reject(&(&1 == {:pool, Ecto.Adapters.SQL.Sandbox}))
+    |> Enum.reject(&(&1 == {:pool, Ecto.Adapters.SQL.Sandbox} and own[:pool] == nil))
     |> Keyword.replace_lazy(:url, &(&1 && to_string(%{URI.parse(&1) | path: "/" <> database})))
     |> Keyword.put(:database, database)
     # PostgreSQL accepts 100 connections by default, for all tests together.
-    |> Keyword.put(:pool_size, config[old[:otp_app]][repo][:pool_size] || 4)
+    |> Keyword.put(:pool_size, own[:pool_size] || 4)
   end)
 
   if repo.config()[:database] != database do
@@ -65,7 +68,7 @@ if prepares? do
       created
   end
 
-  for repo <- repos do
+  for repo <- repos, not File.exists?(shared.("unmigrated")) do
     {:ok, _, _} = Ecto.Migrator.with_repo(repo, &Ecto.Migrator.run(&1, :up, all: true))
   end
 end

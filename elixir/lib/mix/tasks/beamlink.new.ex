@@ -51,6 +51,7 @@ defmodule Mix.Tasks.Beamlink.New do
 
     for {path, _} <- files, File.exists?(path), do: Mix.raise("#{path} exists: choose another name")
     for {path, text} <- files, do: Mix.Generator.create_file(path, text)
+    join_workspace("native/#{name}/Cargo.toml")
     ignore = "priv/native/.gitignore"
     if not File.exists?(ignore), do: Mix.Generator.create_file(ignore, "*\n!.gitignore\n")
     configure(Path.dirname(Mix.Project.config()[:config_path]))
@@ -68,6 +69,18 @@ defmodule Mix.Tasks.Beamlink.New do
   end
 
   def run(_), do: Mix.raise("give one name, as in: mix beamlink.new pricing")
+
+  # The crate is a workspace of its own, unless one above lists it. Only a root may have profiles.
+  defp join_workspace(path) do
+    alone = File.read!(path)
+    [member | _] = String.split(alone, "\n# Keeps builds quick")
+    File.write!(path, member)
+    arguments = ~w(locate-project --workspace --message-format plain --manifest-path) ++ [path]
+    cargo = System.find_executable("cargo")
+    found = cargo && System.cmd(cargo, arguments, stderr_to_stdout: true)
+    member? = match?({_, 0}, found) and not String.contains?(elem(found, 0), path)
+    if not member?, do: File.write!(path, alone)
+  end
 
   defp configure(directory) do
     path = Path.join(directory, "runtime.exs")

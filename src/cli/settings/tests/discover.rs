@@ -111,7 +111,7 @@ fn reckondb_is_found_by_its_secret() {
         .env("RECKON_DB_CLUSTER_SECRET", "s3cret-of-reckon")
         .env("RECKON_DB_CLUSTER_PORT", "45999");
     let settings = machine.join("").unwrap();
-    let reckon = format!("{:?}", settings.reckon.unwrap());
+    let reckon = format!("{:?}", settings.node.reckon.unwrap());
     assert!(
         reckon.contains("45999") && !reckon.contains("s3cret"),
         "{reckon}"

@@ -121,7 +121,7 @@ fn a_line_that_nobody_needs_never_stops_a_start() {
 fn where_exesdb_is_configured_both_groups_are_used() {
     let groups = |machine: Machine, flags| {
         let settings = machine.join(flags).unwrap();
-        let first = settings.gossip.unwrap().multicast_addr;
+        let first = settings.gossip.as_ref().unwrap().multicast_addr;
         [&[first], &*settings.gossip_also_at].concat()
     };
     let [exesdb, libcluster, other] =
@@ -150,7 +150,7 @@ fn where_exesdb_is_configured_both_groups_are_used() {
 
 #[test]
 fn an_empty_secret_is_one_for_libcluster() {
-    let secret = |machine: Machine, flags| machine.join(flags).unwrap().gossip.unwrap().secret;
+    let secret = |machine: Machine, flags| machine.join(flags).unwrap().node.gossip.unwrap().secret;
     let empty = with_cookie().env("EX_ESDB_CLUSTER_SECRET", "");
     assert_eq!(secret(empty, ""), Some(GossipSecret::new("")));
     let in_file = with_cookie().file("env", "EX_ESDB_CLUSTER_SECRET=\n");
@@ -173,7 +173,7 @@ fn a_secret_may_begin_with_a_dash() {
     let settings = Machine::new().join("--cookie -abc --secret -s").unwrap();
     assert_eq!(settings.cookie, Cookie::new("-abc"));
     assert_eq!(
-        settings.gossip.unwrap().secret,
+        settings.node.gossip.unwrap().secret,
         Some(GossipSecret::new("-s"))
     );
     let settings = Machine::new().join("--cookie=--x").unwrap();

@@ -39,7 +39,7 @@ fn a_secret_and_its_file_compete_by_rank() {
         .unwrap();
     assert_eq!(settings.cookie, Cookie::new("flag"));
     assert_eq!(
-        settings.gossip.unwrap().secret,
+        settings.node.gossip.unwrap().secret,
         Some(GossipSecret::new("from_file"))
     );
     assert!(
@@ -98,7 +98,7 @@ fn a_cookie_is_latin1_and_not_trimmed() {
         Machine::new()
             .env("RELEASE_COOKIE", text)
             .join("")
-            .map(|s| s.cookie)
+            .map(|s| s.node.cookie)
     };
     assert_eq!(cookie(" caf\u{e9} ").unwrap(), Cookie::new(*b" caf\xe9 "));
     let refused = cookie("snow\u{2603}").map(|_| ()).unwrap_err().to_string();

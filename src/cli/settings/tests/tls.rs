@@ -47,7 +47,7 @@ fn tls_is_used_as_the_beam_of_this_host_uses_it() {
     ] {
         machine = machine.env(name, value);
         let settings = machine.join("").unwrap();
-        assert!(settings.tls.unwrap().can_serve(), "{name}");
+        assert!(settings.node.tls.unwrap().can_serve(), "{name}");
         let warnings = settings.warnings.join("\n");
         assert!(warnings.contains("depth is ignored"), "{warnings}");
         let settings = machine.join("").unwrap();
@@ -79,7 +79,7 @@ fn flags_say_how_certificates_are_verified() {
     let machine = with_certificate();
     let warnings = |flags: &str| {
         let settings = machine.join(flags).unwrap();
-        let tls = settings.tls.unwrap();
+        let tls = settings.node.tls.unwrap();
         assert_eq!(tls.can_serve(), flags.contains("cert"), "{flags}");
         settings.warnings.join("\n")
     };
@@ -121,7 +121,7 @@ fn flags_replace_what_the_options_of_otp_compute() {
         let settings = machine
             .join("--tls-cert {own.pem} --tls-ca {own.pem}")
             .unwrap();
-        assert!(settings.tls.unwrap().can_serve());
+        assert!(settings.node.tls.unwrap().can_serve());
     }
 }
 
@@ -139,7 +139,7 @@ fn relative_paths_are_found_in_the_release() {
     let root = machine.folder.path().to_owned();
     let flags = "-proto_dist ekka -ssl_dist_optfile ssl.conf";
     let machine = machine.env("RELEASE_ROOT", root).env("ERL_FLAGS", flags);
-    assert!(machine.join("").unwrap().tls.unwrap().can_serve());
+    assert!(machine.join("").unwrap().node.tls.unwrap().can_serve());
 }
 
 #[test]

@@ -21,8 +21,9 @@ const BROADCAST: &str = "Elixir.Phoenix.Socket.Broadcast";
 
 /// Checks that the node has this PubSub. The name must not be sent there before: the node would keep a new atom for good.
 async fn check_name(visitor: &Visitor, name: &Atom, limit: Duration) -> Result<(), Failure> {
-    let (module, function) = (Atom::from_static("erlang"), Atom::from_static("registered"));
-    let registered = visitor.rpc(&module, &function, Vec::new()).timeout(limit);
+    let registered = visitor
+        .apply::<Term>("erlang", "registered", Vec::new())
+        .timeout(limit);
     let registered = registered.await?;
     let registered = registered.as_list().unwrap_or_default().iter();
     let names = names(&registered.filter_map(Term::as_atom).collect());

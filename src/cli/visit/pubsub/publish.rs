@@ -274,8 +274,9 @@ async fn call(
     arguments: Vec<Term>,
     limit: Duration,
 ) -> Result<Term, Failure> {
-    let (module, function) = (Atom::from_static(module), Atom::from_static(function));
-    let called = visitor.rpc(&module, &function, arguments).timeout(limit);
+    let called = visitor
+        .apply::<Term>(module, function, arguments)
+        .timeout(limit);
     Ok(called.await?)
 }
 

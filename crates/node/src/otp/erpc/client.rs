@@ -26,8 +26,8 @@ use crate::term::{Atom, SerializeError, Term, from_term};
 pub struct Rpc<'a> {
     runtime: &'a Runtime,
     request: Result<Request, SerializeError>,
-    streams: Streams,
-    is_attended: bool,
+    pub(crate) streams: Streams,
+    pub(crate) is_attended: bool,
 }
 
 impl<'a> Rpc<'a> {
@@ -87,7 +87,7 @@ impl<'a> Rpc<'a> {
     /// # Errors
     /// See [`RpcError`].
     pub async fn value<T: DeserializeOwned>(self) -> Result<T, RpcError> {
-        from_term(&self.await?).map_err(RpcError::Answer)
+        self.await?.into_answer().map_err(RpcError::Answer)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Remote procedure calls (RPCs), compatible with Erlang's `erpc` module.
 //!
 //! An RPC runs a function in a new process on a peer, and returns its result. Most programs begin
-//! with [`Node::rpc`](crate::Node::rpc), which returns an [`Rpc`]. The protocol is described in
+//! with [`Node::apply`](crate::Node::apply). The protocol is described in
 //! section 4.2 of `docs/PROTOCOL.md`, and implemented in OTP's `lib/kernel/src/erpc.erl`.
 
 mod client;

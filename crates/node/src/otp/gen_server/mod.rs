@@ -2,12 +2,13 @@
 //!
 //! A GenServer is a process that owns some state and handles one request at a time. A *call* waits
 //! for a reply, and a *cast* does not. Implement [`GenServer`] to write a server, and use
-//! [`Node::call`](crate::Node::call) to call one.
+//! [`Node::call_server`](crate::Node::call_server) to call one.
 //!
 //! The protocol is described in section 4.1 of `docs/PROTOCOL.md`, and implemented in OTP's
 //! `lib/stdlib/src/gen.erl` and `gen_server.erl`.
 
 mod client;
+mod from_fn;
 mod message;
 mod serve;
 mod server;
@@ -19,10 +20,11 @@ mod typed;
 
 pub(crate) use client::labelled;
 pub use client::{CallError, call, cast, multi_call};
+pub use from_fn::from_fn;
 pub(crate) use message::sent;
 pub use message::{Call, Message};
 pub use serve::start;
-/// An alias of [`ReplyTo`]. Importing it shadows the prelude's `From` trait.
+#[doc(hidden)]
 pub use server::ReplyTo as From;
 pub use server::{Answer, Context, GenServer, Info, ReplyTo, ServerOptions, StartError};
 pub(crate) use service::{Asked, answer_system, next, next_sized};

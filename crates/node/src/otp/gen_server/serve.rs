@@ -8,6 +8,7 @@ use tokio::sync::oneshot;
 use super::message::{Call, Message, refusal, sent};
 use super::server::{Answer, Context, GenServer, Info, ReplyTo, ServerOptions, StartError, Wants};
 use super::sys::{Effect, System, asks_for_state, tell_state};
+use crate::otp::functions::Raised;
 use crate::runtime::{
     Body, Exit, Process, ProcessHandle, Received, Runtime, SpawnOptions, catch_panic,
 };
@@ -58,10 +59,10 @@ async fn run<S: GenServer>(
         process: &mut process,
         wants: &mut wants,
     };
-    let init = catch_panic(server.init(&mut context)).await;
+    let init = catch_panic(server.try_init(&mut context)).await;
     let refused = match init {
         Ok(Ok(())) => None,
-        Ok(Err(exit)) => Some(exit),
+        Ok(Err(raised)) => Some(raised.into()),
         Err(panic) => Some(Exit::with(panic)),
     };
     if let Some(exit) = refused {
@@ -124,7 +125,9 @@ impl<S: GenServer> Serving<S> {
                     process: &mut self.process,
                     wants: &mut self.wants,
                 };
-                self.server.handle_continue(what, &mut context).await;
+                if let Err(raised) = self.server.try_handle_continue(what, &mut context).await {
+                    return raised.into();
+                }
                 continue;
             }
             let (idle, ended_by) = (self.wants.idle, [self.parent.as_ref()]);
@@ -180,7 +183,8 @@ impl<S: GenServer> Serving<S> {
                         process: &mut self.process,
                         wants: &mut self.wants,
                     };
-                    self.server.handle_cast(request, &mut context).await;
+                    let handled = self.server.try_handle_cast(request, &mut context).await;
+                    handled.unwrap_or_else(|raised| log_failure::<S>("a cast", &raised));
                 }
             }
             Message::Info(message) => {
@@ -206,11 +210,18 @@ impl<S: GenServer> Serving<S> {
         };
         let answer = self
             .server
-            .handle_call(request, from.clone(), &mut context)
+            .try_handle_call(request, from.clone(), &mut context)
             .await;
-        if let Answer::Reply(reply) = answer {
-            self.system.count_out();
-            from.reply(&reply).await;
+        match answer {
+            Ok(Answer::Reply(reply)) => {
+                self.system.count_out();
+                from.reply(&reply).await;
+            }
+            Ok(Answer::Later) => {}
+            Err(raised) => {
+                log_failure::<S>("a call", &raised);
+                from.refuse(Exit::from(raised).reason().clone()).await;
+            }
         }
     }
 
@@ -228,7 +239,8 @@ impl<S: GenServer> Serving<S> {
             process: &mut self.process,
             wants: &mut self.wants,
         };
-        self.server.handle_info(info, &mut context).await;
+        let handled = self.server.try_handle_info(info, &mut context).await;
+        handled.unwrap_or_else(|raised| log_failure::<S>("a message", &raised));
     }
 
     async fn system(&mut self, call: Call, request: Body) -> Option<Exit> {
@@ -248,6 +260,10 @@ impl<S: GenServer> Serving<S> {
             Effect::Terminate(reason) => Some(Exit::with(reason)),
         }
     }
+}
+
+fn log_failure<S>(what: &str, error: &Raised) {
+    log_throttled!(warn, %error, server = type_name::<S>(), "{what} has failed");
 }
 
 /// What a message says, or `None` with a line in the log.

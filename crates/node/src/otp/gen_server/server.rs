@@ -5,10 +5,12 @@ use std::future::Future;
 use std::marker::PhantomData;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::message::{Call, refusal, sent};
+use crate::otp::functions::Raised;
 use crate::runtime::{
     Destination, Exit, Item, MailboxLimit, Process, RunningCall, Runtime, SendError,
 };
@@ -21,7 +23,8 @@ use crate::throttle::log_throttled;
 ///
 /// A request that does not deserialize as `Call` gets the reply `{:error, {:bad_request, text}}`. A
 /// cast or other message of the wrong type is logged and dropped, so it cannot crash the server.
-/// Use [`Term`] as the type to accept every term.
+/// Use [`Term`] as the type to accept every term. To use `?` in a callback, implement the one whose
+/// name begins with `try_` instead. [`from_fn`](super::from_fn) makes a server of one closure.
 ///
 /// ```no_run
 /// use beamlink::otp::gen_server::{Answer, Context, GenServer, ReplyTo};
@@ -81,13 +84,19 @@ pub trait GenServer: Sized + Send + 'static {
         async { Ok(()) }
     }
 
-    /// Handles a call. Return the reply, or reply [later](Answer::Later) through `from`.
+    /// Handles a call. Return the reply, or reply [later](Answer::Later) through `from`. Implement
+    /// this method or [`GenServer::try_handle_call`]. By default, a call stops the server with
+    /// `bad_call`, as in Elixir.
     fn handle_call(
         &mut self,
         request: Self::Call,
         from: ReplyTo<Self::Reply>,
         context: &mut Context<'_, Self>,
-    ) -> impl Future<Output = Answer<Self::Reply>> + Send;
+    ) -> impl Future<Output = Answer<Self::Reply>> + Send {
+        let _ = (request, from);
+        context.stop(Exit::with(Term::atom("bad_call")));
+        async { Answer::Later }
+    }
 
     /// Handles a cast.
     fn handle_cast(
@@ -117,6 +126,71 @@ pub trait GenServer: Sized + Send + 'static {
     ) -> impl Future<Output = ()> + Send {
         let _ = (what, context);
         async {}
+    }
+
+    /// Takes the place of [`GenServer::init`], so that `?` works on any error, also on anyhow's.
+    ///
+    /// # Errors
+    /// An error aborts the start.
+    fn try_init(
+        &mut self,
+        context: &mut Context<'_, Self>,
+    ) -> impl Future<Output = Result<(), Raised>> + Send {
+        let init = self.init(context);
+        async {
+            init.await
+                .map_err(|exit| Raised::Exit(exit.reason().clone()))
+        }
+    }
+
+    /// Takes the place of [`GenServer::handle_call`], so that `?` works on any error.
+    ///
+    /// # Errors
+    /// The caller gets `{:error, {:rust_error, text}}`, or `{:error, reason}` for a [`Raised`] of
+    /// your own. The error is logged, and the server keeps running.
+    fn try_handle_call(
+        &mut self,
+        request: Self::Call,
+        from: ReplyTo<Self::Reply>,
+        context: &mut Context<'_, Self>,
+    ) -> impl Future<Output = Result<Answer<Self::Reply>, Raised>> + Send {
+        self.handle_call(request, from, context).map(Ok)
+    }
+
+    /// Takes the place of [`GenServer::handle_cast`], so that `?` works on any error.
+    ///
+    /// # Errors
+    /// The error is logged, and the server keeps running.
+    fn try_handle_cast(
+        &mut self,
+        request: Self::Cast,
+        context: &mut Context<'_, Self>,
+    ) -> impl Future<Output = Result<(), Raised>> + Send {
+        self.handle_cast(request, context).map(Ok)
+    }
+
+    /// Takes the place of [`GenServer::handle_info`], so that `?` works on any error.
+    ///
+    /// # Errors
+    /// The error is logged, and the server keeps running.
+    fn try_handle_info(
+        &mut self,
+        info: Info<Self::Info>,
+        context: &mut Context<'_, Self>,
+    ) -> impl Future<Output = Result<(), Raised>> + Send {
+        self.handle_info(info, context).map(Ok)
+    }
+
+    /// Takes the place of [`GenServer::handle_continue`], so that `?` works on any error.
+    ///
+    /// # Errors
+    /// The server stops with the error, because the work that it had begun is not done.
+    fn try_handle_continue(
+        &mut self,
+        what: Self::Continue,
+        context: &mut Context<'_, Self>,
+    ) -> impl Future<Output = Result<(), Raised>> + Send {
+        self.handle_continue(what, context).map(Ok)
     }
 
     /// Cleans up before the server exits with `reason`.
@@ -164,6 +238,12 @@ impl<R: Serialize + Sync> ReplyTo<R> {
             running: process.runtime().begin_call(),
             reply: PhantomData,
         }
+    }
+
+    /// Replies with an error, whatever the type of other replies is.
+    pub(super) async fn refuse(self, reason: Term) {
+        let reply = Term::tuple([Term::atom("error"), reason]);
+        sent(self.call.reply(&self.runtime, &self.server, &reply).await);
     }
 
     /// Returns the caller.

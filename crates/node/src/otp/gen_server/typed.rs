@@ -18,7 +18,7 @@ pub(crate) async fn call_typed<R: DeserializeOwned>(
     limit: Duration,
 ) -> Result<R, CallError> {
     let answer = call(caller, server, request, limit).await?;
-    answer.typed().map_err(CallError::Answer)
+    answer.answer().map_err(CallError::Answer)
 }
 
 impl Process {

@@ -42,6 +42,19 @@ impl Body {
         }
     }
 
+    /// Converts the answer of a call. If it does not fit, the error keeps it.
+    pub(crate) fn answer<T: DeserializeOwned>(self) -> Result<T, DeserializeError> {
+        match self {
+            Body::Term(term) => term.into_answer(),
+            Body::Encoded(ref payload) => {
+                deserialize(&payload.bytes()).map_err(|error| match self.term() {
+                    Ok(answer) => error.with_answer(answer),
+                    Err(_) => error,
+                })
+            }
+        }
+    }
+
     /// Returns the size that counts for the limit of a mailbox, in bytes.
     pub(crate) fn size(&self) -> usize {
         match self {

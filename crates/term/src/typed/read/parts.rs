@@ -244,6 +244,7 @@ impl<'de> de::MapAccess<'de> for Pairs<'_, 'de> {
                 .map(Some);
         }
         let start = self.key;
+        self.reader.key = Some(start);
         let key = if self.atom_keys {
             seed.deserialize(Name(self.reader))
         } else {

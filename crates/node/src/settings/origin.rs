@@ -8,7 +8,7 @@ use beamlink_wire::host::CookiePlace;
 
 /// Where a value came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub enum Origin {
     /// An argument of the command, which has no other source.
     Argument(&'static str),
     Flag(&'static str),
@@ -47,7 +47,7 @@ impl From<CookiePlace> for Origin {
 impl Origin {
     /// Returns the rank of the source: the lowest one wins. Variables of one program have the same rank, whether they come from
     /// the environment or from a file.
-    pub(super) fn rank(&self) -> u8 {
+    pub fn rank(&self) -> u8 {
         match self {
             Origin::Argument(_) | Origin::Flag(_) => 0,
             Origin::Env(name) | Origin::EnvFile { name, .. } => match *name {
@@ -62,7 +62,7 @@ impl Origin {
     }
 
     /// Returns the environment variable from which the value came.
-    pub(super) fn variable(&self) -> Option<&'static str> {
+    pub fn variable(&self) -> Option<&'static str> {
         match self {
             Origin::Env(name) | Origin::EnvFile { name, .. } => Some(name),
             _ => None,
@@ -70,7 +70,7 @@ impl Origin {
     }
 
     /// Returns the kind of source in one word, for programs.
-    pub(super) fn kind(&self) -> &'static str {
+    pub fn kind(&self) -> &'static str {
         match self {
             Origin::Argument(_) => "argument",
             Origin::Flag(_) => "flag",

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use beamlink::NodeName;
-use beamlink::node::Via;
-use beamlink::tls::{Fingerprint, ServerName, Tls, TlsFileError, TlsOptions, Verify};
+use crate::NodeName;
+use crate::tls::{Fingerprint, ServerName, Tls, TlsFileError, TlsOptions, Verify};
 use beamlink_wire::host::{Plan, path_of};
+use beamlink_wire::via::Via;
 use zeroize::Zeroizing;
 
 use super::beam_flags::{BeamFlags, BeamTls};
@@ -68,7 +68,7 @@ impl Own {
 impl Resolver<'_> {
     /// Reads the certificates, or returns `None` if nothing says that there should be TLS. `node` is the one to visit. If
     /// `any_host` is true, its certificate may be for any host, unless a setting says for which.
-    pub(super) fn tls(
+    pub fn tls(
         &mut self,
         node: Option<&NodeName>,
         any_host: bool,
@@ -116,7 +116,7 @@ impl Resolver<'_> {
 
     /// Returns the settings of the nodes on this host, if all of them use TLS and their files can
     /// be read.
-    pub(super) fn tls_of_this_host(&mut self) -> Result<Option<Tls>, SettingsError> {
+    pub fn tls_of_this_host(&mut self) -> Result<Option<Tls>, SettingsError> {
         let own = self.own_tls()?;
         let epmd_port = self.with_default(&table::EPMD_PORT, port)?;
         let beams = self.running_host().beams.iter();

@@ -2,7 +2,7 @@
 
 /// How many values a setting takes, and the placeholder for a value in the help.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Shape {
+pub enum Shape {
     /// One value.
     Value(&'static str),
     /// One value that is never shown.
@@ -15,19 +15,19 @@ pub(super) enum Shape {
 
 /// One row of the table.
 #[derive(Clone, Copy)]
-pub(crate) struct Setting {
+pub struct Setting {
     /// Its place in `beamlink.toml`: `gossip.port` is `port` under `[gossip]`.
-    pub(super) key: &'static str,
+    pub key: &'static str,
     /// The flag, without its dashes.
-    pub(super) flag: &'static str,
-    pub(super) shape: Shape,
+    pub flag: &'static str,
+    pub shape: Shape,
     /// Environment variables. The first one that is set is used.
-    pub(super) env: &'static [&'static str],
+    pub env: &'static [&'static str],
     /// It is parsed like any other value. If there is none, the setting may stay unset, or its default is derived from the host
     /// (`name`, `cookie`).
-    pub(super) default: Option<&'static str>,
+    pub default: Option<&'static str>,
     /// The end of the message "… is not …".
-    pub(super) expects: &'static str,
-    pub(super) heading: &'static str,
-    pub(super) help: &'static str,
+    pub expects: &'static str,
+    pub heading: &'static str,
+    pub help: &'static str,
 }

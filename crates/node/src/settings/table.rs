@@ -2,7 +2,7 @@
 
 use beamlink_wire::host;
 
-pub(super) use super::row::{Setting, Shape};
+pub use super::row::{Setting, Shape};
 
 const NODE: &str = "Node";
 const GOSSIP: &str = "Gossip (libcluster's settings)";
@@ -17,7 +17,7 @@ const A_PEM_FILE: &str = "a PEM file";
 const A_SWITCH: &str = "true or false";
 const AN_IPV4: &str = "an IPv4 address such as 172.20.255.255";
 
-pub(super) const NAME: Setting = Setting {
+pub const NAME: Setting = Setting {
     key: "name",
     flag: "name",
     shape: Shape::Value("NAME"),
@@ -28,7 +28,7 @@ pub(super) const NAME: Setting = Setting {
     help: "Node name: name@host, or name on this host [default: zz_maint_beamlink@<host>]",
 };
 
-pub(super) const LONG: Setting = Setting {
+pub const LONG: Setting = Setting {
     key: "long",
     flag: "long",
     shape: Shape::Switch,
@@ -39,7 +39,7 @@ pub(super) const LONG: Setting = Setting {
     help: "Use the fully qualified host name [default: if the peers' names do]",
 };
 
-pub(super) const COOKIE: Setting = Setting {
+pub const COOKIE: Setting = Setting {
     key: "cookie",
     flag: "cookie",
     shape: Shape::Secret("COOKIE"),
@@ -50,7 +50,7 @@ pub(super) const COOKIE: Setting = Setting {
     help: "The cluster's cookie. Other users can see a flag in ps [default: ~/.erlang.cookie]",
 };
 
-pub(super) const COOKIE_FILE: Setting = Setting {
+pub const COOKIE_FILE: Setting = Setting {
     key: "cookie_file",
     flag: "cookie-file",
     shape: Shape::Value("PATH"),
@@ -61,7 +61,7 @@ pub(super) const COOKIE_FILE: Setting = Setting {
     help: "Read the cookie from this file",
 };
 
-pub(super) const TLS_OPTFILE: Setting = Setting {
+pub const TLS_OPTFILE: Setting = Setting {
     key: "tls.optfile",
     flag: "tls-optfile",
     shape: Shape::Value("PATH"),
@@ -73,7 +73,7 @@ pub(super) const TLS_OPTFILE: Setting = Setting {
            from ERL_FLAGS or vm.args]",
 };
 
-pub(super) const TLS_CERT: Setting = Setting {
+pub const TLS_CERT: Setting = Setting {
     key: "tls.cert",
     flag: "tls-cert",
     shape: Shape::Value("PATH"),
@@ -84,7 +84,7 @@ pub(super) const TLS_CERT: Setting = Setting {
     help: "Connect over TLS with the certificate in this file",
 };
 
-pub(super) const TLS_KEY: Setting = Setting {
+pub const TLS_KEY: Setting = Setting {
     key: "tls.key",
     flag: "tls-key",
     shape: Shape::Value("PATH"),
@@ -96,9 +96,9 @@ pub(super) const TLS_KEY: Setting = Setting {
 };
 
 /// The variable with the password of the key. There is no flag for it, because every user of this host could see it.
-pub(super) const TLS_PASSWORD: &str = "BEAMLINK_TLS_PASSWORD";
+pub const TLS_PASSWORD: &str = "BEAMLINK_TLS_PASSWORD";
 
-pub(super) const TLS_PASSWORD_FILE: Setting = Setting {
+pub const TLS_PASSWORD_FILE: Setting = Setting {
     key: "tls.password_file",
     flag: "tls-password-file",
     shape: Shape::Value("PATH"),
@@ -109,7 +109,7 @@ pub(super) const TLS_PASSWORD_FILE: Setting = Setting {
     help: "Read the key's password from this file, instead of BEAMLINK_TLS_PASSWORD",
 };
 
-pub(super) const TLS_CA: Setting = Setting {
+pub const TLS_CA: Setting = Setting {
     key: "tls.ca",
     flag: "tls-ca",
     shape: Shape::Value("PATH"),
@@ -120,7 +120,7 @@ pub(super) const TLS_CA: Setting = Setting {
     help: "Connect over TLS, and trust the authorities in this file",
 };
 
-pub(super) const TLS_VERIFY: Setting = Setting {
+pub const TLS_VERIFY: Setting = Setting {
     key: "tls.verify",
     flag: "tls-verify",
     shape: Shape::Value("HOW"),
@@ -133,7 +133,7 @@ pub(super) const TLS_VERIFY: Setting = Setting {
            --tls-pin, and none without]",
 };
 
-pub(super) const TLS_PIN: Setting = Setting {
+pub const TLS_PIN: Setting = Setting {
     key: "tls.pin",
     flag: "tls-pin",
     shape: Shape::List("SHA256"),
@@ -144,7 +144,7 @@ pub(super) const TLS_PIN: Setting = Setting {
     help: "Connect over TLS, and trust the certificate with this fingerprint; may be repeated",
 };
 
-pub(super) const HIDDEN: Setting = Setting {
+pub const HIDDEN: Setting = Setting {
     key: "hidden",
     flag: "hidden",
     shape: Shape::Switch,
@@ -155,7 +155,7 @@ pub(super) const HIDDEN: Setting = Setting {
     help: "Join as a hidden node, listed only in Node.list(:hidden)",
 };
 
-pub(super) const FORCE_VISIBLE: Setting = Setting {
+pub const FORCE_VISIBLE: Setting = Setting {
     key: "force_visible",
     flag: "force-visible",
     shape: Shape::Switch,
@@ -166,7 +166,7 @@ pub(super) const FORCE_VISIBLE: Setting = Setting {
     help: "Be visible beside other guests even if that can make ExESDB erase its store",
 };
 
-pub(super) const NET_TICKTIME: Setting = Setting {
+pub const NET_TICKTIME: Setting = Setting {
     key: "net_ticktime",
     flag: "net-ticktime",
     shape: Shape::Value("SECS"),
@@ -177,7 +177,7 @@ pub(super) const NET_TICKTIME: Setting = Setting {
     help: "The cluster's net_ticktime",
 };
 
-pub(super) const NO_GOSSIP: Setting = Setting {
+pub const NO_GOSSIP: Setting = Setting {
     key: "no_gossip",
     flag: "no-gossip",
     shape: Shape::Switch,
@@ -188,7 +188,7 @@ pub(super) const NO_GOSSIP: Setting = Setting {
     help: "Neither send heartbeats nor listen for them",
 };
 
-pub(super) const GOSSIP_PORT: Setting = Setting {
+pub const GOSSIP_PORT: Setting = Setting {
     key: "gossip.port",
     flag: "gossip-port",
     shape: Shape::Value("PORT"),
@@ -203,7 +203,7 @@ pub(super) const GOSSIP_PORT: Setting = Setting {
     help: "UDP port of the heartbeats",
 };
 
-pub(super) const IF_ADDR: Setting = Setting {
+pub const IF_ADDR: Setting = Setting {
     key: "gossip.if_addr",
     flag: "if-addr",
     shape: Shape::Value("ADDR"),
@@ -214,7 +214,7 @@ pub(super) const IF_ADDR: Setting = Setting {
     help: "Address to listen on",
 };
 
-pub(super) const MULTICAST_IF: Setting = Setting {
+pub const MULTICAST_IF: Setting = Setting {
     key: "gossip.multicast_if",
     flag: "multicast-if",
     shape: Shape::Value("ADDR"),
@@ -225,7 +225,7 @@ pub(super) const MULTICAST_IF: Setting = Setting {
     help: "Address of the interface that multicast uses [default: the kernel's choice]",
 };
 
-pub(super) const MULTICAST_ADDR: Setting = Setting {
+pub const MULTICAST_ADDR: Setting = Setting {
     key: "gossip.multicast_addr",
     flag: "multicast-addr",
     shape: Shape::Value("ADDR"),
@@ -236,7 +236,7 @@ pub(super) const MULTICAST_ADDR: Setting = Setting {
     help: "Multicast or broadcast address of the heartbeats",
 };
 
-pub(super) const MULTICAST_TTL: Setting = Setting {
+pub const MULTICAST_TTL: Setting = Setting {
     key: "gossip.multicast_ttl",
     flag: "multicast-ttl",
     shape: Shape::Value("HOPS"),
@@ -247,7 +247,7 @@ pub(super) const MULTICAST_TTL: Setting = Setting {
     help: "How many routers a heartbeat may pass",
 };
 
-pub(super) const BROADCAST_ONLY: Setting = Setting {
+pub const BROADCAST_ONLY: Setting = Setting {
     key: "gossip.broadcast_only",
     flag: "broadcast-only",
     shape: Shape::Switch,
@@ -258,7 +258,7 @@ pub(super) const BROADCAST_ONLY: Setting = Setting {
     help: "Treat the multicast address as a broadcast address",
 };
 
-pub(super) const SECRET: Setting = Setting {
+pub const SECRET: Setting = Setting {
     key: "gossip.secret",
     flag: "secret",
     shape: Shape::Secret("SECRET"),
@@ -270,7 +270,7 @@ pub(super) const SECRET: Setting = Setting {
            encryption]",
 };
 
-pub(super) const NO_SECRET: Setting = Setting {
+pub const NO_SECRET: Setting = Setting {
     key: "gossip.no_secret",
     flag: "no-secret",
     shape: Shape::Switch,
@@ -281,7 +281,7 @@ pub(super) const NO_SECRET: Setting = Setting {
     help: "Use no gossip secret, even if a variable or a file has one",
 };
 
-pub(super) const SECRET_FILE: Setting = Setting {
+pub const SECRET_FILE: Setting = Setting {
     key: "gossip.secret_file",
     flag: "secret-file",
     shape: Shape::Value("PATH"),
@@ -292,7 +292,7 @@ pub(super) const SECRET_FILE: Setting = Setting {
     help: "Read the gossip secret from this file",
 };
 
-pub(super) const OLD_SECRET_FILE: Setting = Setting {
+pub const OLD_SECRET_FILE: Setting = Setting {
     key: "gossip.old_secret_file",
     flag: "old-secret-file",
     shape: Shape::Value("PATH"),
@@ -304,7 +304,7 @@ pub(super) const OLD_SECRET_FILE: Setting = Setting {
            change the secret of a running cluster",
 };
 
-pub(super) const PEER: Setting = Setting {
+pub const PEER: Setting = Setting {
     key: "peer",
     flag: "peer",
     shape: Shape::List("NODE[=[ADDRESS:]PORT]"),
@@ -315,7 +315,7 @@ pub(super) const PEER: Setting = Setting {
     help: "Connect to this node; a port bypasses EPMD. May be repeated",
 };
 
-pub(super) const DISCOVER: Setting = Setting {
+pub const DISCOVER: Setting = Setting {
     key: "discover",
     flag: "discover",
     shape: Shape::List("HOW"),
@@ -327,7 +327,7 @@ pub(super) const DISCOVER: Setting = Setting {
            May be repeated",
 };
 
-pub(super) const RECKON_SECRET: Setting = Setting {
+pub const RECKON_SECRET: Setting = Setting {
     key: "reckon.secret",
     flag: "reckon-secret",
     shape: Shape::Secret("SECRET"),
@@ -339,7 +339,7 @@ pub(super) const RECKON_SECRET: Setting = Setting {
            [default: off]",
 };
 
-pub(super) const RECKON_SECRET_FILE: Setting = Setting {
+pub const RECKON_SECRET_FILE: Setting = Setting {
     key: "reckon.secret_file",
     flag: "reckon-secret-file",
     shape: Shape::Value("PATH"),
@@ -350,7 +350,7 @@ pub(super) const RECKON_SECRET_FILE: Setting = Setting {
     help: "Read the ReckonDB secret from this file",
 };
 
-pub(super) const RECKON_PORT: Setting = Setting {
+pub const RECKON_PORT: Setting = Setting {
     key: "reckon.port",
     flag: "reckon-port",
     shape: Shape::Value("PORT"),
@@ -361,7 +361,7 @@ pub(super) const RECKON_PORT: Setting = Setting {
     help: "UDP port of ReckonDB's gossip",
 };
 
-pub(super) const RECKON_MULTICAST_ADDR: Setting = Setting {
+pub const RECKON_MULTICAST_ADDR: Setting = Setting {
     key: "reckon.multicast_addr",
     flag: "reckon-multicast-addr",
     shape: Shape::Value("ADDR"),
@@ -375,7 +375,7 @@ pub(super) const RECKON_MULTICAST_ADDR: Setting = Setting {
     help: "Multicast address of ReckonDB's gossip",
 };
 
-pub(super) const EPMD: Setting = Setting {
+pub const EPMD: Setting = Setting {
     key: "epmd",
     flag: "epmd",
     shape: Shape::Value("MODE"),
@@ -387,7 +387,7 @@ pub(super) const EPMD: Setting = Setting {
            fixed ports (none)",
 };
 
-pub(super) const EPMD_PORT: Setting = Setting {
+pub const EPMD_PORT: Setting = Setting {
     key: "epmd_port",
     flag: "epmd-port",
     shape: Shape::Value("PORT"),
@@ -398,7 +398,7 @@ pub(super) const EPMD_PORT: Setting = Setting {
     help: "EPMD's port, here and on the peers",
 };
 
-pub(super) const EPMD_ADDR: Setting = Setting {
+pub const EPMD_ADDR: Setting = Setting {
     key: "epmd_addr",
     flag: "epmd-addr",
     shape: Shape::List("ADDR"),
@@ -410,7 +410,7 @@ pub(super) const EPMD_ADDR: Setting = Setting {
            [default: all]",
 };
 
-pub(super) const DIST_PORT: Setting = Setting {
+pub const DIST_PORT: Setting = Setting {
     key: "dist_port",
     flag: "dist-port",
     shape: Shape::Value("PORT"),
@@ -421,7 +421,7 @@ pub(super) const DIST_PORT: Setting = Setting {
     help: "Port for incoming connections [default: any free port]",
 };
 
-pub(super) const PEER_PORT: Setting = Setting {
+pub const PEER_PORT: Setting = Setting {
     key: "peer_port",
     flag: "peer-port",
     shape: Shape::Value("PORT"),
@@ -433,7 +433,7 @@ pub(super) const PEER_PORT: Setting = Setting {
            the BEAM on this host, else ask EPMD]",
 };
 
-pub(super) const DIST_ADDR: Setting = Setting {
+pub const DIST_ADDR: Setting = Setting {
     key: "dist_addr",
     flag: "dist-addr",
     shape: Shape::Value("ADDR"),
@@ -444,7 +444,7 @@ pub(super) const DIST_ADDR: Setting = Setting {
     help: "Address for incoming connections [default: all]",
 };
 
-pub(super) const STATE_DIR: Setting = Setting {
+pub const STATE_DIR: Setting = Setting {
     key: "state_dir",
     flag: "state-dir",
     shape: Shape::Value("PATH"),
@@ -457,7 +457,7 @@ pub(super) const STATE_DIR: Setting = Setting {
            else /tmp/beamlink-<uid>]",
 };
 
-pub(super) const HTTP: Setting = Setting {
+pub const HTTP: Setting = Setting {
     key: "http",
     flag: "http",
     shape: Shape::Value("ADDR"),
@@ -469,7 +469,7 @@ pub(super) const HTTP: Setting = Setting {
            [default: off]",
 };
 
-pub(super) const READY_WHEN: Setting = Setting {
+pub const READY_WHEN: Setting = Setting {
     key: "ready_when",
     flag: "ready-when",
     shape: Shape::Value("N"),
@@ -480,7 +480,7 @@ pub(super) const READY_WHEN: Setting = Setting {
     help: "Report ready (/readyz, /health) only while at least N visible peers are connected",
 };
 
-pub(super) const OTLP: Setting = Setting {
+pub const OTLP: Setting = Setting {
     key: "otlp",
     flag: "otlp",
     shape: Shape::Value("URL"),
@@ -492,7 +492,7 @@ pub(super) const OTLP: Setting = Setting {
            http://127.0.0.1:4318. Needs a build with the feature otel [default: off]",
 };
 
-pub(super) const EXIT_WHEN: Setting = Setting {
+pub const EXIT_WHEN: Setting = Setting {
     key: "exit_when",
     flag: "exit-when",
     shape: Shape::Value("N"),
@@ -503,7 +503,7 @@ pub(super) const EXIT_WHEN: Setting = Setting {
     help: "Exit with status 0 once N peers are connected",
 };
 
-pub(super) const TIMEOUT: Setting = Setting {
+pub const TIMEOUT: Setting = Setting {
     key: "timeout",
     flag: "timeout",
     shape: Shape::Value("TIME"),
@@ -514,7 +514,7 @@ pub(super) const TIMEOUT: Setting = Setting {
     help: "Exit with status 16 after this time, such as 5s or 500ms",
 };
 
-pub(super) const JSON: Setting = Setting {
+pub const JSON: Setting = Setting {
     key: "json",
     flag: "json",
     shape: Shape::Switch,
@@ -525,7 +525,7 @@ pub(super) const JSON: Setting = Setting {
     help: "Print each event as a line of JSON",
 };
 
-pub(super) const LOG: Setting = Setting {
+pub const LOG: Setting = Setting {
     key: "log",
     flag: "log",
     shape: Shape::Value("FILTER"),
@@ -536,7 +536,7 @@ pub(super) const LOG: Setting = Setting {
     help: "Filter for the log on stderr",
 };
 
-pub(super) const LOG_FORMAT: Setting = Setting {
+pub const LOG_FORMAT: Setting = Setting {
     key: "log_format",
     flag: "log-format",
     shape: Shape::Value("FORMAT"),
@@ -548,20 +548,20 @@ pub(super) const LOG_FORMAT: Setting = Setting {
 };
 
 /// `--json` of a command that asks a peer something.
-pub(super) const ANSWER_JSON: Setting = Setting {
+pub const ANSWER_JSON: Setting = Setting {
     help: "One JSON object on stdout, {\"ok\":true,\"value\":…} or {\"ok\":false,\"error\":{\"kind\":…,\"message\":…}}",
     ..JSON
 };
 
 /// `--log` of such a command, which says what goes wrong without a log.
-pub(super) const QUIET_LOG: Setting = Setting {
+pub const QUIET_LOG: Setting = Setting {
     default: None,
     help: "Also log on stderr, for example beamlink=debug",
     ..LOG
 };
 
 /// The settings of a command that visits a peer.
-pub(super) const VISIT: &[&Setting] = &[
+pub const VISIT: &[&Setting] = &[
     &VIA,
     &SETTINGS_OF,
     &COOKIE,
@@ -581,30 +581,30 @@ pub(super) const VISIT: &[&Setting] = &[
 ];
 
 /// The settings of a command that asks an EPMD.
-pub(super) const ASK_EPMD: &[&Setting] = &[&VIA, &EPMD_PORT, &TIMEOUT, &ANSWER_JSON];
+pub const ASK_EPMD: &[&Setting] = &[&VIA, &EPMD_PORT, &TIMEOUT, &ANSWER_JSON];
 
 /// `--secret` of a command that tries many.
-pub(super) const LISTEN_SECRET: Setting = Setting {
+pub const LISTEN_SECRET: Setting = Setting {
     shape: Shape::List("SECRET"),
     help: "Also try this secret; may be repeated. Other users can see a flag in ps",
     ..SECRET
 };
 
 /// `--secret-file` of such a command.
-pub(super) const LISTEN_SECRET_FILE: Setting = Setting {
+pub const LISTEN_SECRET_FILE: Setting = Setting {
     shape: Shape::List("PATH"),
     help: "Also try the secret in this file; may be repeated",
     ..SECRET_FILE
 };
 
 /// `--json` of a command that listens.
-pub(super) const LISTEN_JSON: Setting = Setting {
+pub const LISTEN_JSON: Setting = Setting {
     help: "Print a line of JSON for each sender, and one with all of them at the end",
     ..JSON
 };
 
 /// The settings of a command that listens for heartbeats.
-pub(super) const LISTEN: &[&Setting] = &[
+pub const LISTEN: &[&Setting] = &[
     &GOSSIP_PORT,
     &MULTICAST_IF,
     &MULTICAST_ADDR,
@@ -615,13 +615,13 @@ pub(super) const LISTEN: &[&Setting] = &[
 ];
 
 /// `--json` of a command that examines a cluster.
-pub(super) const DOCTOR_JSON: Setting = Setting {
+pub const DOCTOR_JSON: Setting = Setting {
     help: "One JSON object on stdout: the whole report, or {\"ok\":false,\"error\":{\"kind\":…,\"message\":…}}",
     ..JSON
 };
 
 /// The settings of the doctor.
-pub(super) const DOCTOR: &[&Setting] = &[
+pub const DOCTOR: &[&Setting] = &[
     &VIA,
     &SETTINGS_OF,
     &COOKIE,
@@ -653,7 +653,7 @@ pub(super) const DOCTOR: &[&Setting] = &[
 ];
 
 /// The settings of a command that sends one.
-pub(super) const HEARTBEAT: &[&Setting] = &[
+pub const HEARTBEAT: &[&Setting] = &[
     &GOSSIP_PORT,
     &IF_ADDR,
     &MULTICAST_IF,
@@ -667,9 +667,9 @@ pub(super) const HEARTBEAT: &[&Setting] = &[
 ];
 
 /// The settings of an EPMD.
-pub(super) const SERVE_EPMD: &[&Setting] = &[&EPMD_PORT, &EPMD_ADDR, &LOG];
+pub const SERVE_EPMD: &[&Setting] = &[&EPMD_PORT, &EPMD_ADDR, &LOG];
 
-pub(super) const VIA: Setting = Setting {
+pub const VIA: Setting = Setting {
     key: "via",
     flag: "via",
     shape: Shape::Value("COMMAND"),
@@ -681,7 +681,7 @@ pub(super) const VIA: Setting = Setting {
            node and its cookie there",
 };
 
-pub(super) const SETTINGS_OF: Setting = Setting {
+pub const SETTINGS_OF: Setting = Setting {
     key: "settings_of",
     flag: "settings-of",
     shape: Shape::Value("NODE"),
@@ -692,7 +692,7 @@ pub(super) const SETTINGS_OF: Setting = Setting {
     ..VIA
 };
 
-pub(super) const EVENTS_NODE: Setting = Setting {
+pub const EVENTS_NODE: Setting = Setting {
     key: "events.node",
     flag: "node",
     shape: Shape::Value("NODE"),
@@ -703,7 +703,7 @@ pub(super) const EVENTS_NODE: Setting = Setting {
     help: "Any member or gateway [default: ex_esdb on this host, a peer, or a node that gossips]",
 };
 
-pub(super) const EVENTS_STORE: Setting = Setting {
+pub const EVENTS_STORE: Setting = Setting {
     key: "events.store",
     flag: "store",
     shape: Shape::Value("STORE"),
@@ -714,14 +714,14 @@ pub(super) const EVENTS_STORE: Setting = Setting {
 };
 
 /// Returns every setting that a file or a variable can have.
-pub(super) fn all() -> impl Iterator<Item = &'static Setting> {
+pub fn all() -> impl Iterator<Item = &'static Setting> {
     ALL.iter()
         .copied()
         .chain([&VIA, &SETTINGS_OF, &EVENTS_NODE, &EVENTS_STORE])
 }
 
 /// The settings that `join -h` shows. `--help` shows all.
-pub(super) const COMMON_OF_JOIN: &[&Setting] = &[
+pub const COMMON_OF_JOIN: &[&Setting] = &[
     &NAME,
     &COOKIE,
     &COOKIE_FILE,
@@ -735,18 +735,17 @@ pub(super) const COMMON_OF_JOIN: &[&Setting] = &[
 ];
 
 /// The settings that `-h` shows for a command that visits a peer.
-pub(super) const COMMON_OF_VISIT: &[&Setting] = &[&VIA, &COOKIE, &COOKIE_FILE, &TIMEOUT, &JSON];
+pub const COMMON_OF_VISIT: &[&Setting] = &[&VIA, &COOKIE, &COOKIE_FILE, &TIMEOUT, &JSON];
 
 /// The settings that `-h` shows for a command that examines a cluster.
-pub(super) const COMMON_OF_DOCTOR: &[&Setting] =
+pub const COMMON_OF_DOCTOR: &[&Setting] =
     &[&VIA, &COOKIE, &COOKIE_FILE, &SECRET_FILE, &DISCOVER, &JSON];
 
 /// The settings that `-h` shows for a command that hears or sends heartbeats.
-pub(super) const COMMON_OF_GOSSIP: &[&Setting] =
-    &[&GOSSIP_PORT, &MULTICAST_ADDR, &SECRET_FILE, &JSON];
+pub const COMMON_OF_GOSSIP: &[&Setting] = &[&GOSSIP_PORT, &MULTICAST_ADDR, &SECRET_FILE, &JSON];
 
 /// Every row of `join`, in the order of the help and of `--print-config`.
-pub(super) const ALL: &[&Setting] = &[
+pub const ALL: &[&Setting] = &[
     &NAME,
     &LONG,
     &COOKIE,

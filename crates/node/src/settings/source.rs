@@ -8,21 +8,20 @@ use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
-use super::config::{self, Config};
 use super::env_file::{self, Entries, Surprise};
 use super::error::{Problem, SettingsError};
 use super::flags::Flags;
 use super::origin::Origin;
 use super::table::Setting;
 use super::{file, host};
-use crate::encoding::in_utf8;
+use beamlink_wire::encoding::in_utf8;
 
 /// The texts that a source has for a setting.
-pub(super) struct Found {
+pub struct Found {
     /// The values, or why there are none.
-    pub(super) texts: Result<Vec<Zeroizing<String>>, Problem>,
-    pub(super) origin: Origin,
-    pub(super) surprise: Option<Surprise>,
+    pub texts: Result<Vec<Zeroizing<String>>, Problem>,
+    pub origin: Origin,
+    pub surprise: Option<Surprise>,
 }
 
 impl Found {
@@ -40,25 +39,25 @@ impl Found {
     }
 
     /// Returns the value without the blanks around it, if there can be only one.
-    pub(super) fn text(&self) -> &str {
+    pub fn text(&self) -> &str {
         let first = self.texts.as_ref().ok().and_then(|texts| texts.first());
         first.map_or("", |text| text.trim())
     }
 }
 
 /// The environment of the process, and the name of the host.
-pub(crate) struct Surroundings {
-    pub(super) vars: HashMap<String, OsString>,
-    pub(super) hostname: String,
+pub struct Surroundings {
+    pub vars: HashMap<String, OsString>,
+    pub hostname: String,
     /// `/etc`.
-    pub(super) etc: PathBuf,
+    pub etc: PathBuf,
     /// Finds the address under which this host is reached, by this peer if it is known.
-    pub(super) own_address: fn(Option<IpAddr>) -> Option<IpAddr>,
+    pub own_address: fn(Option<IpAddr>) -> Option<IpAddr>,
 }
 
 impl Surroundings {
     /// Returns those of this process.
-    pub(crate) fn of_this_process() -> Surroundings {
+    pub fn of_this_process() -> Surroundings {
         let vars =
             std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value)));
         let hostname = hostname::get().unwrap_or_default();
@@ -72,22 +71,32 @@ impl Surroundings {
 
     /// Returns an environment variable. An empty one counts as not set, because docker compose passes variables that are not set
     /// as empty ones.
-    pub(super) fn var(&self, name: &str) -> Option<&OsString> {
+    pub fn var(&self, name: &str) -> Option<&OsString> {
         self.vars.get(name).filter(|value| !value.is_empty())
+    }
+
+    /// Returns the path in `flag`, or else in the variable `name`.
+    pub fn path(&self, flag: &Option<PathBuf>, name: &str) -> Option<Arc<Path>> {
+        let path = flag.clone().or_else(|| self.var(name).map(PathBuf::from));
+        path.map(Arc::from)
     }
 }
 
+/// The texts in a configuration file, by the keys of the settings.
+pub type Config = HashMap<&'static str, Vec<Zeroizing<String>>>;
+
 /// All sources, after the files were read.
-pub(super) struct Sources<'a> {
+pub struct Sources<'a> {
     flags: &'a Flags,
-    surroundings: &'a Surroundings,
+    pub surroundings: &'a Surroundings,
     env_file: Option<(Arc<Path>, Entries)>,
-    config: Option<(Arc<Path>, Config)>,
+    /// Only the command reads this file.
+    pub config: Option<(Arc<Path>, Config)>,
 }
 
 impl<'a> Sources<'a> {
     /// Returns only the flags and the environment.
-    pub(super) fn without_files(flags: &'a Flags, surroundings: &'a Surroundings) -> Sources<'a> {
+    pub fn without_files(flags: &'a Flags, surroundings: &'a Surroundings) -> Sources<'a> {
         Sources {
             flags,
             surroundings,
@@ -96,38 +105,28 @@ impl<'a> Sources<'a> {
         }
     }
 
-    /// Reads the two files, if they are given.
-    pub(super) fn read(
+    /// Reads the env file, if one is given.
+    pub fn read(
         flags: &'a Flags,
         surroundings: &'a Surroundings,
     ) -> Result<Sources<'a>, SettingsError> {
-        let path = |flag: &Option<PathBuf>, var| {
-            let path = flag
-                .clone()
-                .or_else(|| surroundings.var(var).map(PathBuf::from));
-            path.map(Arc::<Path>::from)
-        };
         let mut sources = Sources::without_files(flags, surroundings);
-        if let Some(path) = path(&flags.env_file, "BEAMLINK_ENV_FILE") {
+        if let Some(path) = surroundings.path(&flags.env_file, "BEAMLINK_ENV_FILE") {
             let bytes = in_utf8(file::read(&path)?.bytes);
             // Invalid UTF-8 makes one value unusable, not the whole file.
             let text = Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned());
             sources.env_file = Some((path, env_file::parse(&text)));
         }
-        if let Some(path) = path(&flags.config, "BEAMLINK_CONFIG") {
-            let config = config::read(&path)?;
-            sources.config = Some((path, config));
-        }
         Ok(sources)
     }
 
     /// Returns whether one of the two files is given.
-    pub(super) fn has_file(&self) -> bool {
+    pub fn has_file(&self) -> bool {
         self.env_file.is_some() || self.config.is_some()
     }
 
     /// Returns what each source has for `setting`, in the order of their ranks.
-    pub(super) fn find(&self, setting: &'static Setting) -> impl Iterator<Item = Found> {
+    pub fn find(&self, setting: &'static Setting) -> impl Iterator<Item = Found> {
         let flag = self.flags.get(setting);
         let flag = flag.map(|texts| Found::new(texts.to_vec(), Origin::Flag(setting.flag)));
         let variables = setting.env.iter();
@@ -143,7 +142,7 @@ impl<'a> Sources<'a> {
     }
 
     /// Returns a variable of the environment, or of the file that is used for variables that are not set there.
-    pub(super) fn variable(&self, name: &'static str) -> Option<Found> {
+    pub fn variable(&self, name: &'static str) -> Option<Found> {
         if let Some(value) = self.surroundings.var(name) {
             let origin = Origin::Env(name);
             return Some(match value.to_str() {
@@ -181,7 +180,7 @@ impl<'a> Sources<'a> {
     }
 
     /// Returns the origin of this variable if it is set to the empty text.
-    pub(super) fn empty_variable(&self, name: &'static str) -> Option<Origin> {
+    pub fn empty_variable(&self, name: &'static str) -> Option<Origin> {
         if let Some(value) = self.surroundings.vars.get(name) {
             return value.is_empty().then_some(Origin::Env(name));
         }
@@ -196,7 +195,7 @@ impl<'a> Sources<'a> {
     }
 
     /// Returns the names of all variables in the environment and in the file, each with its place.
-    pub(super) fn variables(&self) -> impl Iterator<Item = (&str, String)> {
+    pub fn variables(&self) -> impl Iterator<Item = (&str, String)> {
         let set = self.surroundings.vars.keys();
         let set = set.map(|name| (name.as_str(), "env".to_owned()));
         let in_file = self.env_file.iter().flat_map(|(path, entries)| {
@@ -208,7 +207,7 @@ impl<'a> Sources<'a> {
     }
 
     /// Returns a warning for each line of the environment file that cannot be read.
-    pub(super) fn faults(&self) -> impl Iterator<Item = String> {
+    pub fn faults(&self) -> impl Iterator<Item = String> {
         self.env_file.iter().flat_map(|(path, entries)| {
             let faults = entries.faults.iter();
             faults.map(move |(line, fault)| {

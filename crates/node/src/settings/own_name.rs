@@ -1,42 +1,41 @@
 //! Chooses the host in the name of our node, so that the nodes of the cluster can dial it.
 
+use std::collections::HashSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use beamlink::cluster::{NodeState, NodeView, RefusalKind};
-use beamlink::discovery::{Access, first_lists, own_address};
-use beamlink::runtime::{PeerAddress, Route};
-use beamlink::{Node, NodeName};
-use beamlink_node::resolve::lookup_host;
+use crate::cluster::{NodeState, NodeView, RefusalKind};
+use crate::discovery::{Access, first_lists, own_address};
+use crate::resolve::lookup_host;
+use crate::runtime::{DialError, PeerAddress, Route};
+use crate::{Cookie, Node, NodeName};
 use beamlink_wire::shell::quoted;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use tokio::time::{sleep, timeout};
 
-use super::settings::{Discover, OwnHosts, Settings, Way};
+use super::discover::Discover;
+use super::name::OwnHosts;
+use super::node::NodeSettings;
+use crate::gossip::{Codec, GossipSocket, Verdict};
 
 /// Every node sends a heartbeat in this time, and every list is read.
 const ROUND: Duration = Duration::from_millis(5_200);
 /// The longest pause between two visits that fail. A node logs each one with a wrong cookie.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
+/// The most senders of heartbeats that are asked whether they have our cookie.
+const MOST_VISITS: usize = 32;
 /// The time limit for resolving one name.
 const LIMIT: Duration = Duration::from_secs(2);
 
-/// Returns the name of the node. Unless its host was given, that has the form of the nodes that
-/// are discovered: short, long, or an address of their family.
-pub(super) async fn choose(settings: &Settings) -> String {
-    let name = &settings.name;
-    let strategies: Vec<_> = settings
-        .discover
-        .iter()
-        .filter_map(Discover::strategy)
-        .collect();
-    let Some(own) = settings
+/// Returns a name in the form of the nodes that the strategies list: short, long, or an address of
+/// their family. Returns `None` if the host was given, or if they say nothing about the form.
+pub async fn by_lists(settings: &NodeSettings) -> Option<String> {
+    let (name, strategies) = (&settings.name, settings.strategies());
+    let own = settings
         .own_hosts
         .as_ref()
-        .filter(|_| !strategies.is_empty())
-    else {
-        return name.to_string();
-    };
+        .filter(|_| !strategies.is_empty())?;
     let access = Access {
         epmd_port: settings.epmd_port,
         peer_port: settings.peer_port,
@@ -45,17 +44,61 @@ pub(super) async fn choose(settings: &Settings) -> String {
     let found = first_lists(&strategies, name, access);
     let (nodes, by_dns) = tokio::join!(found, address_by_dns(&settings.discover));
     // If the nodes have both forms, ours stays.
-    let peer = nodes
+    let host = match nodes
         .iter()
-        .min_by_key(|node| node.is_long() != name.is_long());
-    let host = match peer {
-        Some(peer) => host_like(own, peer).await,
-        None => by_dns.map(|address| address.to_string()),
+        .min_by_key(|node| node.is_long() != name.is_long())
+    {
+        Some(peer) => host_like(own, peer).await?,
+        None => by_dns?.to_string(),
     };
-    host.map_or_else(
-        || name.to_string(),
-        |host| format!("{}@{host}", name.name()),
-    )
+    Some(format!("{}@{host}", name.name()))
+}
+
+/// Returns a name in the form of the first member whose heartbeat arrives in one round, and which
+/// has our cookie. A program waits for that, because its servers cannot move to another node.
+pub(super) async fn by_heartbeats(settings: &NodeSettings) -> Option<String> {
+    let (own, gossip) = (settings.own_hosts.as_ref()?, settings.gossip.as_ref()?);
+    let socket = GossipSocket::open_with(gossip, &settings.gossip_also_at).ok()?;
+    let mut secrets = gossip.secrets();
+    let codec = Codec::new(&settings.name, secrets.next());
+    let codec = secrets.fold(codec, Codec::also).in_either_form();
+    let (mut tried, mut visits) = (HashSet::new(), FuturesUnordered::new());
+    let first = async {
+        loop {
+            tokio::select! {
+                Some(Ok(peer)) = visits.next() => return Some(peer),
+                received = socket.next(&codec) => {
+                    if let Verdict::Heartbeat(peer) = received.ok()?.verdict
+                        && peer.is_of_member()
+                        && tried.len() < MOST_VISITS
+                        && tried.insert(peer.clone())
+                    {
+                        visits.push(visit(peer, settings.cookie.clone(), settings));
+                    }
+                }
+            }
+        }
+    };
+    let peer = timeout(ROUND, first).await.ok()??;
+    Some(format!(
+        "{}@{}",
+        settings.name.name(),
+        host_like(own, &peer).await?
+    ))
+}
+
+/// Returns `peer` once it has proven that it has the cookie.
+async fn visit(
+    peer: NodeName,
+    cookie: Cookie,
+    settings: &NodeSettings,
+) -> Result<NodeName, DialError> {
+    let mut route = Route::new(peer, cookie);
+    let epmd = PeerAddress::Epmd(settings.epmd_port);
+    route.ports = settings.peer_port.map_or(epmd, PeerAddress::Port);
+    route.tls = settings.tls.clone();
+    route.connect().await?.runtime().drain(LIMIT).await;
+    Ok(route.node)
 }
 
 /// Returns another name for `node` once it is known that the cluster's names have the other form.
@@ -63,7 +106,7 @@ pub(super) async fn choose(settings: &Settings) -> String {
 ///
 /// Heartbeats arrive only after the start, and waiting for them would delay every other cluster.
 /// Anybody can send them, so a node counts only if it proves that it has our cookie.
-pub(super) async fn corrected(node: &Node, settings: &Settings, command_flags: &str) -> String {
+pub async fn corrected(node: &Node, settings: &NodeSettings, command_flags: &str) -> String {
     let (mut pause, mut visits) = (ROUND, 0_usize);
     while let Some(own) = &settings.own_hosts {
         sleep(pause).await;
@@ -76,13 +119,8 @@ pub(super) async fn corrected(node: &Node, settings: &Settings, command_flags: &
             continue;
         };
         visits += 1;
-        let mut route = Route::new(peer.clone(), node.runtime().cookie());
-        let epmd = PeerAddress::Epmd(settings.epmd_port);
-        route.ports = settings.peer_port.map_or(epmd, PeerAddress::Port);
-        route.tls = settings.tls.clone();
-        match route.connect().await {
-            Ok(visitor) => {
-                visitor.runtime().drain(LIMIT).await;
+        match visit(peer.clone(), node.runtime().cookie(), settings).await {
+            Ok(_) => {
                 if let Some(host) = host_like(own, peer).await {
                     // A member may have connected meanwhile, and must not see us leave.
                     if members(node).await.iter().any(is_up) {
@@ -91,7 +129,8 @@ pub(super) async fn corrected(node: &Node, settings: &Settings, command_flags: &
                     return format!("{}@{host}", node.name().name());
                 }
             }
-            Err(error) => tracing::warn!(
+            Err(error) => crate::log!(
+                warn,
                 "keeping the name {}: {error}; `beamlink doctor {}{command_flags}` shows what to do",
                 node.name(),
                 quoted(peer.as_str())
@@ -131,7 +170,7 @@ fn of_other_form<'a>(own: &NodeName, known: &'a [NodeView]) -> Vec<&'a NodeName>
 
 /// Explains why `own` cannot connect to `peer`, whose name has the other form. `is_open` says that
 /// the user has not chosen the name.
-pub(super) fn mismatch(own: &NodeName, peer: &NodeName, is_open: bool) -> String {
+pub fn mismatch(own: &NodeName, peer: &NodeName, is_open: bool) -> String {
     let address = peer.host().parse().ok().and_then(own_address);
     let (theirs, ours, host) = match (peer.is_long(), address) {
         (true, Some(address)) => ("long", "short", address.to_string()),
@@ -183,8 +222,11 @@ async fn addresses(host: &str) -> Vec<IpAddr> {
 
 /// Returns our address towards the hosts behind a DNS name, whose nodes may not run yet.
 async fn address_by_dns(discover: &[Discover]) -> Option<IpAddr> {
+    #[cfg(not(feature = "dns"))]
+    let _ = discover;
+    #[cfg(feature = "dns")]
     for discover in discover {
-        if let Way::Dns(dns) = &discover.way
+        if let super::discover::Way::Dns(dns) = &discover.way
             && let Some(address) = dns.own_address().await
         {
             return Some(address);

@@ -21,10 +21,10 @@ const VARIABLES: [&str; 13] = [
 ];
 
 /// The only variable that has a meaning if it is empty.
-pub(super) const SECRET: &str = "EX_ESDB_CLUSTER_SECRET";
+pub const SECRET: &str = "EX_ESDB_CLUSTER_SECRET";
 
 /// Returns whether one of the variables is set. Those that Kubernetes sets for a service named like ExESDB do not count.
-pub(super) fn is_configured(sources: &Sources<'_>) -> bool {
+pub fn is_configured(sources: &Sources<'_>) -> bool {
     let mut set = VARIABLES.iter().filter_map(|name| sources.variable(name));
     set.any(|found| !foreign_variables::is_service(found.text()))
         || sources.empty_variable(SECRET).is_some()

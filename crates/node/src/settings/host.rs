@@ -3,17 +3,17 @@
 use std::net::IpAddr;
 use std::path::Path;
 
-use beamlink::discovery::own_address;
-use beamlink_node::resolve::files::entries;
+use crate::discovery::own_address;
+use crate::resolve::files::entries;
 
 /// Returns the id of the user that runs this process.
-pub(super) fn uid() -> u32 {
+pub fn uid() -> u32 {
     rustix::process::geteuid().as_raw()
 }
 
 /// Returns the address of this host under which `peer` reaches it. If no peer is known yet: its first address that others can
 /// reach, IPv4 before IPv6.
-pub(super) fn address(peer: Option<IpAddr>) -> Option<IpAddr> {
+pub fn address(peer: Option<IpAddr>) -> Option<IpAddr> {
     if let Some(peer) = peer {
         return own_address(peer);
     }
@@ -26,14 +26,14 @@ pub(super) fn address(peer: Option<IpAddr>) -> Option<IpAddr> {
 }
 
 /// Returns the host part of a short name (`-sname`): the hostname up to its first dot.
-pub(super) fn short(hostname: &str) -> &str {
+pub fn short(hostname: &str) -> &str {
     hostname.split('.').next().unwrap_or(hostname)
 }
 
 /// Returns the host part of a long name (`-name`): the hostname if it has a dot; otherwise its long
 /// name in `hosts`; otherwise the hostname with the domain in `resolv.conf`. `etc` is the directory
 /// of these two files.
-pub(super) fn long(hostname: &str, etc: &Path) -> Option<String> {
+pub fn long(hostname: &str, etc: &Path) -> Option<String> {
     if hostname.contains('.') {
         return Some(hostname.to_owned());
     }

@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
-use beamlink::node::ViaError;
-use beamlink::tls::TlsFileError;
-use beamlink::{NodeName, NodeNameError};
+#[cfg(feature = "tls")]
+use crate::tls::TlsFileError;
+use crate::{NodeName, NodeNameError};
 use beamlink_wire::host::LocateError;
+use beamlink_wire::via::ViaError;
 
 use super::env_file::Fault;
 use super::file::FileError;
@@ -15,7 +16,7 @@ use super::secret_file::SecretFileError;
 
 /// Why the settings cannot be used, and the source of the value.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum SettingsError {
+pub enum SettingsError {
     #[error("{origin}: {problem}")]
     Value { origin: Origin, problem: Problem },
     #[error("{first} and {second} both set the same secret: remove one of them")]
@@ -39,6 +40,7 @@ pub(crate) enum SettingsError {
     NotThroughVia,
     #[error(transparent)]
     File(#[from] FileError),
+    #[cfg(feature = "tls")]
     #[error("{origin}: {error}")]
     Tls {
         origin: Origin,
@@ -77,7 +79,6 @@ pub(crate) enum SettingsError {
          --name name@host.domain"
     )]
     NoDomain(String),
-    #[cfg(not(feature = "otel"))]
     #[error(
         "{origin}: this beamlink was built without OpenTelemetry; build it with \
          `cargo build --release --features otel`, or let a collector scrape /metrics (--http)"
@@ -97,7 +98,7 @@ pub(crate) enum SettingsError {
 
 /// What is wrong with one value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Problem {
+pub enum Problem {
     #[error("{text:?} is not {expects}")]
     Text { text: String, expects: &'static str },
     #[error(transparent)]
@@ -131,9 +132,10 @@ pub(crate) enum Problem {
     },
     #[error("a value of type {0} is not allowed here")]
     Shape(&'static str),
-    #[cfg(feature = "otel")]
-    #[error(transparent)]
-    Endpoint(#[from] crate::otel::EndpointError),
+    #[error("{0}")]
+    Endpoint(String),
+    #[error("needs beamlink's feature `{0}`")]
+    Feature(&'static str),
     #[error("a cookie must have 1 to 255 characters, all of them Latin-1")]
     Cookie,
 }

@@ -5,15 +5,15 @@
 
 use std::path::{Path, PathBuf};
 
-use beamlink::node::Via;
 use beamlink_wire::host::flags::{self, Flags};
 use beamlink_wire::host::{Beam, Host, Plan};
+use beamlink_wire::via::Via;
 use zeroize::Zeroizing;
 
 use super::file;
 use super::origin::Origin;
 use super::source::{Sources, Surroundings};
-use crate::encoding::in_utf8;
+use beamlink_wire::encoding::in_utf8;
 
 /// A file of flags may name itself, so the nesting has a limit.
 const DEEPEST_ARGS_FILE: usize = 4;
@@ -22,32 +22,32 @@ pub(super) type BeamTls = flags::BeamTls<Origin>;
 
 /// What was read about the BEAMs. Each part is read once, when it is needed.
 #[derive(Default)]
-pub(super) struct Beams {
-    pub(super) configured: Option<BeamFlags>,
-    pub(super) via: Option<Via>,
-    pub(super) host: Option<Host>,
+pub struct Beams {
+    pub configured: Option<BeamFlags>,
+    pub via: Option<Via>,
+    pub host: Option<Host>,
     /// The route to the node to visit.
-    pub(super) plan: Option<Plan>,
+    pub plan: Option<Plan>,
     /// The flags that a printed command needs for that route, without and with `uses_model`.
-    pub(super) flags: [Vec<String>; 2],
+    pub flags: [Vec<String>; 2],
     /// Whether the cookie or the certificates were taken from the model of that node.
-    pub(super) uses_model: bool,
+    pub uses_model: bool,
     /// Whether the cookie is the one with which that model was started.
-    pub(super) has_cookie_of_node: bool,
+    pub has_cookie_of_node: bool,
 }
 
 /// The flags of one BEAM.
-pub(super) struct BeamFlags {
-    pub(super) flags: Flags<Origin>,
+pub struct BeamFlags {
+    pub flags: Flags<Origin>,
     /// Its directory in `/proc`, if it runs.
-    pub(super) process: PathBuf,
+    pub process: PathBuf,
     /// Whether it belongs to a user who is neither us nor root. Anybody can choose these flags.
-    pub(super) is_foreign: bool,
+    pub is_foreign: bool,
 }
 
 impl BeamFlags {
     /// Returns the flags of a running node.
-    pub(super) fn of(beam: &Beam) -> BeamFlags {
+    pub fn of(beam: &Beam) -> BeamFlags {
         let origin = Origin::File {
             path: beam.process.join("cmdline").into(),
             named_by: None,
@@ -60,7 +60,7 @@ impl BeamFlags {
     }
 
     /// Returns the flags that a BEAM would get in our environment.
-    pub(super) fn configured(
+    pub fn configured(
         sources: &Sources<'_>,
         surroundings: &Surroundings,
         warnings: &mut Vec<String>,

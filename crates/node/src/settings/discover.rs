@@ -1,96 +1,98 @@
 //! The ways to look for nodes: `--discover`, and the variables by which Elixir applications say the same.
 
+// Each option serves a strategy of some feature.
+#![cfg_attr(not(all(feature = "dns", feature = "kubernetes")), allow(unused))]
+
 use std::fmt;
 use std::time::Duration;
 
-use beamlink::discovery::{Dns, Hosts, Kubernetes, KubernetesMode, Reckon, Srv, Wanted};
-use beamlink::doctor::Sources;
-use beamlink::node::NodeBuilder;
+#[cfg(feature = "dns")]
+use crate::discovery::{Dns, Srv};
+use crate::discovery::{Hosts, Reckon, Wanted};
+#[cfg(feature = "kubernetes")]
+use crate::discovery::{Kubernetes, KubernetesMode};
 
 use super::error::{Problem, SettingsError};
 use super::origin::Origin;
 use super::resolve::{self, Resolver};
 use super::source::Found;
-use super::table;
+use super::table::{self, Setting};
+use crate::NodeName;
 
 /// The variable that `dns_cluster` uses, as in each new Phoenix application.
 const DNS_CLUSTER_QUERY: &str = "DNS_CLUSTER_QUERY";
 
 /// A way to look for nodes, besides gossip.
 #[derive(Debug, Clone)]
-pub(crate) struct Discover {
+pub struct Discover {
     /// As it would be written after `--discover`.
     text: String,
-    pub(crate) way: Way,
+    pub way: Way,
 }
 
 #[derive(Debug, Clone)]
-pub(crate) enum Way {
+pub enum Way {
     /// This is the default, unless `--no-gossip` is given.
     Gossip,
     /// With the settings below `reckon`.
     Reckon,
+    #[cfg(feature = "dns")]
     Dns(Dns),
+    #[cfg(feature = "dns")]
     Srv(Srv),
     Hosts(Hosts),
     /// With its mode.
+    #[cfg(feature = "kubernetes")]
     Kubernetes(Kubernetes, KubernetesMode),
 }
 
 /// What stands behind the `@` in the names of nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum HostForm {
+pub enum HostForm {
     Address,
     FullName,
 }
 
 impl Discover {
     /// The form of the names that are found, if the strategy decides it.
-    pub(super) fn host_form(&self) -> Option<HostForm> {
+    pub fn host_form(&self) -> Option<HostForm> {
         match &self.way {
+            #[cfg(feature = "dns")]
             Way::Dns(_) => Some(HostForm::Address),
+            #[cfg(feature = "dns")]
             Way::Srv(_) => Some(HostForm::FullName),
+            #[cfg(feature = "kubernetes")]
             Way::Kubernetes(_, KubernetesMode::Dns | KubernetesMode::Hostname) => {
                 Some(HostForm::FullName)
             }
+            #[cfg(feature = "kubernetes")]
             Way::Kubernetes(..) => Some(HostForm::Address),
             Way::Gossip | Way::Reckon | Way::Hosts(_) => None,
         }
     }
 
-    /// Lets a node look for others in this way. Gossip and ReckonDB have settings of their own.
-    pub(crate) fn add_to(&self, builder: NodeBuilder) -> NodeBuilder {
-        match &self.way {
-            Way::Gossip | Way::Reckon => builder,
-            Way::Dns(dns) => builder.discover(dns.clone()),
-            Way::Srv(srv) => builder.discover(srv.clone()),
-            Way::Hosts(hosts) => builder.discover(hosts.clone()),
-            Way::Kubernetes(kubernetes, _) => builder.discover(kubernetes.clone()),
-        }
-    }
-
     /// Returns the strategy, if it lists nodes.
-    pub(crate) fn strategy(&self) -> Option<Wanted> {
+    pub fn strategy(&self) -> Option<Wanted> {
         Some(match &self.way {
             Way::Gossip | Way::Reckon => return None,
+            #[cfg(feature = "dns")]
             Way::Dns(dns) => Wanted::new(dns.clone()),
+            #[cfg(feature = "dns")]
             Way::Srv(srv) => Wanted::new(srv.clone()),
             Way::Hosts(hosts) => Wanted::new(hosts.clone()),
+            #[cfg(feature = "kubernetes")]
             Way::Kubernetes(kubernetes, _) => Wanted::new(kubernetes.clone()),
         })
     }
-
-    /// Lets the doctor examine this way, as far as it can.
-    pub(super) fn add_to_sources(&self, sources: Sources) -> Sources {
-        match &self.way {
-            Way::Gossip | Way::Reckon => sources,
-            Way::Dns(dns) => sources.dns(dns.clone()),
-            Way::Srv(srv) => sources.strategy(srv.clone()),
-            Way::Hosts(hosts) => sources.strategy(hosts.clone()),
-            Way::Kubernetes(kubernetes, _) => sources.kubernetes(kubernetes.clone()),
-        }
-    }
 }
+
+/// The name of the release on this host.
+static RELEASE_NODE: Setting = Setting {
+    key: "",
+    flag: "",
+    env: &["RELEASE_NODE"],
+    ..table::NAME
+};
 
 impl fmt::Display for Discover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -99,15 +101,23 @@ impl fmt::Display for Discover {
 }
 
 impl Resolver<'_> {
+    /// Returns the part before the `@` in the name of the release on this host, if that is set.
+    fn basename(&mut self) -> Result<Option<String>, SettingsError> {
+        let found = self.find(&RELEASE_NODE)?;
+        let name = found.as_ref().and_then(|it| it.text().split('@').next());
+        let is_valid = |name: &&str| NodeName::new(&format!("{name}@host")).is_ok();
+        Ok(name.filter(is_valid).map(str::to_owned))
+    }
+
     /// Returns the ways to look for nodes, and the settings of ReckonDB's gossip, if that is one of them.
     ///
     /// Nodes at a `peer_port` have no EPMD, and are most likely called as the release on this host.
-    pub(super) fn discover(
+    pub fn discover(
         &mut self,
         peer_port: Option<u16>,
     ) -> Result<(Vec<Discover>, Option<Reckon>), SettingsError> {
         let basename = match peer_port {
-            Some(_) => super::release::basename(self)?,
+            Some(_) => self.basename()?,
             None => None,
         };
         let ways = self.ways(basename.as_deref())?;
@@ -158,11 +168,13 @@ fn parse(text: &str, basename: Option<&str>) -> Result<Discover, Problem> {
     let way = match kind {
         "gossip" if rest.is_empty() => Way::Gossip,
         "reckon" if rest.is_empty() => Way::Reckon,
+        #[cfg(feature = "dns")]
         "dns" => {
             options.allow(kind, &["basename", "every"])?;
             let dns = with(Dns::new(one()?), basename, Dns::basename);
             Way::Dns(with(dns, options.every, Dns::every))
         }
+        #[cfg(feature = "dns")]
         "srv" => {
             options.allow(kind, &["basename", "every"])?;
             let srv = with(Srv::new(one()?), basename, Srv::basename);
@@ -176,6 +188,7 @@ fn parse(text: &str, basename: Option<&str>) -> Result<Discover, Problem> {
             };
             Way::Hosts(with(hosts, options.every, Hosts::every))
         }
+        #[cfg(feature = "kubernetes")]
         "kubernetes" if !options.values.is_empty() => {
             let mode = options.mode.map_or(Ok(KubernetesMode::default()), mode)?;
             let kubernetes = Kubernetes::new(&options.values.join(",")).mode(mode);
@@ -185,6 +198,10 @@ fn parse(text: &str, basename: Option<&str>) -> Result<Discover, Problem> {
             let kubernetes = with(kubernetes, options.domain, Kubernetes::cluster_domain);
             Way::Kubernetes(with(kubernetes, options.every, Kubernetes::every), mode)
         }
+        #[cfg(not(feature = "dns"))]
+        "dns" | "srv" => return Err(Problem::Feature("dns")),
+        #[cfg(not(feature = "kubernetes"))]
+        "kubernetes" => return Err(Problem::Feature("kubernetes")),
         _ => return Err(bad(text)),
     };
     Ok(Discover {
@@ -201,6 +218,7 @@ fn with<S, V>(strategy: S, value: Option<V>, set: impl FnOnce(S, V) -> S) -> S {
     }
 }
 
+#[cfg(feature = "kubernetes")]
 fn mode(text: &str) -> Result<KubernetesMode, Problem> {
     text.parse().map_err(|_| Problem::Text {
         text: format!("mode={text}"),
@@ -292,6 +310,7 @@ impl<'a> Options<'a> {
 }
 
 #[cfg(test)]
+#[cfg(all(feature = "dns", feature = "kubernetes"))]
 mod tests {
     use super::*;
 

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use beamlink::discovery::Reckon;
-use beamlink::{Cookie, GossipSecret};
+use crate::discovery::Reckon;
+use crate::{Cookie, GossipSecret};
 use beamlink_wire::host::CookiePlace;
 use zeroize::Zeroizing;
 
@@ -16,7 +16,7 @@ use super::secret_file::{self, Access, SecretFileError, latin1};
 use super::table::{self, Setting};
 
 impl Resolver<'_> {
-    pub(super) fn cookie(&mut self) -> Result<Cookie, SettingsError> {
+    pub fn cookie(&mut self) -> Result<Cookie, SettingsError> {
         if let Some(cookie) = self.given_cookie()? {
             return Ok(cookie);
         }
@@ -26,12 +26,12 @@ impl Resolver<'_> {
         Ok(cookie)
     }
 
-    pub(super) fn default_cookie(&self) -> Result<(Cookie, PathBuf), SecretFileError> {
+    pub fn default_cookie(&self) -> Result<(Cookie, PathBuf), SecretFileError> {
         let folder = |name| self.surroundings.var(name).map(Path::new);
         secret_file::default_cookie(folder("HOME"), folder("XDG_CONFIG_HOME"))
     }
 
-    pub(super) fn given_cookie(&mut self) -> Result<Option<Cookie>, SettingsError> {
+    pub fn given_cookie(&mut self) -> Result<Option<Cookie>, SettingsError> {
         let (cookie, origin) = match self.secret_or_file(&table::COOKIE, &table::COOKIE_FILE)? {
             Some(Given::Text(text, origin)) => match latin1(&text) {
                 Some(bytes) => {
@@ -56,7 +56,7 @@ impl Resolver<'_> {
         Ok(Some(cookie))
     }
 
-    pub(super) fn gossip_secret(&mut self) -> Result<Option<GossipSecret>, SettingsError> {
+    pub fn gossip_secret(&mut self) -> Result<Option<GossipSecret>, SettingsError> {
         if self.with_default(&table::NO_SECRET, switch)? {
             self.report.unset(&table::SECRET);
             return Ok(None);
@@ -87,7 +87,7 @@ impl Resolver<'_> {
     }
 
     /// Returns the settings of ReckonDB's gossip, if there is a secret. It must be there if a `--discover` wants it.
-    pub(super) fn reckon(&mut self, wanted: bool) -> Result<Option<Reckon>, SettingsError> {
+    pub fn reckon(&mut self, wanted: bool) -> Result<Option<Reckon>, SettingsError> {
         let port = self.with_default(&table::RECKON_PORT, port)?;
         let group = self.with_default(&table::RECKON_MULTICAST_ADDR, parsed)?;
         let given = self.secret_or_file(&table::RECKON_SECRET, &table::RECKON_SECRET_FILE)?;
@@ -108,7 +108,7 @@ impl Resolver<'_> {
     }
 
     /// Returns the previous secret, while the secret is being replaced on all nodes. That ends when the file is deleted or empty.
-    pub(super) fn old_secret(&mut self) -> Result<Option<GossipSecret>, SettingsError> {
+    pub fn old_secret(&mut self) -> Result<Option<GossipSecret>, SettingsError> {
         let setting = &table::OLD_SECRET_FILE;
         let Some(path) = self.optional(setting, parsed::<PathBuf>)? else {
             return Ok(None);

@@ -9,18 +9,18 @@ use std::collections::HashMap;
 use zeroize::Zeroizing;
 
 /// One variable.
-pub(super) struct Entry {
+pub struct Entry {
     /// Its value, or why the line cannot be read.
-    pub(super) text: Result<Zeroizing<String>, Fault>,
+    pub text: Result<Zeroizing<String>, Fault>,
     /// Its line, counted from 1.
-    pub(super) line: usize,
+    pub line: usize,
     /// Why the value may not be the one that its author wanted.
-    pub(super) surprise: Option<Surprise>,
+    pub surprise: Option<Surprise>,
 }
 
 /// A rule of docker compose that leads to a value which the author of the file may not expect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Surprise {
+pub enum Surprise {
     /// A `$` that docker compose would have expanded.
     Dollar,
     /// After an empty value, a comment is taken for the value.
@@ -29,7 +29,7 @@ pub(super) enum Surprise {
 
 /// Why a line cannot be read. Its text is not repeated: it may hold a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Fault {
+pub enum Fault {
     #[error("does not begin with a variable name, as in NAME=value")]
     Name,
     #[error("opens a quote that is never closed")]
@@ -38,14 +38,14 @@ pub(crate) enum Fault {
 
 /// The content of a file.
 #[derive(Default)]
-pub(super) struct Entries {
+pub struct Entries {
     /// If a variable is given twice, the last one counts, as in docker compose.
-    pub(super) variables: HashMap<String, Entry>,
+    pub variables: HashMap<String, Entry>,
     /// The lines that belong to no variable, with what is wrong with them.
-    pub(super) faults: Vec<(usize, Fault)>,
+    pub faults: Vec<(usize, Fault)>,
 }
 
-pub(super) fn parse(text: &str) -> Entries {
+pub fn parse(text: &str) -> Entries {
     let mut entries = Entries::default();
     let mut rest = Cursor {
         rest: text,

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use beamlink::NodeName;
+use crate::NodeName;
 
 use super::discover::{Discover, HostForm};
 use super::error::SettingsError;
@@ -16,9 +16,9 @@ const DEFAULT_NAME: &str = "zz_maint_beamlink";
 
 /// The names of this host, for the name of our node.
 #[derive(Debug, Clone)]
-pub(crate) struct OwnHosts {
-    pub(crate) short: String,
-    pub(crate) long: Option<String>,
+pub struct OwnHosts {
+    pub short: String,
+    pub long: Option<String>,
 }
 
 impl Resolver<'_> {
@@ -26,7 +26,7 @@ impl Resolver<'_> {
     /// full, or an address.
     ///
     /// If only discovery can tell that form, the names of this host are returned as well.
-    pub(super) fn name(
+    pub fn name(
         &mut self,
         peers: &[Peer],
         discover: &[Discover],

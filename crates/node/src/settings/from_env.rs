@@ -1,0 +1,83 @@
+//! Describes a node by the variables that `beamlink join` reads.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::error::SettingsError;
+use super::flags::Flags;
+use super::node::NodeSettings;
+use super::own_name;
+use super::resolve::Resolver;
+use super::source::{Sources, Surroundings};
+use crate::node::{HostFinder, NodeBuilder, StartError};
+use crate::{Node, log};
+
+impl Node {
+    /// Returns a builder with all that `beamlink join --env-file PATH` takes from the file and the
+    /// environment: the cookie, the gossip secret and groups, other ways of discovery, the ports,
+    /// TLS, the name, and the care for ExESDB. A variable of the environment wins over the file,
+    /// and a method of the builder wins over both. It blocks while it reads the files.
+    ///
+    /// The node is called `zz_maint_beamlink`, unless `BEAMLINK_NAME` or [`NodeBuilder::name`] says
+    /// otherwise. If that name has no host, the start finds out whether the cluster's names are
+    /// short or long. With Gossip, it waits up to 5 s for a heartbeat, and otherwise takes a short
+    /// name.
+    ///
+    /// ```no_run
+    /// # async fn example() -> Result<(), beamlink::Error> {
+    /// let node = beamlink::Node::from_env_file(".env.cluster")?.start().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Returns [`StartError::Settings`], which names the variable and its line, if a file cannot be
+    /// read, a value is invalid or needs a feature that is off, or there is no cookie.
+    pub fn from_env_file(path: impl AsRef<Path>) -> Result<NodeBuilder, StartError> {
+        builder(Some(path.as_ref().to_owned()))
+    }
+
+    /// Does what [`Node::from_env_file`] does with the environment alone, or with the file that
+    /// `BEAMLINK_ENV_FILE` names.
+    ///
+    /// # Errors
+    /// As [`Node::from_env_file`].
+    pub fn from_env() -> Result<NodeBuilder, StartError> {
+        builder(None)
+    }
+}
+
+fn builder(env_file: Option<PathBuf>) -> Result<NodeBuilder, StartError> {
+    let settings = read(env_file).map_err(|error| StartError::Settings(error.to_string()))?;
+    let mut builder = settings.builder();
+    if settings.own_hosts.is_some() {
+        builder.host_finder = Some(HostFinder(Arc::new(move |cookie| {
+            let settings = NodeSettings {
+                cookie,
+                ..settings.clone()
+            };
+            Box::pin(async move {
+                let name = match own_name::by_lists(&settings).await {
+                    Some(name) => name,
+                    None => own_name::by_heartbeats(&settings).await?,
+                };
+                Some(name.split_once('@')?.1.to_owned())
+            })
+        })));
+    }
+    Ok(builder)
+}
+
+fn read(env_file: Option<PathBuf>) -> Result<NodeSettings, SettingsError> {
+    let flags = Flags {
+        env_file,
+        ..Flags::default()
+    };
+    let surroundings = Surroundings::of_this_process();
+    let mut from = Resolver::new(Sources::read(&flags, &surroundings)?);
+    let (settings, no_cookie) = NodeSettings::read(&mut from)?;
+    for warning in &from.warnings {
+        log!(warn, "{warning}");
+    }
+    no_cookie.map_or(Ok(settings), Err)
+}

@@ -1,0 +1,153 @@
+//! The real program of a Rust service, as a node of the cluster.
+
+use std::panic::Location;
+use std::process::{Command, ExitStatus};
+use std::time::{Duration, Instant};
+
+use beamlink_wire::NodeName;
+use tokio::time::sleep;
+
+use crate::error::{TestError, warn};
+use crate::network::LinkEnd;
+use crate::process::{Child, text};
+use crate::project::{POLL, Project};
+
+/// A program that [`Cluster::start_service`](crate::Cluster::start_service) has started.
+///
+/// It is killed when it is dropped, and when the cluster is dropped or the test process dies.
+#[derive(Debug)]
+#[must_use = "a service that is dropped is killed"]
+pub struct Service {
+    name: NodeName,
+    /// Its name in the cluster's network. The program may have chosen another one for its node.
+    host: NodeName,
+    child: Child,
+    limit: Duration,
+}
+
+impl Service {
+    pub(crate) async fn start(
+        project: &Project,
+        host: NodeName,
+        mut command: Command,
+        peers: &[&str],
+    ) -> Result<Service, TestError> {
+        let epmd_port = project.network.host(host.as_str(), [127, 0, 0, 1].into());
+        let epmd_port = epmd_port.map_err(TestError::node)?.to_string();
+        for (name, value) in [
+            ("BEAMLINK_NAME", host.as_str()),
+            ("BEAMLINK_COOKIE", &project.cookie),
+            ("RELEASE_COOKIE", &project.cookie),
+            ("BEAMLINK_EPMD_PORT", &epmd_port),
+            ("ERL_EPMD_PORT", &epmd_port),
+            ("BEAMLINK_PEER", &peers.join(",")),
+            ("BEAMLINK_EPMD", "external"),
+            ("BEAMLINK_NO_GOSSIP", "true"),
+            ("BEAMLINK_DIST_ADDR", "127.0.0.1"),
+            ("BEAMLINK_STATE_DIR", "none"),
+        ] {
+            if command.get_envs().all(|(given, _)| given != name) {
+                command.env(name, value);
+            }
+        }
+        let program = command.get_program().to_owned();
+        let mut child = Child::start_merged(command, &project.watchdog)
+            .map_err(|error| TestError::Settings(format!("cannot run {program:?}: {error}")))?;
+        let (begin, limit) = (Instant::now(), project.start_limit);
+        loop {
+            if let Some(name) = project.network.nodes_of(host.as_str()).first() {
+                let name = format!("{name}@{}", host.host())
+                    .parse()
+                    .map_err(TestError::node)?;
+                return Ok(Service {
+                    name,
+                    host,
+                    child,
+                    limit: project.limit,
+                });
+            }
+            if child.wait(Duration::ZERO).is_some() {
+                child.stdout.wait(0, 40 * POLL, |_| None::<()>);
+                let output = text(&child.stdout);
+                return Err(TestError::Start { node: host, output });
+            }
+            if begin.elapsed() > limit {
+                let output = text(&child.stdout);
+                let what = format!(
+                    "the program to start a node by `Node::from_env`; it printed:\n{output}"
+                );
+                return Err(TestError::Timeout {
+                    node: host,
+                    what,
+                    limit,
+                });
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    /// Returns the name of its node.
+    pub fn name(&self) -> &NodeName {
+        &self.name
+    }
+
+    /// Returns the id of its operating system process.
+    pub fn os_pid(&self) -> u32 {
+        self.child.pid()
+    }
+
+    /// Returns what it has written to stdout and stderr.
+    pub fn log(&self) -> String {
+        text(&self.child.stdout)
+    }
+
+    /// Waits until it has written `text`.
+    ///
+    /// # Errors
+    /// Fails if that does not happen within [`Mix::timeout`](crate::Mix::timeout).
+    #[track_caller]
+    pub fn wait_for_log(&self, text: &str) -> impl Future<Output = Result<(), TestError>> {
+        let (begin, what) = (
+            Instant::now(),
+            format!("{text:?} in the log at {}", Location::caller()),
+        );
+        async move {
+            while !self.log().contains(text) {
+                if begin.elapsed() > self.limit {
+                    let (node, limit) = (self.name.clone(), self.limit);
+                    return Err(TestError::Timeout { node, what, limit });
+                }
+                sleep(4 * POLL).await;
+            }
+            Ok(())
+        }
+    }
+
+    /// Returns its exit status, or `None` while it runs.
+    pub fn status(&mut self) -> Option<ExitStatus> {
+        self.child.wait(Duration::ZERO)
+    }
+}
+
+impl From<&Service> for LinkEnd {
+    fn from(service: &Service) -> LinkEnd {
+        LinkEnd::Name(service.host.clone())
+    }
+}
+
+impl Drop for Service {
+    fn drop(&mut self) {
+        if let Some(code) = self
+            .status()
+            .and_then(|it| it.code())
+            .filter(|code| *code != 0)
+        {
+            warn(&format!("{} has exited with status {code}", self.name));
+        }
+        eprintln!(
+            "---- log of {} ----\n{}",
+            self.name,
+            crate::health::tail(&self.log())
+        );
+    }
+}

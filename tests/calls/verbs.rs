@@ -1,0 +1,200 @@
+//! A node and a visitor have the same verbs, and their errors keep the answer.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use beamlink::otp::Raised;
+use beamlink::otp::erpc::RpcError;
+use beamlink::otp::gen_server::{self, Answer, Context, GenServer, ReplyTo};
+use beamlink::runtime::Process;
+use beamlink::term::{Atom, Term};
+use beamlink::{Error, Visitor};
+use futures_util::future::join_all;
+use interop::{BeamNode, BeamOptions};
+
+use crate::calls::ground::{COOKIE, LIMIT, PEER, Pair, peer, with_each};
+
+fn connect(ground: &Pair) -> beamlink::node::Connect {
+    beamlink::connect(PEER).epmd_port(ground.epmd.port())
+}
+
+#[test]
+fn both_have_the_five_verbs() {
+    with_each("both_have_the_five_verbs", |ground| {
+        let verbs = async {
+            let (node, peer, app) = (ground.node(), &peer(), connect(ground).await?);
+            assert_eq!(app.apply("lists", "sum", (vec![1, 2],)).await, Ok(3));
+            assert_eq!(node.apply(peer, "lists", "sum", (vec![1, 2],)).await, Ok(3));
+            let map = HashMap::from([("a".to_owned(), 1)]);
+            assert_eq!(app.eval::<HashMap<String, u8>>("%{a: 1}").await?, map);
+            assert_eq!(
+                node.eval::<HashMap<String, u8>>(peer, "%{a: 1}").await?,
+                map
+            );
+            app.cast("echo", &1).await?;
+            app.send("echo", &2).await?;
+            assert_eq!(app.call_server("echo", &5, LIMIT).await, Ok(5));
+            node.cast(("echo", peer), &3).await?;
+            node.send(("echo", peer), &4).await?;
+            assert_eq!(node.call_server(("echo", peer), &5, LIMIT).await, Ok(5));
+
+            let enoent = Term::parse_elixir("{:error, :enoent}")?;
+            let deleted = app.apply::<()>("file", "delete", ("no-such-file",)).await;
+            let error = deleted.unwrap_err();
+            assert!(error.may_have_acted() && !error.is_transient());
+            assert_eq!(error.answer(), Some(&enoent));
+            assert!(
+                error
+                    .to_string()
+                    .ends_with("{:error, :enoent}; read it as a `Result`")
+            );
+            let echoed = node.call_server::<()>(("echo", peer), &enoent, LIMIT).await;
+            assert_eq!(echoed.unwrap_err().answer(), Some(&enoent));
+            Ok::<_, Error>(())
+        };
+        ground.run(verbs).unwrap();
+        let received = "Enum.take(Fixture.Echo.received() -- [call: 5, call: 5], 4)";
+        ground.expect(received, "[cast: 1, info: 2, cast: 3, info: 4]");
+    });
+}
+
+#[test]
+#[expect(deprecated)]
+fn the_former_verbs_work() {
+    with_each("the_former_verbs_work", |ground| {
+        ground.run(async {
+            let (node, peer, app) = (ground.node(), &peer(), connect(ground).await.unwrap());
+            let [module, function] = ["erlang", "abs"].map(Atom::from_static);
+            assert_eq!(app.call("erlang", "abs", (-1,)).await, Ok(1));
+            assert_eq!(
+                app.rpc(&module, &function, vec![Term::Int(-1)])
+                    .value()
+                    .await,
+                Ok(1)
+            );
+            assert_eq!(node.rpc(peer, "erlang", "abs", (-1,)).value().await, Ok(1));
+            assert_eq!(node.call(("echo", peer), &1, LIMIT).await, Ok(1));
+        });
+    });
+}
+
+#[test]
+fn the_clones_of_a_visitor_reconnect_once_and_find_a_new_cookie() {
+    with_each("the_clones_of_a_visitor_reconnect", |ground| {
+        let app = ground
+            .run(connect(ground).reconnect().into_future())
+            .unwrap();
+        let plain = ground
+            .run(connect(ground).cookie(COOKIE).into_future())
+            .unwrap();
+        let abs = async |app: Visitor| app.apply::<i64>("erlang", "abs", (-1,)).await;
+        ground
+            .run(plain.apply::<()>("erlang", "halt", ()).into_future())
+            .unwrap_err();
+        let down = ground.run(abs(app.clone()));
+        assert!(matches!(down, Err(RpcError::NoConnection(_))), "{down:?}");
+        let options = BeamOptions::new(&ground.otp, PEER, "deployed", ground.epmd.port());
+        ground.beam = BeamNode::start(options).unwrap();
+        ground.run(async {
+            tokio::time::sleep(Duration::from_millis(600)).await;
+            let calls = (0..20).map(|_| tokio::spawn(abs(app.clone())));
+            for result in join_all(calls).await {
+                assert_eq!(result.unwrap(), Ok(1));
+            }
+            assert_eq!(
+                app.eval::<u8>("length(Node.list(:hidden))").await.unwrap(),
+                1
+            );
+            assert!(abs(plain).await.is_err());
+            assert!(app.clone().close(LIMIT).await);
+            assert!(
+                abs(app).await.is_err(),
+                "a visitor that was closed stays so"
+            );
+        });
+    });
+}
+
+struct Parser(&'static str);
+
+impl GenServer for Parser {
+    type Call = String;
+    type Reply = i64;
+    type Cast = String;
+    type Info = Term;
+    type Continue = ();
+
+    async fn try_init(&mut self, _: &mut Context<'_, Self>) -> Result<(), Raised> {
+        Ok(self.0.parse::<i64>().map(drop)?)
+    }
+
+    async fn try_handle_call(
+        &mut self,
+        text: String,
+        _: ReplyTo<i64>,
+        _: &mut Context<'_, Self>,
+    ) -> Result<Answer<i64>, Raised> {
+        Ok(Answer::Reply(text.parse()?))
+    }
+
+    async fn try_handle_cast(
+        &mut self,
+        text: String,
+        _: &mut Context<'_, Self>,
+    ) -> Result<(), Raised> {
+        Err(text.into())
+    }
+}
+
+#[test]
+fn any_error_leaves_a_server_running_and_ends_a_process() {
+    with_each("any_error_leaves_a_server_running", |ground| {
+        ground.run(async {
+            let node = ground.node();
+            let refused = node.start_server(Parser("x")).start().await.unwrap_err();
+            assert!(refused.to_string().contains("invalid digit"), "{refused}");
+            node.start_server(Parser("1"))
+                .name("parser")
+                .start()
+                .await
+                .unwrap();
+            let mut total = 0;
+            let sum = gen_server::from_fn(move |number: i64| {
+                total += number;
+                Ok(total)
+            });
+            node.start_server(sum).name("sum").start().await.unwrap();
+            let fails = async |_: Process| -> Result<(), Raised> { Err("no luck".into()) };
+            assert!(
+                node.spawn(fails)
+                    .ended()
+                    .await
+                    .to_string()
+                    .contains("no luck")
+            );
+        });
+        let error = r#"{:error, {:rust_error, "invalid digit found in string"}}"#;
+        ground.expect(r#"GenServer.call({:parser, rust}, "x")"#, error);
+        ground.expect(
+            r#"GenServer.cast({:parser, rust}, "x"); GenServer.call({:parser, rust}, "7")"#,
+            "7",
+        );
+        ground.expect(
+            "GenServer.cast({:sum, rust}, 2); GenServer.call({:sum, rust}, 3)",
+            "5",
+        );
+    });
+}
+
+#[test]
+fn a_function_runs_as_many_calls_at_once_as_its_limit() {
+    with_each("a_function_runs_as_many_calls_at_once", |ground| {
+        // No call returns before all have begun.
+        let all = std::sync::Barrier::new(100);
+        let meet = move |(): ()| Ok(all.wait().is_leader());
+        ground.node().export_with_limit("rust", "meet", 100, meet);
+        let calls = "for(_ <- 1..100, do: :erpc.send_request(rust, :rust, :meet, [])) \
+                     |> Enum.count(&:erpc.receive_response(&1, 15_000))";
+        ground.expect(calls, "1");
+    });
+}

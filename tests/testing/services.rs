@@ -1,0 +1,47 @@
+//! The Rust service under test stays a member of the cluster.
+
+use std::process::Command;
+
+use beamlink::testing::{NodeSettings, TestError};
+
+use super::{Outcome, shop};
+
+#[tokio::test]
+async fn restart_add_and_heal_connect_the_service() -> Outcome {
+    let Some(shop) = shop() else { return Ok(()) };
+    let mut cluster = shop.erl("-kernel net_ticktime 4").start().await?;
+    let node = cluster.rust_node("inside").await?;
+    // The command reads the same variables as `Node::from_env`.
+    let mut join = Command::new(env!("CARGO_BIN_EXE_beamlink"));
+    join.arg("join");
+    let mut service = cluster.start_service("zz_maint_outside", join).await?;
+    service.wait_for_log("nodeup").await?;
+    let both = format!(
+        r#"[:"{}", :"{}"] -- Node.list(:connected)"#,
+        node.name(),
+        service.name()
+    );
+    let lists_both = format!("{both} == []");
+    assert!(cluster[0].eval::<bool>(&lists_both).await?);
+    cluster.restart(0).await?;
+    assert!(cluster[0].eval::<bool>(&lists_both).await?);
+    let added = cluster.add(NodeSettings::new()).await?;
+    assert!(cluster[added].eval::<bool>(&lists_both).await?);
+    cluster.link(&node, 0).hold();
+    cluster.link(&service, 0).hold();
+    cluster[0]
+        .wait_until(&format!("length({both}) == 2"))
+        .await?;
+    cluster.heal().await?;
+    assert!(cluster[0].eval::<bool>(&lists_both).await?);
+    assert_eq!(service.status(), None);
+
+    // Those that are gone hold nothing up.
+    drop((service, node));
+    cluster.restart(added).await?;
+    let mut broken = Command::new("sh");
+    broken.args(["-c", "echo no database; exit 3"]);
+    let error = cluster.start_service("broken", broken).await.unwrap_err();
+    assert!(matches!(&error, TestError::Start { output, .. } if output.contains("no database")));
+    Ok(())
+}
