@@ -305,7 +305,7 @@ fn probe_shows_the_nodes_as_they_come_and_go() {
 #[test]
 #[ignore = "system"]
 fn service_joins_from_an_env_file_with_its_server_ready() {
-    let source = include_str!("../examples/service.rs")
+    let source = include_str!("../examples/from_env_file.rs")
         .split_once("\n\n")
         .unwrap()
         .1;
@@ -326,7 +326,7 @@ fn service_joins_from_an_env_file_with_its_server_ready() {
         let folder = tempfile::tempdir().unwrap();
         let file = format!("\u{feff}RELEASE_COOKIE=\"{COOKIE}\"\r\nBEAMLINK_STATE_DIR=none\r\n");
         std::fs::write(folder.path().join(".env.cluster"), file).unwrap();
-        let program = built("service");
+        let program = built("from_env_file");
         let words = [
             "-C",
             folder.path().to_str().unwrap(),
