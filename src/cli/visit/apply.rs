@@ -100,7 +100,7 @@ impl Command for ApplyArgs {
         if !self.all.all {
             rpc = rpc.input(printed.read());
         }
-        match printed.while_read(rpc.into_future()).await? {
+        match printed.while_read(rpc.run()).await? {
             Ok(value) => Answer::written(visitor, &value, self.output, settings.json).await,
             Err(error) => Err(explained(visitor, error).await),
         }

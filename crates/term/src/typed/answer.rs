@@ -1,40 +1,11 @@
-//! Keeps and shows the answer of a call that does not fit its type: the call has run all the same.
+//! Shows the answer of a call that does not fit its type: the call has run all the same.
 
 use std::fmt::{self, Write};
 
-use serde::de::DeserializeOwned;
-
-use super::{DeserializeError, DeserializeFault, from_term};
 use crate::Term;
 
 /// The most characters of an answer that an error prints.
 const MOST_SHOWN: usize = 300;
-
-impl Term {
-    /// Converts the answer of a call. If it does not fit, the error keeps it.
-    #[doc(hidden)]
-    pub fn into_answer<T: DeserializeOwned>(self) -> Result<T, DeserializeError> {
-        from_term(&self).map_err(|error| error.with_answer(self))
-    }
-}
-
-impl DeserializeError {
-    /// Returns the whole answer, if a call has succeeded and its answer did not fit the type.
-    pub fn answer(&self) -> Option<&Term> {
-        match &self.fault {
-            DeserializeFault::Answer { answer, .. } => Some(answer),
-            _ => None,
-        }
-    }
-
-    /// Notes that this error is about `answer`.
-    #[doc(hidden)]
-    pub fn with_answer(mut self, answer: Term) -> DeserializeError {
-        let (reason, answer) = (self.fault.to_string().into(), Box::new(answer));
-        self.fault = DeserializeFault::Answer { reason, answer };
-        self
-    }
-}
 
 /// Writes the end of the message: the answer, and a type that would take the part at `path`.
 pub(super) fn describe(
@@ -82,6 +53,8 @@ impl Write for Bounded {
 
 #[cfg(test)]
 mod tests {
+    use serde::de::DeserializeOwned;
+
     use super::*;
 
     fn error<T: DeserializeOwned + fmt::Debug>(text: &str) -> String {

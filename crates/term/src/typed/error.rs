@@ -45,6 +45,24 @@ pub enum DeserializeFault {
     },
 }
 
+impl DeserializeError {
+    /// Returns the whole answer, if a call has succeeded and its answer did not fit the type.
+    pub fn answer(&self) -> Option<&Term> {
+        match &self.fault {
+            DeserializeFault::Answer { answer, .. } => Some(answer),
+            _ => None,
+        }
+    }
+
+    /// Notes that this error is about `answer`.
+    #[doc(hidden)]
+    pub fn with_answer(mut self, answer: Term) -> DeserializeError {
+        let (reason, answer) = (self.fault.to_string().into(), Box::new(answer));
+        self.fault = DeserializeFault::Answer { reason, answer };
+        self
+    }
+}
+
 /// Not known yet where; the reader fills it in when the error passes by.
 const NOWHERE: usize = usize::MAX;
 

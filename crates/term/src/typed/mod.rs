@@ -143,3 +143,11 @@ pub fn from_term<T: DeserializeOwned>(term: &Term) -> Result<T, DeserializeError
     }
     deserialize(&buffer.freeze())
 }
+
+impl Term {
+    /// Converts the answer of a call. If it does not fit, the error keeps it.
+    #[doc(hidden)]
+    pub fn into_answer<T: DeserializeOwned>(self) -> Result<T, DeserializeError> {
+        from_term(&self).map_err(|error| error.with_answer(self))
+    }
+}
