@@ -326,7 +326,7 @@ fn bad_values_name_their_source() {
         ("--name a@b@c", "flag --name: node name"),
         (
             "--peer a@b=0",
-            r#"flag --peer: "a@b=0" is not name@host, name@host=port or name@host=address:port"#,
+            r#"flag --peer: "a@b=0" is not name@host, name@host=port,"#,
         ),
         ("--name my.app@node0", "only 0-9, A-Z, a-z, '_' and '-'"),
         ("--peer a+b", "flag --peer: node name"),

@@ -10,7 +10,7 @@ use beamlink::otp::eval::EvalError;
 use beamlink::otp::gen_server::CallError;
 use beamlink::probe::ProbeError;
 use beamlink::runtime::{DialError, SendError};
-use beamlink_wire::host::Plan;
+use beamlink_wire::host::{Machine, Plan};
 use beamlink_wire::shell::quoted;
 
 use crate::cli::exit::Exit;
@@ -140,11 +140,14 @@ fn own_ports(plan: &Plan, settings: &Visit) -> Option<String> {
         .numbers;
     // If its descriptors cannot be read, these are the ports of all processes of its user.
     ports.remove(&plan.epmd_port);
-    let arguments = ports
-        .iter()
-        .map(|port| quoted(&local.name) + &format!("={port}"));
+    // The host in its name may be another machine, whose EPMD has answered.
+    let (name, process) = match plan.machine {
+        Machine::WrittenOrThis => (plan.peer.node.name(), "a namesake runs on this host"),
+        _ => (local.name.as_str(), "its process is running"),
+    };
+    let arguments = ports.iter().map(|port| quoted(name) + &format!("={port}"));
     let arguments = arguments.collect::<Vec<_>>().join(" or ");
-    let advice = "its process is running; unless it is starting or stopping, try it without EPMD";
+    let advice = format!("{process}; unless it is starting or stopping, try it without EPMD");
     (!ports.is_empty()).then(|| format!("{advice} as {arguments}"))
 }
 

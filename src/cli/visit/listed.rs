@@ -36,6 +36,7 @@ pub(super) async fn host_of(node: &NodeName, first: &Visitor, settings: &Visit) 
         false => match address_on(first, host).await {
             Some(address) if address.is_loopback() => route.host().to_owned(),
             Some(address) => address.to_string(),
+            None if is_same_node(node, first).await == Some(false) => return Err(namesake(first)),
             None => return Ok(None),
         },
     };
@@ -48,15 +49,15 @@ pub(super) async fn host_of(node: &NodeName, first: &Visitor, settings: &Visit) 
     // The name means something else here. Behind NAT, it may still be the only way to the node.
     match (is_same_node(node, first).await, is_forwarded) {
         (Some(true), _) | (None, true) => Ok(None),
-        (Some(false), true) => Err(Failure::new(
-            Exit::Refused,
-            format!(
-                "here, this name leads to another node than on the host of {}; use --via",
-                first.peer()
-            ),
-        )),
+        (Some(false), true) => Err(namesake(first)),
         (_, false) => Ok(Some(there)),
     }
+}
+
+fn namesake(first: &Visitor) -> Failure {
+    let peer = first.peer();
+    let why = format!("here, this name may lead to another node than on the host of {peer}");
+    Failure::new(Exit::Refused, why + "; use --via")
 }
 
 /// Lets the peer of `first` resolve `host`.
@@ -77,8 +78,8 @@ async fn lead_together(one: &str, other: &str) -> bool {
     ones.iter().any(|address| others.contains(address))
 }
 
-/// Returns whether the name leads us to the node that `first` lists. Namesakes differ in their
-/// creation.
+/// Returns whether the name is proven to lead us to the node that `first` lists, or `None` if it
+/// leads to no node. Namesakes differ in their creation.
 async fn is_same_node(node: &NodeName, first: &Visitor) -> Option<bool> {
     let mut route = first.route().to(node.clone());
     route.setup_time = LIMIT;
@@ -90,8 +91,8 @@ async fn is_same_node(node: &NodeName, first: &Visitor) -> Option<bool> {
         Term::list([Term::atom("creation")]),
     );
     let arguments = vec![name, Term::atom("erlang"), Term::atom("system_info"), item];
-    let theirs = call(first, ("erpc", "call"), arguments).await?;
-    Some(theirs.as_int()? == i64::from(creation))
+    let theirs = call(first, ("erpc", "call"), arguments).await;
+    Some(theirs.and_then(|it| it.as_int()) == Some(creation.into()))
 }
 
 async fn call(

@@ -367,8 +367,9 @@ fn exception(settings: &Visit, visitor: &Visitor) -> Option<String> {
         plan.peer.node.host(),
         visitor.runtime().peers().first()?.address,
     );
-    if plan.machine == Machine::WrittenOrThis && address.ip().is_loopback() && !is_loopback(host) {
-        return Some(format!("on loopback, because {host} leads nowhere"));
+    let may_fall_back = matches!(plan.machine, Machine::WrittenOrThis | Machine::ThisInstead);
+    if may_fall_back && address.ip().is_loopback() && !is_loopback(host) {
+        return Some(format!("on loopback, because {host} leads nowhere else"));
     }
     let asks_epmd = plan.peer.port.or(plan.peer_port).is_none();
     let origin = settings

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::marker::PhantomData;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
@@ -88,14 +88,22 @@ impl<'a> Apply<'a, Term> {
     pub fn run(self) -> BoxFuture<'a, Result<Term, RpcError>> {
         Box::pin(async move {
             let (module, function, arguments) = self.function.map_err(RpcError::Arguments)?;
-            let (runtime, peer) = match self.peer {
-                Peer::Connected(runtime, peer) => (runtime, peer),
-                Peer::Connecting(connecting) => connecting.await?,
+            let ((runtime, peer), left) = match self.peer {
+                Peer::Connected(runtime, peer) => ((runtime, peer), self.limit),
+                Peer::Connecting(connecting) => {
+                    let begin = Instant::now();
+                    let connected = tokio::time::timeout(self.limit, connecting).await;
+                    let connected = connected.map_err(|_| RpcError::Timeout(self.limit))??;
+                    (connected, self.limit.saturating_sub(begin.elapsed()))
+                }
             };
             let request = Request::new(&peer, &module, &function, arguments);
-            let mut rpc = Rpc::new(&runtime, Ok(request.timeout(self.limit)));
+            let mut rpc = Rpc::new(&runtime, Ok(request.timeout(left)));
             (rpc.streams, rpc.is_attended) = (self.streams, self.is_attended);
-            rpc.await
+            rpc.await.map_err(|error| match error {
+                RpcError::Timeout(_) => RpcError::Timeout(self.limit),
+                error => error,
+            })
         })
     }
 }

@@ -31,11 +31,11 @@ use crate::{Cookie, NodeName, log, otp, task};
 /// How long a resolver may take to say where our own name leads.
 const ELSEWHERE: Duration = Duration::from_secs(1);
 
-/// Finds the host for our name, given the cookie.
+/// Finds the host for our name, by the final settings of the builder.
 #[derive(Clone)]
 pub(crate) struct HostFinder(pub(crate) Arc<FindHost>);
 
-type FindHost = dyn Fn(Cookie) -> BoxFuture<'static, Option<String>> + Send + Sync;
+type FindHost = dyn Fn(NodeBuilder) -> BoxFuture<'static, Option<String>> + Send + Sync;
 
 impl fmt::Debug for HostFinder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -48,20 +48,22 @@ impl fmt::Debug for HostFinder {
 #[must_use]
 pub struct NodeBuilder {
     name: String,
-    cookie: Option<Cookie>,
-    gossip: Option<Gossip>,
-    gossip_also_at: Vec<Ipv4Addr>,
+    pub(crate) cookie: Option<Cookie>,
+    /// Why the variables have not given a cookie.
+    pub(crate) cookie_error: Option<String>,
+    pub(crate) gossip: Option<Gossip>,
+    pub(crate) gossip_also_at: Vec<Ipv4Addr>,
     pub(crate) strategies: Vec<Wanted>,
     epmd_mode: EpmdMode,
-    epmd_port: u16,
+    pub(crate) epmd_port: u16,
     epmd_addresses: Vec<IpAddr>,
     dist_address: Option<IpAddr>,
     dist_port: u16,
     /// The port on which all peers listen. Without it, EPMD is asked for each.
-    peer_port: Option<u16>,
+    pub(crate) peer_port: Option<u16>,
     hidden: bool,
     at_guest_limit: AtGuestLimit,
-    peers: Vec<(NodeName, Option<u16>)>,
+    pub(crate) peers: Vec<(NodeName, Option<u16>)>,
     /// Where to look for peers that are not at the host in their name.
     peer_hosts: Vec<(NodeName, String)>,
     net_ticktime: Duration,
@@ -84,6 +86,7 @@ impl NodeBuilder {
         NodeBuilder {
             name: name.to_owned(),
             cookie: None,
+            cookie_error: None,
             gossip: None,
             gossip_also_at: Vec::new(),
             strategies: Vec::new(),
@@ -418,9 +421,12 @@ impl NodeBuilder {
 
     async fn start_parts(self, joins: bool) -> Result<Node, StartError> {
         let mut name = NodeName::new(&self.name)?;
-        let cookie = self.cookie.clone().ok_or(StartError::NoCookie)?;
+        let cookie = self.cookie.clone().ok_or_else(|| {
+            let why = self.cookie_error.clone();
+            why.map_or(StartError::NoCookie, StartError::Settings)
+        })?;
         if let Some(HostFinder(find)) = &self.host_finder
-            && let Some(host) = find(cookie.clone()).await
+            && let Some(host) = find(self.clone()).await
         {
             name = NodeName::new(&format!("{}@{host}", name.name()))?;
         }

@@ -24,7 +24,8 @@ methods_of! { Node, NodeHandle, Observer => {
     /// Returns the members of the cluster that are connected now, also if this node is hidden.
     ///
     /// Visitors, remote shells and other hidden nodes are not members. Neither are guests such as
-    /// `zz_maint_beamlink`, which run no Elixir code.
+    /// `zz_maint_beamlink`, which run no Elixir code. While this node is hidden itself, it cannot
+    /// see that a peer is hidden, and knows such tools only by their usual names.
     pub fn members(&self) -> Vec<NodeName> {
         self.inner().shared.members()
     }

@@ -40,10 +40,20 @@ impl Error {
         self.class().1
     }
 
+    /// Returns the answer, if a call has succeeded and the answer did not fit its type.
+    pub fn answer(&self) -> Option<&Term> {
+        match self {
+            Error::Call(error) | Error::Registry(RegistryError::Call(error)) => error.answer(),
+            Error::Rpc(error) => error.answer(),
+            Error::Eval(error) => error.answer(),
+            _ => None,
+        }
+    }
+
     fn class(&self) -> Class {
         match self {
             Error::Name(_) | Error::Register(_) | Error::Serialize(_) | Error::Parse(_) => INVALID,
-            Error::Eval(EvalError::Syntax(_)) => INVALID,
+            Error::Eval(error) => of_eval(error),
             Error::Start(StartError::Listen { .. } | StartError::Epmd(_)) => UNAVAILABLE,
             Error::Start(StartError::NameElsewhere { .. }) => UNAVAILABLE,
             Error::Parent(ParentError::Lost(_) | ParentError::Crashed { .. }) => FAILED,
@@ -62,15 +72,10 @@ impl Error {
             Error::Dial(error) if Refusal::from(error).kind.wants_quiet() => INVALID,
             Error::Dial(_) => UNAVAILABLE,
             Error::Call(error) | Error::Registry(RegistryError::Call(error)) => of_call(error),
-            Error::Rpc(error)
-            | Error::Eval(EvalError::Rpc(error))
-            | Error::Registry(RegistryError::Rpc(error)) => of_rpc(error),
+            Error::Rpc(error) | Error::Registry(RegistryError::Rpc(error)) => of_rpc(error),
             Error::Send(error)
             | Error::PubSub(PubSubError::Send(error))
-            | Error::Registry(RegistryError::Send(error)) => match error {
-                SendError::NotConnected(_) => UNAVAILABLE,
-                SendError::Encode(_) => INVALID,
-            },
+            | Error::Registry(RegistryError::Send(error)) => of_send(error),
             Error::Registry(RegistryError::Refused(_)) => INVALID,
             Error::Registry(_) | Error::Supervisor(SupervisorError::Restarting) => UNAVAILABLE,
             Error::PubSub(PubSubError::Unreachable(_) | PubSubError::Unconfirmed(_)) => UNKNOWN,
@@ -105,7 +110,7 @@ impl Error {
 
 /// Gives the error of a call the questions of [`Error`].
 macro_rules! questions_of {
-    ($type:ident, $class:ident) => {
+    ($type:ident, $class:ident $(, $variant:ident)?) => {
         impl $type {
             /// See [`Error::is_transient`].
             pub fn is_transient(&self) -> bool {
@@ -117,19 +122,23 @@ macro_rules! questions_of {
                 $class(self).1
             }
 
-            /// Returns the answer, if the call has succeeded and the answer did not fit its type.
-            pub fn answer(&self) -> Option<&Term> {
-                match self {
-                    $type::Answer(error) => error.answer(),
-                    _ => None,
+            $(
+                /// See [`Error::answer`].
+                pub fn answer(&self) -> Option<&Term> {
+                    match self {
+                        $type::$variant(error) => error.answer(),
+                        _ => None,
+                    }
                 }
-            }
+            )?
         }
     };
 }
 
-questions_of!(RpcError, of_rpc);
-questions_of!(CallError, of_call);
+questions_of!(RpcError, of_rpc, Answer);
+questions_of!(CallError, of_call, Answer);
+questions_of!(EvalError, of_eval, Rpc);
+questions_of!(SendError, of_send);
 
 /// Whether an error is transient, and whether the other side may have acted.
 type Class = (bool, bool);
@@ -148,6 +157,20 @@ fn of_call(error: &CallError) -> Class {
         CallError::NodeDown(_) | CallError::Timeout(_) | CallError::Exit(_) => UNKNOWN,
         CallError::Request(_) => INVALID,
         CallError::Answer(_) => FAILED,
+    }
+}
+
+fn of_eval(error: &EvalError) -> Class {
+    match error {
+        EvalError::Syntax(_) => INVALID,
+        EvalError::Rpc(error) => of_rpc(error),
+    }
+}
+
+fn of_send(error: &SendError) -> Class {
+    match error {
+        SendError::NotConnected(_) => UNAVAILABLE,
+        SendError::Encode(_) => INVALID,
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -63,11 +64,12 @@ struct Again {
     find_route: FindRoute,
     /// The newest connection, unless the visitor was closed.
     newest: Mutex<Option<Arc<Connection>>>,
+    has_reconnected: AtomicBool,
     /// Held during an attempt. Contains the time from which the next one may begin.
     attempt: Arc<tokio::sync::Mutex<Instant>>,
 }
 
-/// The pause after an attempt that has failed. A node logs each one with a wrong cookie.
+/// The pause between two attempts. A node logs each one with a wrong cookie.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Configures and connects a [`Visitor`]. [`Visitor::to`] returns it.
@@ -251,8 +253,9 @@ impl Visitor {
         &self.connection.functions
     }
 
-    /// Closes the connection of all clones. Returns whether the peer has read everything within `limit`, as
-    /// [`Runtime::close`] does. It returns false if the connection had ended before.
+    /// Closes the connection of all clones. Returns whether the peer has read everything within
+    /// `limit`, as [`Runtime::close`] does. It returns false if a connection had ended before, also
+    /// one that was replaced.
     #[must_use = "false means that messages may not have arrived"]
     pub async fn close(&self, limit: Duration) -> bool {
         let newest = self
@@ -261,7 +264,8 @@ impl Visitor {
             .and_then(|it| it.newest.lock().unpoisoned().take());
         let connection = newest.as_ref().unwrap_or(&self.connection);
         let is_connected = connection.runtime.is_connected(&connection.peer);
-        connection.runtime.close(limit).await && is_connected
+        let has_lost = (self.again.iter()).any(|it| it.has_reconnected.load(Ordering::Relaxed));
+        connection.runtime.close(limit).await && is_connected && !has_lost
     }
 
     /// Takes the reason why the connection was closed. Returns `None` if the connection is still
@@ -287,16 +291,24 @@ impl Visitor {
     /// It returns a clone if the visitor does not [reconnect](super::Connect::reconnect), or if the
     /// node cannot be reached within the visitor's time limit. The reason is logged.
     pub async fn current(&self) -> Visitor {
+        self.current_within(self.limit).await.timeout(self.limit)
+    }
+
+    /// Does the same within `limit`. The time limit of the result is what is left of that.
+    pub(super) async fn current_within(&self, mut limit: Duration) -> Visitor {
         let Some(again) = &self.again else {
-            return self.clone();
+            return self.clone().timeout(limit);
         };
         if again.is_lost() {
-            let _ = tokio::time::timeout(self.limit, again.clone().connect()).await;
+            let begin = Instant::now();
+            let _ = tokio::time::timeout(limit, again.clone().connect()).await;
+            limit = limit.saturating_sub(begin.elapsed());
         }
         let newest = again.newest.lock().unpoisoned().clone();
         Visitor {
             connection: newest.unwrap_or_else(|| self.connection.clone()),
-            ..self.clone()
+            limit,
+            again: self.again.clone(),
         }
     }
 
@@ -308,6 +320,7 @@ impl Visitor {
         self.again = Some(Arc::new(Again {
             find_route,
             newest: Mutex::new(Some(self.connection.clone())),
+            has_reconnected: AtomicBool::new(false),
             attempt: Arc::new(Instant::now().into()),
         }));
         self
@@ -336,6 +349,7 @@ impl Again {
                 match self.connect_like(&old).await {
                     Ok(new) => {
                         old.runtime.stop();
+                        self.has_reconnected.store(true, Ordering::Relaxed);
                         if let Some(newest) = &mut *self.newest.lock().unpoisoned() {
                             *newest = new.connection;
                         }

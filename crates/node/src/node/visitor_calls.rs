@@ -13,10 +13,10 @@ use crate::otp::erpc::{Request, Rpc, RpcError};
 use crate::otp::eval::{Eval, EvalError};
 use crate::otp::gen_server::{self, CallError, call_typed};
 use crate::runtime::{Caller as _, Item, SendError, When};
-use crate::term::{Atom, Pid, Term, Typed};
+use crate::term::{Atom, Term, Typed};
 
-/// A process of a visitor's peer. It converts from a registered name, from a [`Pid`], and from
-/// `(name, &node)`.
+/// A process of a visitor's peer. It converts from a registered name, from `(name, &node)`,
+/// and from a [`Pid`](crate::term::Pid).
 #[derive(Debug, Clone)]
 pub struct Recipient(Address);
 
@@ -32,21 +32,15 @@ impl From<&str> for Recipient {
     }
 }
 
-impl From<&Pid> for Recipient {
-    fn from(pid: &Pid) -> Recipient {
-        Recipient(Address::Whole(pid.into()))
+impl From<&String> for Recipient {
+    fn from(name: &String) -> Recipient {
+        name.as_str().into()
     }
 }
 
-impl From<Pid> for Recipient {
-    fn from(pid: Pid) -> Recipient {
-        Recipient(Address::Whole(pid.into()))
-    }
-}
-
-impl From<(&str, &NodeName)> for Recipient {
-    fn from(name: (&str, &NodeName)) -> Recipient {
-        Recipient(Address::Whole(name.into()))
+impl<T: Into<Item>> From<T> for Recipient {
+    fn from(process: T) -> Recipient {
+        Recipient(Address::Whole(process.into()))
     }
 }
 
@@ -87,7 +81,7 @@ impl Visitor {
     /// # Errors
     /// Fails as [`Visitor::apply`] does, or if the code does not compile.
     pub async fn eval<T: DeserializeOwned>(&self, code: &str) -> Result<T, EvalError> {
-        let current = self.current().await;
+        let current = self.current_within(self.limit).await;
         let evaluated = current.eval_elixir(code).without_text().run().await?;
         Ok(evaluated.value.into_answer().map_err(RpcError::Answer)?)
     }
@@ -110,9 +104,9 @@ impl Visitor {
         request: &(impl Serialize + Sync),
         timeout: Duration,
     ) -> Result<R, CallError> {
-        let current = self.current().await;
+        let current = self.current_within(timeout).await;
         let server = server.into().on(current.peer());
-        call_typed(current.runtime(), server, &Typed(request), timeout).await
+        call_typed(current.runtime(), server, &Typed(request), current.limit).await
     }
 
     /// Sends `request` to a GenServer without waiting for a reply, as `GenServer.cast/2` does.

@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
+
 use super::error::SettingsError;
 use super::flags::Flags;
 use super::node::NodeSettings;
@@ -32,7 +34,8 @@ impl Node {
     ///
     /// # Errors
     /// Returns [`StartError::Settings`], which names the variable and its line, if a file cannot be
-    /// read, a value is invalid or needs a feature that is off, or there is no cookie.
+    /// read, or a value is invalid or needs a feature that is off. A missing cookie fails only the
+    /// start, so that [`NodeBuilder::cookie`] can give it.
     pub fn from_env_file(path: impl AsRef<Path>) -> Result<NodeBuilder, StartError> {
         builder(Some(path.as_ref().to_owned()))
     }
@@ -48,27 +51,44 @@ impl Node {
 }
 
 fn builder(env_file: Option<PathBuf>) -> Result<NodeBuilder, StartError> {
-    let settings = read(env_file).map_err(|error| StartError::Settings(error.to_string()))?;
+    let (settings, no_cookie) =
+        read(env_file).map_err(|it| StartError::Settings(it.to_string()))?;
     let mut builder = settings.builder();
+    if let Some(error) = no_cookie {
+        (builder.cookie, builder.cookie_error) = (None, Some(error.to_string()));
+    }
     if settings.own_hosts.is_some() {
-        builder.host_finder = Some(HostFinder(Arc::new(move |cookie| {
-            let settings = NodeSettings {
-                cookie,
-                ..settings.clone()
-            };
-            Box::pin(async move {
-                let name = match own_name::by_lists(&settings).await {
-                    Some(name) => name,
-                    None => own_name::by_heartbeats(&settings).await?,
-                };
-                Some(name.split_once('@')?.1.to_owned())
-            })
-        })));
+        let find = move |builder| -> BoxFuture<'static, _> {
+            Box::pin(find_host(settings.clone(), builder))
+        };
+        builder.host_finder = Some(HostFinder(Arc::new(find)));
     }
     Ok(builder)
 }
 
-fn read(env_file: Option<PathBuf>) -> Result<NodeSettings, SettingsError> {
+/// Returns our host in the form of the cluster that `builder` leads to.
+async fn find_host(variables: NodeSettings, builder: NodeBuilder) -> Option<String> {
+    if let Some((peer, _)) = builder.peers.get(variables.peers.len()) {
+        return own_name::host_like(variables.own_hosts.as_ref()?, peer).await;
+    }
+    let settings = NodeSettings {
+        cookie: builder.cookie?,
+        gossip: builder.gossip,
+        gossip_also_at: builder.gossip_also_at,
+        epmd_port: builder.epmd_port,
+        peer_port: builder.peer_port,
+        tls: builder.tls,
+        ..variables
+    };
+    let name = match own_name::by_lists_of(&builder.strategies, &settings).await {
+        Some(name) => name,
+        None => own_name::by_heartbeats(&settings).await?,
+    };
+    Some(name.split_once('@')?.1.to_owned())
+}
+
+/// Returns the settings, and why they have no cookie.
+fn read(env_file: Option<PathBuf>) -> Result<(NodeSettings, Option<SettingsError>), SettingsError> {
     let flags = Flags {
         env_file,
         ..Flags::default()
@@ -79,5 +99,5 @@ fn read(env_file: Option<PathBuf>) -> Result<NodeSettings, SettingsError> {
     for warning in &from.warnings {
         log!(warn, "{warning}");
     }
-    no_cookie.map_or(Ok(settings), Err)
+    Ok((settings, no_cookie))
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::cluster::{NodeState, NodeView, RefusalKind};
-use crate::discovery::{Access, first_lists, own_address};
+use crate::discovery::{Access, Wanted, first_lists, own_address};
 use crate::resolve::lookup_host;
 use crate::runtime::{DialError, PeerAddress, Route};
 use crate::{Cookie, Node, NodeName};
@@ -31,7 +31,11 @@ const LIMIT: Duration = Duration::from_secs(2);
 /// Returns a name in the form of the nodes that the strategies list: short, long, or an address of
 /// their family. Returns `None` if the host was given, or if they say nothing about the form.
 pub async fn by_lists(settings: &NodeSettings) -> Option<String> {
-    let (name, strategies) = (&settings.name, settings.strategies());
+    by_lists_of(&settings.strategies(), settings).await
+}
+
+pub(super) async fn by_lists_of(strategies: &[Wanted], settings: &NodeSettings) -> Option<String> {
+    let name = &settings.name;
     let own = settings
         .own_hosts
         .as_ref()
@@ -41,7 +45,7 @@ pub async fn by_lists(settings: &NodeSettings) -> Option<String> {
         peer_port: settings.peer_port,
         tls: settings.tls.clone(),
     };
-    let found = first_lists(&strategies, name, access);
+    let found = first_lists(strategies, name, access);
     let (nodes, by_dns) = tokio::join!(found, address_by_dns(&settings.discover));
     // If the nodes have both forms, ours stays.
     let host = match nodes
@@ -188,7 +192,7 @@ pub fn mismatch(own: &NodeName, peer: &NodeName, is_open: bool) -> String {
 }
 
 /// Returns our host in the form of that of `peer`.
-async fn host_like(own: &OwnHosts, peer: &NodeName) -> Option<String> {
+pub(super) async fn host_like(own: &OwnHosts, peer: &NodeName) -> Option<String> {
     match peer.is_long() {
         true => long_host(own, peer.host()).await,
         false => Some(own.short.clone()),

@@ -16,22 +16,25 @@ pub(super) fn describe(
 ) -> fmt::Result {
     let mut shown = Bounded(String::new());
     let is_cut = write!(shown, "{}", answer.to_elixir().as_in_shell()).is_err();
-    let tag = answer
-        .as_tuple()
-        .filter(|it| it.len() == 2)
-        .map(|it| &it[0]);
-    let is_result = matches!(tag.unwrap_or(answer).as_atom(), Some("ok" | "error"));
-    let fitting = match reason.strip_prefix("invalid type: ").unwrap_or_default() {
-        _ if is_result && path.is_empty() => "a `Result`",
-        found if found.starts_with("the atom \"nil\"") => "an `Option`",
-        found if found.starts_with("the atom") => "an `Atom`",
-        found if found.starts_with("a list, expected a string") => "a `Charlist`",
+    let found = reason.strip_prefix("invalid type: ").unwrap_or_default();
+    let payload = match answer.as_tuple() {
+        Some([tag, payload]) if matches!(tag.as_atom(), Some("ok" | "error")) => Some(payload),
+        _ => None,
+    };
+    // The payload of a `Result` has no path of its own.
+    let is_whole = path.is_empty() && (payload.is_none() || found.starts_with("a tuple"));
+    let is_text = |list: &[Term]| list.iter().all(|it| it.as_int().is_some());
+    let is_charlist = path.is_empty() && payload.unwrap_or(answer).as_list().is_some_and(is_text);
+    let fitting = match payload {
+        Some(payload) if is_whole && payload.as_tuple().is_none() => "a `Result`",
+        Some(_) if is_whole => "a `Result<Term, Term>`",
+        _ if found.starts_with("the atom \"nil\"") => "an `Option`",
+        _ if found.starts_with("the atom") || answer.as_atom().is_some() => "an `Atom`",
+        _ if found.starts_with("a list, expected a string") && is_charlist => "a `Charlist`",
         _ => "a `Term`, which holds any value",
     };
-    let (dots, part) = (
-        if is_cut { "…" } else { "" },
-        if path.is_empty() { "it" } else { "that part" },
-    );
+    let dots = if is_cut { "…" } else { "" };
+    let part = if is_whole { "it" } else { "that part" };
     write!(
         f,
         "; the answer was {}{dots}; read {part} as {fitting}",
@@ -61,6 +64,7 @@ mod tests {
         let answer = Term::parse_elixir(text).unwrap();
         let error = answer.clone().into_answer::<T>().unwrap_err();
         assert_eq!(error.answer(), Some(&answer));
+        assert!(format!("{error:?}").len() < 1000);
         error.to_string()
     }
 
@@ -80,6 +84,13 @@ mod tests {
                 "as an `Atom`",
             ),
             (error::<String>(":busy"), "was :busy; read it as an `Atom`"),
+            (error::<String>(":ok"), "as an `Atom`"),
+            (error::<Result<Term, Term>>(":ok"), "as an `Atom`"),
+            (
+                error::<Result<String, ()>>("{:ok, 1}"),
+                "that part as a `Term`, which holds any value",
+            ),
+            (error::<String>("[%{}]"), "holds any value"),
             (error::<String>("nil"), "as an `Option`"),
             (error::<String>("[104, 105]"), "as a `Charlist`"),
             (

@@ -7,7 +7,7 @@ use serde::de::{Expected, Unexpected};
 use crate::{DecodeError, Fault, Term};
 
 /// The error returned when the input is not a valid term, or does not match the Rust type.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct DeserializeError {
     /// The position of the value that could not be read, in bytes from the start of the input.
     pub offset: usize,
@@ -220,6 +220,20 @@ impl fmt::Display for DeserializeError {
             }
             _ => Ok(()),
         }
+    }
+}
+
+/// `unwrap` prints this form, and an answer can have megabytes.
+impl fmt::Debug for DeserializeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.answer().is_some() {
+            return fmt::Display::fmt(self, f);
+        }
+        let mut fields = f.debug_struct("DeserializeError");
+        fields
+            .field("offset", &self.offset)
+            .field("path", &self.path);
+        fields.field("fault", &self.fault).finish()
     }
 }
 

@@ -127,6 +127,8 @@ impl Host {
                     plan.peer.node.host()
                 ));
                 (plan.machine, plan.local, plan.takes_cookie) = (Machine::Written, None, false);
+            } else {
+                plan.machine = Machine::ThisInstead;
             }
         }
         Ok(plan)

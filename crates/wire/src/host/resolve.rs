@@ -37,6 +37,8 @@ pub enum Machine {
     Written,
     /// The same, but this host if that name leads nowhere, because a node here has exactly it.
     WrittenOrThis,
+    /// This host, once that name was seen to lead to no other node. It stays so while we wait.
+    ThisInstead,
     /// The host after the `=`.
     At(String),
 }
@@ -80,7 +82,7 @@ impl Plan {
         );
         match &self.machine {
             Machine::This if peer::is_loopback(&own) => (own, None),
-            Machine::This => (LOOPBACK.to_owned(), Some(own)),
+            Machine::This | Machine::ThisInstead => (LOOPBACK.to_owned(), Some(own)),
             Machine::At(host) => (host.clone(), None),
             _ => (written, self.local.as_ref().map(|_| LOOPBACK.to_owned())),
         }
@@ -133,8 +135,10 @@ impl Survey {
             .or(named);
 
         // A port may be forwarded to another node, for which the user has given a cookie.
-        let is_forwarded =
-            |node: &Running| peer.port.is_some() && given.has_cookie && !node.is_called(&peer.node);
+        let is_forwarded = |node: &Running| {
+            let is_exact = text.contains('@') && node.is_called(&peer.node);
+            peer.port.is_some() && given.has_cookie && !is_exact
+        };
         let local = named.filter(|node| peer.host.is_none() && !is_forwarded(node));
         let machine = match &peer.host {
             Some(host) => Machine::At(host.clone()),
@@ -166,8 +170,8 @@ impl Survey {
         let is_chosen = given.settings_of.is_some_and(|name| {
             !name.contains(['@', '=']) && local.is_some() && self.chosen(name, given).ok() == local
         });
-        let is_forwarded = peer.port.is_some() && local.is_none() && given.node.contains('@');
-        is_chosen || self.is_own_host(peer.node.host()) && !is_forwarded
+        let dials_as_written = peer.port.is_some() && local.is_none() && given.node.contains('@');
+        is_chosen || self.is_own_host(peer.node.host()) && !dials_as_written
     }
 
     /// Returns the port of another EPMD that takes the place of the usual one, which does not run.
@@ -180,7 +184,11 @@ impl Survey {
             .or(self.only(given).ok()),
             false => (self.only(given).ok().filter(is_meant)).filter(|_| self.leads_here(peer)),
         };
-        Some(node.filter(|_| !self.has_usual_epmd)?.epmd_port)
+        let has_namesake = self.at(Some(DEFAULT_PORT)).any(|node| is_meant(&node));
+        Some(
+            node.filter(|_| !self.has_usual_epmd && !has_namesake)?
+                .epmd_port,
+        )
     }
 
     /// Returns the node of the host that `peer` names.

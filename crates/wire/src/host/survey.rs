@@ -183,7 +183,7 @@ impl Survey {
     pub(super) fn describe(&self, epmd_port: Option<u16>) -> String {
         let usual = "name a node, or run as its user or as root; an application is a node only if \
                      it was started with --sname or --name";
-        let all = self.everything(epmd_port);
+        let all = self.everything(epmd_port, "");
         format!("{}: {}", self.name, all.as_deref().unwrap_or(usual))
     }
 
@@ -198,7 +198,9 @@ impl Survey {
             Some(node) if node.is_readable() => None,
             Some(node) => Some(self.sentence(node, epmd_port)),
             None if peer.port.is_some() => None,
-            None if self.is_own_host(peer.node.host()) => self.everything(epmd_port),
+            None if self.is_own_host(peer.node.host()) => {
+                self.everything(epmd_port, peer.node.name())
+            }
             // Such a node has another domain or another EPMD, or has not told its name.
             None => {
                 let is_near =
@@ -211,8 +213,10 @@ impl Survey {
         }
     }
 
-    fn everything(&self, epmd_port: Option<u16>) -> Option<String> {
-        let nodes = self.nodes.iter().filter(|node| node.is_listed);
+    /// Describes the nodes of the host, beginning with those that are called `wanted`.
+    fn everything(&self, epmd_port: Option<u16>, wanted: &str) -> Option<String> {
+        let mut nodes: Vec<_> = self.nodes.iter().filter(|node| node.is_listed).collect();
+        nodes.sort_by_key(|node| node.alive_name() != wanted);
         let nameless = self.nameless.first().map(|beam| {
             if let Some(error) = &self.via_error {
                 return format!(
@@ -229,7 +233,7 @@ impl Survey {
                 beam.pid()
             )
         });
-        let nodes = nodes.map(|node| self.sentence(node, epmd_port));
+        let nodes = nodes.iter().map(|node| self.sentence(node, epmd_port));
         let all: Vec<_> = nodes.take(MOST_DESCRIBED).chain(nameless).collect();
         (!all.is_empty()).then(|| all.join("; "))
     }

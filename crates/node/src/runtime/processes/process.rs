@@ -115,6 +115,12 @@ impl From<(&String, &NodeName)> for Destination {
     }
 }
 
+impl From<(&Atom, &NodeName)> for Destination {
+    fn from(name: (&Atom, &NodeName)) -> Destination {
+        Item::from(name).into()
+    }
+}
+
 impl From<Reference> for Destination {
     fn from(alias: Reference) -> Destination {
         Destination::Alias(alias)
