@@ -3,7 +3,7 @@
 //! Erlang on its host.
 //!
 //! The default features bring the whole command, with over 250 crates, so turn them off. A service
-//! or a client needs only the package `beamlink-node`. To depend on a checkout, write:
+//! or a client needs only the package `beamlink-node`.
 //!
 //! ```toml
 //! [dependencies]

@@ -64,6 +64,8 @@ metadata:
 spec:
   serviceName: beamlink
   replicas: 1
+  # Otherwise a corrected manifest would wait for ever until the old pod is ready.
+  podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: beamlink}
   template:

@@ -15,3 +15,15 @@ tests:
       - expr: count by (instance) (ALERTS{alertname="BeamlinkGossipSilent", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{instance="deaf"}', value: 1}]
+  - name: down is a target that was a beamlink
+    interval: 1m
+    input_series:
+      - {series: 'up{job="j",instance="dead"}', values: '1x5 0x60'}
+      - {series: 'beamlink_ready{job="j",instance="dead"}', values: '1x5 stale'}
+      - {series: 'up{job="j",instance="alive"}', values: '1x65'}
+      - {series: 'beamlink_ready{job="j",instance="alive"}', values: '1x65'}
+      - {series: 'up{job="j",instance="another program"}', values: '0x65'}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="BeamlinkDown", alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{instance="dead"}', value: 1}]

@@ -2,6 +2,13 @@
 groups:
   - name: beamlink
     rules:
+      - alert: BeamlinkDown
+        # The second half knows beamlink's targets, whatever their job is called.
+        expr: up == 0 and on (job, instance) last_over_time(beamlink_ready[1d])
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer Prometheus"
       - alert: BeamlinkNotReady
         expr: beamlink_ready == 0
         for: 1m

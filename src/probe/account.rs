@@ -17,6 +17,9 @@ use crate::term::Term;
 /// Fewer bytes than this are not large on any node. An empty one uses about as many.
 pub(super) const LARGE_BYTES: u64 = 50_000_000;
 
+/// A table with fewer objects, such as the registry of a library, is an unlikely holder of memory.
+const MANY_OBJECTS: u64 = 100;
+
 /// Where a node's memory and CPU time go, who waits for whom, what runs out, and what fails. It is
 /// a part of each [`Load`](super::Load).
 ///
@@ -73,8 +76,10 @@ pub struct Account {
     /// 50 ports. Here [`Group::count`] is the number of ports.
     pub port_owners: Vec<Group>,
     /// The bytes that count against the tightest memory limit of the node's cgroups, if there is
-    /// one. The page cache is left out, because the kernel takes it back.
+    /// one. The caches that the kernel takes back are left out.
     pub container_memory: Option<Usage>,
+    /// The same for the whole machine, with its swap.
+    pub machine_memory: Option<Usage>,
     /// The fraction of scheduling periods in which the node's cgroup used up its CPU quota, if it
     /// has one.
     pub throttled: Option<f64>,
@@ -233,6 +238,7 @@ impl Account {
             descriptors: system.map(|it| usage(it.descriptors)),
             port_owners: groups(&now.port_owners),
             container_memory: container_memory.map(usage),
+            machine_memory: system.and_then(|it| it.machine_memory).map(usage),
             throttled: throttled(before, now),
             errors: errors(now.failures.value().map_or(&[], Vec::as_slice), seconds),
             mnesia_apart: apart.map(|node| node.as_str().to_owned()).collect(),
@@ -441,7 +447,7 @@ fn unread_tables(now: &Sample) -> Option<Gap> {
     let mut unread: Vec<_> = now
         .tables
         .iter()
-        .filter(|it| it.binaries.is_none())
+        .filter(|it| it.binaries.is_none() && it.objects >= MANY_OBJECTS)
         .collect();
     unread.sort_by_key(|it| Reverse(it.objects));
     let names: Vec<String> = unread.iter().take(3).map(|it| name(&it.name)).collect();

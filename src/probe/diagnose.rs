@@ -67,7 +67,7 @@ impl Probe {
             seen.largest_origin = self.ask(Term::atom("largest_origin")).await?;
         }
         let load = Load::between(self.node.as_str(), &seen.before, &seen.after);
-        if work::blames_a_kind(&load) {
+        if work::blames_a_kind(&seen, &load) {
             seen.total_rate = Some(self.total_rate().await?);
         }
         // A burst on a busy node can look like steady growth for one interval.
@@ -107,7 +107,7 @@ pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
     }
     load.account.looks = looks.len() as u64;
     load.account.work = super::work::sum(&looks);
-    load.account.inventory = Some(Inventory::of(&seen.restarts.inventory));
+    load.account.inventory = Some(Inventory::of(&seen.restarts.inventory, work::steady(seen)));
     if !seen.after.saw_spikes {
         load.account.gaps.push(Gap {
             part: "short spikes".to_owned(),

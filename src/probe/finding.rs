@@ -265,14 +265,17 @@ pub enum Problem {
         /// The kinds of process that own most ports.
         owners: Vec<Group>,
     },
-    /// The container uses at least 90% of its memory limit, or uses at least 50% and will reach the
-    /// limit within ten minutes at its current growth.
+    /// The container or the machine uses at least 90% of its memory, or uses at least 50% and will
+    /// reach the limit within ten minutes at the node's current growth.
     #[non_exhaustive]
     MemoryLimit {
         /// The used memory and its limit, in bytes.
         usage: Usage,
         /// The time until the limit is reached, if the node grows steadily.
         seconds_left: Option<f64>,
+        /// Whether the limit is that of the machine, rather than of a container.
+        #[serde(default)]
+        is_machine: bool,
     },
     /// Processes of one kind crash or log errors.
     ///
@@ -362,14 +365,17 @@ pub enum Problem {
         /// The bytes that `erlang:memory/1` reports.
         used: u64,
     },
-    /// An observation: the VM has reported a process that is not always so large or slow.
+    /// An observation: a process is not always so large or slow, or the binaries rise quickly.
     #[non_exhaustive]
     Spike {
         /// What the VM has reported.
         event: SpikeKind,
-        /// The bytes of the heap, the least number of messages, or the milliseconds of the run.
+        /// The bytes of the heap or of the rise, the least number of messages, or the milliseconds
+        /// of the run.
         amount: u64,
-        /// The process. Its stack is empty if it had exited before the probe could ask.
+        /// The process. Its stack is empty if it had exited before the probe could ask. After a
+        /// long run, the stack has the places where that ended and began. The count is 0 if no
+        /// holder of the binaries was found.
         process: Group,
     },
     /// A part of the inspection has failed, so a problem there would go unnoticed.
@@ -377,6 +383,24 @@ pub enum Problem {
     NotExamined {
         /// The part, and the reason.
         gap: Gap,
+    },
+    /// An observation: one process does at least 60% of the node's work, although the schedulers
+    /// are not full. It takes a tenth of a scheduler or more, with its garbage collection. If
+    /// requests pass through that process, they wait for each other there.
+    #[non_exhaustive]
+    BusyProcess {
+        /// The process.
+        process: ProcessRef,
+        /// Its share of the node's work, from 0 to 1.
+        share: f64,
+        /// Its bytes, with its mailbox.
+        memory: u64,
+        /// The number of normal schedulers that the node's work would fill.
+        schedulers: f64,
+        /// The same for the dirty CPU schedulers, which collect the garbage of large processes.
+        dirty_schedulers: f64,
+        /// The function in which it was most often seen running, if it was.
+        function: Option<String>,
     },
 }
 
@@ -390,7 +414,7 @@ impl Problem {
     }
 }
 
-/// The event of a [`Problem::Spike`], named as for `erlang:system_monitor/2`.
+/// The event of a [`Problem::Spike`]. The first three are those of `erlang:system_monitor/2`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -401,6 +425,8 @@ pub enum SpikeKind {
     LongMessageQueue,
     /// A process has held its scheduler for half a second.
     LongSchedule,
+    /// The node's binaries have risen within seconds by half, by 50 MB and by 20% of its memory.
+    Binaries,
 }
 
 /// What a node has a limit for.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::name::{ProcessRef, frame, is_behaviour, is_start, name};
+use super::name::{ProcessRef, frame, is_behaviour, is_start, name, process_ref};
 use super::sample;
 
 /// Processes that have something in common.
@@ -30,10 +30,12 @@ pub struct Group {
 
 impl Group {
     pub(super) fn of(group: &sample::Group) -> Group {
+        let example = &group.example;
         Group {
             name: name(&group.name),
             count: group.count,
-            example: group.example.to_ref(),
+            // A process that has exited meanwhile still has its kind.
+            example: process_ref(&example.id, example.name.as_ref().or(Some(&group.name))),
             stack: group.stack.iter().map(frame).collect(),
             application_frame: group.own_frame.as_ref().map(frame),
             is_idle: !group.stack.is_empty()

@@ -16,14 +16,19 @@ pub struct Inventory {
     pub applications: BTreeSet<String>,
     /// The registered names, or `None` if there are over 5,000.
     pub registered: Option<BTreeSet<String>>,
-    /// For up to 200 supervisors with up to 200 children each, the kinds of those children. A kind
-    /// has `true` if one such child has lived during the whole inspection. Supervisors without a
-    /// registered name go by their own kind, and are listed only on a small node.
+    /// For up to 200 supervisors, the kinds of their children. A kind has `true` if one such child
+    /// has lived during the whole inspection. Supervisors without a registered name go by their own
+    /// kind, and are listed only on a small node.
     pub children: BTreeMap<String, BTreeMap<String, bool>>,
+    /// The supervisors for which `children` may lack a kind, because they are too large to read.
+    pub incomplete: BTreeSet<String>,
+    /// The kinds that have worked again and again during the inspection, unlike a timer that fires
+    /// once, each with the names of those processes. It is `None` in the JSON of version 0.1.1.
+    pub working: Option<BTreeMap<String, BTreeSet<String>>>,
 }
 
-/// The kinds of children, and whether one of them is old. It is `None` if they were not read.
-type Children = Option<Vec<(Term, bool)>>;
+/// The kinds of children with whether one of them is old, and whether all children were read.
+type Children = (Vec<(Term, bool)>, bool);
 
 /// What `script/inventory.erl` sends.
 #[derive(Debug, Default, Deserialize)]
@@ -34,17 +39,15 @@ pub(super) struct Names {
 }
 
 impl Inventory {
-    pub(super) fn of(read: &Names) -> Inventory {
+    pub(super) fn of(read: &Names, working: BTreeMap<String, BTreeSet<String>>) -> Inventory {
         let mut children: BTreeMap<String, BTreeMap<String, bool>> = BTreeMap::new();
-        for (supervisor, kinds) in &read.supervisors {
+        for (supervisor, (kinds, _)) in &read.supervisors {
             let all = children.entry(name(supervisor)).or_default();
-            for (kind, is_old) in kinds.iter().flatten() {
+            for (kind, is_old) in kinds {
                 *all.entry(name(kind)).or_default() |= is_old;
             }
         }
-        for (supervisor, _) in read.supervisors.iter().filter(|it| it.1.is_none()) {
-            children.remove(&name(supervisor));
-        }
+        let incomplete = read.supervisors.iter().filter(|(_, (_, has_all))| !has_all);
         // Our other commands register such names while they run.
         let names = |all: &Vec<Term>| {
             let all = all.iter().map(name);
@@ -54,6 +57,8 @@ impl Inventory {
             applications: read.applications.iter().map(name).collect(),
             registered: read.registered.as_ref().map(names),
             children,
+            incomplete: incomplete.map(|it| name(&it.0)).collect(),
+            working: Some(working),
         }
     }
 }

@@ -117,10 +117,22 @@ impl Probe {
         self.note_first(&before);
         let holders = before.processes.iter().filter(|it| it.binaries > 0);
         let holders = holders.map(|process| Term::Pid(process.pid.clone()));
+        let workers = before.kinds.iter().filter(|it| !it.is_platform);
+        let workers = workers.flat_map(|it| it.busiest.iter().cloned());
         let queues = || before.queues.iter();
         let borrowers = queues().filter_map(|queue| queue.leases.first().cloned());
+        let mut pids: Vec<Term> = Vec::new();
+        for pid in suspects(&before)
+            .chain(holders)
+            .chain(borrowers)
+            .chain(workers)
+        {
+            if !pids.contains(&pid) {
+                pids.push(pid);
+            }
+        }
         let mut seen = Measurements {
-            pids: suspects(&before).chain(holders).chain(borrowers).collect(),
+            pids,
             tables: before.tables.iter().map(|it| it.id.clone()).collect(),
             callers: queues().flat_map(|it| it.watched.clone()).collect(),
             look_step: (before.vitals.counts[0].0 / PROCESSES_FOR_A_LOOK).clamp(1, RAREST_LOOK),

@@ -111,6 +111,7 @@ pub(super) fn subject(problem: &Problem) -> Option<&ProcessRef> {
         Problem::Deadlock { cycle } => cycle.first(),
         Problem::Mailbox { process, .. }
         | Problem::Blocked { process, .. }
+        | Problem::BusyProcess { process, .. }
         | Problem::Binaries { process, .. } => Some(process),
         Problem::Queue { queue, .. } => queue.server.as_ref(),
         Problem::Memory { processes, .. }
@@ -118,7 +119,7 @@ pub(super) fn subject(problem: &Problem) -> Option<&ProcessRef> {
             processes: Some(processes),
             ..
         } => (processes.group.count == 1).then_some(&processes.group.example),
-        Problem::Spike { process, .. } => Some(&process.example),
+        Problem::Spike { process, .. } => (process.count == 1).then_some(&process.example),
         Problem::LongWait { work } => {
             (work.processes.count == 1).then_some(&work.processes.example)
         }
@@ -246,6 +247,12 @@ fn is_cause(cause: &Finding, effect: &Finding) -> bool {
 fn are_similar(one: &Problem, other: &Problem) -> bool {
     discriminant(one) == discriminant(other)
         && likeness(one).is_some_and(|it| Some(it) == likeness(other))
+        && match (one, other) {
+            (Problem::LongWait { work }, Problem::LongWait { work: other }) => {
+                work.processes.name == other.processes.name
+            }
+            _ => true,
+        }
 }
 
 /// Returns what two problems of one kind must share to be summed, or `None` if they never are.
@@ -253,10 +260,20 @@ fn likeness(problem: &Problem) -> Option<String> {
     use Problem as P;
     Some(match problem {
         P::Deadlock { .. } | P::Unreadable { .. } => return None,
-        P::Mailbox { stack, .. } | P::Blocked { stack, .. } => stack.get(..2)?.concat(),
+        // All servers that wait in a call have the same top frames.
+        P::Mailbox {
+            process,
+            application_frame,
+            ..
+        }
+        | P::Blocked {
+            process,
+            application_frame,
+            ..
+        } => application_frame.as_ref().unwrap_or(&process.name).clone(),
         P::Limit { resource, .. } => format!("{resource:?}"),
         P::CrashLoop { children, .. } => children.first()?.clone(),
-        P::Binaries { process, .. } => process.name.clone(),
+        P::Binaries { process, .. } | P::BusyProcess { process, .. } => process.name.clone(),
         P::Table { table, .. } => table.name.clone(),
         P::Queue { queue, .. } => match &queue.server {
             Some(server) => server.name.clone(),
@@ -285,7 +302,7 @@ impl Problem {
     /// variant and this string stay the same.
     pub fn topic(&self) -> String {
         match self {
-            // These are alike if their stacks are, which change.
+            // These are alike if their frames are, which change.
             Problem::Mailbox { process, .. } | Problem::Blocked { process, .. } => {
                 process.name.clone()
             }
@@ -331,6 +348,7 @@ fn gravity(problem: &Problem) -> (u8, Reverse<u64>) {
         P::Table { table, .. } => (13, table.bytes()),
         // The collection of a large heap leaves unused memory for a while, so that heap is first.
         P::UnusedMemory { resident, used } => (14, resident.saturating_sub(*used)),
+        P::BusyProcess { share, .. } => (14, millionths(*share)),
         P::LongWait { work } => (12, work.processes.count),
         P::Spike { amount, .. } => (13, *amount),
         P::Errors { errors } => (15, millionths(errors.crashes_per_second)),

@@ -138,6 +138,7 @@ pub(super) struct System {
     pub(super) descriptors: (u64, u64),
     pub(super) resident: Option<u64>,
     pub(super) container_memory: Option<(u64, u64)>,
+    pub(super) machine_memory: Option<(u64, u64)>,
     /// The periods of the cgroup since it was created.
     pub(super) throttling: Option<(u64, u64)>,
     #[serde(default)]
@@ -171,6 +172,9 @@ pub(super) struct Kind {
     pub(super) messages: u64,
     #[serde(default)]
     pub(super) is_platform: bool,
+    /// Up to five processes with most reductions.
+    #[serde(default)]
+    pub(super) busiest: Vec<Term>,
 }
 
 /// What `script/queues.erl` says about one server or lock.

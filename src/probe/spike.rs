@@ -1,4 +1,4 @@
-//! The VM's events for large heaps, long mailboxes and long runs, which fall between two samples.
+//! Large heaps, long mailboxes, long runs and rises of binaries, which fall between two samples.
 
 use serde::Deserialize;
 
@@ -23,6 +23,8 @@ struct Event {
 pub(super) struct Spikes {
     /// The pid, the bytes and the messages of the leading processes in the last two samples.
     samples: Vec<Vec<(Term, u64, u64)>>,
+    /// The names of those in the last sample, for a process that exits before it is described.
+    names: Vec<(Term, Term)>,
     /// The spikes that nobody has taken yet.
     kept: Vec<Problem>,
 }
@@ -33,6 +35,9 @@ impl Spikes {
         let sizes = sizes.map(|it| (Term::Pid(it.pid.clone()), it.memory, it.message_queue_len));
         self.samples.insert(0, sizes.collect());
         self.samples.truncate(2);
+        let names = sample.processes.iter();
+        let names = names.map(|it| (Term::Pid(it.pid.clone()), it.name.clone()));
+        self.names = names.collect();
     }
 
     /// Returns the problem for an event, unless its process was half as large in those samples.
@@ -40,14 +45,16 @@ impl Spikes {
         let Event {
             event,
             amount,
-            group,
+            mut group,
         } = from_term(term).ok()?;
+        let known = self.names.iter().find(|it| it.0 == group.example.id);
+        group.example.name = group.example.name.or(known.map(|it| it.1.clone()));
         let was_large = |sample: &Vec<(Term, u64, u64)>| {
             let its = sample.iter().find(|it| it.0 == group.example.id);
             its.is_some_and(|(_, bytes, messages)| match event {
                 SpikeKind::LargeHeap => *bytes >= amount / 2,
                 SpikeKind::LongMessageQueue => *messages >= amount / 2,
-                SpikeKind::LongSchedule => false,
+                SpikeKind::LongSchedule | SpikeKind::Binaries => false,
             })
         };
         let is_steady = !self.samples.is_empty() && self.samples.iter().all(was_large);

@@ -10,7 +10,7 @@ use crate::term::{Atom, Term};
 /// How many functions an account lists.
 const MOST: usize = 20;
 
-/// The processes that were seen at work in one function.
+/// The processes of one kind that were seen at work in one function.
 ///
 /// The probe looks at the processes up to ten times during an inspection, so this is a small
 /// sample. It shows where many processes are, or where one stays for long.
@@ -28,7 +28,8 @@ pub struct Work {
     pub average: f64,
     /// Whether one process was there at each look, of which there were at least two.
     pub is_lasting: bool,
-    /// One of the processes, with its kind. The count is the greatest of any look.
+    /// One of the processes, with its kind. If they wait and one is lasting, it is that one. The
+    /// count is the greatest of any look.
     pub processes: Group,
     /// The reductions that the processes had made, as far as they were new. It ranks short tasks.
     #[serde(skip)]
@@ -87,6 +88,7 @@ fn enclosing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Term, D::Erro
 impl Sighting {
     fn is_like(&self, other: &Sighting) -> bool {
         (&self.function, self.state, &self.peer) == (&other.function, other.state, &other.peer)
+            && self.group.name == other.group.name
     }
 }
 
@@ -111,12 +113,9 @@ pub(super) fn sum(looks: &[&[Sighting]]) -> Vec<Work> {
         };
         let same = || all().filter(|it| it.is_like(first));
         let lasting = same().find(stays);
-        // This takes the latest of the most frequent kind, which is the most likely to live still.
-        let of_kind = |one: &&Sighting| same().filter(|it| it.group.name == one.group.name).count();
         let waiter = lasting.filter(|_| first.state != WorkState::Running);
-        let example = waiter
-            .or_else(|| same().max_by_key(of_kind))
-            .unwrap_or(first);
+        // The latest is the most likely to live still.
+        let example = waiter.or_else(|| same().last()).unwrap_or(first);
         Work {
             function: name(&first.function),
             state: first.state,

@@ -106,12 +106,40 @@ fn the_clones_of_a_visitor_reconnect_once_and_find_a_new_cookie() {
                 1
             );
             assert!(abs(plain).await.is_err());
-            assert!(app.clone().close(LIMIT).await);
+            let has_all = app.clone().close(LIMIT).await;
+            assert!(!has_all, "the first connection may have lost messages");
             assert!(
                 abs(app).await.is_err(),
                 "a visitor that was closed stays so"
             );
         });
+    });
+}
+
+#[test]
+fn the_limit_of_a_call_includes_the_reconnection() {
+    with_each("the_limit_of_a_call_includes_the_reconnection", |ground| {
+        let app = ground.run(connect(ground).reconnect().into_future());
+        let (app, short) = (app.unwrap().timeout(LIMIT), Duration::from_millis(100));
+        ground
+            .beam
+            .value("Enum.each(Node.list(:hidden), &Node.disconnect/1)");
+        ground.until(|| app.runtime().peers().len(), 0);
+        ground.beam.freeze();
+        let calls = async {
+            let applied = app
+                .apply::<i64>("erlang", "abs", (-1,))
+                .timeout(short)
+                .await;
+            (
+                applied,
+                app.call_server::<i64>(&"echo".to_owned(), &1, short).await,
+            )
+        };
+        let (applied, called) = ground.run(calls);
+        ground.beam.thaw();
+        assert_eq!(applied, Err(RpcError::Timeout(short)));
+        assert!(called.is_err_and(|it| it.is_transient()));
     });
 }
 

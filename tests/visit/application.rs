@@ -126,7 +126,11 @@ fn a_container_is_as_full_as_the_kernel_counts() {
         echo 0::/own >list && mount --bind list /proc/$$/cgroup || exit
         echo max >own/memory.max; echo 300000000 >memory.max; echo 295000000 >memory.current
         printf 'anon 44000000\nshmem 240000000\n' >memory.stat
-        printf 'inactive_file 4000000\nactive_file 1000000\n' >>memory.stat
+        printf 'inactive_file 2000000\nactive_file 1000000\n' >>memory.stat
+        printf 'slab_reclaimable 2000000\n' >>memory.stat
+        printf 'MemTotal: 900000 kB\nMemAvailable: 30000 kB\n' >meminfo
+        printf 'SwapTotal: 100000 kB\nSwapFree: 20000 kB\n' >>meminfo
+        mount --bind meminfo /proc/meminfo || exit
         exec erl -noshell -sname full@localhost -setcookie "$0" \
             -eval 'io:put_chars("ready"), io:get_line(""), halt().'"#;
     let ground = Otp::host().and_then(|otp| Target::of(&otp, PEER));
@@ -147,6 +151,8 @@ fn a_container_is_as_full_as_the_kernel_counts() {
             node.wait().unwrap();
             let values = &[("/usage/count", "290000000"), ("/usage/limit", "300000000")];
             assert_values(&value["findings"][0], "memory_limit", values);
+            let machine = json!({"count": 950_000 * 1024, "limit": 1_000_000 * 1024});
+            assert_eq!(value["loads"][0]["account"]["machine_memory"], machine);
         },
     );
 }

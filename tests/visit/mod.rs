@@ -2,6 +2,7 @@
 
 mod all;
 mod application;
+mod attribution;
 mod beside;
 mod commands;
 mod foreign;

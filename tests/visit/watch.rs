@@ -80,6 +80,19 @@ fn problems_begin_and_end_and_spikes_are_named() {
 
 #[test]
 #[ignore = "system"]
+fn the_holder_of_a_spike_of_binaries_is_named() {
+    with_each("the_holder_of_a_spike_of_binaries_is_named", |ground| {
+        let watch = Watch::start(ground, &[]);
+        watch.until(&["watching"]);
+        let hold = "body = :binary.copy(<<0::8000>>, 200_000); Process.sleep(:infinity); body";
+        let start = format!("Process.register(spawn(fn -> {hold} end), :upload)");
+        ground.beam.value(&start);
+        watch.until(&["spike", "binaries rose by 20", "upload <0."]);
+    });
+}
+
+#[test]
+#[ignore = "system"]
 fn a_watch_leaves_the_last_account_and_survives_a_restart() {
     with_each(
         "a_watch_leaves_the_last_account_and_survives_a_restart",

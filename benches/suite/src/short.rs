@@ -9,25 +9,10 @@ const BEGIN: &str = "<!-- bench: ./scripts/bench writes this table -->\n";
 const END: &str = "<!-- bench: end -->\n";
 
 /// The beginning of a workload's name, and its label. `OTP` stands for the first release.
-const CHOSEN: [(&str, &str); 9] = [
+const CHOSEN: [(&str, &str); 3] = [
     ("time to join", "Time from start until five nodes list it"),
     ("idle `beamlink join`", "Resident memory, idle"),
     ("`beamlink apply", "One call from a shell"),
-    (
-        "`GenServer.call` to OTP, p50",
-        "`GenServer.call` by `beamlink::connect`",
-    ),
-    ("`GenServer.call` to OTP, CPU", "… and its CPU time"),
-    (
-        "`GenServer.call` to OTP with polling, p50",
-        "`GenServer.call` by a `Node`, which polls",
-    ),
-    (
-        "`GenServer.call` to OTP with polling, CPU",
-        "… and its CPU time",
-    ),
-    ("messages to OTP", "Small messages to a BEAM"),
-    ("messages from OTP", "Small messages from a BEAM"),
 ];
 
 /// Returns the short table, and below it the conditions of its figures.
@@ -45,8 +30,7 @@ pub(crate) fn table(series: &Series) -> String {
     out.push_str(&format!(
         "\nEach figure is the median of {} runs against {release}. A ratio is beamlink's figure \
          divided by the\nother one, as its range over the runs. beamlink is built as by \
-         `cargo install`. In calls and in\nmessages to a BEAM, each peer runs at the setting that \
-         suits it better.\n",
+         `cargo install`.\n",
         series.runs
     ));
     out
@@ -86,8 +70,7 @@ mod tests {
     #[test]
     fn the_short_table_has_ours_the_beam_and_the_others() {
         let figures = |ours| [(OURS, ours), ("OTP 28", 100.0), ("erl_dist", 80.0)];
-        let runs =
-            [40.0, 50.0, 80.0].map(|it| run("`GenServer.call` to OTP 28, p50", &figures(it)));
+        let runs = [40.0, 50.0, 80.0].map(|it| run("time to join", &figures(it)));
         let text = table(&Series::of(&runs).unwrap());
         let line = "| 50.0 µs | 100 µs | 0.400–0.800 | erl_dist: 80.0 µs, 0.500–1.00 |\n";
         assert!(text.contains(line), "{text}");

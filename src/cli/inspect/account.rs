@@ -7,8 +7,22 @@ use beamlink::probe::{Backlog, Errors, Group, Kind, Load, Process, Queue, Usage,
 use crate::cli::units::{amount, time};
 use crate::cli::visit::aligned;
 
-/// Returns the account, escaped. With its title it has at most 23 lines, besides its gaps and
-/// what only an inspection looks for.
+/// A holder with this share of the memory is always named.
+const LARGE_SHARE: f64 = 0.05;
+
+/// A process of OTP or Elixir with fewer bytes, such as the code server, is as on every node.
+const USUAL_FOR_PLATFORM: u64 = 50_000_000;
+
+/// A limit is shown from this share.
+const NOTABLE_SHARE: f64 = 0.5;
+
+/// Nobody asks who does the work of a node that keeps fewer schedulers busy.
+const LITTLE_WORK: f64 = 0.1;
+
+/// A name of more characters is a label with the data of one process.
+const LONGEST_NAME: usize = 50;
+
+/// Returns the account, escaped. A section with nothing to say is left out.
 pub(crate) fn text(load: &Load) -> String {
     let sections = [
         ("Memory", memory(load)),
@@ -52,17 +66,26 @@ pub(super) fn counted(count: u64, one: &str) -> String {
 /// Names a single process by itself, and several by their number and kind.
 pub(super) fn group(group: &Group) -> String {
     match group.count {
-        1 => group.example.to_string(),
+        1 => one(group),
         count => format!("{count} × {}", group.name),
     }
 }
 
-/// Returns the same with the function that the example runs, if possible one of the application.
-fn working(processes: &Group) -> String {
+/// Names the example of a group.
+pub(super) fn one(group: &Group) -> String {
+    match group.example.name.chars().count() {
+        ..=LONGEST_NAME => group.example.to_string(),
+        _ => format!("{} {}", group.name, group.example.pid),
+    }
+}
+
+/// Names a group, and the function that its example is in, if possible one of the application.
+fn with_place(processes: &Group) -> String {
     let top = processes.stack.first().filter(|_| !processes.is_idle);
     let frame = processes.application_frame.as_ref().or(top);
     let function = frame.and_then(|it| it.split(", ").next());
-    let place = function.map(|function| format!(", in {function}"));
+    let who = if processes.count > 1 { "one " } else { "" };
+    let place = function.map(|function| format!(", {who}in {function}"));
     group(processes) + &place.unwrap_or_default()
 }
 
@@ -138,21 +161,30 @@ fn memory(load: &Load) -> Vec<String> {
     ]
     .map(bytes);
     let resident = resident.unwrap_or_default();
+    let machine = (load.account.machine_memory).filter(|it| it.share() >= NOTABLE_SHARE);
+    let container = load.account.container_memory.map(|it| ("container", it));
+    let whole = container.or(machine.map(|it| ("machine", it)));
+    let whole =
+        whole.map(|(name, it)| format!("; {name} {} of {}", bytes(it.count), bytes(it.limit)));
+    let resident = resident + &whole.unwrap_or_default();
     let is_estimated = load.account.is_estimated;
-    let note = is_estimated.then_some("; the sums of kinds are estimates");
+    let note = is_estimated.then_some("; the sums are estimates");
     let mut lines = vec![
         format!("{total} used{resident}{}", note.unwrap_or_default()),
         format!("processes {processes}, binaries {binary}, ETS {ets}, code {code}, other {other}"),
     ];
     let least = (memory.total / 50).max(5_000_000);
-    let kinds = greatest(&load.account.kinds, 6, least, Kind::bytes).into_iter();
-    let kinds = kinds.filter(|kind| kind.group.count > 1).take(3);
+    let is_usual = |kind: &Kind| kind.is_platform && kind.bytes() < USUAL_FOR_PLATFORM;
+    let kinds = load.account.kinds.iter();
+    let kinds = kinds.filter(|it| it.group.count > 1 && !is_usual(it));
     let kinds = kinds.map(|it| (it.memory, it.binaries, group(&it.group)));
+    let single = load.processes.iter().filter(|process| {
+        let mut usual = load.account.kinds.iter().filter(|it| is_usual(it));
+        !usual.any(|it| it.group.example.pid == process.pid)
+    });
     let held = |process: &Process| process.binaries.min(memory.binary);
-    let size = |process: &Process| process.memory.saturating_add(held(process));
-    let single = greatest(&load.processes, 3, least, size).into_iter();
     let single = single.map(|it| (it.memory, held(it), format!("{} {}", it.name, it.pid)));
-    let tables = greatest(&load.tables, 3, least, |table| table.bytes()).into_iter();
+    let tables = load.tables.iter();
     let tables = tables.map(|it| {
         (
             it.memory,
@@ -160,14 +192,21 @@ fn memory(load: &Load) -> Vec<String> {
             format!("table {}", it.name),
         )
     });
-    let terms = Some(load.account.persistent_terms).filter(|it| *it >= least);
-    let terms = terms.map(|size| (size, 0, "persistent terms".to_owned()));
-    let holders: Vec<_> = kinds.chain(single).chain(tables).chain(terms).collect();
-    for (own, binaries, name) in greatest(&holders, 5, 0, |it| it.0.saturating_add(it.1)) {
+    let terms = (
+        load.account.persistent_terms,
+        0,
+        "persistent terms".to_owned(),
+    );
+    let holders: Vec<_> = kinds.chain(single).chain(tables).chain([terms]).collect();
+    let holders = greatest(&holders, 10, least, |it| it.0.saturating_add(it.1));
+    for (at, (own, binaries, name)) in holders.into_iter().enumerate() {
         let all = own.saturating_add(*binaries);
-        let share = percent((all as f64 / memory.total.max(1) as f64).min(1.0));
+        let share = (all as f64 / memory.total.max(1) as f64).min(1.0);
+        if at >= 3 && share < LARGE_SHARE {
+            break;
+        }
         let binaries = (*binaries >= all / 10).then(|| format!(" ({} binaries)", bytes(*binaries)));
-        let (all, binaries) = (bytes(all), binaries.unwrap_or_default());
+        let (share, all, binaries) = (percent(share), bytes(all), binaries.unwrap_or_default());
         lines.push(format!("{share:>4} {all:>6}  {name}{binaries}"));
     }
     lines
@@ -177,16 +216,26 @@ fn cpu(load: &Load) -> Vec<String> {
     let (account, queues) = (&load.account, &load.run_queues);
     let busy: f64 = load.schedulers.iter().sum();
     let normal = (!load.schedulers.is_empty()).then(|| busy / load.schedulers.len() as f64);
-    let [normal, dirty_cpu, dirty_io] = [normal, account.dirty_cpu, account.dirty_io]
-        .map(|share| share.map_or("–".to_owned(), percent));
     let queued = queues.normal.iter().copied().fold(0, u64::saturating_add);
-    let mut lines = vec![
-        format!("schedulers {normal}, dirty CPU {dirty_cpu}, dirty I/O {dirty_io}"),
-        format!(
-            "run queue {queued}, dirty CPU {}, dirty I/O {}",
-            queues.dirty_cpu, queues.dirty_io
-        ),
-    ];
+    let pool = |name: &str, share: Option<f64>, queued: u64| {
+        let queued = (queued > 0).then(|| format!(" with {queued} queued"));
+        let share = share.map_or("–".to_owned(), percent);
+        format!("{name} {share}{}", queued.unwrap_or_default())
+    };
+    let mut pools = pool("schedulers", normal, queued);
+    for (name, share, queued) in [
+        (", dirty CPU", account.dirty_cpu, queues.dirty_cpu),
+        (", dirty I/O", account.dirty_io, queues.dirty_io),
+    ] {
+        if share >= Some(0.005) || queued > 0 {
+            pools += &pool(name, share, queued);
+        }
+    }
+    let mut lines = vec![pools];
+    let dirty = account.dirty_cpu.unwrap_or(0.0) * load.schedulers.len() as f64;
+    if normal.is_some() && busy + dirty < LITTLE_WORK {
+        return lines;
+    }
     let rate = |kind: &Kind| kind.reductions_per_second;
     // Without looks, the work of processes that have exited is unknown.
     let whole = match account.exited_share {
@@ -195,7 +244,7 @@ fn cpu(load: &Load) -> Vec<String> {
     };
     for kind in greatest(&account.kinds, 3, 100_000, rate) {
         if let share @ 0.1.. = account.share_of_work(rate(kind)) {
-            let (share, name) = (percent(share), working(&kind.group));
+            let (share, name) = (percent(share), group(&kind.group));
             lines.push(format!("{share:>4} of {whole}  {name}"));
         }
     }
@@ -207,23 +256,14 @@ fn cpu(load: &Load) -> Vec<String> {
 }
 
 fn work(load: &Load) -> Vec<String> {
-    let account = &load.account;
     let line = |it: &Work| {
-        let decimals = usize::from(it.average < 10.0);
-        format!(
-            "{:>4.decimals$} in {}, {}",
-            it.average,
-            it.function,
-            doing(it)
-        )
+        let (average, kind, function) = (it.average, &it.processes.name, &it.function);
+        let place = (kind != function).then(|| format!(" in {function}"));
+        let place = place.unwrap_or_default();
+        format!("{average:>4.0} × {kind}{place}, {}", doing(it))
     };
-    let lines: Vec<String> = account.work.iter().take(3).map(line).collect();
-    match account.looks {
-        looks @ 1.. if lines.is_empty() => {
-            vec![format!("no process, in {}", counted(looks, "look"))]
-        }
-        _ => lines,
-    }
+    let rows = load.account.work.iter().filter(|it| it.average >= 0.95);
+    at_most(rows.map(line).collect(), 4)
 }
 
 fn peers(load: &Load) -> Vec<String> {
@@ -250,15 +290,11 @@ fn peers(load: &Load) -> Vec<String> {
     }
 }
 
-/// Returns `lines`, or else `none` if the node was examined.
-fn or_none(load: &Load, mut lines: Vec<String>, most: usize, none: &str) -> Vec<String> {
+fn at_most(mut lines: Vec<String>, most: usize) -> Vec<String> {
     if lines.len() > most {
         let more = lines.len() - most + 1;
         lines.truncate(most - 1);
         lines.push(format!("and {more} more, which --json lists"));
-    }
-    if lines.is_empty() && !load.account.kinds.is_empty() {
-        lines.push(none.to_owned());
     }
     lines
 }
@@ -266,7 +302,7 @@ fn or_none(load: &Load, mut lines: Vec<String>, most: usize, none: &str) -> Vec<
 fn waiting(load: &Load) -> Vec<String> {
     let queues = load.account.queues.iter().map(|queue| {
         let holder = queue.holders.first();
-        let holder = holder.map(|it| format!(", held by {}", working(it)));
+        let holder = holder.map(|it| format!(", held by {}", with_place(it)));
         let (count, awaited) = (queue.count, awaited(queue, &load.node));
         format!("{count} for {awaited}{}", holder.unwrap_or_default())
     });
@@ -290,30 +326,24 @@ fn waiting(load: &Load) -> Vec<String> {
         .chain(queues)
         .chain(mailboxes)
         .collect();
-    or_none(load, lines, 4, "no queue of callers, no long mailbox")
+    at_most(lines, 6)
 }
 
 fn limits(load: &Load) -> Vec<String> {
-    let usage = |usage: Usage| format!("{} ({})", usage.count, percent(usage.share()));
-    let [processes, ports, atoms] =
-        [load.process_table, load.port_table, load.atom_table].map(usage);
     let account = &load.account;
-    let descriptors = account.descriptors.map(|it| {
-        let owner = account.port_owners.first();
-        let owner = owner.map(|it| format!(", {} ports of {}", it.count, it.name));
-        let owner = owner.unwrap_or_default();
-        format!("file descriptors {} of {}{owner}", it.count, it.limit)
+    let limits = [
+        ("processes", Some(load.process_table)),
+        ("ports", Some(load.port_table)),
+        ("atoms", Some(load.atom_table)),
+        ("file descriptors", account.descriptors),
+    ];
+    let limits = limits.into_iter().filter_map(|(name, usage)| {
+        let Usage { count, limit } = usage.filter(|it| it.share() >= NOTABLE_SHARE)?;
+        Some(format!("{name} {count} of {limit}"))
     });
-    let memory = account.container_memory;
-    let memory = memory.map(|it| format!("memory {} of {}", bytes(it.count), bytes(it.limit)));
-    let throttled = account.throttled;
-    let throttled =
-        throttled.map(|share| format!("CPU throttled in {} of periods", percent(share)));
-    let container: Vec<String> = memory.into_iter().chain(throttled).collect();
-    let container = (!container.is_empty()).then(|| format!("container: {}", container.join(", ")));
-    let tables = format!("processes {processes}, ports {ports}, atoms {atoms}");
-    let lines = [Some(tables), descriptors, container];
-    lines.into_iter().flatten().collect()
+    let throttled = account.throttled.filter(|it| *it >= 0.05).map(percent);
+    let throttled = throttled.map(|share| format!("CPU throttled in {share} of periods"));
+    limits.chain(throttled).collect()
 }
 
 fn failures(load: &Load) -> Vec<String> {
@@ -321,13 +351,7 @@ fn failures(load: &Load) -> Vec<String> {
     let apart = account.mnesia_apart.join(", ");
     let apart = (!apart.is_empty()).then(|| format!("Mnesia runs apart from {apart}"));
     let lines = apart.into_iter().chain(account.errors.iter().map(failing));
-    let has_gap = account.gaps.iter().any(|gap| gap.part.contains("error"));
-    let none = if has_gap {
-        "unknown"
-    } else {
-        "no crashes, no error events"
-    };
-    or_none(load, lines.collect(), 2, none)
+    at_most(lines.collect(), 4)
 }
 
 fn gaps(load: &Load) -> Vec<String> {

@@ -1,8 +1,8 @@
 //! Turns one inspection after the other into what begins and what ends, without I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use beamlink::probe::{Finding, Group, Inspection, Load, Problem};
+use beamlink::probe::{Finding, Group, Inspection, Load, Problem, SpikeKind};
 use serde_json::{Value, json};
 
 use super::compare::Reference;
@@ -16,6 +16,12 @@ const ABSENT: u32 = 2;
 /// A part counts as one of the node once it was in so many inspections in a row, so that a short
 /// job is not missed afterwards.
 const STEADY: u32 = 3;
+
+/// A wait that was printed before is printed again only after so many inspections in a row.
+const LONG_AGAIN: u32 = 15;
+
+/// A figure must grow by this many times the amount that `--baseline` lists, such as 50 MB.
+const COARSER: u64 = 10;
 
 /// No further parts are learned beyond this number, on a node whose names keep changing.
 const MOST_PARTS: usize = 20_000;
@@ -40,7 +46,12 @@ pub(super) struct Condition {
     pub(super) value: Value,
     /// In how many inspections in a row it must be before it begins.
     patience: u32,
+    /// Conditions with the same subject are stages of one problem.
+    subject: String,
 }
+
+/// A condition with what tells it from the others of its class.
+type Keyed = (String, Condition);
 
 /// A condition that begins (`true`) or ends.
 pub(super) type Change = (bool, Condition);
@@ -62,6 +73,8 @@ pub(super) struct Tracker {
     runs: BTreeMap<Part, u32>,
     /// By their class, and what they are about.
     tracked: BTreeMap<(Class, String), Tracked>,
+    /// The waits for a socket, a port or a node that have begun so far.
+    waits: BTreeSet<String>,
 }
 
 impl Condition {
@@ -69,12 +82,30 @@ impl Condition {
         let words = words(finding, targets);
         let first = words.seen.first().map_or("", String::as_str);
         let place = place(&finding.problem).map(|it| format!(", in {it}"));
+        let value = findings::value(finding, targets);
+        let family = match value["kind"].as_str().unwrap_or_default() {
+            "blocked" | "queue" => "mailbox",
+            kind => kind,
+        };
         Condition {
             class,
             text: format!("{}: {first}{}", words.title, place.unwrap_or_default()),
-            value: findings::value(finding, targets),
+            subject: format!("{family} {} {}", finding.node, finding.problem.topic()),
+            value,
             patience: 1,
         }
+    }
+
+    /// Returns a condition that is no problem, with its subject.
+    fn other(class: Class, text: String, value: Value, patience: u32, subject: String) -> Keyed {
+        let condition = Condition {
+            class,
+            text,
+            value,
+            patience,
+            subject: subject.clone(),
+        };
+        (subject, condition)
     }
 }
 
@@ -98,8 +129,8 @@ fn place(problem: &Problem) -> Option<&String> {
         Problem::Busy { work, .. } | Problem::Schedulers { work, .. } => {
             Some(&work.first()?.function)
         }
-        Problem::Queue { queue, .. } => of(queue.holders.first()?),
-        Problem::Spike { process, .. } => of(process),
+        Problem::Spike { event, process, .. } if *event != SpikeKind::LongSchedule => of(process),
+        Problem::BusyProcess { function, .. } => function.as_ref(),
         _ => None,
     }
 }
@@ -120,10 +151,13 @@ impl Tracker {
         // A stuck node tells nothing about anything else.
         if inspection.load.account.inventory.is_some() {
             self.tracked.retain(|(class, topic), it| {
-                if now
-                    .iter()
-                    .any(|(its, one)| its == topic && one.class == *class)
-                {
+                // What has got worse has not ended.
+                let lasts = |(its, one): &Keyed| {
+                    let is_worse = one.subject == it.condition.subject && one.class <= *class;
+                    its == topic && one.class == *class || it.has_begun && is_worse
+                };
+                if now.iter().any(lasts) {
+                    it.absent = 0;
                     return true;
                 }
                 (it.present, it.absent) = (0, it.absent + 1);
@@ -133,7 +167,16 @@ impl Tracker {
                 it.has_begun && it.absent < ABSENT
             });
         }
-        for (topic, condition) in now {
+        for (topic, mut condition) in now {
+            let key = (Class::Finding, topic.clone());
+            if condition.class == Class::Observation && self.tracked.contains_key(&key) {
+                continue;
+            }
+            let is_wait =
+                condition.class != Class::Finding && condition.value["kind"] == "long_wait";
+            if is_wait && self.waits.len() < MOST_PARTS && !self.waits.insert(topic.clone()) {
+                condition.patience = LONG_AGAIN;
+            }
             let tracked = self.tracked.entry((condition.class, topic));
             let it = tracked.or_insert(Tracked {
                 condition: condition.clone(),
@@ -151,7 +194,7 @@ impl Tracker {
     }
 
     /// Returns what has stopped or grown, and then learns the parts of `load`.
-    fn differences(&mut self, load: &Load) -> Vec<(String, Condition)> {
+    fn differences(&mut self, load: &Load) -> Vec<Keyed> {
         let Some(parts) = stopped::parts(load) else {
             return Vec::new();
         };
@@ -165,7 +208,7 @@ impl Tracker {
                 .for_each(|all| all.retain(|it, _| !is_job(it)));
             first
         });
-        let comparison = reference.compare(load);
+        let comparison = reference.compare_coarsely(load, COARSER);
         let earlier = std::mem::take(&mut self.runs);
         let known = reference.parts.get_or_insert_default();
         for (part, rate) in parts {
@@ -175,44 +218,28 @@ impl Tracker {
             }
             self.runs.insert(part, run);
         }
-        let stopped = comparison.stopped.iter().map(|part| {
-            let patience = match part {
+        let stopped = comparison.stopped.iter().map(|it| {
+            let patience = match it.part {
                 // A lost connection is worth a line even if it comes back at once.
                 Part::Peer { .. } => 1,
                 Part::Work { .. } => STEADY,
                 // A child may be between two restarts.
                 _ => ABSENT,
             };
-            let (class, text, value) = (Class::Stopped, part.to_string(), json!(part));
-            (
-                text.clone(),
-                Condition {
-                    class,
-                    text,
-                    value,
-                    patience,
-                },
-            )
+            let subject = format!("{:?}", it.part);
+            Condition::other(Class::Stopped, it.to_string(), json!(it), patience, subject)
         });
-        let grown = comparison.grown.iter().map(|growth| {
-            let (text, value) = (format!("{} {growth}", growth.what), json!(growth));
-            (
-                growth.what.clone(),
-                Condition {
-                    class: Class::Grown,
-                    text,
-                    value,
-                    patience: STEADY,
-                },
-            )
+        let grown = comparison.grown.iter().map(|it| {
+            let text = format!("{} {it}", it.what);
+            Condition::other(Class::Grown, text, json!(it), STEADY, it.what.clone())
         });
         stopped.chain(grown).collect()
     }
 }
 
 /// Returns each problem and gap by itself, because one may outlast its cause.
-fn problems(inspection: &Inspection, targets: &Targets) -> Vec<(String, Condition)> {
-    let mut all: Vec<(String, Condition)> = Vec::new();
+fn problems(inspection: &Inspection, targets: &Targets) -> Vec<Keyed> {
+    let mut all: Vec<Keyed> = Vec::new();
     let lists = [
         (Class::Finding, &inspection.findings),
         (Class::Observation, &inspection.observations),
@@ -249,16 +276,8 @@ fn problems(inspection: &Inspection, targets: &Targets) -> Vec<(String, Conditio
         .iter()
         .filter(|it| !it.has_failed);
     all.extend(gaps.map(|gap| {
-        let (text, value) = (format!("{}: {}", gap.part, gap.reason), json!(gap));
-        (
-            gap.part.clone(),
-            Condition {
-                class: Class::NotExamined,
-                text,
-                value,
-                patience: 1,
-            },
-        )
+        let text = format!("{}: {}", gap.part, gap.reason);
+        Condition::other(Class::NotExamined, text, json!(gap), 1, gap.part.clone())
     }));
     all
 }

@@ -7,7 +7,7 @@ use beamlink::probe::Load;
 use serde::Serialize;
 
 use super::account::bytes;
-use super::stopped::{self, Part, Rate};
+use super::stopped::{self, Part, Rate, Stopped};
 use crate::cli::foreign;
 use crate::cli::units::time;
 use crate::cli::visit::aligned;
@@ -45,6 +45,8 @@ pub(super) struct Reference {
     has_labels: bool,
     /// `None` if the account has no inventory.
     pub(super) parts: Option<BTreeMap<Part, Rate>>,
+    /// The supervisors of which no child was read.
+    unread: Vec<String>,
 }
 
 /// What has changed on one node.
@@ -55,10 +57,10 @@ pub(super) struct Comparison {
     seconds: u64,
     has_restarted: bool,
     pub(super) grown: Vec<Growth>,
-    pub(super) stopped: Vec<Part>,
+    pub(super) stopped: Vec<Stopped>,
     /// What could not be compared, and why.
     #[serde(skip)]
-    pub(super) not_compared: Option<&'static str>,
+    pub(super) not_compared: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -130,7 +132,12 @@ fn figures(load: &Load, with_labels: bool) -> Vec<Figure> {
 
 impl Reference {
     pub(super) fn of(load: &Load) -> Reference {
+        let unread = load.account.inventory.iter().flat_map(|it| {
+            let is_unread = |name: &&String| it.children.get(*name).is_none_or(BTreeMap::is_empty);
+            it.incomplete.iter().filter(is_unread).cloned()
+        });
         Reference {
+            unread: unread.collect(),
             measured_at: load.account.measured_at,
             figures: figures(load, true),
             has_labels: load.account.version > 1,
@@ -139,6 +146,11 @@ impl Reference {
     }
 
     pub(super) fn compare(&self, load: &Load) -> Comparison {
+        self.compare_coarsely(load, 1)
+    }
+
+    /// Compares, but a figure must have grown by `factor` times the usual amount.
+    pub(super) fn compare_coarsely(&self, load: &Load, factor: u64) -> Comparison {
         let growth = |(what, unit, now, least): Figure| {
             let before = self.figures.iter().find(|it| it.0 == what).map(|it| it.2);
             let more = now.checked_sub(before.unwrap_or(0))?;
@@ -148,33 +160,51 @@ impl Reference {
                 before,
                 now,
             };
-            let is_much = more >= least.max(before.unwrap_or(0) / PARTS_OF_A_FIGURE);
+            let is_much = more
+                >= least
+                    .saturating_mul(factor)
+                    .max(before.unwrap_or(0) / PARTS_OF_A_FIGURE);
             is_much.then_some((more / least, growth))
         };
         let figures = figures(load, self.has_labels).into_iter();
         let mut grown: Vec<_> = figures.filter_map(growth).collect();
         grown.sort_by_key(|(weight, _)| std::cmp::Reverse(*weight));
         let parts = self.parts.iter().flatten();
-        let stopped = parts.filter(|(part, rate)| part.has_stopped(**rate, load));
+        let stopped = parts.filter(|(part, rate)| part.has_stopped(rate, load));
+        let stopped = stopped.map(|(part, rate)| Stopped {
+            part: part.clone(),
+            earlier: rate.clone(),
+        });
         let seconds = load.account.measured_at.saturating_sub(self.measured_at);
         Comparison {
             node: load.node.clone(),
             seconds,
             has_restarted: load.uptime_seconds < seconds as f64 - 1.0,
             grown: grown.into_iter().map(|(_, growth)| growth).collect(),
-            stopped: stopped.map(|(part, _)| part.clone()).collect(),
-            not_compared: match (&self.parts, &load.account.inventory) {
-                (None, _) => Some(
-                    "what has stopped, because the baseline is from `top` or an older beamlink, or \
-                     is incomplete",
-                ),
-                (_, None) => Some("processes and tables, because the node is stuck"),
-                (_, Some(now)) if now.registered.is_none() => {
-                    Some("registered processes and children, because there are over 5,000 names")
-                }
-                _ => None,
-            },
+            stopped: stopped.collect(),
+            not_compared: self.not_compared(load),
         }
+    }
+
+    fn not_compared(&self, load: &Load) -> Option<String> {
+        let what = match (&self.parts, &load.account.inventory) {
+            (None, _) => {
+                "what has stopped, because the baseline is from `top` or an older beamlink, or is \
+                 incomplete"
+            }
+            (_, None) => "processes and tables, because the node is stuck",
+            (_, Some(now)) if now.registered.is_none() => {
+                "registered processes and children, because there are over 5,000 names"
+            }
+            (Some(parts), Some(now)) => {
+                let mut unread = stopped::unread(parts, now);
+                unread.extend(self.unread.iter().map(String::as_str));
+                let names = Vec::from_iter(unread).join(", ");
+                let what = format!("the children of {names}, because there are too many to read");
+                return (!names.is_empty()).then_some(what);
+            }
+        };
+        Some(what.to_owned())
     }
 }
 
@@ -210,13 +240,10 @@ impl Comparison {
         if !self.stopped.is_empty() {
             let stopped = self.stopped.iter().map(|it| vec![format!("   {it}")]);
             parts.push(format!("Stopped since then:\n{}", list(stopped.collect())));
-            if (self.stopped.iter()).any(|it| matches!(it, Part::Work { .. })) {
-                parts.push("Processes that work only now and then can look idle, too.".to_owned());
-            }
         } else if self.not_compared.is_none() {
             parts.push("Nothing was seen to have stopped.".to_owned());
         }
-        parts.extend(self.not_compared.map(not_compared));
+        parts.extend(self.not_compared.as_deref().map(not_compared));
         parts.join("\n")
     }
 }

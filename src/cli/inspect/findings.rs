@@ -1,4 +1,4 @@
-//! The report of `inspect`: findings, observations, the account of each node, and the verdict.
+//! The report of `inspect`: the account of each node, observations, findings, and the verdict.
 
 use beamlink::probe::{Finding, Inspection, Load, Problem, ProblemKind, rank};
 use clap::builder::PossibleValuesParser;
@@ -8,7 +8,7 @@ use strum::VariantArray as _;
 use super::account::{self, counted};
 use super::baseline::Baseline;
 use super::compare::{self, Reference};
-use super::words::{Targets, Words, see_doctor, words};
+use super::words::{Targets, Words, briefly, see_doctor, topic, words};
 use crate::cli::exit::Exit;
 use crate::cli::foreign;
 use crate::cli::units::time;
@@ -16,9 +16,6 @@ use crate::cli::visit::Answer;
 
 /// How many findings, observations, and consequences of each the text shows.
 const SHOWN: usize = 5;
-
-/// The size of a small terminal, in rows and columns.
-const SCREEN: (usize, usize) = (24, 80);
 
 /// Returns the values of `--fail-on`.
 pub(super) fn kinds() -> PossibleValuesParser {
@@ -58,20 +55,15 @@ pub(super) fn describe(
         loads.push(inspection.load);
     }
     let (findings, observations) = (rank(findings), rank(observations));
-    let numbered = (1..).zip(&findings).take(2 * SHOWN);
-    let mut paragraphs: Vec<_> = numbered
-        .map(|(number, it)| paragraph(&format!("{number}."), "To do", it, targets))
-        .collect();
-    let noted = observations.iter().take(SHOWN);
-    paragraphs
-        .extend(noted.map(|it| paragraph("Observation:", "If that is unexpected", it, targets)));
-    if findings.len() > 2 * SHOWN || observations.len() > SHOWN {
-        paragraphs.push("--json lists the others.".to_owned());
-    }
+    let shown = || (findings.iter().take(2 * SHOWN)).chain(observations.iter().take(SHOWN));
+    let mut paragraphs = Vec::new();
     let (mut comparisons, mut not_compared) = (Vec::new(), Vec::new());
     for load in &loads {
         let (node, otp) = (foreign::line(&load.node), foreign::line(&load.otp));
-        let (uptime, account) = (time(load.uptime_seconds), account::text(load));
+        let (uptime, account) = (
+            time(load.uptime_seconds),
+            account::text(&untold(load, shown())),
+        );
         paragraphs.push(format!(
             "Account of {node}, OTP {otp}, up for {uptime}\n{account}"
         ));
@@ -79,7 +71,7 @@ pub(super) fn describe(
         match baseline.map(|baseline| baseline.of(&load.node)) {
             Some(Ok(earlier)) => {
                 let comparison = Reference::of(earlier).compare(load);
-                comparison.not_compared.into_iter().for_each(note);
+                comparison.not_compared.iter().for_each(|it| note(it));
                 paragraphs.push(comparison.text());
                 comparisons.push(comparison);
             }
@@ -107,16 +99,26 @@ pub(super) fn describe(
     if let Some(load) = loads.iter().find(lacks_peer) {
         paragraphs.push(foreign::line(&see_doctor(&load.node, targets)).into_owned());
     }
-    let first = findings.first().map(|it| ("finding", it));
-    if let Some((what, first)) = first.or(observations.first().map(|it| ("observation", it)))
-        && !fits_on_screen(&paragraphs)
-    {
-        let Words { title, seen, .. } = words(first, targets);
-        let head = format!("The first {what}, from above: {title} on {}", first.node);
-        let lines = [head].into_iter().chain(seen.into_iter().take(SHOWN));
-        let lines: Vec<_> = lines.map(|it| foreign::line(&it).into_owned()).collect();
-        paragraphs.push(lines.join("\n   "));
+    if let ([], [first, others @ ..]) = (&findings[..], &observations[..]) {
+        let which = if others.is_empty() { "" } else { ", the first" };
+        verdict += &format!("{which}: {}", foreign::line(&briefly(first, targets)));
     }
+    // A terminal shows the end, so the gravest comes last.
+    let cut = (findings.iter().skip(2 * SHOWN)).chain(observations.iter().skip(SHOWN));
+    let cut = listed(cut.map(|it| briefly(it, targets)));
+    if !cut.is_empty() {
+        paragraphs.push(format!("--json also has: {}", foreign::line(&cut)));
+    }
+    let noted = observations.iter().take(SHOWN).rev();
+    paragraphs
+        .extend(noted.map(|it| paragraph("Observation:", "If that is unexpected", it, targets)));
+    let numbered = findings.iter().take(2 * SHOWN).enumerate().rev();
+    paragraphs
+        .extend(numbered.map(|(at, it)| paragraph(&format!("{}.", at + 1), "To do", it, targets)));
+    let mut paragraphs: Vec<_> = paragraphs
+        .into_iter()
+        .map(|it| labels_once(it, &loads))
+        .collect();
     let inspected = nodes.join(", ");
     paragraphs.push(format!(
         "{verdict}. Inspected: {}",
@@ -135,11 +137,82 @@ pub(super) fn describe(
     (paragraphs.join("\n\n"), value, status)
 }
 
-/// Returns whether the paragraphs leave room for the verdict and a prompt.
-fn fits_on_screen(paragraphs: &[String]) -> bool {
-    let lines = paragraphs.iter().flat_map(|it| it.lines().chain([""]));
-    let rows = lines.map(|it| it.chars().count().div_ceil(SCREEN.1).max(1));
-    rows.sum::<usize>() + 2 <= SCREEN.0
+/// Returns a load without the rows of its account that these findings tell.
+fn untold<'a>(load: &Load, findings: impl Iterator<Item = &'a Finding>) -> Load {
+    let mut rest = load.clone();
+    let account = &mut rest.account;
+    let told = findings.flat_map(|it| [it].into_iter().chain(it.consequences.iter().take(SHOWN)));
+    for finding in told.filter(|it| it.node == load.node) {
+        match &finding.problem {
+            Problem::Errors { errors, .. } => account.errors.retain(|it| it != errors),
+            Problem::LongWait { work, .. } => account.work.retain(|it| it != work),
+            Problem::Backlog { backlog, .. } => {
+                account.backlogs.retain(|it| it.port != backlog.port)
+            }
+            Problem::NotExamined { gap, .. } => account.gaps.retain(|it| it != gap),
+            Problem::Throttled { .. } => account.throttled = None,
+            Problem::Descriptors { .. } => account.descriptors = None,
+            Problem::MnesiaPartition { .. } => account.mnesia_apart.clear(),
+            Problem::Queue { queue, .. }
+            | Problem::Blocked {
+                queue: Some(queue), ..
+            } => account.queues.retain(|it| it != queue),
+            Problem::Mailbox { process, .. } => {
+                let owner = rest.processes.iter_mut().filter(|it| it.pid == process.pid);
+                owner.for_each(|it| it.message_queue_len = 0);
+            }
+            _ => {}
+        }
+    }
+    rest
+}
+
+/// Leaves out the label of a kind after its first mention, unless only labels tell kinds apart.
+fn labels_once(mut text: String, loads: &[Load]) -> String {
+    let kinds = || {
+        loads
+            .iter()
+            .flat_map(|it| &it.account.kinds)
+            .map(|it| &it.group.name)
+    };
+    for kind in kinds() {
+        if let Some((call, _)) = kind.split_once(" (")
+            && let Some((before, after)) = text.split_once(kind)
+            && kinds().all(|it| it == kind || !it.starts_with(call))
+        {
+            text = format!("{before}{kind}{}", after.replace(kind, call));
+        }
+    }
+    text
+}
+
+/// Joins up to ten different names.
+fn listed(names: impl Iterator<Item = String>) -> String {
+    let mut all: Vec<String> = Vec::new();
+    for name in names.filter(|it| !it.is_empty()) {
+        if !all.contains(&name) {
+            all.push(name);
+        }
+    }
+    if let Some(more @ 2..) = all.len().checked_sub(2 * SHOWN - 1) {
+        all.splice(2 * SHOWN - 1.., [format!("and {more} more")]);
+    }
+    all.join(", ")
+}
+
+/// Returns whether a consequence only says again that the process of a finding is waited for.
+fn restates(consequence: &Problem, cause: &Problem) -> bool {
+    use Problem as P;
+    let server = match consequence {
+        P::Blocked { process, .. } => Some(process),
+        P::Queue { queue, .. } => queue.server.as_ref(),
+        _ => None,
+    };
+    server.is_some_and(|server| match cause {
+        P::Mailbox { process, .. } | P::Blocked { process, .. } => process == server,
+        P::Deadlock { cycle, .. } => cycle.contains(server),
+        _ => false,
+    })
 }
 
 fn values(findings: &[Finding], targets: &Targets) -> Value {
@@ -165,15 +238,16 @@ fn paragraph(label: &str, advice: &str, finding: &Finding, targets: &Targets) ->
     let mut lines = vec![format!("{label} {title} on {}", finding.node)];
     lines.extend(seen);
     lines.extend(similar(finding));
-    for consequence in finding.consequences.iter().take(SHOWN) {
+    let all = finding.consequences.iter();
+    let mut consequences = all.filter(|it| !restates(&it.problem, &finding.problem));
+    for consequence in consequences.by_ref().take(SHOWN) {
         let first = words(consequence, targets).seen.into_iter().next();
         let place = (consequence.node != finding.node).then(|| format!(" on {}", consequence.node));
         let (first, place) = (first.unwrap_or_default(), place.unwrap_or_default());
         lines.push(format!("Also{place}: {first}"));
     }
-    if let Some(more @ 1..) = finding.consequences.len().checked_sub(SHOWN) {
-        lines.push(format!("Also: {more} more, which --json lists"));
-    }
+    let more = listed(consequences.map(|it| briefly(it, targets)));
+    lines.extend((!more.is_empty()).then(|| format!("Also: {more}")));
     lines.push(format!("{advice}: {remedy}"));
     let lines: Vec<_> = lines.iter().map(|line| foreign::line(line)).collect();
     lines.join("\n   ")
@@ -194,10 +268,13 @@ fn similar(finding: &Finding) -> Option<String> {
     let (count, total) = (finding.similar.len(), total.unwrap_or_default());
     // A sample has only the 50 greatest processes of each order.
     let bound = if count >= 40 { "at least " } else { "" };
-    (count > 0).then(|| {
-        format!(
-            "{bound}{count} more like this on {}{total}",
-            nodes.join(", ")
-        )
-    })
+    let (own, nodes) = (topic(&finding.problem), nodes.join(", "));
+    let others = finding.similar.iter().map(|it| topic(&it.problem));
+    let others = listed(others.filter(|it| *it != own));
+    let among = if others.is_empty() {
+        ""
+    } else {
+        ", including "
+    };
+    (count > 0).then(|| format!("{bound}{count} more like this on {nodes}{total}{among}{others}"))
 }

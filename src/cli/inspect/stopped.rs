@@ -1,9 +1,9 @@
 //! The parts of a node that can stop, and whether one has.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use beamlink::probe::{Kind, Load};
+use beamlink::probe::{Inventory, Kind, Load};
 use serde::Serialize;
 
 /// A kind works from this many reductions a second, besides those that the probe causes.
@@ -42,10 +42,12 @@ pub(super) enum Part {
 }
 
 /// The reductions a second and the number of processes of a [`Part::Work`].
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Rate {
     reductions: u64,
     processes: u64,
+    /// The names of those that work.
+    registered: Vec<String>,
 }
 
 /// Returns the parts that run, or `None` if the load does not tell.
@@ -66,19 +68,21 @@ pub(super) fn parts(load: &Load) -> Option<BTreeMap<Part, Rate>> {
         .chain(registered.map(|name| Part::Process { name }))
         .chain(children);
     let works = |kind: &&Kind| {
-        !kind.is_platform && kind.reductions_per_second >= noise(kind).saturating_add(WORKING)
+        (inventory.working.as_ref()).is_none_or(|it| it.contains_key(&kind.group.name))
+            && !kind.is_platform
+            && kind.reductions_per_second >= noise(kind).saturating_add(WORKING)
     };
     let working = account.kinds.iter().filter(works).map(|kind| {
+        let name = kind.group.name.clone();
+        let names = inventory.working.iter().filter_map(|it| it.get(&name));
+        // The label of a process is in its kind already.
+        let is_registered = |it: &&String| inventory.registered.iter().any(|all| all.contains(*it));
         let rate = Rate {
             reductions: kind.reductions_per_second,
             processes: kind.group.count,
+            registered: names.flatten().filter(is_registered).cloned().collect(),
         };
-        (
-            Part::Work {
-                name: kind.group.name.clone(),
-            },
-            rate,
-        )
+        (Part::Work { name }, rate)
     });
     Some(
         named
@@ -94,7 +98,7 @@ fn noise(kind: &Kind) -> u64 {
 
 impl Part {
     /// Returns whether `load` shows that the part has stopped. It is false if `load` cannot tell.
-    pub(super) fn has_stopped(&self, earlier: Rate, load: &Load) -> bool {
+    pub(super) fn has_stopped(&self, earlier: &Rate, load: &Load) -> bool {
         let Some(inventory) = &load.account.inventory else {
             return false;
         };
@@ -108,13 +112,14 @@ impl Part {
             Part::Child { name, supervisor } => {
                 let kinds = inventory.children.get(supervisor);
                 kinds.is_some_and(|it| !it.contains_key(name))
+                    && !inventory.incomplete.contains(supervisor)
             }
             Part::Work { name } => is_idle(name, earlier, load),
         }
     }
 }
 
-fn is_idle(name: &str, earlier: Rate, load: &Load) -> bool {
+fn is_idle(name: &str, earlier: &Rate, load: &Load) -> bool {
     let (account, little) = (&load.account, earlier.reductions / FALL);
     // Short tasks may work without being in a sample.
     if account
@@ -140,15 +145,45 @@ fn is_idle(name: &str, earlier: Rate, load: &Load) -> bool {
     kinds.count() < LISTED.0 && (!account.is_estimated || processes.count() < LISTED.1)
 }
 
-/// Says that the part has stopped. It is not escaped yet.
-impl fmt::Display for Part {
+/// A part that has stopped.
+#[derive(Debug, Serialize)]
+pub(super) struct Stopped {
+    #[serde(flatten)]
+    pub(super) part: Part,
+    #[serde(skip)]
+    pub(super) earlier: Rate,
+}
+
+/// It is not escaped yet.
+impl fmt::Display for Stopped {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
+        match &self.part {
             Part::Peer { name } => write!(f, "the node {name} is not connected"),
             Part::Application { name } => write!(f, "the application {name} is not running"),
             Part::Process { name } => write!(f, "no process has the name {name}"),
             Part::Child { name, supervisor } => write!(f, "{supervisor} has no child {name}"),
-            Part::Work { name } => write!(f, "the processes {name} are idle or gone"),
+            Part::Work { name } => {
+                write!(f, "the processes {name} are idle or gone")?;
+                match self.earlier.registered.join(", ") {
+                    names if names.is_empty() => Ok(()),
+                    names => write!(f, ": {names}"),
+                }
+            }
         }
     }
+}
+
+/// Returns the supervisors of which it is unknown whether they still have their kinds of children.
+pub(super) fn unread<'a>(parts: &'a BTreeMap<Part, Rate>, now: &'a Inventory) -> BTreeSet<&'a str> {
+    let unread = parts.keys().filter_map(|part| {
+        let Part::Child { name, supervisor } = part else {
+            return None;
+        };
+        let is_unread = match now.children.get(supervisor) {
+            Some(kinds) => now.incomplete.contains(supervisor) && !kinds.contains_key(name),
+            None => now.registered.iter().any(|it| it.contains(supervisor)),
+        };
+        is_unread.then_some(supervisor.as_str())
+    });
+    unread.collect()
 }

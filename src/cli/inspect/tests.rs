@@ -67,12 +67,11 @@ fn a_printed_command_has_the_address_and_the_flags() {
 }
 
 #[test]
-fn the_account_fits_on_a_screen_and_names_stay_text() {
+fn names_stay_text_and_the_last_line_names_the_first_observation() {
     let (text, _, status) = describe(vec![inspection(9, json!([]))], None);
-    let account = text.split("\n\n").find(|it| it.starts_with("Account"));
-    assert_eq!(account.unwrap().lines().count(), 23, "{text}");
     assert!(!text.contains('\x1b') && status == Exit::Done);
-    assert!(text.ends_with("No findings, 9 observations. Inspected: a@h"));
+    let last = "No findings, 9 observations, the first: Crashes (name\\u{1b}[2J0). Inspected: a@h";
+    assert!(text.ends_with(last), "{text}");
 }
 
 #[test]
@@ -107,15 +106,39 @@ fn an_endless_baseline_is_refused() {
 }
 
 #[test]
-fn the_last_screen_names_the_first_problem() {
+fn each_problem_is_told_once_and_the_first_comes_last() {
     let (text, ..) = describe(vec![inspection(9, json!([]))], None);
-    let end: Vec<&str> = text.lines().rev().take(8).collect();
+    let crashes = |at| format!("crashes a second of name\\u{{1b}}[2J{at}");
     assert!(
-        end.contains(&"The first observation, from above: Crashes on a@h"),
+        (0..5).all(|at| text.matches(&crashes(at)).count() == 1),
         "{text}"
     );
-    let (text, ..) = describe(vec![inspection(0, json!([]))], None);
-    assert!(!text.contains("from above"), "{text}");
+    assert!(
+        text.rsplit("\n\n").nth(1).unwrap().contains(&crashes(0)),
+        "{text}"
+    );
+    assert!(text.contains("[2J8)"), "what is cut is named: {text}");
+}
+
+#[test]
+fn servers_are_alike_by_the_frame_of_the_application_and_stay_named() {
+    let mailbox = |(name, frame): (&str, &str)| {
+        json!({
+            "node": "a@h", "kind": "mailbox", "messages": 5000, "memory": 0, "per_second": 9.0,
+            "process": {"node": "a@h", "pid": name, "name": name}, "application_frame": frame,
+            "stack": ["gen:do_call/4", "GenServer.call/3"],
+        })
+    };
+    let mut value = json!(inspection(0, json!([])));
+    let servers = [
+        ("mail1", "Mail.send/1"),
+        ("mail2", "Mail.send/1"),
+        ("pay", "Pay.charge/1"),
+    ];
+    value["findings"] = json!(servers.map(mailbox));
+    let (text, value, _) = describe(vec![serde_json::from_value(value).unwrap()], None);
+    assert_eq!(value["findings"].as_array().unwrap().len(), 2);
+    assert!(text.contains("including mail2"), "{text}");
 }
 
 /// Returns an inspection of a node on which a consumer runs and works, or is gone.
@@ -215,6 +238,35 @@ fn a_problem_begins_once_and_ends_after_two_inspections() {
     assert_eq!(
         changes(all.into()),
         ["", "+Observation", "", "", "", "", "-Observation"]
+    );
+}
+
+#[test]
+fn a_problem_that_gets_worse_does_not_end() {
+    let with = |list: &str| {
+        let mut value = json!(with_consumer(true, 9000));
+        value[list] = json!(inspection(1, json!([])).observations);
+        serde_json::from_value(value).unwrap()
+    };
+    let all = [
+        "observations",
+        "findings",
+        "findings",
+        "findings",
+        "none",
+        "none",
+    ]
+    .map(with);
+    assert_eq!(
+        changes(all.into()),
+        [
+            "+Observation",
+            "+Finding",
+            "",
+            "",
+            "",
+            "-Finding-Observation"
+        ]
     );
 }
 

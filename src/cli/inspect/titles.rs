@@ -31,6 +31,7 @@ pub(crate) fn titles(kind: ProblemKind) -> &'static [&'static str] {
         K::Errors => &["Crashes", "Error events"],
         K::MnesiaPartition => &["Mnesia is partitioned"],
         K::Busy => &["Busy"],
+        K::BusyProcess => &["Busy process"],
         K::LongWait => &["Always waiting"],
         K::Throttled => &["CPU throttling"],
         K::Memory | K::OtherMemory => &["Much memory"],

@@ -7,7 +7,7 @@ mod work;
 
 use std::collections::BTreeMap;
 
-use beamlink::probe::{Finding, Group, ProblemKind, ProcessRef};
+use beamlink::probe::{Finding, Group, Problem, ProblemKind, ProcessRef};
 use beamlink_wire::shell::quoted;
 
 /// How many stack frames a finding shows.
@@ -50,6 +50,7 @@ pub(super) fn words(finding: &Finding, targets: &Targets) -> Words {
         K::Errors => here.errors(problem),
         K::MnesiaPartition => here.mnesia_partition(problem),
         K::Busy => here.busy(problem),
+        K::BusyProcess => here.busy_process(problem),
         K::LongWait => here.long_wait(problem),
         K::Throttled => here.throttled(problem),
         K::Memory => here.memory(problem),
@@ -65,6 +66,29 @@ pub(super) fn words(finding: &Finding, targets: &Targets) -> Words {
         title,
         seen,
         remedy,
+    }
+}
+
+/// Returns a few words for a finding, such as `Long mailbox (Shop.Prices)`.
+pub(super) fn briefly(finding: &Finding, targets: &Targets) -> String {
+    let title = words(finding, targets).title;
+    match topic(&finding.problem) {
+        topic if topic.is_empty() => title.to_owned(),
+        topic => format!("{title} ({topic})"),
+    }
+}
+
+/// Returns what a problem is about, which may be empty.
+pub(super) fn topic(problem: &Problem) -> String {
+    match problem {
+        Problem::Spike { process, .. } if process.count == 0 => "binaries".to_owned(),
+        Problem::Spike { process, .. } => process.example.name.clone(),
+        Problem::Memory { processes, .. } if processes.group.count == 1 => {
+            processes.group.example.name.clone()
+        }
+        Problem::Deadlock { cycle, .. } => cycle.iter().take(1).map(|it| &*it.name).collect(),
+        Problem::Limit { .. } => problem.topic().to_lowercase(),
+        _ => problem.topic(),
     }
 }
 
@@ -92,10 +116,14 @@ fn with_stack(head: String, stack: &[String], application_frame: &Option<String>
 
 /// Does the same for the example of a group. The stack of an idle server would say nothing.
 fn with_example(head: String, group: &Group) -> Vec<String> {
-    match group.is_idle {
-        true => vec![head],
-        false => with_stack(head, &group.stack, &group.application_frame),
+    if group.is_idle || group.stack.is_empty() {
+        return vec![head];
     }
+    let head = match group.count {
+        1 => head,
+        _ => format!("{head}, such as {}", group.example.pid),
+    };
+    with_stack(head, &group.stack, &group.application_frame)
 }
 
 impl Here<'_> {

@@ -39,7 +39,7 @@ pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
         owners: load.account.port_owners.clone(),
     });
     let tables = (0..3).filter_map(|at| table(seen, load, at));
-    let others = descriptors.into_iter().chain(container(seen, load));
+    let others = descriptors.into_iter().chain(memory(seen, load));
     tables.chain(others.map(|it| (it, true))).collect()
 }
 
@@ -91,14 +91,25 @@ fn most_numerous(load: &Load) -> Vec<Group> {
     groups
 }
 
-fn container(seen: &Measurements, load: &Load) -> Option<Problem> {
-    let usage = load.account.container_memory?;
+/// Judges the container and the machine, and returns the one with less room if both are near.
+fn memory(seen: &Measurements, load: &Load) -> Option<Problem> {
     let series = Series::of(&seen.readings, |it| Some(it.vitals.memory?.total));
-    let seconds_left = seconds_left(usage, &series).filter(|_| series.grows());
-    let is_soon = usage.share() >= MEMORY_GROWTH_IS_ALARMING
-        && seconds_left.is_some_and(|seconds| seconds < SOON);
-    (usage.share() >= MEMORY_NEARLY_FULL || is_soon).then_some(Problem::MemoryLimit {
+    let left = |usage| seconds_left(usage, &series).filter(|_| series.grows());
+    let is_near = |usage: &Usage| {
+        let is_soon = left(*usage).is_some_and(|seconds| seconds < SOON);
+        usage.share() >= MEMORY_NEARLY_FULL || usage.share() >= MEMORY_GROWTH_IS_ALARMING && is_soon
+    };
+    let account = &load.account;
+    let limits = [
+        (account.container_memory, false),
+        (account.machine_memory, true),
+    ];
+    let (usage, is_machine) = (limits.into_iter())
+        .filter_map(|(usage, is_machine)| Some((usage.filter(is_near)?, is_machine)))
+        .min_by_key(|(usage, _)| usage.limit.saturating_sub(usage.count))?;
+    Some(Problem::MemoryLimit {
         usage,
-        seconds_left,
+        seconds_left: left(usage),
+        is_machine,
     })
 }

@@ -6,7 +6,7 @@ use crate::probe::finding::Problem;
 use crate::probe::group::Group;
 use crate::probe::load::{Load, Table};
 use crate::probe::measurements::{Measurements, Reading};
-use crate::probe::name::{function, process_ref};
+use crate::probe::name::{ProcessRef, function, process_ref};
 use crate::probe::sample;
 use crate::term::Term;
 
@@ -90,6 +90,11 @@ fn heaps(seen: &Measurements, load: &Load, kind: &Kind) -> Option<Problem> {
     let processes = largest.map_or(kind.clone(), |process| Kind {
         group: Group {
             count: 1,
+            // The process may have exited before its kind was described.
+            example: ProcessRef {
+                name: process.name.clone(),
+                ..example.clone()
+            },
             ..kind.group.clone()
         },
         memory: process.memory,

@@ -1,15 +1,16 @@
 //! Judges where the CPU time goes, and what fails.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::Judged;
+use super::{Judged, REDUCTIONS_OF_A_READING};
 use crate::probe::account::{Errors, Kind};
 use crate::probe::activity::Activity;
 use crate::probe::finding::Problem;
 use crate::probe::group::Group;
 use crate::probe::load::Load;
 use crate::probe::measurements::{CrashLoop, Measurements, Reading};
-use crate::probe::name::{name, opaque, process_ref, sleeps};
+use crate::probe::name::{ProcessRef, name, opaque, process_ref, sleeps};
 use crate::probe::work::{Work, WorkState};
 use crate::term::Term;
 
@@ -28,6 +29,21 @@ const BUSY_SHARE: f64 = 0.2;
 
 /// A kind with fewer reductions a second cannot fill a scheduler, except in native code.
 const BUSY_REDUCTIONS: u64 = 10_000;
+
+/// One process does most of the work from this share.
+const MOST_OF_THE_WORK: f64 = 0.6;
+
+/// Less work than this, in schedulers, delays nobody.
+const LITTLE_WORK: f64 = 0.1;
+
+/// The probe itself can take that much, so a process must also make this many reductions a second.
+const MANY_REDUCTIONS: u64 = 1_000_000;
+
+/// The VM collects the garbage of a process of this many bytes on a dirty CPU scheduler.
+const DIRTY_COLLECTION: u64 = 1 << 20;
+
+/// A process works steadily if it does so between this many pairs of readings.
+const STEADY: usize = 3;
 
 /// A process that has more of one scheduler than this is slow by its own work.
 const STARVED_SHARE: f64 = 0.25;
@@ -66,7 +82,8 @@ pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
         .filter(|share| *share >= OFTEN_THROTTLED);
     let throttled = throttled.map(|share| Problem::Throttled { share });
     let waits = load.account.work.iter().filter_map(long_wait);
-    let observations = busy(load).into_iter().chain(throttled).chain(waits);
+    let busy = busy(load).or_else(|| busy_process(seen, load));
+    let observations = busy.into_iter().chain(throttled).chain(waits);
     let failing = load.account.errors.iter().filter_map(|it| errors(load, it));
     let judged = findings.chain(observations.map(|it| (it, false)));
     judged.chain(failing).collect()
@@ -159,9 +176,15 @@ fn hot_functions(load: &Load) -> Vec<Work> {
     let (account, leader) = (&load.account, busiest(load).into_iter().next());
     let exited = account.exited_share.unwrap_or(0.0);
     let leader = leader.filter(|it| account.share_of_work(it.reductions_per_second) > exited);
+    let works = |work: &Work| {
+        let mut kinds = account.kinds.iter();
+        let kind = kinds.find(|it| it.group.name == work.processes.name);
+        kind.is_none_or(|it| account.share_of_work(it.reductions_per_second) >= BUSY_SHARE / 2.0)
+    };
     let weight = |work: &Work| match &leader {
         Some(kind) if kind.group.name != work.processes.name => 0.0,
         None if exited >= BUSY_SHARE => work.new_reductions,
+        None if !works(work) => 0.0,
         _ => work.average,
     };
     let least = BUSY_SHARE * running(load).map(weight).sum::<f64>();
@@ -201,8 +224,28 @@ fn busiest(load: &Load) -> Vec<Kind> {
 }
 
 /// Returns whether a kind may be named for busy schedulers.
-pub(super) fn blames_a_kind(load: &Load) -> bool {
+pub(super) fn blames_a_kind(seen: &Measurements, load: &Load) -> bool {
     load.schedulers.iter().sum::<f64>() >= SPINNING && !busiest(load).is_empty()
+        || busy_process(seen, load).is_some()
+}
+
+/// Returns the kinds that work steadily, with the names of those of their processes.
+pub(super) fn steady(seen: &Measurements) -> BTreeMap<String, BTreeSet<String>> {
+    let is_steady = |id: &&Term| {
+        let values = seen.gauge(id, |it| it.reductions).values;
+        let works = |pair: &&[u64]| pair[1].saturating_sub(pair[0]) > 2 * REDUCTIONS_OF_A_READING;
+        values.windows(2).filter(works).count() >= STEADY
+    };
+    let kinds = seen.after.kinds.iter().filter_map(|kind| {
+        let name_of = |id: &Term| {
+            let mut all = seen.after.processes.iter();
+            let process = all.find(|it| matches!(id, Term::Pid(pid) if *pid == it.pid));
+            name(process.map_or(&kind.group.name, |it| &it.name))
+        };
+        let names: BTreeSet<_> = kind.busiest.iter().filter(is_steady).map(name_of).collect();
+        (!names.is_empty()).then(|| (name(&kind.group.name), names))
+    });
+    kinds.collect()
 }
 
 /// A running process is left to `busy`. A library may wait for its socket while it has no work.
@@ -255,6 +298,33 @@ fn busy(load: &Load) -> Option<Problem> {
         exited_share: account.exited_share,
         work: hot_functions(load),
         is_delaying: false,
+    })
+}
+
+fn busy_process(seen: &Measurements, load: &Load) -> Option<Problem> {
+    let leader = (load.processes.iter()).max_by_key(|it| it.reductions_per_second)?;
+    let (rate, schedulers) = (leader.reductions_per_second, load.schedulers.iter().sum());
+    let share = load.account.share_of_work(rate);
+    let dirty_schedulers: f64 = seen.after.utilization_since(&seen.before)[1].iter().sum();
+    let computes = rate >= MANY_REDUCTIONS && schedulers >= LITTLE_WORK;
+    let collects = rate >= BUSY_REDUCTIONS
+        && leader.memory >= DIRTY_COLLECTION
+        && dirty_schedulers >= LITTLE_WORK;
+    let work = running(load).find(|it| it.processes.example.has_pid(&load.node, &leader.pid));
+    let is_probe = leader.name == "beamlink_probe";
+    (share >= MOST_OF_THE_WORK && (computes || collects) && !is_probe).then(|| {
+        Problem::BusyProcess {
+            process: ProcessRef {
+                node: load.node.clone(),
+                pid: leader.pid.clone(),
+                name: leader.name.clone(),
+            },
+            share,
+            memory: leader.memory,
+            schedulers,
+            dirty_schedulers,
+            function: work.map(|it| it.function.clone()),
+        }
     })
 }
 

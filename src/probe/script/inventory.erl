@@ -12,21 +12,18 @@
 #{kinds_of := KindsOf, last_kinds := LastKinds} = KindsFile,
 #{known := Known} = SampleFile,
 
-% Returns {Kind, whether the process is older than the previous sample} for the children of a
-% supervisor, or nil if it has over 200 links. Each link takes some memory.
+% Returns {Kind, whether the process is older than the previous sample} for up to 200 children of a
+% supervisor, and whether these are all. Each link takes some memory.
 ChildKinds = fun(Supervisor) ->
-    Links = Existing(proplists:get_value(Supervisor, AskMemory([Supervisor]))) < 1000000
-        andalso map_get(links, Ask(Supervisor, [links])),
-    case is_list(Links) andalso length(Links) =< 200 of
-        true ->
-            Pairs = KindsOf(Select(AskEach(LocalPids(Links), parent), ets:fun2ms(
-                fun({Pid, {_, Parent}}) when Parent =:= Supervisor -> Pid end))),
-            lists:usort(Select(lists:zip(Pairs, LookUpEach(Known, Column(2, Pairs))), ets:fun2ms(fun
-                ({{Kind, _}, [{_, _, _, Before}]}) -> {Kind, Before =/= new};
-                ({{Kind, _}, []}) -> {Kind, false}
-            end)));
-        false -> nil
-    end
+    IsSmall = Existing(proplists:get_value(Supervisor, AskMemory([Supervisor]))) < 1000000,
+    Links = if IsSmall -> map_get(links, Ask(Supervisor, [links])); true -> [] end,
+    Pairs = KindsOf(Select(AskEach(LocalPids(lists:sublist(Links, 201)), parent), ets:fun2ms(
+        fun({Pid, {_, Parent}}) when Parent =:= Supervisor -> Pid end))),
+    Kinds = Select(lists:zip(Pairs, LookUpEach(Known, Column(2, Pairs))), ets:fun2ms(fun
+        ({{Kind, _}, [{_, _, _, Before}]}) -> {Kind, Before =/= new};
+        ({{Kind, _}, []}) -> {Kind, false}
+    end)),
+    {lists:usort(Kinds), IsSmall andalso length(Links) =< 201}
 end,
 Supervisors = fun(Pairs) ->
     Select(Pairs, ets:fun2ms(fun

@@ -110,6 +110,7 @@ SumKinds = fun(Rows) ->
         Group = DescribeGroup(Kind, Count, element(1, Example), WithoutBacktrace),
         #{group => Group, memory => Bytes, binaries => Binaries,
           reductions => Reductions, messages => Messages,
+          busiest => Column(1, Greatest(5, 5, Members)),
           is_platform => IsPlatform(Kind, map_get(stack, Group))}
     end,
     Collect(Describe, Leading)

@@ -90,6 +90,15 @@ ScanMemory = fun(Pids) ->
     Add = fun(Part, Top) -> Greatest(5, 2, Select(AskMemory(Part), Spec) ++ Top) end,
     Column(1, FoldParts(Add, [], Pids))
 end,
+% Returns {Pid, Bytes} of the process that refers to most binaries.
+FindHolder = fun() ->
+    Spec = ets:fun2ms(fun({Pid, {_, Words}}) -> {Pid, Words * WordSize} end),
+    Add = fun(Part, Top) ->
+        {Pids, Infos} = SizesOf(Part, [garbage_collection_info]),
+        Greatest(1, 2, Select(lists:zip(Pids, ets:match_spec_run(Infos, ReadSizes)), Spec) ++ Top)
+    end,
+    hd(FoldParts(Add, [], processes()))
+end,
 % The leading processes stand for themselves, and each picked one for Step of the others. Besides
 % its heap, a process takes about 800 bytes.
 ReadKinds = fun(Leading, Picked, Step) ->
@@ -306,5 +315,5 @@ ReadGauges = fun(Pids, Tables, Callers) ->
     Figures#{delayed => [Pool || is_list(Delays), {Pool, true} <- Delays]}
 end,
 
-#{active => Active, growing_tables => GrowingTables, known => Known, last_waiting => LastWaiting,
-  read_gauges => ReadGauges, take_sample => TakeSample}.
+#{active => Active, find_holder => FindHolder, growing_tables => GrowingTables, known => Known,
+  last_waiting => LastWaiting, read_gauges => ReadGauges, take_sample => TakeSample}.

@@ -1,15 +1,17 @@
 % Sends {spike, Spike} to the client whenever the VM reports a large heap, a long mailbox or a long
-% run. spike.rs has the type. A process of its own does that, because the worker may be busy for
-% longer than the spike lasts.
+% run, or its binaries rise quickly. spike.rs has the type. A process of its own does that, because
+% the worker may be busy for longer than the spike lasts.
 %
 % It is given these variables:
 %   CommonFile  what common.erl exports
 %   StacksFile  what stacks.erl exports
+%   SampleFile  what sample.erl exports
 %   Send        sends a list of terms to the client
 
 #{ask := Ask, at_exit := AtExit, frames := Frames, is_probe := IsProbe, kind_of := KindOf,
   millis := Millis, 'try' := Try, with_label := WithLabel, has_keys := HasKeys} = CommonFile,
 #{innermost := Innermost} = StacksFile,
+#{find_holder := FindHolder} = SampleFile,
 
 Worker = self(),
 WordSize = erlang:system_info(wordsize),
@@ -40,6 +42,7 @@ Amount = fun
     (large_heap, Info) ->
         Keys = [heap_block_size, old_heap_block_size, mbuf_size],
         WordSize * lists:sum([proplists:get_value(Key, Info, 0) || Key <- Keys]);
+    (binaries, Bytes) -> Bytes;
     (long_message_queue, _) -> 10000;
     (long_schedule, Info) -> proplists:get_value(timeout, Info)
 end,
@@ -83,6 +86,23 @@ IsNews = fun
     (_, long_message_queue, IsLong) -> IsLong;
     (Pid, long_schedule, _) -> not IsProbe(Pid)
 end,
+% The VM has no event for binaries, so this reads their total ten times a second. Usual follows a
+% rise of Least within ten seconds, and a fall at once. Finding the holder reads each process, so
+% that is done only on a small node, and the next reading then waits.
+PollBinaries = fun(Least, Usual) ->
+    Now = erlang:memory(binary),
+    case Now - Usual of
+        Rise when Rise >= Least, Rise >= Usual div 2 ->
+            case erlang:system_info(process_count) =< 10000 andalso Try(FindHolder) of
+                {Pid, Held} when Held >= Rise div 2 -> Report(Pid, binaries, Rise);
+                _ ->
+                    Nobody = #{name => unknown, count => 0, example => #{id => nil}, stack => []},
+                    Send([{spike, #{event => binaries, amount => Rise, group => Nobody}}])
+            end,
+            erlang:send_after(2000, self(), {poll, Least, Now});
+        _ -> erlang:send_after(100, self(), {poll, Least, min(Now, Usual + Least div 100)})
+    end
+end,
 % Counts something in the current second, and returns its count.
 Count = fun(Key) ->
     Second = Millis() div 1000,
@@ -103,6 +123,7 @@ Watch = fun Watch(Session, Least) ->
             IsNews(Pid, Event, Info) andalso Count(reports) =< 10
                 andalso Try(fun() -> Report(Pid, Event, Info) end),
             Higher;
+        {poll, Rise, Usual} -> Try(fun() -> PollBinaries(Rise, Usual) end), Least;
         % Another tool may have had the node's system monitor until now.
         enable when Session =:= none -> Monitor() =:= self() orelse Enable(none, Least), Least;
         _ -> Least
@@ -126,12 +147,16 @@ StartSession = fun(Watcher) ->
     Session
 end,
 % The worker's dictionary has the pid of that process in `watcher`. A heap is large from 20 MB, and
-% from 5% of the node's memory.
+% from 5% of the node's memory. A rise of binaries must be 50 MB, and 20%.
 WatchSpikes = fun(#{vitals := #{memory := Memory}}) ->
     Run = fun() ->
         put(heaps, #{}),
+        put(yielded, Millis()),
         Session = receive {session, Its} -> Its end,
-        Least = max(20000000, if Memory =:= nil -> 0; true -> map_get(total, Memory) div 20 end),
+        #{total := Total, binary := Binaries} =
+            if Memory =:= nil -> #{total => 0, binary => 0}; true -> Memory end,
+        self() ! {poll, max(50000000, Total div 5), Binaries},
+        Least = max(20000000, Total div 20),
         Enable(Session, Least),
         Watch(Session, Least)
     end,

@@ -49,8 +49,8 @@ Tightest = fun(Fun, Directories) ->
         All -> element(2, lists:min(All))
     end
 end,
-% The kernel takes the page cache back before it kills a process, but not the files of a tmpfs.
-% far_end.sh of `--via` counts in the same way.
+% The kernel takes its caches back before it kills a process, but not the files of a tmpfs. Only
+% cgroups v2 tell the reclaimable slab. far_end.sh of `--via` counts in the same way.
 ContainerMemory = fun(Directory) ->
     Value = fun(Name, Key) -> Number(<<Directory/binary, "memory.", Name/binary>>, Key) end,
     {Limit, Usage, Prefix} =
@@ -59,8 +59,14 @@ ContainerMemory = fun(Directory) ->
                       Value(<<"usage_in_bytes">>, ""), "total_"}
         end,
     Cache = [Value(<<"stat">>, [Prefix, Key]) || Key <- ["active_file ", "inactive_file "]],
-    Used = max(0, Usage - lists:sum(Cache)),
+    Slab = try Value(<<"stat">>, "slab_reclaimable ") catch _:_ -> 0 end,
+    Used = max(0, Usage - lists:sum([Slab | Cache])),
     {Limit - Used, {Used, Limit}}
+end,
+MachineMemory = fun() ->
+    Sum = fun(Keys) -> 1024 * lists:sum([Number("/proc/meminfo", Key) || Key <- Keys]) end,
+    Limit = Sum(["MemTotal:", "SwapTotal:"]),
+    {max(0, Limit - Sum(["MemAvailable:", "SwapFree:"])), Limit}
 end,
 Throttling = fun(Directory) ->
     Stat = <<Directory/binary, "cpu.stat">>,
@@ -96,6 +102,7 @@ ReadSystem = fun() ->
           backlogs => ReadBacklogs(),
           resident => Try(fun() -> 1024 * Number("/proc/self/status", "VmRSS:") end),
           container_memory => Tightest(ContainerMemory, Cgroups("memory")),
+          machine_memory => Try(MachineMemory),
           throttling => Tightest(Throttling, Cgroups("cpu"))}
     end)
 end,

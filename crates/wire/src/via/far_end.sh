@@ -58,7 +58,8 @@ has_room() {
             read -r used <"$root$path/memory.$current"
             while read -r key bytes; do
                 case $key in
-                    "$total"active_file | "$total"inactive_file) used=$((used - bytes)) ;;
+                    "$total"active_file | "$total"inactive_file | slab_reclaimable)
+                        used=$((used - bytes)) ;;
                 esac
             done <"$root$path/memory.stat"
             free=$((limit / 1048576 - used / 1048576))

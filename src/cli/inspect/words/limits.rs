@@ -101,16 +101,18 @@ impl Here<'_> {
         let Problem::MemoryLimit {
             usage,
             seconds_left,
+            is_machine,
             ..
         } = problem
         else {
             return None;
         };
+        let whole = if *is_machine { "machine" } else { "container" };
         let (used, limit) = (bytes(usage.count), bytes(usage.limit));
-        let head = format!("the container uses {used} of its {limit} of memory");
+        let head = format!("the {whole} uses {used} of its {limit} of memory");
         let left = seconds_left.map(|it| format!("the limit is reached in {}", time(it)));
-        let remedy = "free what the account lists first, or raise the limit. The kernel \
-                              kills the node at that limit, without a crash dump";
+        let remedy = "free what the account lists first, or what other programs hold, or add \
+                      memory. At that limit the kernel may kill the node, without a crash dump";
         Some((
             NEAR,
             [head].into_iter().chain(left).collect(),

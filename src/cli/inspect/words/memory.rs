@@ -3,7 +3,7 @@
 use beamlink::probe::{Problem, SpikeKind};
 
 use super::{Here, Parts, with_example};
-use crate::cli::inspect::account::{bytes, group, percent};
+use crate::cli::inspect::account::{bytes, group, one, percent};
 use crate::cli::units::{amount, time};
 
 const COMPARE: &str = "save the output of --json, and compare later with --baseline";
@@ -87,8 +87,8 @@ impl Here<'_> {
         };
         let (name, size) = (group(&processes.group), bytes(processes.bytes()));
         let head = format!("{size} ({}) belong to {name}", percent(*share));
-        let one = self.inspect(&processes.group.example, "");
-        let remedy = format!("look at {one}. To tell a leak from a steady size, {COMPARE}");
+        let look = self.inspect(&processes.group.example, "");
+        let remedy = format!("look at {look}. To tell a leak from a steady size, {COMPARE}");
         Some(("Much memory", with_example(head, &processes.group), remedy))
     }
 
@@ -139,28 +139,39 @@ impl Here<'_> {
     pub(super) fn spike(&self, problem: &Problem) -> Option<Parts> {
         let Problem::Spike {
             event,
-            amount: size,
+            amount: figure,
             process,
             ..
         } = problem
         else {
             return None;
         };
-        let (what, remedy) = match event {
+        let (name, size, seconds) = (one(process), bytes(*figure), *figure as f64 / 1000.0);
+        let (head, remedy) = match event {
             SpikeKind::LargeHeap => (
-                format!("reached a heap of {}", bytes(*size)),
+                format!("{name} reached a heap of {size}"),
                 "let it work on less data at once, or give it a max_heap_size",
             ),
             SpikeKind::LongMessageQueue => (
-                format!("reached {size} unread messages"),
+                format!("{name} reached {figure} unread messages"),
                 "make it faster, or slow its senders down",
             ),
-            _ => (
-                format!("held its scheduler for {}", time(*size as f64 / 1000.0)),
-                "shorten its native calls, or check whether the host has paused the node",
+            SpikeKind::Binaries => (
+                match process.count {
+                    0 => format!("the binaries rose by {size}, and no single holder was found"),
+                    _ => format!("the binaries rose by {size}, and {name} held most of that"),
+                },
+                "read large files, uploads and responses in parts",
             ),
+            _ => {
+                let mut seen = format!("{name} held its scheduler for {}", time(seconds));
+                if let [end, begin] = &process.stack[..] {
+                    seen += &format!(", somewhere between {begin} and {end}");
+                }
+                let remedy = "shorten its native calls, or check whether the host paused the node";
+                return Some(("Spike", vec![seen], remedy.to_owned()));
+            }
         };
-        let head = format!("{} {what}", process.example);
         Some(("Spike", with_example(head, process), remedy.to_owned()))
     }
 }

@@ -56,6 +56,7 @@ impl Here<'_> {
                 .iter()
                 .map(|it| format!("it waits for {}", self.shown(it))),
         );
+        seen.extend((*waiting > 1).then(|| format!("{waiting} callers wait for it")));
         let advice = match waits_for {
             Some(_) => "it spends its time in calls, so make those faster or fewer",
             None if *is_stuck => {

@@ -2,8 +2,8 @@
 
 use beamlink::probe::{Problem, Work};
 
-use super::{Here, Parts, with_example};
-use crate::cli::inspect::account::{doing, failing, group, percent};
+use super::{Here, Parts, with_example, with_stack};
+use crate::cli::inspect::account::{bytes, doing, failing, group, one, percent};
 
 /// Returns the lines for the function in which most processes were running, and names the others.
 fn hot_functions(work: &[Work]) -> Vec<String> {
@@ -12,9 +12,8 @@ fn hot_functions(work: &[Work]) -> Vec<String> {
     };
     let (function, kind) = (&first.function, &first.processes.name);
     let head = format!("most often running: {function}, in processes of the kind {kind}");
-    let others = others
-        .iter()
-        .map(|it| format!("also running: {}", it.function));
+    let others = others.iter().filter(|it| it.function != *function);
+    let others = others.map(|it| format!("also running: {}", it.function));
     with_example(head, &first.processes)
         .into_iter()
         .chain(others)
@@ -87,10 +86,7 @@ impl Here<'_> {
         if let Some(most) = most {
             head += &format!(", {} of that with {}", percent(*share), group(most));
         }
-        let mut seen = match most {
-            Some(most) if work.is_empty() => with_example(head, most),
-            _ => vec![head],
-        };
+        let mut seen = vec![head];
         seen.extend(hot_functions(work));
         match exited_share.filter(|it| *it >= 0.1) {
             Some(share) => seen.push(format!(
@@ -112,22 +108,64 @@ impl Here<'_> {
         Some(("Busy", seen, remedy))
     }
 
+    pub(super) fn busy_process(&self, problem: &Problem) -> Option<Parts> {
+        let Problem::BusyProcess {
+            process,
+            share,
+            memory,
+            schedulers,
+            dirty_schedulers: dirty,
+            function,
+            ..
+        } = problem
+        else {
+            return None;
+        };
+        let (share, size) = (percent(*share), bytes(*memory));
+        let mut seen = vec![format!(
+            "{process} does {share} of the node's work, which keeps {schedulers:.1} schedulers busy"
+        )];
+        seen.extend(
+            function
+                .iter()
+                .map(|it| format!("it was seen running in {it}")),
+        );
+        if *dirty >= 0.05 {
+            seen.push(format!(
+                "it has {size}, and {dirty:.1} dirty CPU schedulers are busy, which collect the \
+                 garbage of large processes"
+            ));
+        }
+        let remedy = format!(
+            "move work or data out of it, or spread that over several processes. {} shows more",
+            self.inspect(process, "")
+        );
+        Some(("Busy process", seen, remedy))
+    }
+
     pub(super) fn long_wait(&self, problem: &Problem) -> Option<Parts> {
         let Problem::LongWait { work, .. } = problem else {
             return None;
         };
-        let (name, function) = (group(&work.processes), &work.function);
-        let head = format!("{name} was in {function} at each look, {}", doing(work));
+        let (all, function) = (&work.processes, &work.function);
+        let head = format!(
+            "{} was in {function} at each look, {}",
+            one(all),
+            doing(work)
+        );
+        let mut seen = with_stack(head, &all.stack, &all.application_frame);
+        if let average @ 1.5.. = work.average {
+            seen.push(format!(
+                "on average, {average:.0} × {} were there",
+                all.name
+            ));
+        }
         let remedy = format!(
             "find out whether that is one wait that lacks a timeout, or many short ones. {} shows \
              more",
             self.inspect(&work.processes.example, "")
         );
-        Some((
-            "Always waiting",
-            with_example(head, &work.processes),
-            remedy,
-        ))
+        Some(("Always waiting", seen, remedy))
     }
 
     pub(super) fn throttled(&self, problem: &Problem) -> Option<Parts> {
@@ -225,12 +263,12 @@ impl Here<'_> {
         for one in processes.iter().filter(|it| it.count >= most / 10) {
             let head = match (one.count, one.stack.is_empty()) {
                 (1, true) => format!("{} runs {}", one.example, one.name),
-                (1, false) => one.example.to_string(),
-                _ => format!("{}, such as {}", group(one), one.example),
+                _ => group(one),
             };
-            match work[..] {
-                [] => seen.extend(with_example(head, one)),
-                _ => seen.push(head),
+            // The example of a kind with many reductions may only wait at that moment.
+            match pool == "normal" && !is_stuck {
+                true => seen.push(head),
+                false => seen.extend(with_example(head, one)),
             }
         }
         seen.extend(hot_functions(work));

@@ -156,7 +156,11 @@ fn the_account_has_a_page() {
     let mut view = View::new(false, watch::Sender::new(None));
     view.take(sample(load("a@h"), 600));
     view.key(KeyCode::Char('a').into());
-    assert_eq!(line(&view, 2), "run queue 7, dirty CPU 1, dirty I/O 2");
+    assert!(
+        line(&view, 1).contains("with 7 queued"),
+        "{}",
+        line(&view, 1)
+    );
     assert!(line(&view, 23).ends_with("F10Quit"), "{}", line(&view, 23));
 }
 

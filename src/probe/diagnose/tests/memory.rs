@@ -19,6 +19,15 @@ fn size_is_a_finding_only_near_a_limit() {
 }
 
 #[test]
+fn a_machine_without_a_container_can_be_full() {
+    let machine = |used: u32| {
+        let system = format!("%{{descriptors: {{1, 1024}}, machine_memory: {{{used}, 100}}}}");
+        judged(|seen| seen.after.system = Part::Value(read(&system)))
+    };
+    assert_eq!([machine(80), machine(95)], [["", ""], ["memory_limit", ""]]);
+}
+
+#[test]
 fn memory_outside_of_processes_and_tables_is_observed() {
     let grow = |seen: &mut Measurements| seen.after.vitals.memory.as_mut().unwrap().total *= 3;
     assert_eq!(judged(grow), ["", "other_memory"]);
