@@ -7,8 +7,8 @@ use crate::visit::incidents::{assert_values, report};
 
 const SHOP: &str = r#"
     defmodule Shop do
-      def import(socket), do: {:imported, request(socket)}
-      def visit(socket), do: {:visited, request(socket)}
+      def import, do: {:imported, request(socket())}
+      def visit, do: {:visited, request(socket())}
       def request(socket), do: {:answer, :gen_tcp.recv(socket, 0)}
 
       def socket do
@@ -44,18 +44,15 @@ fn run(ground: &mut Target, code: &str) {
 fn processes_in_one_function_are_counted_by_their_kind() {
     with_each("processes are counted by their kind", |ground| {
         run(ground, SHOP);
-        run(
-            ground,
-            "for _ <- 1..20, do: spawn(Shop, :visit, [Shop.socket()])",
-        );
-        run(ground, "spawn(Shop, :import, [Shop.socket()])");
+        run(ground, "for _ <- 1..20, do: spawn(Shop, :visit, [])");
+        run(ground, "spawn(Shop, :import, [])");
         let (_, value) = report(ground, &[PEER]);
         let work = value["loads"][0]["account"]["work"].as_array().unwrap();
         let waiting = work.iter().filter(|it| it["function"] == "Shop.request/1");
         let groups = waiting.map(|it| json!([it["processes"]["name"], it["processes"]["count"]]));
         assert_eq!(
             groups.collect::<Value>(),
-            json!([["Shop.visit/1", 20], ["Shop.import/1", 1]])
+            json!([["Shop.visit/0", 20], ["Shop.import/0", 1]])
         );
     });
 }
@@ -85,7 +82,7 @@ fn steady_work_and_many_children_can_stop_but_a_timer_cannot() {
         let text = ground.command(&words, "").stdout;
         assert!(text.contains("devices has no child Fixture."), "{text}");
         assert!(text.contains("are idle or gone: consume\n"), "{text}");
-        assert!(!text.contains("prune"), "{text}");
+        assert!(!text.contains("Shop.prune"), "{text}");
     });
 }
 

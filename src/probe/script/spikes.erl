@@ -86,15 +86,23 @@ IsNews = fun
     (_, long_message_queue, IsLong) -> IsLong;
     (Pid, long_schedule, _) -> not IsProbe(Pid)
 end,
-% The VM has no event for binaries, so this reads their total ten times a second. Usual follows a
-% rise of Least within ten seconds, and a fall at once. Finding the holder reads each process, so
-% that is done only on a small node, and the next reading then waits.
+% Returns the process that holds most of a rise, or nil. That reads each process, so it is done only
+% on a small node. A new binary has no holder until it is filled.
+AwaitHolder = fun AwaitHolder(Rise, Attempts) ->
+    case erlang:system_info(process_count) =< 10000 andalso Try(FindHolder) of
+        {Pid, Held} when Held >= Rise div 2 -> Pid;
+        {_, _} when Attempts > 1 -> timer:sleep(70), AwaitHolder(Rise, Attempts - 1);
+        _ -> nil
+    end
+end,
+% The VM has no event for binaries, so this reads their total ten times a second, and pauses after a
+% spike. Usual follows a rise of Least within ten seconds, and a fall at once.
 PollBinaries = fun(Least, Usual) ->
     Now = erlang:memory(binary),
     case Now - Usual of
         Rise when Rise >= Least, Rise >= Usual div 2 ->
-            case erlang:system_info(process_count) =< 10000 andalso Try(FindHolder) of
-                {Pid, Held} when Held >= Rise div 2 -> Report(Pid, binaries, Rise);
+            case AwaitHolder(Rise, 8) of
+                Pid when is_pid(Pid) -> Report(Pid, binaries, Rise);
                 _ ->
                     Nobody = #{name => unknown, count => 0, example => #{id => nil}, stack => []},
                     Send([{spike, #{event => binaries, amount => Rise, group => Nobody}}])
