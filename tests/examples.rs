@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use interop::{BeamNode, BeamOptions, Bridge, Epmd, Missing, Namespace, Otp, Program};
+use interop::{BeamNode, BeamOptions, Bridge, Epmd, EventStore, Missing, Namespace, Otp, Program};
 
-use crate::harness::{Loopback, on_ground};
+use crate::harness::{EPMD_PORT, Loopback, Network, on_ground};
 
 /// Ten times and more what anything here takes.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -346,6 +346,71 @@ fn service_joins_from_an_env_file_with_its_server_ready() {
     });
     if let Err(missing) = joined {
         interop::skip("service_joins_from_an_env_file", &missing);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn service_serves_three_exesdb_nodes_through_a_restart() {
+    const ON_NODEUP: &str = "spawn(fn -> :net_kernel.monitor_nodes(true); \
+        it = :zz_maint_beamlink@rust; it in Node.list() or (receive do {:nodeup, ^it} -> 1 end); \
+        :persistent_term.put(:doubled, GenServer.call({:double, it}, 2)) end)";
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/interop/ex-esdb");
+    let served = Otp::chosen().and_then(|otp| {
+        let network = Network::of(otp, &["node0", "node1", "node2", "rust"])?.with_epmds(3)?;
+        let options = BeamOptions::new(&network.otp, "", "reg_greenhouse_clique", EPMD_PORT)
+            .erl("-phoenix_pubsub name ex_esdb_system")
+            .env("EX_ESDB_CLUSTER_SECRET", "dev_cluster_secret_2025")
+            .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "255.255.255.255");
+        let mut store = EventStore::start_on(&network.hosts[..3], options)?;
+        store
+            .members
+            .iter_mut()
+            .for_each(|it| drop(it.value(ON_NODEUP)));
+        let start = |program: &str, words: &[&str]| {
+            let (words, env) = (
+                [&["-C", folder, program], words],
+                [("BEAMLINK_STATE_DIR", "none")],
+            );
+            Program::start(
+                "env".as_ref(),
+                Some(&network.hosts[3]),
+                &words.concat(),
+                &env,
+            )
+        };
+        let service = start(built("from_env_file").to_str().unwrap(), &[]);
+        let is_served = |member: &mut BeamNode| {
+            member.wait_until(":persistent_term.get(:doubled, nil)", "4", 3 * LIMIT);
+        };
+        store.members.iter_mut().for_each(is_served);
+        for (words, end) in [
+            (&["ping", "zz_maint_beamlink@rust"][..], "pong"),
+            (&["doctor"], "3 of 3"),
+        ] {
+            let words = [words, &["--env-file", ".env.cluster"]].concat();
+            let command = start(env!("CARGO_BIN_EXE_beamlink"), &words);
+            command.wait_line(3 * LIMIT, |line| line.contains(end));
+        }
+        drop(store.members.pop());
+        let mut again = store.boot(2, &network.hosts[2])?;
+        again.value(ON_NODEUP);
+        is_served(&mut again);
+        let calls = std::cell::Cell::new(0);
+        service.wait_line(LIMIT, |line| {
+            calls.set(calls.get() + u8::from(line.starts_with("ex_esdb@node2 runs Elixir 1.")));
+            calls.get() == 2
+        });
+        let output = service.output();
+        assert_eq!(output.matches(" runs Elixir 1.").count(), 4, "{output}");
+        interop::used(match store.is_real() {
+            true => "the real ExESDB",
+            false => "our stand-in for ExESDB",
+        });
+        Ok(())
+    });
+    if let Err(missing) = served {
+        interop::skip("service_serves_three_exesdb_nodes", &missing);
     }
 }
 
