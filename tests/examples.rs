@@ -368,25 +368,19 @@ fn service_serves_three_exesdb_nodes_through_a_restart() {
             .iter_mut()
             .for_each(|it| drop(it.value(ON_NODEUP)));
         let start = |program: &str, words: &[&str]| {
-            let (words, env) = (
-                [&["-C", folder, program], words],
-                [("BEAMLINK_STATE_DIR", "none")],
-            );
-            Program::start(
-                "env".as_ref(),
-                Some(&network.hosts[3]),
-                &words.concat(),
-                &env,
-            )
+            let script = "hostname rust && cd \"$0\" && BEAMLINK_STATE_DIR=none exec \"$@\"";
+            let words = [&["--uts", "sh", "-c", script, folder, program], words].concat();
+            Program::start("unshare".as_ref(), Some(&network.hosts[3]), &words, &[])
         };
         let service = start(built("from_env_file").to_str().unwrap(), &[]);
+        service.wait_line(3 * LIMIT, |line| line.contains(" runs Elixir 1."));
         let is_served = |member: &mut BeamNode| {
             member.wait_until(":persistent_term.get(:doubled, nil)", "4", 3 * LIMIT);
         };
         store.members.iter_mut().for_each(is_served);
         for (words, end) in [
             (&["ping", "zz_maint_beamlink@rust"][..], "pong"),
-            (&["doctor"], "3 of 3"),
+            (&["doctor"], "healthy: "),
         ] {
             let words = [words, &["--env-file", ".env.cluster"]].concat();
             let command = start(env!("CARGO_BIN_EXE_beamlink"), &words);

@@ -134,6 +134,23 @@ fn returning_a_future(item: &str) -> String {
     }
 }
 
+/// The released list has no public path for a hidden type, but today's list has one.
+fn is_only_spelled_out(item: &str, items: &BTreeSet<String>) -> bool {
+    if let Some(path) = item.strip_prefix("pub use ") {
+        return items.iter().any(|it| it.ends_with(&format!(" {path}")));
+    }
+    let without_modules = |item: &str| {
+        let is_module = |part: &&str| part.chars().all(|it| it.is_lowercase() || it == '_');
+        let words = item.split([' ', '<', '>', '(', ')']);
+        let words = words.map(|word| word.split("::").skip_while(is_module).collect());
+        words.collect::<Vec<String>>()
+    };
+    (item.contains("crate::") || item.contains("beamlink_"))
+        && items
+            .iter()
+            .any(|it| without_modules(it) == without_modules(item))
+}
+
 /// What would keep a program from compiling that was written for the `released` items.
 fn faults(released: &BTreeSet<String>, items: &BTreeSet<String>) -> Vec<String> {
     let released = &with_new_names(released, items);
@@ -141,6 +158,10 @@ fn faults(released: &BTreeSet<String>, items: &BTreeSet<String>) -> Vec<String> 
     let gone = gone.filter(|item| !items.contains(&taking_any_str(item)));
     let gone = gone.filter(|item| !items.contains(&taking_boxed_errors(item)));
     let gone = gone.filter(|item| !items.contains(&returning_a_future(item)));
+    // No program can call `drop`.
+    let gone =
+        gone.filter(|item| !item.contains("::Drop for ") && !item.ends_with("::drop(&mut self)"));
+    let gone = gone.filter(|item| !is_only_spelled_out(item, items));
     let gone = gone.map(|item| format!("gone or changed: {item}"));
     let grown = items.difference(released).filter_map(|item| {
         let path = item.strip_prefix("pub beamlink::")?;
