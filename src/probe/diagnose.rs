@@ -68,7 +68,7 @@ impl Probe {
         }
         let load = Load::between(self.node.as_str(), &seen.before, &seen.after);
         if work::blames_a_kind(&seen, &load) {
-            seen.total_rate = Some(self.total_rate().await?);
+            seen.total_rate = Some(self.total_rate(&seen.after, load.interval_seconds).await?);
         }
         // A burst on a busy node can look like steady growth for one interval.
         let is_growth = |finding: &Finding| match finding.problem {

@@ -29,6 +29,9 @@ const RAREST_LOOK: u64 = 4;
 /// How long the reductions of the whole node are counted. That spans many time slices.
 const COUNTING: Duration = Duration::from_millis(500);
 
+/// The probe itself makes up to this many reductions a second meanwhile.
+const OWN_REDUCTIONS: f64 = 100_000.0;
+
 /// All that a node has said during one inspection.
 #[derive(Debug, Default)]
 pub(super) struct Measurements {
@@ -171,12 +174,30 @@ impl Probe {
 
     /// Returns the reductions a second of the whole node. This resets the node's count of
     /// reductions "since the last call", which other tools may read.
-    pub(super) async fn total_rate(&mut self) -> Result<f64, ProbeError> {
-        let (first, begin): (u64, i64) = self.ask(Term::atom("reductions")).await?;
+    ///
+    /// The count comes after the samples. If the busiest processes of `sample` work more now than
+    /// they did during its `interval`, in seconds, the total is reduced in that proportion.
+    pub(super) async fn total_rate(
+        &mut self,
+        sample: &Sample,
+        interval: f64,
+    ) -> Result<f64, ProbeError> {
+        type Counts = (u64, Vec<Option<u64>>, i64);
+        let busy = || sample.processes.iter().filter(|it| it.reductions > 0);
+        let pids = || Term::list(busy().map(|it| Term::Pid(it.pid.clone())));
+        let (first, earlier, begin): Counts = self.ask(request("reductions", pids())).await?;
         self.pause(COUNTING).await?;
-        let (last, end): (u64, i64) = self.ask(Term::atom("reductions")).await?;
+        let (last, later, end): Counts = self.ask(request("reductions", pids())).await?;
         let seconds = end.saturating_sub(begin).max(1) as f64 / 1e6;
-        Ok(last.saturating_sub(first) as f64 / seconds)
+        let (mut usual, mut now) = (1.0, 1.0);
+        for (process, pair) in busy().zip(earlier.into_iter().zip(later)) {
+            if let (Some(earlier), Some(later)) = pair {
+                usual += process.reductions as f64 / interval;
+                now += later.saturating_sub(earlier) as f64 / seconds;
+            }
+        }
+        let total = last.saturating_sub(first) as f64 / seconds - OWN_REDUCTIONS;
+        Ok(total.max(0.0) * f64::min(usual / now, 1.0))
     }
 
     /// Adds the readings of another interval.

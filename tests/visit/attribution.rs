@@ -19,7 +19,8 @@ const SHOP: &str = r#"
       end
 
       def consume, do: every(50, fn -> Enum.sum(Enum.to_list(1..500)) end)
-      def prune, do: every(2500, fn -> Enum.sum(Enum.to_list(1..50_000)) end)
+      def prune, do: every(4000, fn -> for _ <- 1..9, do: page() end)
+      def page, do: {Enum.sum(Enum.to_list(1..5000)), Process.sleep(100)}
       def scan, do: every(20, fn -> Enum.sort(Enum.shuffle(1..20_000)) end)
 
       def every(pause, work) do
@@ -67,8 +68,10 @@ fn steady_work_and_many_children_can_stop_but_a_timer_cannot() {
             "for job <- [:consume, :prune], do: Process.register(spawn(Shop, job, []), job)
              {:ok, pid} = DynamicSupervisor.start_link(name: :devices)
              Process.unlink(pid)
-             for _ <- 1..300, do: DynamicSupervisor.start_child(pid, {Fixture.Incident, []})",
+             for _ <- 1..2000, do: DynamicSupervisor.start_child(pid, {Fixture.Incident, []})",
         );
+        // The tick of the timer then falls into the earlier inspection.
+        std::thread::sleep(std::time::Duration::from_secs(2));
         let file = tempfile::NamedTempFile::new().unwrap();
         let earlier = ground.command(&["inspect", PEER, "--json"], "");
         std::fs::write(&file, earlier.stdout).unwrap();

@@ -88,6 +88,10 @@ fn the_holder_of_a_spike_of_binaries_is_named() {
         let start = format!("Process.register(spawn(fn -> {hold} end), :upload)");
         ground.beam.value(&start);
         watch.until(&["spike", "binaries rose by 20", "upload <0."]);
+        let hold = hold.replace("200_000", "150_000");
+        ground.beam.value(&format!("spawn(fn -> {hold} end)"));
+        let second = watch.until(&["spike", "rose by 1"]);
+        assert!(!second.contains("upload"), "{second}");
     });
 }
 

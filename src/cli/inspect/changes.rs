@@ -81,7 +81,11 @@ impl Condition {
     pub(super) fn of(class: Class, finding: &Finding, targets: &Targets) -> Condition {
         let words = words(finding, targets);
         let first = words.seen.first().map_or("", String::as_str);
-        let place = place(&finding.problem).map(|it| format!(", in {it}"));
+        let who = match finding.problem {
+            Problem::Queue { .. } => "a holder is ",
+            _ => "",
+        };
+        let place = place(&finding.problem).map(|it| format!(", {who}in {it}"));
         let value = findings::value(finding, targets);
         let family = match value["kind"].as_str().unwrap_or_default() {
             "blocked" | "queue" => "mailbox",
@@ -130,6 +134,7 @@ fn place(problem: &Problem) -> Option<&String> {
             Some(&work.first()?.function)
         }
         Problem::Spike { event, process, .. } if *event != SpikeKind::LongSchedule => of(process),
+        Problem::Queue { queue, .. } => of(queue.holders.first()?),
         Problem::BusyProcess { function, .. } => function.as_ref(),
         _ => None,
     }

@@ -200,12 +200,13 @@ fn listed(names: impl Iterator<Item = String>) -> String {
     all.join(", ")
 }
 
-/// Returns whether a consequence only says again that the process of a finding is waited for.
+/// Returns whether a consequence only says again that the process of a finding holds others up.
 fn restates(consequence: &Problem, cause: &Problem) -> bool {
     use Problem as P;
     let server = match consequence {
         P::Blocked { process, .. } => Some(process),
         P::Queue { queue, .. } => queue.server.as_ref(),
+        P::LongWait { work, .. } => Some(&work.processes.example),
         _ => None,
     };
     server.is_some_and(|server| match cause {

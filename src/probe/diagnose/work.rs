@@ -42,7 +42,7 @@ const MANY_REDUCTIONS: u64 = 1_000_000;
 /// The VM collects the garbage of a process of this many bytes on a dirty CPU scheduler.
 const DIRTY_COLLECTION: u64 = 1 << 20;
 
-/// A process works steadily if it does so between this many pairs of readings.
+/// A process works steadily if it does so in each quarter of an inspection, or this many times.
 const STEADY: usize = 3;
 
 /// A process that has more of one scheduler than this is slow by its own work.
@@ -233,8 +233,12 @@ pub(super) fn blames_a_kind(seen: &Measurements, load: &Load) -> bool {
 pub(super) fn steady(seen: &Measurements) -> BTreeMap<String, BTreeSet<String>> {
     let is_steady = |id: &&Term| {
         let values = seen.gauge(id, |it| it.reductions).values;
-        let works = |pair: &&[u64]| pair[1].saturating_sub(pair[0]) > 2 * REDUCTIONS_OF_A_READING;
-        values.windows(2).filter(works).count() >= STEADY
+        let works = |pair: &[u64]| pair[1].saturating_sub(pair[0]) > 2 * REDUCTIONS_OF_A_READING;
+        let busy: Vec<bool> = values.windows(2).map(works).collect();
+        let has_work =
+            |at: usize| busy[at * busy.len() / 4..(at + 1) * busy.len() / 4].contains(&true);
+        let bursts = busy.split(|it| !it).filter(|it| !it.is_empty());
+        (0..4).all(has_work) || bursts.count() >= STEADY
     };
     let kinds = seen.after.kinds.iter().filter_map(|kind| {
         let name_of = |id: &Term| {

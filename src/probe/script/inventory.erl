@@ -13,9 +13,11 @@
 #{known := Known} = SampleFile,
 
 % Returns {Kind, whether the process is older than the previous sample} for up to 200 children of a
-% supervisor, and whether these are all. Each link takes some memory.
+% supervisor, and whether these are all. Each link takes some memory outside of the heap.
 ChildKinds = fun(Supervisor) ->
-    IsSmall = Existing(proplists:get_value(Supervisor, AskMemory([Supervisor]))) < 1000000,
+    #{total_heap_size := Words} = Ask(Supervisor, [total_heap_size]),
+    Bytes = Existing(proplists:get_value(Supervisor, AskMemory([Supervisor]))),
+    IsSmall = Bytes - Words * erlang:system_info(wordsize) < 1000000,
     Links = if IsSmall -> map_get(links, Ask(Supervisor, [links])); true -> [] end,
     Pairs = KindsOf(Select(AskEach(LocalPids(lists:sublist(Links, 201)), parent), ets:fun2ms(
         fun({Pid, {_, Parent}}) when Parent =:= Supervisor -> Pid end))),

@@ -60,8 +60,9 @@ Handle = fun
         % A look wakes processes, so it comes second.
         Reading = ReadGauges(Pids, Tables, Callers),
         Reading#{look => if Which =:= none -> nil; true -> Look(Which =:= first) end};
-    (reductions, _) ->
-        {element(1, erlang:statistics(reductions)), erlang:monotonic_time(microsecond)};
+    ({reductions, Pids}, _) ->
+        Own = [Try(fun() -> element(2, process_info(Pid, reductions)) end) || Pid <- Pids],
+        {element(1, erlang:statistics(reductions)), Own, erlang:monotonic_time(microsecond)};
     (largest_origin, _) -> LargestOrigin();
     (growing_tables, _) -> GrowingTables();
     ({restarts, Seconds}, _) ->

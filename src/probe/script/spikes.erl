@@ -86,13 +86,16 @@ IsNews = fun
     (_, long_message_queue, IsLong) -> IsLong;
     (Pid, long_schedule, _) -> not IsProbe(Pid)
 end,
-% Returns the process that holds most of a rise, or nil. That reads each process, so it is done only
-% on a small node. A new binary has no holder until it is filled.
-AwaitHolder = fun AwaitHolder(Rise, Attempts) ->
+% Reports a rise of the binaries above Usual. A process is named only if it holds so much that half
+% of the rise must be its own. The search reads each process, so it is made only on a small node. It
+% is repeated, because a new binary has no holder until it is filled.
+ReportRise = fun ReportRise(Rise, Usual, Attempts) ->
     case erlang:system_info(process_count) =< 10000 andalso Try(FindHolder) of
-        {Pid, Held} when Held >= Rise div 2 -> Pid;
-        {_, _} when Attempts > 1 -> timer:sleep(70), AwaitHolder(Rise, Attempts - 1);
-        _ -> nil
+        {Pid, Held} when Held - Usual >= Rise div 2 -> Report(Pid, binaries, Rise);
+        {_, _} when Attempts > 1 -> timer:sleep(100), ReportRise(Rise, Usual, Attempts - 1);
+        _ ->
+            Nobody = #{name => unknown, count => 0, example => #{id => nil}, stack => []},
+            Send([{spike, #{event => binaries, amount => Rise, group => Nobody}}])
     end
 end,
 % The VM has no event for binaries, so this reads their total ten times a second, and pauses after a
@@ -101,13 +104,9 @@ PollBinaries = fun(Least, Usual) ->
     Now = erlang:memory(binary),
     case Now - Usual of
         Rise when Rise >= Least, Rise >= Usual div 2 ->
-            case AwaitHolder(Rise, 8) of
-                Pid when is_pid(Pid) -> Report(Pid, binaries, Rise);
-                _ ->
-                    Nobody = #{name => unknown, count => 0, example => #{id => nil}, stack => []},
-                    Send([{spike, #{event => binaries, amount => Rise, group => Nobody}}])
-            end,
-            erlang:send_after(2000, self(), {poll, Least, Now});
+            erlang:send_after(2000, self(), {poll, Least, Now}),
+            Search = fun() -> put(yielded, Millis()), ReportRise(Rise, Usual, 4) end,
+            spawn_link(fun() -> Try(Search) end);
         _ -> erlang:send_after(100, self(), {poll, Least, min(Now, Usual + Least div 100)})
     end
 end,
@@ -159,7 +158,6 @@ end,
 WatchSpikes = fun(#{vitals := #{memory := Memory}}) ->
     Run = fun() ->
         put(heaps, #{}),
-        put(yielded, Millis()),
         Session = receive {session, Its} -> Its end,
         #{total := Total, binary := Binaries} =
             if Memory =:= nil -> #{total => 0, binary => 0}; true -> Memory end,

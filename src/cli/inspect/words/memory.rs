@@ -158,7 +158,7 @@ impl Here<'_> {
             ),
             SpikeKind::Binaries => (
                 match process.count {
-                    0 => format!("the binaries rose by {size}, and no single holder was found"),
+                    0 => format!("the binaries of the node rose by {size}"),
                     _ => format!("the binaries rose by {size}, and {name} held most of that"),
                 },
                 "read large files, uploads and responses in parts",

@@ -135,7 +135,9 @@ impl Here<'_> {
             stack,
             application_frame,
         );
-        seen.extend(self.chain(&chain.iter().chain([process]).collect::<Vec<_>>()));
+        if chain.len() > 1 || queue.is_none() {
+            seen.extend(self.chain(&chain.iter().chain([process]).collect::<Vec<_>>()));
+        }
         if let Some(queue) = queue {
             let (count, server) = (queue.count, awaited(queue, self.0));
             seen.push(format!("{count} callers wait for {server}"));

@@ -113,7 +113,6 @@ impl Here<'_> {
             process,
             share,
             memory,
-            schedulers,
             dirty_schedulers: dirty,
             function,
             ..
@@ -122,9 +121,7 @@ impl Here<'_> {
             return None;
         };
         let (share, size) = (percent(*share), bytes(*memory));
-        let mut seen = vec![format!(
-            "{process} does {share} of the node's work, which keeps {schedulers:.1} schedulers busy"
-        )];
+        let mut seen = vec![format!("{process} does {share} of the node's work")];
         seen.extend(
             function
                 .iter()
@@ -132,8 +129,8 @@ impl Here<'_> {
         );
         if *dirty >= 0.05 {
             seen.push(format!(
-                "it has {size}, and {dirty:.1} dirty CPU schedulers are busy, which collect the \
-                 garbage of large processes"
+                "it has {size}, and the dirty CPU schedulers work, which collect the garbage of \
+                 large processes"
             ));
         }
         let remedy = format!(
