@@ -86,7 +86,8 @@ async fn calls_casts_and_messages_reach_nodes_of_c_and_java() {
 async fn links_and_monitors_of_nodes_of_c_and_java_do_what_they_can() {
     let name = "links_and_monitors_of_nodes_of_c_and_java_do_what_they_can";
     with_each(name, async |node, peer, foreign| {
-        let server: Term = node.call_server(("server", peer), &Atom::from_static("self"), LIMIT).await.unwrap();
+        let request = Atom::from_static("self");
+        let server: Term = node.call_server(("server", peer), &request, LIMIT).await.unwrap();
         let server: Pid = server.as_pid().unwrap().clone();
         let other = server.clone();
         let linked = node.spawn(async move |process: Process| {

@@ -8,7 +8,7 @@ use std::process::Command;
 use interop::{Bridge, Namespace, Otp, Program};
 
 use crate::visit::beside::expect;
-use crate::visit::ground::{LIMIT, Said};
+use crate::visit::ground::{LIMIT, Said, signal};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_beamlink");
 const COOKIE: &str = "the_same_everywhere";
@@ -471,6 +471,74 @@ fn a_listed_name_means_what_it_means_on_the_host_of_its_node() {
             let gone = ["rpc", "app", "--erlang", "timer:sleep(200)."];
             expect(&mut run(web2, BINARY, &gone), 0, "ok");
         }
+    });
+}
+
+/// Forwards the port 9000 of loopback to the port 9001 of web2, as `ssh -L` does.
+const FORWARD: &str = "Copy = fun Copy(From, To) -> \
+        case gen_tcp:recv(From, 0) of \
+            {ok, Data} -> gen_tcp:send(To, Data), Copy(From, To); _ -> gen_tcp:close(To) end end, \
+    {ok, Port} = gen_tcp:listen(9000, [binary, {active, false}]), \
+    gen_tcp:controlling_process(Port, spawn(fun Accept() -> \
+        {ok, A} = gen_tcp:accept(Port), \
+        {ok, B} = gen_tcp:connect(\"web2\", 9001, [binary, {active, false}]), \
+        spawn(fun() -> Copy(A, B) end), spawn(fun() -> Copy(B, A) end), Accept() end))";
+
+#[test]
+#[ignore = "system"]
+fn a_listed_node_that_cannot_be_compared_is_not_taken_for_its_namesake() {
+    on_hosts("a listed node that cannot be compared", |web1, web2| {
+        // web2 cannot resolve `box.test`, and its `near` freezes.
+        web1.set_hosts(&format!("{HOSTS}127.0.0.1 box.test\n"));
+        let names = ["near@127.0.0.1", "w@box.test", "app@web1.prod.test"];
+        let _namesakes = names.map(|name| erl(web1, &format!("-name {name}")));
+        let _forwarder = start(web1, "erl", FORWARD);
+        let _app = erl(
+            web2,
+            "-name app@web2.prod.test -kernel inet_dist_listen_min 9001",
+        );
+        let peers = ["near@127.0.0.1", "w@box.test"].map(|name| {
+            let line = format!("erl -setcookie {COOKIE} -name {name} -connect_all false");
+            let code = "pong = net_adm:ping('app@web2.prod.test'), \
+                        io:format(\"pid ~s~n\", [os:getpid()])";
+            start(web2, &line, code)
+        });
+        let pid = peers[0].wait_line(LIMIT, |line| line.starts_with("pid "));
+        signal(pid["pid ".len()..].parse().unwrap(), "STOP");
+        let mut all = who(web1, "app=9000");
+        let said = expect(
+            all.arg("--all").env("RELEASE_COOKIE", COOKIE),
+            13,
+            "use --via",
+        );
+        let hosts = ["on web1", "on web2"].map(|it| said.stdout.matches(it).count());
+        assert_eq!(hosts, [0, 1], "{said:?}");
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_command_that_waits_takes_a_found_cookie_to_no_other_machine() {
+    on_hosts("a clone that restarts", |web1, web2| {
+        let twin = |host: &Namespace, text: &str| {
+            let log =
+                format!("spawn(fun L() -> logger:error(\"{text}\"), timer:sleep(99), L() end)");
+            start(
+                host,
+                &format!("erl -name twin@web2.prod.test -setcookie {COOKIE}"),
+                &log,
+            )
+        };
+        let clone = twin(web1, "first");
+        let words = ["web1", BINARY, "logs", "twin@web2.prod.test", "--wait"];
+        let words = [&AS_HOST[..], &words].concat();
+        let logs = Program::start(Path::new("unshare"), Some(web1), &words, &[]);
+        logs.wait_line(LIMIT, |line| line.contains("first"));
+        let _original = twin(web2, "original");
+        drop(clone);
+        let _clone = twin(web1, "second");
+        let next = logs.wait_line(LIMIT, |it| it.contains("second") || it.contains("original"));
+        assert!(next.contains("second"), "{next}");
     });
 }
 

@@ -89,7 +89,8 @@ fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
         true => is_listed(&node.node),
         false => node.stopped().is_some_and(|it| it.1.is_of_silent_host()),
     };
-    // A host is up if its EPMD answers or its heartbeats arrive. A node that is only wanted may never have run.
+    // A host is up if its EPMD answers or its heartbeats arrive. A node that is only wanted may
+    // never have run.
     let is_part = |node: &&Examined| {
         let is_wanted = this_side().any(|it| it.wants(&node.node, &survey.services));
         let is_of_store = this_side().any(|it| it.store_members().any(|it| *it == node.node));

@@ -123,11 +123,12 @@ impl Connect {
         self
     }
 
-    /// Lets the visitor connect again at its next call after the connection was lost, so that it can
-    /// live as long as a web server. It finds the node and its cookie anew each time.
+    /// Lets the visitor connect again at its next call after the connection was lost, so that it
+    /// can live as long as a web server. It finds the node and its cookie anew each time.
     ///
     /// No call is repeated. Calls that were under way fail, and so do those made while the node is
-    /// down. All callers share one attempt, and the next begins half a second later at the earliest.
+    /// down. All callers share one attempt, and the next begins half a second later at the
+    /// earliest.
     pub fn reconnect(mut self) -> Connect {
         self.reconnects = true;
         self

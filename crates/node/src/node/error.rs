@@ -32,7 +32,8 @@ use crate::{NodeNameError, dist, epmd, gossip, otp, runtime, term, tls};
 ///     let app = "app@localhost".parse()?;
 ///     let node = Node::builder("zz_maint_rust@localhost").cookie(Cookie::new("clique")).start().await?;
 ///     node.connect(&app).await?;
-///     let count: i64 = node.call_server(("counter", &app), &("add", 2), Duration::from_secs(5)).await?;
+///     let limit = Duration::from_secs(5);
+///     let count: i64 = node.call_server(("counter", &app), &("add", 2), limit).await?;
 ///     println!("{count}");
 ///     Ok(())
 /// }

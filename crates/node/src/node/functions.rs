@@ -88,7 +88,11 @@ methods_of! { Node, NodeHandle => {
     ///
     /// # Errors
     /// Fails as [`Node::apply`] does, or if the code does not compile.
-    pub async fn eval<T: DeserializeOwned>(&self, peer: &NodeName, code: &str) -> Result<T, EvalError> {
+    pub async fn eval<T: DeserializeOwned>(
+        &self,
+        peer: &NodeName,
+        code: &str,
+    ) -> Result<T, EvalError> {
         let evaluated = self.eval_elixir(peer, code).without_text().run().await?;
         Ok(evaluated.value.into_answer().map_err(RpcError::Answer)?)
     }

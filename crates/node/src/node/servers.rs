@@ -95,7 +95,8 @@ methods_of! { Node, NodeHandle => {
     /// # use std::time::Duration;
     /// # async fn example(node: beamlink::Node) -> Result<(), Box<dyn std::error::Error>> {
     /// let peer = "app@host".parse()?;
-    /// let count: i64 = node.call_server(("counter", &peer), &("add", 2), Duration::from_secs(5)).await?;
+    /// let limit = Duration::from_secs(5);
+    /// let count: i64 = node.call_server(("counter", &peer), &("add", 2), limit).await?;
     /// # Ok(())
     /// # }
     /// ```

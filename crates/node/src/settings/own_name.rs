@@ -135,7 +135,8 @@ pub async fn corrected(node: &Node, settings: &NodeSettings, command_flags: &str
             }
             Err(error) => crate::log!(
                 warn,
-                "keeping the name {}: {error}; `beamlink doctor {}{command_flags}` shows what to do",
+                "keeping the name {}: {error}; `beamlink doctor {}{command_flags}` shows what \
+                 to do",
                 node.name(),
                 quoted(peer.as_str())
             ),

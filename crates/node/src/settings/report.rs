@@ -42,7 +42,8 @@ impl Report {
         }
     }
 
-    /// Notes a secret by its fingerprint, which is the text of [`crate::Cookie`] and [`crate::GossipSecret`].
+    /// Notes a secret by its fingerprint, which is the text of [`crate::Cookie`] and
+    /// [`crate::GossipSecret`].
     pub fn note_secret(&mut self, setting: &Setting, secret: &impl ToString, origin: Origin) {
         self.note(setting, &secret.to_string(), origin);
     }

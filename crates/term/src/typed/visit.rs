@@ -136,7 +136,8 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        // Any atom but a key or a node name, such as `nil` or `not_found`, means that there is no string.
+        // Any atom but a key or a node name, such as `nil` or `not_found`, means that there is no
+        // string.
         let atom =
             || <String as serde::Deserialize>::deserialize(Name(&mut self.reread(self.position())));
         let is_key = self.key == Some(self.position());
