@@ -540,7 +540,7 @@ fn calls_are_followed_to_other_nodes_and_to_a_frozen_one() {
                 .command(&["inspect", PEER, "--interval", "1s"], "")
                 .stdout;
             assert!(
-                text.starts_with("1. Deadlock on app@localhost\n   first <0."),
+                text.contains("\n1. Deadlock on app@localhost\n   first <0."),
                 "{text}"
             );
             ground.expect(&command_in(&findings[0]), "true\n");

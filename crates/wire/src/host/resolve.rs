@@ -110,68 +110,88 @@ impl Plan {
     }
 }
 
+/// The EPMD whose nodes count in a search.
+#[derive(Clone, Copy)]
+enum Epmd {
+    Only(u16),
+    Any { preferred: Option<u16> },
+}
+
 impl Survey {
-    /// Decides which node is meant, where to dial it, and whose settings apply.
+    /// Decides which node is meant, where to dial it, and whose settings apply. For a
+    /// [`Machine::WrittenOrThis`], [`Host::plan`](super::Host::plan) then asks the network whether
+    /// a found cookie may be used.
     ///
     /// # Errors
     /// See [`LocateError`].
     pub fn resolve(&self, given: &Given<'_>) -> Result<Plan, LocateError> {
-        let only = (given.node == ".").then(|| self.only(given)).transpose()?;
-        let text = only.map_or(given.node, |node| &node.name);
+        // What the user wrote. `.` and `--settings-of` each stand for a node of this host.
+        let dot = (given.node == ".").then(|| self.only(given)).transpose()?;
+        let text = dot.map_or(given.node, |node| &node.name);
         let peer = peer::parse(text, &self.name)?;
-        let chosen = given.settings_of.map(|name| self.chosen(name, given));
-        let chosen = chosen.transpose()?;
-        let epmd_port = (given.epmd_port)
-            .or(chosen.or(only).map(|node| node.epmd_port))
+        let lender = given.settings_of.map(|name| self.chosen(name, given));
+        let lender = lender.transpose()?;
+
+        // The machine, and the node if it runs here.
+        let searched_port = (given.epmd_port)
+            .or(lender.or(dot).map(|node| node.epmd_port))
             .or(self.unusual_port(&peer, given))
             .unwrap_or(DEFAULT_PORT);
-        let named = match only {
-            Some(only) => Some(only),
-            None => self.named(&peer, epmd_port, given)?,
+        let namesake = match dot {
+            Some(node) => Some(node),
+            None => self.namesake(&peer, searched_port, given)?,
         };
-        let model = chosen
-            .or(named.filter(|node| node.is_readable()))
-            .or(self.entrance(&peer, epmd_port, given))
-            .or(named);
+        let local = namesake.filter(|node| is_dialled(node, &peer, given));
+        let machine = self.machine(&peer, local, given);
 
-        // A port may be forwarded to another node, for which the user has given a cookie.
-        let is_forwarded = |node: &Running| {
-            let is_exact = text.contains('@') && node.is_called(&peer.node);
-            peer.port.is_some() && given.has_cookie && !is_exact
-        };
-        let local = named.filter(|node| peer.host.is_none() && !is_forwarded(node));
-        let machine = match &peer.host {
-            Some(host) => Machine::At(host.clone()),
-            None if only.is_some() || self.means_this_host(&peer, local, given) => Machine::This,
-            None if local.is_some() && self.lead != Lead::Here => Machine::WrittenOrThis,
-            None => Machine::Written,
-        };
+        // The settings that the user has not given come from a running node, the model.
+        let model = lender.or_else(|| self.model(namesake, &peer, searched_port, given));
+        let epmd_port = given.epmd_port.or(model.map(|it| it.epmd_port));
         let fixed_port = model.and_then(Running::fixed_port);
-        let may_lend = self.is_far_end || chosen.or(local).is_some();
+        let may_lend_cookie = self.is_far_end || lender.is_some() || local.is_some();
+        let has_cookie_to_lend = may_lend_cookie && model.is_some_and(Running::is_readable);
         Ok(Plan {
             text: text.to_owned(),
             machine,
-            epmd_port: given
-                .epmd_port
-                .or(model.map(|it| it.epmd_port))
-                .unwrap_or(epmd_port),
+            epmd_port: epmd_port.unwrap_or(searched_port),
             peer_port: given.peer_port.or(fixed_port.filter(|_| !given.asks_epmd)),
             local: local.cloned(),
             model: model.cloned(),
-            takes_cookie: !given.has_cookie && may_lend && model.is_some_and(Running::is_readable),
-            hint: self.hint(&peer, chosen.or(local), given.epmd_port),
+            takes_cookie: !given.has_cookie && has_cookie_to_lend,
+            hint: self.hint(&peer, lender.or(local), given.epmd_port),
             peer,
         })
     }
 
-    /// Returns whether the user has named this host, whatever its name resolves to.
-    fn means_this_host(&self, peer: &Peer, local: Option<&Running>, given: &Given<'_>) -> bool {
+    /// The written host decides. A `local` node of that name only adds the manual's exception.
+    fn machine(&self, peer: &Peer, local: Option<&Running>, given: &Given<'_>) -> Machine {
         // Printed commands have the node's full name, which on a clone leads to the original.
-        let is_chosen = given.settings_of.is_some_and(|name| {
+        let is_own_lender = given.settings_of.is_some_and(|name| {
             !name.contains(['@', '=']) && local.is_some() && self.chosen(name, given).ok() == local
         });
-        let dials_as_written = peer.port.is_some() && local.is_none() && given.node.contains('@');
-        is_chosen || self.is_own_host(peer.node.host()) && !dials_as_written
+        // `db@localhost=9000` is a tunnel, at exactly that address.
+        let is_tunnel = peer.port.is_some() && local.is_none() && given.node.contains('@');
+        match &peer.host {
+            Some(host) => Machine::At(host.clone()),
+            None if given.node == "." || is_own_lender => Machine::This,
+            None if self.is_own_host(peer.node.host()) && !is_tunnel => Machine::This,
+            None if local.is_some() && self.lead != Lead::Here => Machine::WrittenOrThis,
+            None => Machine::Written,
+        }
+    }
+
+    /// Returns the namesake, or the entrance at a far end if the namesake's files cannot be read.
+    fn model<'a>(
+        &'a self,
+        namesake: Option<&'a Running>,
+        peer: &Peer,
+        epmd_port: u16,
+        given: &Given<'_>,
+    ) -> Option<&'a Running> {
+        match namesake {
+            Some(node) if node.is_readable() => Some(node),
+            _ => self.entrance(peer, epmd_port, given).or(namesake),
+        }
     }
 
     /// Returns the port of another EPMD that takes the place of the usual one, which does not run.
@@ -191,19 +211,20 @@ impl Survey {
         )
     }
 
-    /// Returns the node of the host that `peer` names.
-    fn named(
+    /// Returns the node of the host that has the name in `peer`.
+    fn namesake(
         &self,
         peer: &Peer,
         epmd_port: u16,
         given: &Given<'_>,
     ) -> Result<Option<&Running>, LocateError> {
+        let (leads_here, preferred) = (self.leads_here(peer), Some(epmd_port));
         match peer.port.or(given.peer_port) {
             None if peer.host.is_some() => Ok(None),
-            None => self.best(peer, self.leads_here(peer), Some(epmd_port), None),
+            None => self.best(peer, leads_here, Epmd::Only(epmd_port)),
             // A port makes EPMD irrelevant, and decides between several nodes.
             Some(_) => Ok(self
-                .best(peer, self.leads_here(peer), None, Some(epmd_port))
+                .best(peer, leads_here, Epmd::Any { preferred })
                 .unwrap_or(None)),
         }
     }
@@ -214,7 +235,7 @@ impl Survey {
         let has_port = peer.port.or(given.peer_port).is_some();
         let only = self.only(given).ok();
         let only = only.filter(|node| has_port || node.epmd_port == epmd_port);
-        let namesake = || self.best(peer, true, Some(epmd_port), None).ok().flatten();
+        let namesake = || self.best(peer, true, Epmd::Only(epmd_port)).ok().flatten();
         only.or_else(namesake).filter(|_| self.is_far_end)
     }
 
@@ -225,23 +246,26 @@ impl Survey {
         }
         let peer = peer::parse(text, &self.name)?;
         let is_here = self.is_own_host(peer.node.host());
-        let port = given.epmd_port.unwrap_or(DEFAULT_PORT);
-        let node = match self.best(&peer, is_here, Some(port), None) {
+        let (port, preferred) = (given.epmd_port.unwrap_or(DEFAULT_PORT), given.epmd_port);
+        let node = match self.best(&peer, is_here, Epmd::Only(port)) {
             Ok(Some(node)) if !text.contains('@') => Some(node),
-            _ => self.best(&peer, is_here, None, given.epmd_port)?,
+            _ => self.best(&peer, is_here, Epmd::Any { preferred })?,
         };
         node.ok_or_else(|| LocateError::NotRunning(self.describe(given.epmd_port), text.to_owned()))
     }
 
-    /// Returns the node that fits `peer` best, among those of the EPMD at `required`. Of several,
-    /// the one of exactly that name goes first, then the one at `preferred`, then our own.
+    /// Returns the node that fits `peer` best. Unless its host `leads_here`, only the exact name
+    /// fits. Of several, the exact one goes first, then that of the preferred EPMD, then our own.
     fn best(
         &self,
         peer: &Peer,
         leads_here: bool,
-        required: Option<u16>,
-        preferred: Option<u16>,
+        epmd: Epmd,
     ) -> Result<Option<&Running>, LocateError> {
+        let (required, preferred) = match epmd {
+            Epmd::Only(port) => (Some(port), None),
+            Epmd::Any { preferred } => (None, preferred),
+        };
         let is_exact = |node: &Running| {
             node.is_called(&peer.node)
                 || node.host.is_none() && is_same(peer.node.host(), &self.name)
@@ -297,6 +321,14 @@ impl Survey {
         flags.extend(lender.map(|name| format!("--settings-of={}", quoted(&name))));
         flags
     }
+}
+
+/// Returns whether `peer` leads to this namesake. After an `=`, it can lead to another node: at
+/// another host, or through a forwarded port for whose node the user has given a cookie.
+fn is_dialled(namesake: &Running, peer: &Peer, given: &Given<'_>) -> bool {
+    let is_exact = given.node.contains('@') && namesake.is_called(&peer.node);
+    let may_be_forwarded = peer.port.is_some() && given.has_cookie && !is_exact;
+    peer.host.is_none() && !may_be_forwarded
 }
 
 #[cfg(test)]
