@@ -120,7 +120,17 @@ impl Host {
                     None,
                 )
             };
-            if ask(Machine::WrittenOrThis) != ask(Machine::This) {
+            let has_epmd = |address| {
+                TcpStream::connect_timeout(&(address, plan.epmd_port).into(), epmd::TIME_LIMIT)
+                    .is_ok()
+            };
+            let leads_elsewhere = match (ask(Machine::WrittenOrThis), ask(Machine::This)) {
+                (None, None) => N::addresses(plan.peer.node.host())
+                    .into_iter()
+                    .any(has_epmd),
+                (written, this) => written != this,
+            };
+            if leads_elsewhere {
                 let name = plan.peer.node.name();
                 plan.hint = Some(format!(
                     "{} leads to another machine; write {name} for the node of this host",

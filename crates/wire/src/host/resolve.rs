@@ -1,5 +1,6 @@
 //! Decides the route to a node, from what the user gave and what runs on the host. It does no I/O.
-//! docs/CONNECTING.md begins with the rule that it follows.
+//! docs/CONNECTING.md begins with the rule that it follows. The *far end* is the host to which
+//! `--via` leads.
 
 use super::Beam;
 use super::peer::{self, Peer};
@@ -197,18 +198,18 @@ impl Survey {
     /// Returns the port of another EPMD that takes the place of the usual one, which does not run.
     fn unusual_port(&self, peer: &Peer, given: &Given<'_>) -> Option<u16> {
         let is_meant = |node: &&Running| node.alive_name() == peer.node.name();
+        if self.has_usual_epmd || self.at(Some(DEFAULT_PORT)).any(|node| is_meant(&node)) {
+            return None;
+        }
+        let only = self.only(given).ok();
         let node = match self.is_far_end {
-            true => (self
-                .one_of(self.at(None).filter(is_meant).collect(), None)
-                .ok()?)
-            .or(self.only(given).ok()),
-            false => (self.only(given).ok().filter(is_meant)).filter(|_| self.leads_here(peer)),
+            true => {
+                let namesakes = self.at(None).filter(is_meant).collect();
+                self.one_of(namesakes, None).ok()?.or(only)
+            }
+            false => only.filter(|node| is_meant(node) && self.leads_here(peer)),
         };
-        let has_namesake = self.at(Some(DEFAULT_PORT)).any(|node| is_meant(&node));
-        Some(
-            node.filter(|_| !self.has_usual_epmd && !has_namesake)?
-                .epmd_port,
-        )
+        Some(node?.epmd_port)
     }
 
     /// Returns the node of the host that has the name in `peer`.
@@ -232,11 +233,14 @@ impl Survey {
     /// Returns the node that lends its settings because the user has chosen its host as the way
     /// into the cluster.
     fn entrance(&self, peer: &Peer, epmd_port: u16, given: &Given<'_>) -> Option<&Running> {
+        if !self.is_far_end {
+            return None;
+        }
         let has_port = peer.port.or(given.peer_port).is_some();
         let only = self.only(given).ok();
         let only = only.filter(|node| has_port || node.epmd_port == epmd_port);
         let namesake = || self.best(peer, true, Epmd::Only(epmd_port)).ok().flatten();
-        only.or_else(namesake).filter(|_| self.is_far_end)
+        only.or_else(namesake)
     }
 
     /// Returns the node of `--settings-of`.
