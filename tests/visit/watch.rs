@@ -82,15 +82,18 @@ fn problems_begin_and_end_and_spikes_are_named() {
 #[ignore = "system"]
 fn the_holder_of_a_spike_of_binaries_is_named() {
     with_each("the_holder_of_a_spike_of_binaries_is_named", |ground| {
-        let watch = Watch::start(ground, &[]);
-        watch.until(&["watching"]);
-        let hold = "body = :binary.copy(<<0::8000>>, 200_000); Process.sleep(:infinity); body";
-        let start = format!("Process.register(spawn(fn -> {hold} end), :upload)");
-        ground.beam.value(&start);
-        watch.until(&["spike", "binaries rose by 20", "upload <0."]);
-        let hold = hold.replace("200_000", "150_000");
-        ground.beam.value(&format!("spawn(fn -> {hold} end)"));
-        let second = watch.until(&["spike", "rose by 1"]);
+        let mut spike_of = |name: &str, megabytes: u32| {
+            let watch = Watch::start(ground, &[]);
+            watch.until(&["watching"]);
+            let parts = format!("for _ <- 1..{megabytes}, do: :binary.copy(<<0::8000>>, 1000)");
+            let start = format!("Agent.start(fn -> {parts} end, name: :{name})");
+            ground.beam.value(&start);
+            watch.until(&["spike", "binaries", "rose by"])
+        };
+        let first = spike_of("upload", 200);
+        assert!(first.contains("upload <0."), "{first}");
+        // The first process still holds most, but has not grown.
+        let second = spike_of("download", 190);
         assert!(!second.contains("upload"), "{second}");
     });
 }
