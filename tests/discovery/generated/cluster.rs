@@ -99,6 +99,24 @@ impl Cluster {
         node
     }
 
+    /// Lets the members resolve the host name of `join`, as they resolve that of a new BEAM. The
+    /// namespaces all have the host name of this machine.
+    pub(super) fn resolve_guest(&self) {
+        let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
+        let (short, guest) = (
+            name.split(['.', '\n']).next().unwrap(),
+            self.address(MEMBERS),
+        );
+        let all = String::from_iter((0..HOSTS.len()).map(|at| self.line_of_hosts(at)));
+        for host in &self.network.hosts[..MEMBERS] {
+            host.set_hosts(&format!("127.0.0.1 localhost\n{all}{guest} {short}\n"));
+        }
+    }
+
+    fn line_of_hosts(&self, at: usize) -> String {
+        format!("{} {1}.internal {1}\n", self.address(at), HOSTS[at])
+    }
+
     pub(super) fn name(&self, at: usize) -> String {
         let is_odd = self.has(Fault::Basename) && self.case.strategy == Strategy::DnsCluster;
         let base = if is_odd && at == MEMBERS - 1 {
@@ -129,10 +147,9 @@ impl Cluster {
         for (at, host) in self.network.hosts.iter().enumerate() {
             let resolves = at == MEMBERS || !self.has(Fault::Resolver);
             let known = (0..HOSTS.len()).filter(|other| resolves || *other == at);
-            let line = |at: usize| format!("{} {1}.internal {1}\n", self.address(at), HOSTS[at]);
             host.set_hosts(&format!(
                 "127.0.0.1 localhost\n{}",
-                String::from_iter(known.map(line))
+                String::from_iter(known.map(|at| self.line_of_hosts(at)))
             ));
             let server = if resolves {
                 self.network.address(MEMBERS)

@@ -103,6 +103,7 @@ fn judge(mut cluster: Cluster) -> Result<(), String> {
     let mut beam = cluster.boot(MEMBERS);
     beam.wait_until(count, &MEMBERS.to_string(), LIMIT);
     beam.stop();
+    cluster.resolve_guest();
     let members: BTreeSet<String> = (0..MEMBERS).map(|at| cluster.name(at)).collect();
     let flags = cluster.discovery();
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
