@@ -78,7 +78,12 @@ fn differences(otp: &Otp, mut random: StdRng, count: usize) -> Result<Vec<String
 fn judge(mut cluster: Cluster) -> Result<(), String> {
     let (count, others) = ("length(Node.list())", (MEMBERS - 1).to_string());
     if let Some(fault) = cluster.case.fault {
-        let report = doctor(&cluster);
+        let mut report = doctor(&cluster, &[]);
+        // libcluster sends no heartbeat while it dials a closed port. The remedy then says to name
+        // the nodes.
+        if fault == case::Fault::ClosedPort && report.blames(&["node-alone"]).is_ok() {
+            report = doctor(&cluster, &[&cluster.name(0), &cluster.name(1)]);
+        }
         if cluster.nodes.iter_mut().all(|it| it.value(count) == others) {
             return Err("the fault does not keep the members apart".to_owned());
         }
@@ -98,7 +103,7 @@ fn judge(mut cluster: Cluster) -> Result<(), String> {
     for node in &mut cluster.nodes {
         node.wait_until(count, &others, LIMIT);
     }
-    doctor(&cluster).is_healthy()?;
+    doctor(&cluster, &[]).is_healthy()?;
 
     let mut beam = cluster.boot(MEMBERS);
     beam.wait_until(count, &MEMBERS.to_string(), LIMIT);
@@ -113,11 +118,12 @@ fn judge(mut cluster: Cluster) -> Result<(), String> {
     Ok(())
 }
 
-fn doctor(cluster: &Cluster) -> Report {
+fn doctor(cluster: &Cluster, nodes: &[&str]) -> Report {
     Report::of(
         cluster
             .network
             .command(0, &["doctor"])
+            .args(nodes)
             .envs(cluster.variables()),
     )
 }
