@@ -62,7 +62,7 @@ fn a_starved_node_gives_notes_and_its_totals() {
                 let said = ground.command(&["inspect", PEER, "--timeout", "30s"], "");
                 assert_eq!(said.status, Some(16), "{said:?}");
                 assert!(said.stderr.contains("is slow: after"), "{said:?}");
-                for part in ["sent only its totals", "MB used", "processes 100"] {
+                for part in ["sent only its totals", "MB used", "MB, binaries"] {
                     assert!(said.stdout.contains(part), "{part}: {said:?}");
                 }
             },
