@@ -6,7 +6,6 @@ mod listed;
 mod properties;
 mod refusals;
 mod scale;
-mod simulation;
 
 use std::time::Duration;
 

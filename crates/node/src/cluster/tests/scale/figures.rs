@@ -36,7 +36,7 @@ impl Sim {
     }
 
     /// To no BEAM did one guest come twice within ten seconds.
-    fn nobody_flapped(&self) {
+    pub(super) fn nobody_flapped(&self) {
         for node in self.nodes.iter().skip(self.guests) {
             let mut last: BTreeMap<usize, Duration> = BTreeMap::new();
             for (at, guest) in &node.met {

@@ -8,6 +8,9 @@ impl Sim {
     pub(super) fn linked(&mut self, node: usize, peer: usize, link: (u64, End)) {
         let (now, name) = (self.now, self.nodes[peer].name.clone());
         let is_guest = peer < self.guests;
+        let age = now - self.nodes[peer].born;
+        let is_booting = !is_guest && age < BOOT;
+        assert!(!is_booting, "{name} was dialled {age:?} after its birth");
         let it = &mut self.nodes[node];
         it.links.insert(peer, link);
         it.met.push((now, if is_guest { Some(peer) } else { None }));
@@ -50,7 +53,7 @@ impl Sim {
     }
 
     /// The links of a node, in an order that does not depend on a hash.
-    fn links_of(&self, node: usize) -> Vec<(usize, (u64, End))> {
+    pub(super) fn links_of(&self, node: usize) -> Vec<(usize, (u64, End))> {
         let links = self.nodes[node].links.iter();
         let mut links: Vec<_> = links.map(|(peer, link)| (*peer, *link)).collect();
         links.sort_unstable();

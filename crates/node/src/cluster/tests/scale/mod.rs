@@ -5,6 +5,7 @@
 //! `SCALE=10000` (`scripts/conformance` sets it) for the full size; a test runs a tenth of it or less. A line that begins
 //! with `scale:` is what was measured.
 
+mod churn;
 mod figures;
 mod handshakes;
 mod links;
@@ -136,6 +137,8 @@ struct Node {
     dials: usize,
     /// When its connections came up, and which of them are those of a guest.
     met: Vec<(Duration, Option<usize>)>,
+    /// Whether it dials the nodes that it hears, if it is a BEAM.
+    dials_heard: bool,
 }
 
 struct Sim {
@@ -205,6 +208,7 @@ impl Sim {
                 most_errands: 0,
                 dials: 0,
                 met: Vec::new(),
+                dials_heard: true,
             });
             sim.after(Duration::ZERO, What::Boot { of: n });
         }
@@ -343,6 +347,7 @@ impl Sim {
                 membership.heard(now, &name, address);
                 self.pump(at);
             } else if now >= node.born + BOOT
+                && node.dials_heard
                 && let Some(id) = node.table.dial(&name)
             {
                 self.dial(at, of, id);
