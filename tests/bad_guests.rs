@@ -73,10 +73,9 @@ fn story(name: &'static str, then: Vec<Step>, asked: &str, pairs: usize) -> Scen
 #[test]
 #[ignore = "long, alone"]
 fn a_bad_guest_is_found_to_be_harm() {
-    let name = "a_bad_guest_is_found_to_be_harm";
     let otp = match Otp::host() {
         Ok(otp) => otp,
-        Err(missing) => return interop::skip(name, &missing),
+        Err(missing) => return missing.skip(),
     };
     let waiting = Mutex::new(GUESTS.iter().collect::<Vec<_>>());
     let wrong = Mutex::new(Vec::new());
@@ -100,7 +99,7 @@ fn a_bad_guest_is_found_to_be_harm() {
             );
             let found = match story.compare(std::slice::from_ref(&otp), Guest::Beam(&deeds)) {
                 Ok(found) => found.harm,
-                Err(missing) => return interop::skip(name, &missing),
+                Err(missing) => return missing.skip(),
             };
             let has = |kind: &Kind| found.iter().any(|harm| harm.kind == *kind);
             let is_right = kinds.iter().all(has) && (!kinds.is_empty() || found.is_empty());
@@ -123,10 +122,9 @@ fn a_bad_guest_is_found_to_be_harm() {
 #[test]
 #[ignore = "long, alone"]
 fn a_guest_that_starves_is_found_to_be_harm() {
-    let name = "a_guest_that_starves_is_found_to_be_harm";
     let otp = match Otp::host() {
         Ok(otp) => otp,
-        Err(missing) => return interop::skip(name, &missing),
+        Err(missing) => return missing.skip(),
     };
     // Several questions: five calls in a row may all fall into the time that it has.
     let asked = "ping monitor_absent remote_spawn rpc_multicall sys_get_status";
@@ -138,7 +136,7 @@ fn a_guest_that_starves_is_found_to_be_harm() {
             let slow = kinds.any(|kind| matches!(kind, Kind::Probe | Kind::Together));
             assert!(slow, "{:?}", found.harm);
         }
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
@@ -174,7 +172,7 @@ fn the_conformance_run_fails_for_a_guest_that_does_harm_in_three_of_ten_runs() {
     let report = String::from_utf8(output.stdout).unwrap();
     if let Some((_, reason)) = report.split_once("not run: ") {
         let reason = reason.split(" |").next().unwrap().to_owned();
-        return interop::skip("the conformance run", &Missing(reason));
+        return Missing(reason).skip();
     }
     assert_eq!(output.status.code(), Some(1), "{report}");
     assert!(report.contains("all 10 runs with beamlink"), "{report}");
@@ -203,7 +201,7 @@ fn a_loss_counts_in_a_run_that_is_given_up() {
     let scenario = Scenario::new("a step fails", 2, steps);
     let found = match Otp::host().and_then(|otp| scenario.compare(&[otp], Guest::Beam(":ok"))) {
         Ok(found) => found,
-        Err(missing) => return interop::skip("a run that is given up", &missing),
+        Err(missing) => return missing.skip(),
     };
     assert!(found.pairs[0][0].given_up.is_some());
     assert_eq!(found.counts()[&Incident::UntracedLoss], [2, 2]);

@@ -21,7 +21,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// Runs `test` with a node that exports `sums:add/2`, and with its port.
 fn with_node(test: impl FnOnce(&Loopback, &Node, u16)) {
     let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LIMIT));
-    on_ground("other clients", host, |host| {
+    on_ground(host, |host| {
         let port = interop::tcp();
         let node = host.run(host.builder(OWN).dist_port(port).start()).unwrap();
         node.export("sums", "add", |(one, other): (i64, i64)| Ok(one + other));

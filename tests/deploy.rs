@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use interop::{Beamlink, BeamlinkOptions, Missing, skip};
+use interop::{Beamlink, BeamlinkOptions, Missing};
 use serde_json::Value;
 use yaml_rust2::{Yaml, YamlLoader};
 
@@ -80,7 +80,7 @@ fn systemd_finds_no_fault_in_the_units() {
         .output()
         .is_err()
     {
-        return skip("the units", &Missing("no systemd-analyze".to_owned()));
+        return Missing("no systemd-analyze".to_owned()).skip();
     }
     let folder = tempfile::tempdir().unwrap();
     let files = ["beamlink.service", "beamlink-epmd.service"].map(|name| {
@@ -380,7 +380,7 @@ fn prometheus_finds_no_fault_in_the_alerts() {
         promtool.args([what, "rules"]);
         match promtool.arg(path("deploy/prometheus").join(file)).output() {
             Ok(output) => assert!(output.status.success(), "{output:?}"),
-            Err(error) => skip("the alerts", &Missing(format!("promtool: {error}"))),
+            Err(error) => Missing(format!("promtool: {error}")).skip(),
         }
     }
 }
@@ -454,7 +454,7 @@ fn the_stack_s_health_check_knows_the_fixture_and_exesdb() {
                 let last = said.lines().last();
                 assert_eq!(last, Some(expected), "{output:?}");
             }
-            Err(error) => skip("the health check", &Missing(format!("elixir: {error}"))),
+            Err(error) => Missing(format!("elixir: {error}")).skip(),
         }
     }
 }

@@ -23,9 +23,9 @@ const SHORT: Duration = Duration::from_secs(1);
 
 /// Ends the test, loudly, when a program is not installed.
 macro_rules! needs {
-    ($program:literal, $test:literal) => {
+    ($program:literal) => {
         if let Err(missing) = interop::installed($program) {
-            return interop::skip($test, &missing);
+            return missing.skip();
         }
     };
 }
@@ -166,7 +166,7 @@ async fn keeper(mode: EpmdMode, port: u16) -> EpmdKeeper {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_client_and_otps_epmd_understand_each_other() {
-    needs!("epmd", "the_client_and_otps_epmd_understand_each_other");
+    needs!("epmd");
     let port = interop::tcp();
     let _epmd = otp_epmd(port);
     let mut entry = NodeEntry::new("ñandú", 9100, NodeType::Hidden);
@@ -200,10 +200,7 @@ async fn the_client_and_otps_epmd_understand_each_other() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_back_after_otps_epmd_was_killed_and_restarted() {
-    needs!(
-        "epmd",
-        "a_node_is_back_after_otps_epmd_was_killed_and_restarted"
-    );
+    needs!("epmd");
     let port = interop::tcp();
     let mut epmd = otp_epmd(port);
     let keeper = keeper(EpmdMode::External, port).await;
@@ -220,7 +217,7 @@ async fn a_node_is_back_after_otps_epmd_was_killed_and_restarted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_serves_when_otps_epmd_does_not_come_back() {
-    needs!("epmd", "a_node_serves_when_otps_epmd_does_not_come_back");
+    needs!("epmd");
     let port = interop::tcp();
     let mut epmd = otp_epmd(port);
     let keeper = keeper(EpmdMode::Auto, port).await;
@@ -237,7 +234,7 @@ async fn a_node_serves_when_otps_epmd_does_not_come_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn otps_tools_read_our_epmd() {
-    needs!("epmd", "otps_tools_read_our_epmd");
+    needs!("epmd");
     let port = interop::tcp();
     let _keeper = keeper(EpmdMode::Embedded, port).await;
     let up = format!("epmd: up and running on port {port} with data:\n");
@@ -298,7 +295,7 @@ async fn who_has_lost_its_name_dials_nobody_until_it_has_it_back() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn beams_find_each_other_and_us_through_our_epmd() {
-    needs!("erl", "beams_find_each_other_and_us_through_our_epmd");
+    needs!("erl");
     let port = interop::tcp();
     let _keeper = keeper(EpmdMode::Auto, port).await;
     let _one = beam(port, "one");
@@ -319,7 +316,7 @@ async fn beams_find_each_other_and_us_through_our_epmd() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_beams_name_is_its_own_until_it_is_killed() {
-    needs!("erl", "a_beams_name_is_its_own_until_it_is_killed");
+    needs!("erl");
     let port = interop::tcp();
     let _epmd = our_epmd(port, &[]);
     let mut first = beam(port, "same");
@@ -336,7 +333,7 @@ async fn a_beams_name_is_its_own_until_it_is_killed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn beams_come_back_when_another_of_us_takes_over() {
-    needs!("erl", "beams_come_back_when_another_of_us_takes_over");
+    needs!("erl");
     let port = interop::tcp();
     let first = our_epmd(port, &[]);
     let keeper = keeper(EpmdMode::Auto, port).await;

@@ -89,8 +89,7 @@ fn built(example: &str) -> PathBuf {
 #[test]
 #[ignore = "system"]
 fn gen_server_is_a_store_that_elixir_uses() {
-    let name = "gen_server_is_a_store_that_elixir_uses";
-    on_ground(name, Example::new("gen_server", &[], &[]), |mut ground| {
+    on_ground(Example::new("gen_server", &[], &[]), |mut ground| {
         ground.expect("Node.connect(rust)", "true");
         let call = |request: &str| format!("GenServer.call({{:store, rust}}, {request})");
         ground.expect(&call("{:fetch, :colour}"), ":error");
@@ -137,9 +136,8 @@ fn gen_server_is_a_store_that_elixir_uses() {
 #[test]
 #[ignore = "system"]
 fn supervised_server_outlives_the_node_that_it_calls() {
-    let name = "supervised_server_outlives_the_node_that_it_calls";
     let ground = Example::new("supervised_server", &[], &[APP]);
-    on_ground(name, ground, |mut ground| {
+    on_ground(ground, |mut ground| {
         let get = "GenServer.call({:cache, rust}, {:get, :colour})";
         let state = ":sys.get_state({:cache, rust})";
         // It answers each call with its request.
@@ -170,9 +168,8 @@ fn supervised_server_outlives_the_node_that_it_calls() {
 #[test]
 #[ignore = "system"]
 fn push_to_liveview_updates_the_subscribers_of_the_endpoint() {
-    let name = "push_to_liveview_updates_the_subscribers_of_the_endpoint";
     let ground = Example::new("push_to_liveview", &[], &[]);
-    on_ground(name, ground, |mut ground| {
+    on_ground(ground, |mut ground| {
         ground.expect("Fixture.PubSub.start(MyApp.PubSub, 1)", ":ok");
         ground.expect("Fixture.PubSub.listen(MyApp.PubSub, \"service\")", ":ok");
         ground.expect("Node.connect(rust)", "true");
@@ -186,9 +183,8 @@ fn push_to_liveview_updates_the_subscribers_of_the_endpoint() {
 #[test]
 #[ignore = "system"]
 fn react_to_events_answers_each_order_by_an_invoice() {
-    let name = "react_to_events_answers_each_order_by_an_invoice";
     let ground = Example::new("react_to_events", &[], &[]);
-    on_ground(name, ground, |mut ground| {
+    on_ground(ground, |mut ground| {
         ground.expect("Fixture.PubSub.start(MyApp.PubSub, 1)", ":ok");
         ground.expect("Fixture.PubSub.listen(MyApp.PubSub, \"invoices\")", ":ok");
         ground.expect("Node.connect(rust)", "true");
@@ -208,43 +204,37 @@ fn react_to_events_answers_each_order_by_an_invoice() {
 #[test]
 #[ignore = "system"]
 fn rpc_function_answers_as_a_module_of_elixir_would() {
-    let name = "rpc_function_answers_as_a_module_of_elixir_would";
-    on_ground(
-        name,
-        Example::new("rpc_function", &[], &[]),
-        |mut ground| {
-            ground.expect("Node.connect(rust)", "true");
-            ground.expect(
-                ":erpc.call(rust, Text, :words, [\"to be or not to be\"])",
-                "%{\"be\" => 2, \"not\" => 1, \"or\" => 1, \"to\" => 2}",
-            );
-            ground.expect(":rpc.call(rust, Text, :ratio, [\"42\", \"7\"])", "6");
-            ground.expect(
+    on_ground(Example::new("rpc_function", &[], &[]), |mut ground| {
+        ground.expect("Node.connect(rust)", "true");
+        ground.expect(
+            ":erpc.call(rust, Text, :words, [\"to be or not to be\"])",
+            "%{\"be\" => 2, \"not\" => 1, \"or\" => 1, \"to\" => 2}",
+        );
+        ground.expect(":rpc.call(rust, Text, :ratio, [\"42\", \"7\"])", "6");
+        ground.expect(
             "try do :erpc.call(rust, Text, :ratio, [\"1\", \"0\"]) rescue error -> error.__struct__ end",
             "ErlangError",
         );
-            ground.expect(
+        ground.expect(
             "try do :erpc.call(rust, Text, :ratio, [\"1\", \"zero\"]) rescue error -> elem(error.original, 1) end",
             "{:rust_error, \"invalid digit found in string\"}",
         );
-            ground.expect(
-                "\"127.0.0.1\" in :erpc.call(rust, Text, :resolve, [\"localhost\", 80])",
-                "true",
-            );
-            ground.expect(
-                "match?({:badrpc, {:EXIT, {:undef, _}}}, :rpc.call(rust, File, :cwd, []))",
-                "true",
-            );
-            ground.end();
-        },
-    );
+        ground.expect(
+            "\"127.0.0.1\" in :erpc.call(rust, Text, :resolve, [\"localhost\", 80])",
+            "true",
+        );
+        ground.expect(
+            "match?({:badrpc, {:EXIT, {:undef, _}}}, :rpc.call(rust, File, :cwd, []))",
+            "true",
+        );
+        ground.end();
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn metrics_hears_how_processes_of_elixir_end() {
-    let name = "metrics_hears_how_processes_of_elixir_end";
-    on_ground(name, Example::new("metrics", &[], &[]), |mut ground| {
+    on_ground(Example::new("metrics", &[], &[]), |mut ground| {
         ground.expect("Node.connect(rust)", "true");
         ground.expect(
             "for reason <- [:normal, :normal, {:shutdown, :tired}] do \
@@ -273,9 +263,8 @@ fn metrics_hears_how_processes_of_elixir_end() {
 #[test]
 #[ignore = "system"]
 fn probe_shows_the_nodes_as_they_come_and_go() {
-    let name = "probe_shows_the_nodes_as_they_come_and_go";
     let ground = Example::new("probe", &[("PROBE_SECONDS", "1")], &[APP]);
-    on_ground(name, ground, |mut ground| {
+    on_ground(ground, |mut ground| {
         ground.expect_soon("Node.ping(rust)", ":pong");
         let probe = &ground.example;
         probe.wait_line(LIMIT, |line| line == "nodeup app@localhost");
@@ -345,7 +334,7 @@ fn service_joins_from_an_env_file_with_its_server_ready() {
         Ok(())
     });
     if let Err(missing) = joined {
-        interop::skip("service_joins_from_an_env_file", &missing);
+        missing.skip();
     }
 }
 
@@ -404,7 +393,7 @@ fn service_serves_three_exesdb_nodes_through_a_restart() {
         Ok(())
     });
     if let Err(missing) = served {
-        interop::skip("service_serves_three_exesdb_nodes", &missing);
+        missing.skip();
     }
 }
 
@@ -431,7 +420,7 @@ fn join_is_found_by_gossip() {
         Ok(())
     });
     if let Err(missing) = joined {
-        interop::skip("join_is_found_by_gossip", &missing);
+        missing.skip();
     }
 }
 
@@ -448,13 +437,12 @@ fn the_server_of_the_tutorial_answers_as_shown() {
         page.contains(program),
         "examples/counter.rs and the program in docs/TUTORIAL.md differ"
     );
-    let name = "the_server_of_the_tutorial_answers_as_shown";
     let hosts = Bridge::new(&["node0"]);
-    on_ground(name, hosts, |(_bridge, hosts)| {
+    on_ground(hosts, |(_bridge, hosts)| {
         let host = &hosts[0];
         let (_epmd, mut beam) = match tutorial(host) {
             Ok(nodes) => nodes,
-            Err(missing) => return interop::skip(name, &missing),
+            Err(missing) => return missing.skip(),
         };
         let counter = Program::start(&built("counter"), Some(host), &[], &[]);
         beam.wait_until("Node.ping(:zz_maint_counter@localhost)", ":pong", LIMIT);

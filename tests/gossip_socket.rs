@@ -83,18 +83,24 @@ impl Host {
 }
 
 /// Runs `test` with two hosts, on a thread of its own that may change its namespace.
-fn on_two_hosts(name: &'static str, test: impl AsyncFnOnce(Host, Host) + Send + 'static) {
+fn on_two_hosts(test: impl AsyncFnOnce(Host, Host) + Send + 'static) {
     let body = move || match (Host::new(), Host::new()) {
         (Ok(left), Ok(right)) => block_on(test(left, right)),
-        (Err(error), _) | (_, Err(error)) => skipped(name, &format!("no namespaces: {error}")),
+        (Err(error), _) | (_, Err(error)) => skipped(&format!("no namespaces: {error}")),
     };
-    if let Err(panic) = thread::spawn(body).join() {
+    let name = thread::current().name().unwrap_or_default().to_owned();
+    if let Err(panic) = thread::Builder::new()
+        .name(name)
+        .spawn(body)
+        .unwrap()
+        .join()
+    {
         std::panic::resume_unwind(panic);
     }
 }
 
-fn skipped(name: &str, reason: &str) {
-    interop::skip(name, &interop::Missing(reason.to_owned()));
+fn skipped(reason: &str) {
+    interop::Missing(reason.to_owned()).skip();
 }
 
 fn block_on<T>(future: impl Future<Output = T>) -> T {
@@ -228,7 +234,7 @@ fn a_beam_shares_the_port_hears_and_is_heard() {
             .stdout(Stdio::piped())
             .spawn();
         let Ok(mut erl) = erl else {
-            return skipped("a_beam_shares_the_port_hears_and_is_heard", "no erl");
+            return skipped("no erl");
         };
         let mut lines = BufReader::new(erl.stdout.take().unwrap()).lines();
         assert_eq!(lines.next().unwrap().unwrap(), "ready");
@@ -263,186 +269,165 @@ fn a_port_that_is_not_shared_and_an_address_of_another_host_are_said_so() {
 #[test]
 #[ignore = "system"]
 fn hosts_hear_each_other_by_group_and_by_broadcast() {
-    on_two_hosts(
-        "hosts_hear_each_other_by_group_and_by_broadcast",
-        async |left, right| {
-            left.plug(&right);
-            let broadcasts = [Ipv4Addr::BROADCAST, SUBNET];
-            let ways = [settings(GROUP), settings(Gossip::default().multicast_addr)]
-                .into_iter()
-                .chain(broadcasts.map(settings))
-                .chain(broadcasts.map(|to| settings(to).broadcast_only(true)));
-            for way in ways {
-                let a = left.member("a@left", &way);
-                let b = right.member("b@right", &way);
-                assert_eq!(a.reaches(&b).await, LEFT, "{way:?}");
-                assert_eq!(b.reaches(&a).await, RIGHT, "{way:?}");
-            }
-        },
-    );
+    on_two_hosts(async |left, right| {
+        left.plug(&right);
+        let broadcasts = [Ipv4Addr::BROADCAST, SUBNET];
+        let ways = [settings(GROUP), settings(Gossip::default().multicast_addr)]
+            .into_iter()
+            .chain(broadcasts.map(settings))
+            .chain(broadcasts.map(|to| settings(to).broadcast_only(true)));
+        for way in ways {
+            let a = left.member("a@left", &way);
+            let b = right.member("b@right", &way);
+            assert_eq!(a.reaches(&b).await, LEFT, "{way:?}");
+            assert_eq!(b.reaches(&a).await, RIGHT, "{way:?}");
+        }
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn one_address_to_bind_to_does_not_make_deaf() {
-    on_two_hosts(
-        "one_address_to_bind_to_does_not_make_deaf",
-        async |left, right| {
-            left.plug(&right);
-            for host in [&left, &right] {
-                host.ip("route del default");
-            }
-            for to in [GROUP, Ipv4Addr::BROADCAST, SUBNET] {
-                let a = left.member("a@left", &settings(to).if_addr(LEFT));
-                let b = right.member("b@right", &settings(to).if_addr(RIGHT));
-                left.enter();
-                assert!(
-                    a.socket
-                        .refresh()
-                        .contains(&Notice::BoundToOneAddress(LEFT))
-                );
-                assert_eq!(a.reaches(&b).await, LEFT, "{to}");
-                assert_eq!(b.reaches(&a).await, RIGHT, "{to}");
-                assert!(
-                    a.hears_nothing().await && b.hears_nothing().await,
-                    "each datagram once"
-                );
-            }
-        },
-    );
+    on_two_hosts(async |left, right| {
+        left.plug(&right);
+        for host in [&left, &right] {
+            host.ip("route del default");
+        }
+        for to in [GROUP, Ipv4Addr::BROADCAST, SUBNET] {
+            let a = left.member("a@left", &settings(to).if_addr(LEFT));
+            let b = right.member("b@right", &settings(to).if_addr(RIGHT));
+            left.enter();
+            assert!(
+                a.socket
+                    .refresh()
+                    .contains(&Notice::BoundToOneAddress(LEFT))
+            );
+            assert_eq!(a.reaches(&b).await, LEFT, "{to}");
+            assert_eq!(b.reaches(&a).await, RIGHT, "{to}");
+            assert!(
+                a.hears_nothing().await && b.hears_nothing().await,
+                "each datagram once"
+            );
+        }
+    });
 }
 
 /// It cannot be known which of the two a cluster uses.
 #[test]
 #[ignore = "system"]
 fn several_groups_are_spoken_and_listened_to() {
-    on_two_hosts(
-        "several_groups_are_spoken_and_listened_to",
-        async |left, right| {
-            left.plug(&right);
-            let other = Gossip::default().multicast_addr;
-            for if_addr in [Ipv4Addr::UNSPECIFIED, LEFT] {
-                let way = settings(GROUP).if_addr(if_addr);
-                left.enter();
-                let a = Member {
-                    socket: GossipSocket::open_with(&way, &[GROUP, other]).unwrap(),
-                    ..Member::open("a@left", &way)
-                };
-                let b = right.member("b@right", &settings(GROUP));
-                let c = right.member("c@right", &settings(other));
-                a.send().unwrap();
-                for one in [&b, &c] {
-                    assert_eq!(one.next().await.verdict, Verdict::Heartbeat(a.node.clone()));
-                    assert!(one.hears_nothing().await, "each heartbeat once");
-                }
-                assert_eq!(a.next().await.verdict, Verdict::OwnEcho);
-                assert_eq!(a.next().await.verdict, Verdict::OwnEcho);
-                for one in [&b, &c] {
-                    one.send().unwrap();
-                    assert_eq!(a.next().await.verdict, Verdict::Heartbeat(one.node.clone()));
-                    assert!(a.hears_nothing().await, "each heartbeat once");
-                }
+    on_two_hosts(async |left, right| {
+        left.plug(&right);
+        let other = Gossip::default().multicast_addr;
+        for if_addr in [Ipv4Addr::UNSPECIFIED, LEFT] {
+            let way = settings(GROUP).if_addr(if_addr);
+            left.enter();
+            let a = Member {
+                socket: GossipSocket::open_with(&way, &[GROUP, other]).unwrap(),
+                ..Member::open("a@left", &way)
+            };
+            let b = right.member("b@right", &settings(GROUP));
+            let c = right.member("c@right", &settings(other));
+            a.send().unwrap();
+            for one in [&b, &c] {
+                assert_eq!(one.next().await.verdict, Verdict::Heartbeat(a.node.clone()));
+                assert!(one.hears_nothing().await, "each heartbeat once");
             }
-        },
-    );
+            assert_eq!(a.next().await.verdict, Verdict::OwnEcho);
+            assert_eq!(a.next().await.verdict, Verdict::OwnEcho);
+            for one in [&b, &c] {
+                one.send().unwrap();
+                assert_eq!(a.next().await.verdict, Verdict::Heartbeat(one.node.clone()));
+                assert!(a.hears_nothing().await, "each heartbeat once");
+            }
+        }
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn multicast_if_confines_the_group_to_one_interface() {
-    on_two_hosts(
-        "multicast_if_confines_the_group_to_one_interface",
-        async |left, right| {
-            left.plug(&right);
-            left.ip("route del default");
-            let a = left.member("a@left", &settings(GROUP).multicast_if(LEFT));
-            let b = right.member("b@right", &settings(GROUP).multicast_if(RIGHT));
-            assert_eq!(b.notices(&right), [Notice::Joined(RIGHT)]);
-            assert_eq!(a.reaches(&b).await, LEFT);
-        },
-    );
+    on_two_hosts(async |left, right| {
+        left.plug(&right);
+        left.ip("route del default");
+        let a = left.member("a@left", &settings(GROUP).multicast_if(LEFT));
+        let b = right.member("b@right", &settings(GROUP).multicast_if(RIGHT));
+        assert_eq!(b.notices(&right), [Notice::Joined(RIGHT)]);
+        assert_eq!(a.reaches(&b).await, LEFT);
+    });
 }
 
 /// If it were joined, the BEAMs of this host would hear it too, and dial its senders.
 #[test]
 #[ignore = "system"]
 fn a_group_on_another_network_of_this_host_is_left_alone() {
-    on_two_hosts(
-        "a_group_on_another_network_of_this_host_is_left_alone",
-        async |left, right| {
-            left.plug(&right);
-            left.ip("link add other type veth peer name end");
-            left.ip("link set end up");
-            left.ip("addr add 10.9.0.1/24 dev other");
-            left.ip("link set other up multicast on");
-            let other: Ipv4Addr = "10.9.0.1".parse().unwrap();
-            let a = left.member("a@left", &settings(GROUP));
-            let b = left.member("b@left", &settings(GROUP).multicast_if(other));
-            let joined = [Ipv4Addr::LOCALHOST, LEFT].map(Notice::Joined);
-            assert_eq!(a.notices(&left), joined);
-            assert_eq!(b.notices(&left), [Notice::Joined(other)]);
-            b.send().unwrap();
-            assert_eq!(b.next().await.verdict, Verdict::OwnEcho);
-            assert!(a.hears_nothing().await);
-        },
-    );
+    on_two_hosts(async |left, right| {
+        left.plug(&right);
+        left.ip("link add other type veth peer name end");
+        left.ip("link set end up");
+        left.ip("addr add 10.9.0.1/24 dev other");
+        left.ip("link set other up multicast on");
+        let other: Ipv4Addr = "10.9.0.1".parse().unwrap();
+        let a = left.member("a@left", &settings(GROUP));
+        let b = left.member("b@left", &settings(GROUP).multicast_if(other));
+        let joined = [Ipv4Addr::LOCALHOST, LEFT].map(Notice::Joined);
+        assert_eq!(a.notices(&left), joined);
+        assert_eq!(b.notices(&left), [Notice::Joined(other)]);
+        b.send().unwrap();
+        assert_eq!(b.next().await.verdict, Verdict::OwnEcho);
+        assert!(a.hears_nothing().await);
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn a_network_that_comes_late_and_goes_is_followed() {
-    on_two_hosts(
-        "a_network_that_comes_late_and_goes_is_followed",
-        async |left, right| {
-            let a = left.member("a@left", &settings(GROUP));
-            let b = right.member("b@right", &settings(GROUP).multicast_if(RIGHT));
-            let no_route = SendError::NoRoute("239.255.0.1:45892".parse().unwrap());
+    on_two_hosts(async |left, right| {
+        let a = left.member("a@left", &settings(GROUP));
+        let b = right.member("b@right", &settings(GROUP).multicast_if(RIGHT));
+        let no_route = SendError::NoRoute("239.255.0.1:45892".parse().unwrap());
+        assert_eq!(a.send(), Err(no_route.clone()));
+        assert_eq!(a.notices(&left), [Notice::Joined(Ipv4Addr::LOCALHOST)]);
+        assert_eq!(b.notices(&right), [Notice::NoSuchInterface(RIGHT)]);
+        for _ in 0..3 {
+            left.plug(&right);
+            right.ip("route del default");
+            assert_eq!(a.notices(&left), [Notice::Joined(LEFT)]);
+            assert_eq!(b.notices(&right), [Notice::Joined(RIGHT)]);
+            assert_eq!(a.notices(&left), []);
+            assert_eq!(b.notices(&right), []);
+            assert_eq!(a.reaches(&b).await, LEFT);
+            assert_eq!(b.reaches(&a).await, RIGHT);
+            left.ip("link del cable");
+            assert_eq!(a.notices(&left), [Notice::Left(LEFT)]);
+            let gone = [Notice::Left(RIGHT), Notice::NoSuchInterface(RIGHT)];
+            assert_eq!(b.notices(&right), gone);
+            assert_eq!(b.notices(&right), []);
             assert_eq!(a.send(), Err(no_route.clone()));
-            assert_eq!(a.notices(&left), [Notice::Joined(Ipv4Addr::LOCALHOST)]);
-            assert_eq!(b.notices(&right), [Notice::NoSuchInterface(RIGHT)]);
-            for _ in 0..3 {
-                left.plug(&right);
-                right.ip("route del default");
-                assert_eq!(a.notices(&left), [Notice::Joined(LEFT)]);
-                assert_eq!(b.notices(&right), [Notice::Joined(RIGHT)]);
-                assert_eq!(a.notices(&left), []);
-                assert_eq!(b.notices(&right), []);
-                assert_eq!(a.reaches(&b).await, LEFT);
-                assert_eq!(b.reaches(&a).await, RIGHT);
-                left.ip("link del cable");
-                assert_eq!(a.notices(&left), [Notice::Left(LEFT)]);
-                let gone = [Notice::Left(RIGHT), Notice::NoSuchInterface(RIGHT)];
-                assert_eq!(b.notices(&right), gone);
-                assert_eq!(b.notices(&right), []);
-                assert_eq!(a.send(), Err(no_route.clone()));
-            }
-        },
-    );
+        }
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn an_address_that_is_no_group_is_told_of_once() {
-    on_two_hosts(
-        "an_address_that_is_no_group_is_told_of_once",
-        async |left, right| {
-            let subnet = left.member("a@left", &settings(SUBNET));
-            let limited = left.member("b@left", &settings(Ipv4Addr::BROADCAST));
-            let quiet = left.member(
-                "c@left",
-                &settings(Ipv4Addr::BROADCAST).broadcast_only(true),
-            );
-            let unjoined = left.member("d@left", &settings(GROUP).broadcast_only(true));
-            assert_eq!(subnet.notices(&left), [Notice::UnicastAddress(SUBNET)]);
-            let broadcast = Notice::BroadcastAddress(Ipv4Addr::BROADCAST);
-            assert_eq!(limited.notices(&left), [broadcast]);
-            assert_eq!(quiet.notices(&left), []);
-            assert_eq!(unjoined.notices(&left), [Notice::GroupNotJoined(GROUP)]);
-            left.plug(&right);
-            assert_eq!(subnet.notices(&left), [Notice::BroadcastAddress(SUBNET)]);
-            for member in [&subnet, &limited, &quiet, &unjoined] {
-                assert_eq!(member.notices(&left), []);
-            }
-        },
-    );
+    on_two_hosts(async |left, right| {
+        let subnet = left.member("a@left", &settings(SUBNET));
+        let limited = left.member("b@left", &settings(Ipv4Addr::BROADCAST));
+        let quiet = left.member(
+            "c@left",
+            &settings(Ipv4Addr::BROADCAST).broadcast_only(true),
+        );
+        let unjoined = left.member("d@left", &settings(GROUP).broadcast_only(true));
+        assert_eq!(subnet.notices(&left), [Notice::UnicastAddress(SUBNET)]);
+        let broadcast = Notice::BroadcastAddress(Ipv4Addr::BROADCAST);
+        assert_eq!(limited.notices(&left), [broadcast]);
+        assert_eq!(quiet.notices(&left), []);
+        assert_eq!(unjoined.notices(&left), [Notice::GroupNotJoined(GROUP)]);
+        left.plug(&right);
+        assert_eq!(subnet.notices(&left), [Notice::BroadcastAddress(SUBNET)]);
+        for member in [&subnet, &limited, &quiet, &unjoined] {
+            assert_eq!(member.notices(&left), []);
+        }
+    });
 }

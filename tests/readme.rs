@@ -69,7 +69,7 @@ fn every_command_of_the_readme_works() {
 fn the_demo_works() {
     // Without Elixir, the script would install it.
     if let Err(missing) = Otp::host() {
-        return interop::skip("the demo", &missing);
+        return missing.skip();
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let output = Command::new(root.join(DEMO)).output().unwrap();

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use interop::{BeamNode, BeamOptions, Docker, Epmd, Missing, Otp, skip};
+use interop::{BeamNode, BeamOptions, Docker, Epmd, Missing, Otp};
 use nix::sched::{CloneFlags, setns};
 use serde_json::Value;
 
@@ -97,7 +97,7 @@ fn in_debian(script: &str) -> String {
 #[ignore = "long, alone"]
 fn each_file_of_a_release_is_installed_and_joins_a_cluster() {
     if let Err(missing) = install_each_file() {
-        skip("the release", &missing);
+        missing.skip();
     }
 }
 

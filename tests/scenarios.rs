@@ -37,10 +37,9 @@ const NOTICEABLE: Duration = Duration::from_millis(200);
 #[test]
 #[ignore = "long, alone"]
 fn no_scenario_goes_worse_with_a_guest() {
-    let name = "no_scenario_goes_worse_with_a_guest";
     let otp = match Otp::host() {
         Ok(otp) => otp,
-        Err(missing) => return interop::skip(name, &missing),
+        Err(missing) => return missing.skip(),
     };
     let all = scenarios();
     let selected = |scenario: &&Scenario| SELECTED.contains(&scenario.name);
@@ -64,7 +63,7 @@ fn no_scenario_goes_worse_with_a_guest() {
                     let found = found.map(|found| format!("{}: {found}", scenario.name));
                     harm.lock().unwrap().extend(found);
                 }
-                Err(missing) => return interop::skip(name, &missing),
+                Err(missing) => return missing.skip(),
             }
         }
     };

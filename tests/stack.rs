@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use interop::{Docker, Missing, skip};
+use interop::{Docker, Missing};
 use tempfile::TempDir;
 
 const START: &str = "start-cluster-multicast.sh";
@@ -147,7 +147,7 @@ fn others(names: &[String], own: &str) -> Vec<String> {
 fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     let stack = match Stack::new() {
         Ok(stack) => stack,
-        Err(missing) => return skip("the stack", &missing),
+        Err(missing) => return missing.skip(),
     };
     let none = stack.script(VALIDATE, &[]).fails(1);
     assert!(none.contains("There is no cluster"), "{none}");
@@ -302,7 +302,7 @@ fn the_image_is_small_and_unprivileged(stack: &Stack) {
     let is_ours = std::env::var_os("BEAMLINK_BINARY").is_none();
     if !is_ours {
         let reason = "the size of the image is not checked with BEAMLINK_BINARY";
-        interop::skip_even_in_ci("the stack", &interop::Missing(reason.to_owned()));
+        interop::Missing(reason.to_owned()).skip_even_in_ci();
     }
     assert!(!is_ours || size < 20_000_000, "{size} bytes");
     let config = stack.inspect(

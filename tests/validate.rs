@@ -38,8 +38,8 @@ impl Network {
     }
 }
 
-fn on(name: &str, hosts: &[&str], test: impl FnOnce(Network)) {
-    on_ground(name, Network::without_epmd(hosts), test);
+fn on(hosts: &[&str], test: impl FnOnce(Network)) {
+    on_ground(Network::without_epmd(hosts), test);
 }
 
 const PASSED: &str = "passed";
@@ -63,26 +63,23 @@ fn serve(host: &Namespace, status: &'static AtomicU16) {
 #[test]
 #[ignore = "system"]
 fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
-    on(
-        "a_cluster_that_is_complete",
-        &["n0", "n1", "n2"],
-        |ground| {
-            let gossips = |at| {
-                ground
-                    .member(at)
-                    .env("FIXTURE_GOSSIP", "on")
-                    .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255")
-            };
-            let mut nodes = BeamNode::start_all((0..3).map(gossips).collect()).unwrap();
-            for node in &mut nodes {
-                node.wait_until("length(Node.list())", "2", LIMIT);
-            }
-            let seed = ["ex_esdb0@n0"];
-            let with_seed = |words: &[&'static str]| [words, &seed[..]].concat();
+    on(&["n0", "n1", "n2"], |ground| {
+        let gossips = |at| {
+            ground
+                .member(at)
+                .env("FIXTURE_GOSSIP", "on")
+                .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255")
+        };
+        let mut nodes = BeamNode::start_all((0..3).map(gossips).collect()).unwrap();
+        for node in &mut nodes {
+            node.wait_until("length(Node.list())", "2", LIMIT);
+        }
+        let seed = ["ex_esdb0@n0"];
+        let with_seed = |words: &[&'static str]| [words, &seed[..]].concat();
 
-            let output = ground.validate(&with_seed(&["--expect", "3"]));
-            let shown = String::from_utf8(output.stdout).unwrap();
-            let expected = "\
+        let output = ground.validate(&with_seed(&["--expect", "3"]));
+        let shown = String::from_utf8(output.stdout).unwrap();
+        let expected = "\
             members  ok  3 of 3: ex_esdb0@n0 ex_esdb1@n1 ex_esdb2@n2\n\
             lists    ok  each lists all others\n\
             gossip   ok  UDP 45892 is open on 3 of 3\n\
@@ -92,68 +89,67 @@ fn a_cluster_that_is_complete_then_sick_then_short_of_a_node() {
             mnesia   -   no nodes share a Mnesia database\n\
             guests   -   no node has the ExESDB defect that limits them\n\
             valid\n";
-            assert_eq!((output.status.code(), &*shown), (Some(0), expected));
+        assert_eq!((output.status.code(), &*shown), (Some(0), expected));
 
-            let (status, checks) = ground.checks(&with_seed(&["--expect", "4"]));
-            assert_eq!((status, &*checks[0].0), (1, FAILED));
-            assert!(checks[0].1.starts_with("4 expected, 3 found"), "{checks:?}");
-            let other_port = with_seed(&["--expect", "3", "--gossip-port", "45893"]);
-            let (status, checks) = ground.checks(&other_port);
-            assert_eq!((status, &*checks[2].0), (1, FAILED));
-            assert!(
-                checks[2]
-                    .1
-                    .contains("ex_esdb1@n1 has port 45892 open, not 45893"),
-                "{checks:?}"
-            );
+        let (status, checks) = ground.checks(&with_seed(&["--expect", "4"]));
+        assert_eq!((status, &*checks[0].0), (1, FAILED));
+        assert!(checks[0].1.starts_with("4 expected, 3 found"), "{checks:?}");
+        let other_port = with_seed(&["--expect", "3", "--gossip-port", "45893"]);
+        let (status, checks) = ground.checks(&other_port);
+        assert_eq!((status, &*checks[2].0), (1, FAILED));
+        assert!(
+            checks[2]
+                .1
+                .contains("ex_esdb1@n1 has port 45892 open, not 45893"),
+            "{checks:?}"
+        );
 
-            static STATUS: AtomicU16 = AtomicU16::new(200);
-            serve(&ground.hosts[1], &STATUS);
+        static STATUS: AtomicU16 = AtomicU16::new(200);
+        serve(&ground.hosts[1], &STATUS);
+        let (status, checks) = ground.checks(&with_seed(&["--expect", "3"]));
+        assert_eq!((status, &*checks[3].1), (0, "1 of 3 at :4000/health"));
+        let required = with_seed(&["--expect", "3", "--health", "4000/health"]);
+        let (status, checks) = ground.checks(&required);
+        assert_eq!((status, &*checks[3].0), (1, FAILED), "{checks:?}");
+        STATUS.store(503, Ordering::Relaxed);
+        let (status, checks) = ground.checks(&with_seed(&["--expect", "3"]));
+        assert_eq!(
+            (status, &*checks[3].1),
+            (1, "ex_esdb1@n1 responded with 503: as it is")
+        );
+        // The server has other pages, and nobody asked for this one.
+        for status in [301, 404] {
+            STATUS.store(status, Ordering::Relaxed);
             let (status, checks) = ground.checks(&with_seed(&["--expect", "3"]));
-            assert_eq!((status, &*checks[3].1), (0, "1 of 3 at :4000/health"));
-            let required = with_seed(&["--expect", "3", "--health", "4000/health"]);
-            let (status, checks) = ground.checks(&required);
-            assert_eq!((status, &*checks[3].0), (1, FAILED), "{checks:?}");
-            STATUS.store(503, Ordering::Relaxed);
-            let (status, checks) = ground.checks(&with_seed(&["--expect", "3"]));
-            assert_eq!(
-                (status, &*checks[3].1),
-                (1, "ex_esdb1@n1 responded with 503: as it is")
-            );
-            // The server has other pages, and nobody asked for this one.
-            for status in [301, 404] {
-                STATUS.store(status, Ordering::Relaxed);
-                let (status, checks) = ground.checks(&with_seed(&["--expect", "3"]));
-                let seen = "no node has an endpoint at port 4000";
-                assert_eq!((status, &*checks[3].1), (0, seen));
-            }
-            let (status, checks) = ground.checks(&required);
-            assert_eq!((status, &*checks[3].0), (1, FAILED), "{checks:?}");
-            STATUS.store(200, Ordering::Relaxed);
+            let seen = "no node has an endpoint at port 4000";
+            assert_eq!((status, &*checks[3].1), (0, seen));
+        }
+        let (status, checks) = ground.checks(&required);
+        assert_eq!((status, &*checks[3].0), (1, FAILED), "{checks:?}");
+        STATUS.store(200, Ordering::Relaxed);
 
-            // Nobody was named: it finds them by their heartbeats.
-            let (status, checks) = ground.checks(&["--expect", "3"]);
-            assert_eq!((status, &*checks[0].0), (0, PASSED), "{checks:?}");
-            for node in &mut nodes {
-                assert_eq!(node.log(), "[]");
-                node.wait_until("length(Node.list(:connected))", "2", LIMIT);
-            }
+        // Nobody was named: it finds them by their heartbeats.
+        let (status, checks) = ground.checks(&["--expect", "3"]);
+        assert_eq!((status, &*checks[0].0), (0, PASSED), "{checks:?}");
+        for node in &mut nodes {
+            assert_eq!(node.log(), "[]");
+            node.wait_until("length(Node.list(:connected))", "2", LIMIT);
+        }
 
-            nodes.remove(2).kill9();
-            nodes[0].wait_until("Node.list()", "[:ex_esdb1@n1]", LIMIT);
-            let (status, checks) = ground.checks(&with_seed(&["--expect", "3", "--wait", "2"]));
-            assert_eq!((status, &*checks[0].0), (1, FAILED));
-            let found = "3 expected, 2 found: ex_esdb0@n0 ex_esdb1@n1";
-            assert!(checks[0].1.starts_with(found), "{checks:?}");
-            assert_eq!(checks[1].0, PASSED);
-        },
-    );
+        nodes.remove(2).kill9();
+        nodes[0].wait_until("Node.list()", "[:ex_esdb1@n1]", LIMIT);
+        let (status, checks) = ground.checks(&with_seed(&["--expect", "3", "--wait", "2"]));
+        assert_eq!((status, &*checks[0].0), (1, FAILED));
+        let found = "3 expected, 2 found: ex_esdb0@n0 ex_esdb1@n1";
+        assert!(checks[0].1.starts_with(found), "{checks:?}");
+        assert_eq!(checks[1].0, PASSED);
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn a_store_has_one_leader() {
-    on("a_store_has_one_leader", &["n0", "n1", "n2"], |ground| {
+    on(&["n0", "n1", "n2"], |ground| {
         let store = |at| {
             let mut options = ground.member(at);
             // The fixture takes for members those whose names begin so.
@@ -192,7 +188,7 @@ fn a_store_has_one_leader() {
 #[test]
 #[ignore = "system"]
 fn an_edge_that_is_cut_is_named() {
-    on("an_edge_that_is_cut", &["n0", "n1", "n2"], |ground| {
+    on(&["n0", "n1", "n2"], |ground| {
         // Without gossip nobody mends it, and without connect_all nobody else does.
         let apart = |at| ground.member(at).erl("-connect_all false");
         let mut nodes = BeamNode::start_all((0..3).map(apart).collect()).unwrap();
@@ -219,7 +215,7 @@ fn an_edge_that_is_cut_is_named() {
 #[test]
 #[ignore = "system"]
 fn guests_are_no_members() {
-    on("guests_are_no_members", &["n0", "n1"], guests);
+    on(&["n0", "n1"], guests);
 }
 
 #[test]
@@ -228,7 +224,7 @@ fn the_same_with_other_releases_of_otp() {
     for suite in ["trixie", "sid"] {
         match Otp::of(suite).and_then(|otp| Network::of(otp, &["n0", "n1"])) {
             Ok(ground) => guests(ground),
-            Err(missing) => interop::skip("the_same_with_other_releases_of_otp", &missing),
+            Err(missing) => missing.skip(),
         }
     }
 }

@@ -59,8 +59,20 @@ impl<T, E: fmt::Display> OrBroken<T> for Result<T, E> {
     }
 }
 
-/// Reports that the running test, or its part `name`, is skipped because of `missing`.
-/// `scripts/test` repeats these lines at its end.
+impl Missing {
+    /// Reports that the running test is skipped because of this: see [`skip`].
+    pub fn skip(&self) {
+        skip("a test", self);
+    }
+
+    /// Does the same as [`skip_even_in_ci`].
+    pub fn skip_even_in_ci(&self) {
+        skip_even_in_ci("a test", self);
+    }
+}
+
+/// Reports that the running test is skipped because of `missing`. Outside a test's own thread, it
+/// reports `name`. `scripts/test` repeats these lines at its end.
 ///
 /// # Panics
 /// If `CI` is set, because every test must run there.

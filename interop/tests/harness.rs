@@ -5,17 +5,16 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use interop::{
-    BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Bridge, Epmd, Missing, Namespace, Otp, skip,
-    tcp,
+    BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Bridge, Epmd, Missing, Namespace, Otp, tcp,
 };
 
 /// Gossip speaks every 5 s at the latest.
 const MESH: Duration = Duration::from_secs(40);
 const EPMD_PORT: u16 = 24421;
 
-fn unless_missing(name: &str, test: impl FnOnce() -> Result<(), Missing>) {
+fn unless_missing(test: impl FnOnce() -> Result<(), Missing>) {
     if let Err(missing) = test() {
-        skip(name, &missing);
+        missing.skip();
     }
 }
 
@@ -44,15 +43,13 @@ fn starts_and_answers(otp: &Otp) -> Result<(), Missing> {
 #[test]
 fn every_release_starts_and_answers() {
     for otp in Otp::each() {
-        unless_missing("every_release_starts_and_answers", || {
-            starts_and_answers(&otp?)
-        });
+        unless_missing(|| starts_and_answers(&otp?));
     }
 }
 
 #[test]
 fn a_beam_that_does_not_boot_fails_the_test() {
-    unless_missing("a_beam_that_does_not_boot_fails_the_test", || {
+    unless_missing(|| {
         let epmd = Epmd::start(tcp(), None)?;
         let options = BeamOptions::new(&Otp::host()?, "a@127.0.0.1", "interop", epmd.port());
         let start = || BeamNode::start(options.erl("-boot nonexistent"));
@@ -97,31 +94,25 @@ fn three_hosts_mesh(address: &str) -> Result<(), Missing> {
 #[ignore = "system"]
 fn three_hosts_mesh_by_broadcast() {
     // As ExESDB's .env.cluster has it: a broadcast address, and broadcast_only left at false.
-    unless_missing("three_hosts_mesh_by_broadcast", || {
-        three_hosts_mesh("172.20.255.255")
-    });
+    unless_missing(|| three_hosts_mesh("172.20.255.255"));
 }
 
 #[test]
 #[ignore = "system"]
 fn three_hosts_mesh_by_multicast() {
-    unless_missing("three_hosts_mesh_by_multicast", || {
-        three_hosts_mesh("239.255.0.1")
-    });
+    unless_missing(|| three_hosts_mesh("239.255.0.1"));
 }
 
 /// What libcluster 3.5.0 does with each of these packets was seen by giving them to its own module.
 #[test]
 fn the_fixture_takes_the_packets_that_libcluster_takes() {
-    unless_missing(
-        "the_fixture_takes_the_packets_that_libcluster_takes",
-        || {
-            let epmd = Epmd::start(tcp(), None)?;
-            let options = BeamOptions::new(&Otp::host()?, "a@127.0.0.1", "interop", epmd.port());
-            let mut node = BeamNode::start(options).unwrap();
-            let took = |node: &mut BeamNode, packet: &str| {
-                let before = node.value("length(Fixture.Log.entries())");
-                node.value(&format!(
+    unless_missing(|| {
+        let epmd = Epmd::start(tcp(), None)?;
+        let options = BeamOptions::new(&Otp::host()?, "a@127.0.0.1", "interop", epmd.port());
+        let mut node = BeamNode::start(options).unwrap();
+        let took = |node: &mut BeamNode, packet: &str| {
+            let before = node.value("length(Fixture.Log.entries())");
+            node.value(&format!(
                 "key = :crypto.hash(:sha256, \"s\"); iv = <<0::128>>; \
                  plain = \"heartbeat::\" <> :erlang.term_to_binary(%{{node: :\"nobody@127.0.0.1\"}}); \
                  left = 16 - rem(byte_size(plain), 16); \
@@ -130,28 +121,27 @@ fn the_fixture_takes_the_packets_that_libcluster_takes() {
                  Fixture.Gossip.handle_info({{:udp, nil, nil, nil, {packet}}}, %{{key: key}}); \
                  {{good, left}} && :ok"
             ));
-                node.value("length(Fixture.Log.entries())") != before
-            };
-            for packet in [
-                "good",
-                "good <> \"1234567\"",
-                "seal.(plain <> :binary.copy(<<0>>, left))",
-            ] {
-                assert!(took(&mut node, packet), "{packet}");
-            }
-            for packet in [
-                "plain",
-                "binary_part(good, 0, 16)",
-                "binary_part(good, 0, 23)",
-                "good <> <<0::128>>",
-                "seal.(plain <> :binary.copy(<<17>>, left))",
-                "seal.(:binary.copy(<<16>>, 16))",
-            ] {
-                assert!(!took(&mut node, packet), "{packet}");
-            }
-            Ok(())
-        },
-    );
+            node.value("length(Fixture.Log.entries())") != before
+        };
+        for packet in [
+            "good",
+            "good <> \"1234567\"",
+            "seal.(plain <> :binary.copy(<<0>>, left))",
+        ] {
+            assert!(took(&mut node, packet), "{packet}");
+        }
+        for packet in [
+            "plain",
+            "binary_part(good, 0, 16)",
+            "binary_part(good, 0, 23)",
+            "good <> <<0::128>>",
+            "seal.(plain <> :binary.copy(<<17>>, left))",
+            "seal.(:binary.copy(<<16>>, 16))",
+        ] {
+            assert!(!took(&mut node, packet), "{packet}");
+        }
+        Ok(())
+    });
 }
 
 /// Whether it does within so many seconds: behind a cable that was just put back the first packets may be lost.
@@ -167,7 +157,7 @@ fn reaches(from: &Namespace, to: &Namespace, seconds: u32) -> bool {
 #[test]
 #[ignore = "system"]
 fn a_pulled_cable_is_felt_until_it_is_back() {
-    unless_missing("a_pulled_cable_is_felt_until_it_is_back", || {
+    unless_missing(|| {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
         let [one, other] = &hosts[..] else {
             panic!("two hosts")
@@ -185,7 +175,7 @@ fn a_pulled_cable_is_felt_until_it_is_back() {
 #[test]
 #[ignore = "system"]
 fn nothing_is_left_of_a_bridge() {
-    unless_missing("nothing_is_left_of_a_bridge", || {
+    unless_missing(|| {
         let (bridge, hosts) = Bridge::new(&["node0"])?;
         let named = hosts[0].command("ip").args(["netns", "identify"]).output();
         let name = named.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use interop::{BlackHole, Bridge, Impairment, Missing, Namespace, skip};
+use interop::{BlackHole, Bridge, Impairment, Missing, Namespace};
 
 /// Far more than TCP's retransmissions take after a second of silence.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -14,9 +14,9 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const PORT: u16 = 24500;
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 255, 0, 1);
 
-fn unless_missing(name: &str, test: impl FnOnce() -> Result<(), Missing>) {
+fn unless_missing(test: impl FnOnce() -> Result<(), Missing>) {
     if let Err(missing) = test() {
-        skip(name, &missing);
+        missing.skip();
     }
 }
 
@@ -114,7 +114,7 @@ fn retransmitted(host: &Namespace) -> Result<u64, Missing> {
 #[test]
 #[ignore = "long, alone"]
 fn a_good_wire_is_hardly_felt() {
-    unless_missing("a_good_wire_is_hardly_felt", || {
+    unless_missing(|| {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
         let [one, other] = two(&hosts);
         let plain = round_trip(one, other)?;
@@ -136,7 +136,7 @@ fn a_good_wire_is_hardly_felt() {
 #[test]
 #[ignore = "long, alone"]
 fn a_delay_is_felt_both_ways_until_it_is_lifted() {
-    unless_missing("a_delay_is_felt_both_ways_until_it_is_lifted", || {
+    unless_missing(|| {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
         let [one, other] = two(&hosts);
         let link = one.impair(1)?;
@@ -159,7 +159,7 @@ fn a_delay_is_felt_both_ways_until_it_is_lifted() {
 #[test]
 #[ignore = "long, alone"]
 fn tcp_mends_what_a_bad_wire_does() {
-    unless_missing("tcp_mends_what_a_bad_wire_does", || {
+    unless_missing(|| {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
         let [one, other] = two(&hosts);
         let link = one.impair(1)?;
@@ -193,7 +193,7 @@ fn tcp_mends_what_a_bad_wire_does() {
 #[test]
 #[ignore = "system"]
 fn a_black_hole_swallows_all_until_it_is_lifted() {
-    unless_missing("a_black_hole_swallows_all_until_it_is_lifted", || {
+    unless_missing(|| {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
         let [one, other] = two(&hosts);
         let link = one.impair(1)?;
@@ -218,7 +218,7 @@ fn a_black_hole_swallows_all_until_it_is_lifted() {
 #[test]
 #[ignore = "system"]
 fn a_black_hole_may_swallow_one_way() {
-    unless_missing("a_black_hole_may_swallow_one_way", || {
+    unless_missing(|| {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
         let [one, other] = two(&hosts);
         let link = one.impair(1)?;
@@ -246,41 +246,38 @@ fn hears(there: &UdpSocket, here: &UdpSocket, address: &str) -> bool {
 #[test]
 #[ignore = "system"]
 fn a_black_hole_between_two_hosts_is_for_them_and_one_way() {
-    unless_missing(
-        "a_black_hole_between_two_hosts_is_for_them_and_one_way",
-        || {
-            let (_bridge, hosts) = Bridge::new(&["node0", "node1", "node2"])?;
-            let link = hosts[0].impair(1)?;
-            let sockets = hosts.iter().map(|host| {
-                let socket = udp(host, PORT)?;
-                let address: Ipv4Addr = host.address().parse().expect("an address");
-                socket.join_multicast_v4(&GROUP, &address).expect("join");
-                socket.set_multicast_loop_v4(false).expect("no loop");
-                Ok(socket)
-            });
-            let sockets: Vec<UdpSocket> = sockets.collect::<Result<_, Missing>>()?;
-            let hears = |there: usize, here: usize| {
-                hears(&sockets[there], &sockets[here], hosts[there].address())
-            };
-            // Neighbours ask for each other before there are holes.
-            for (there, here) in [(0, 1), (1, 0), (0, 2), (2, 0), (1, 2)] {
-                assert!(hears(there, here), "{there} {here}");
-            }
-            link.black_holes(&[BlackHole::From(&hosts[1])]);
-            assert!(!hears(0, 1) && hears(1, 0) && hears(0, 2) && hears(2, 0));
-            sockets[1].send_to(b"!", (GROUP, PORT)).expect("send");
-            assert!(receive(&sockets[0]).is_err() && receive(&sockets[2]).is_ok());
-            link.black_holes(&[BlackHole::To(&hosts[1])]);
-            assert!(hears(0, 1) && !hears(1, 0) && hears(0, 2) && hears(2, 0) && hears(1, 2));
-            Ok(())
-        },
-    );
+    unless_missing(|| {
+        let (_bridge, hosts) = Bridge::new(&["node0", "node1", "node2"])?;
+        let link = hosts[0].impair(1)?;
+        let sockets = hosts.iter().map(|host| {
+            let socket = udp(host, PORT)?;
+            let address: Ipv4Addr = host.address().parse().expect("an address");
+            socket.join_multicast_v4(&GROUP, &address).expect("join");
+            socket.set_multicast_loop_v4(false).expect("no loop");
+            Ok(socket)
+        });
+        let sockets: Vec<UdpSocket> = sockets.collect::<Result<_, Missing>>()?;
+        let hears = |there: usize, here: usize| {
+            hears(&sockets[there], &sockets[here], hosts[there].address())
+        };
+        // Neighbours ask for each other before there are holes.
+        for (there, here) in [(0, 1), (1, 0), (0, 2), (2, 0), (1, 2)] {
+            assert!(hears(there, here), "{there} {here}");
+        }
+        link.black_holes(&[BlackHole::From(&hosts[1])]);
+        assert!(!hears(0, 1) && hears(1, 0) && hears(0, 2) && hears(2, 0));
+        sockets[1].send_to(b"!", (GROUP, PORT)).expect("send");
+        assert!(receive(&sockets[0]).is_err() && receive(&sockets[2]).is_ok());
+        link.black_holes(&[BlackHole::To(&hosts[1])]);
+        assert!(hears(0, 1) && !hears(1, 0) && hears(0, 2) && hears(2, 0) && hears(1, 2));
+        Ok(())
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn connections_outlive_that_the_wire_comes_and_goes() {
-    unless_missing("connections_outlive_that_the_wire_comes_and_goes", || {
+    unless_missing(|| {
         let (_bridge, hosts) = Bridge::new(&["node0", "node1"])?;
         let [one, other] = two(&hosts);
         let mut streams = tcp(one, other)?;

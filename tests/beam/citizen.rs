@@ -17,8 +17,7 @@ fn probe(node: &mut BeamNode) {
 /// Three nodes of this OTP release use every cluster service beside beamlink. The scenarios compare
 /// the times with those of a cluster without it.
 fn none_hangs_on(otp: Otp) {
-    let name = "no_service_hangs_because_it_is_there";
-    on_ground(name, Network::new(&["node0"]), |mut ground| {
+    on_ground(Network::new(&["node0"]), |mut ground| {
         ground.otp = otp;
         let mut nodes = ground.cluster(3, ENCRYPTED);
         let _beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));
@@ -35,7 +34,7 @@ fn none_hangs_on(otp: Otp) {
 fn no_service_hangs_because_it_is_there() {
     match Otp::host() {
         Ok(otp) => none_hangs_on(otp),
-        Err(missing) => interop::skip("no_service_hangs_because_it_is_there", &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
@@ -45,7 +44,7 @@ fn no_service_of_a_later_release_hangs_either() {
     for suite in ["trixie", "sid"] {
         match Otp::of(suite) {
             Ok(otp) => none_hangs_on(otp),
-            Err(missing) => interop::skip("no_service_of_a_later_release_hangs_either", &missing),
+            Err(missing) => missing.skip(),
         }
     }
 }
@@ -182,26 +181,21 @@ fn ask(node: &mut BeamNode, question: &str, pattern: &str) {
 }
 
 fn answers_on(otp: Otp) {
-    on_ground(
-        "it_answers_as_otp_would",
-        Network::new(&["node0"]),
-        |mut ground| {
-            ground.otp = otp;
-            let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
-            let _beamlink =
-                ready(
-                    ground
-                        .beamlink(0)
-                        .args(&["--no-gossip", "--peer", "ex_esdb@node0"]),
-                );
-            lists(&mut node, &ground.guest(0), LIMIT);
-            for (question, pattern) in ANSWERS {
-                ask(&mut node, question, pattern);
-            }
-            std::thread::sleep(Duration::from_millis(200));
-            logged_nothing(std::slice::from_mut(&mut node));
-        },
-    );
+    on_ground(Network::new(&["node0"]), |mut ground| {
+        ground.otp = otp;
+        let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
+        let _beamlink = ready(
+            ground
+                .beamlink(0)
+                .args(&["--no-gossip", "--peer", "ex_esdb@node0"]),
+        );
+        lists(&mut node, &ground.guest(0), LIMIT);
+        for (question, pattern) in ANSWERS {
+            ask(&mut node, question, pattern);
+        }
+        std::thread::sleep(Duration::from_millis(200));
+        logged_nothing(std::slice::from_mut(&mut node));
+    });
 }
 
 #[test]
@@ -209,7 +203,7 @@ fn answers_on(otp: Otp) {
 fn it_answers_as_otp_would() {
     match Otp::host() {
         Ok(otp) => answers_on(otp),
-        Err(missing) => interop::skip("it_answers_as_otp_would", &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
@@ -219,7 +213,7 @@ fn it_answers_later_releases_alike() {
     for suite in ["trixie", "sid"] {
         match Otp::of(suite) {
             Ok(otp) => answers_on(otp),
-            Err(missing) => interop::skip("it_answers_later_releases_alike", &missing),
+            Err(missing) => missing.skip(),
         }
     }
 }

@@ -37,8 +37,7 @@ fn cluster(ground: &Network) -> (Vec<Epmd>, Vec<BeamNode>) {
 #[test]
 #[ignore = "system"]
 fn an_exesdb_cluster_takes_us_in_and_loses_nothing() {
-    let name = "an_exesdb_cluster_takes_us_in_and_loses_nothing";
-    on_ground(name, Network::without_epmd(HOSTS), |ground| {
+    on_ground(Network::without_epmd(HOSTS), |ground| {
         let (_epmds, mut nodes) = cluster(&ground);
         std::thread::sleep(CALM);
         for node in &mut nodes {
@@ -101,8 +100,7 @@ fn an_exesdb_cluster_takes_us_in_and_loses_nothing() {
 #[test]
 #[ignore = "system"]
 fn a_guest_that_is_restarted_again_and_again_resets_no_store() {
-    let name = "a_guest_that_is_restarted_again_and_again_resets_no_store";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let (mut nodes, before) = stores(&ground);
         let folder = std::env::temp_dir().join(format!("beamlink-restarts-{}", std::process::id()));
         let options = || {
@@ -144,8 +142,7 @@ fn a_guest_that_is_restarted_again_and_again_resets_no_store() {
 #[test]
 #[ignore = "system"]
 fn a_guest_that_comes_back_under_new_names_resets_no_store() {
-    let name = "a_guest_that_comes_back_under_new_names_resets_no_store";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let (mut nodes, before) = stores(&ground);
         let seen = "Enum.count(Fixture.Nodes.events(), &(elem(&1, 1) == :nodeup and \"#{elem(&1, 2)}\" =~ \"life\"))";
         let begin = Instant::now();

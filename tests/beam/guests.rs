@@ -44,8 +44,7 @@ fn expect_no_reset(nodes: &mut [BeamNode], before: &[String]) {
 #[test]
 #[ignore = "system"]
 fn four_guests_that_stop_one_after_the_other_reset_no_store() {
-    let test = "four_guests_that_stop_one_after_the_other_reset_no_store";
-    on_ground(test, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let (mut nodes, before) = stores(&ground);
         let guests: Vec<Beamlink> = (0..4).map(|number| guest(&ground, number)).collect();
         expect(&mut nodes, 1, 3);
@@ -72,8 +71,7 @@ fn four_guests_that_stop_one_after_the_other_reset_no_store() {
 #[test]
 #[ignore = "system"]
 fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
-    let test = "a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit";
-    on_ground(test, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let (mut nodes, before) = stores(&ground);
         let first = guest(&ground, 0);
         expect(&mut nodes, 1, 0);
@@ -120,8 +118,7 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
 #[test]
 #[ignore = "system"]
 fn guests_wait_only_where_a_node_may_get_the_defect() {
-    let test = "guests_wait_only_where_a_node_may_get_the_defect";
-    on_ground(test, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let guests: Vec<Beamlink> = (0..3).map(|number| guest(&ground, number)).collect();
         expect(&mut nodes, 3, 0);
@@ -146,8 +143,7 @@ fn guests_wait_only_where_a_node_may_get_the_defect() {
 #[test]
 #[ignore = "system"]
 fn a_guest_neither_enters_nor_leaves_while_a_node_restarts() {
-    let test = "a_guest_neither_enters_nor_leaves_while_a_node_restarts";
-    on_ground(test, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let (mut nodes, before) = stores(&ground);
         // It has booted already, so the order of the events does not depend on the machine's load.
         let mut other = BeamNode::start(ground.beam("other", 0)).unwrap();
@@ -176,8 +172,7 @@ fn a_guest_neither_enters_nor_leaves_while_a_node_restarts() {
 #[test]
 #[ignore = "system"]
 fn a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault() {
-    let test = "a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault";
-    on_ground(test, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let (mut nodes, _) = stores(&ground);
         let directory = tempfile::tempdir().unwrap();
         let env_file = directory.path().join("an env file");
@@ -235,8 +230,7 @@ fn a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault() {
 #[test]
 #[ignore = "system"]
 fn a_guest_stays_hidden_while_its_arrival_would_erase_a_side_of_a_split() {
-    let test = "a_guest_stays_hidden_while_its_arrival_would_erase_a_side_of_a_split";
-    on_ground(test, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let exesdb = |at: usize| {
             let options = ground.beam(&format!("ex_esdb{at}"), 0);
             ENCRYPTED.of_beam(options.env("FIXTURE_KHEPRI", "on"))

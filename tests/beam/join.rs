@@ -13,44 +13,40 @@ use crate::harness::{
 #[test]
 #[ignore = "system"]
 fn it_is_in_every_list_at_once_and_stays() {
-    on_ground(
-        "it_is_in_every_list_at_once_and_stays",
-        Network::new(&["node0"]),
-        |ground| {
-            let mut nodes = ground.cluster(3, ENCRYPTED);
-            let begin = Instant::now();
-            let beamlink = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(0)));
-            for node in &mut nodes {
-                lists(node, &ground.guest(0), LIMIT);
-            }
-            eprintln!("in every Node.list() after {:?}", begin.elapsed());
-            sleep(Duration::from_secs(3 * 4));
-            for node in &mut nodes {
-                lists(node, &ground.guest(0), Duration::ZERO);
-                // The hidden node that asks before it is seen has gone.
-                let events = node.value(
+    on_ground(Network::new(&["node0"]), |ground| {
+        let mut nodes = ground.cluster(3, ENCRYPTED);
+        let begin = Instant::now();
+        let beamlink = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(0)));
+        for node in &mut nodes {
+            lists(node, &ground.guest(0), LIMIT);
+        }
+        eprintln!("in every Node.list() after {:?}", begin.elapsed());
+        sleep(Duration::from_secs(3 * 4));
+        for node in &mut nodes {
+            lists(node, &ground.guest(0), Duration::ZERO);
+            // The hidden node that asks before it is seen has gone.
+            let events = node.value(
                     "for {_, :nodedown, n, r} <- Fixture.Nodes.events(), n != :remsh16@node0, do: {n, r}",
                 );
-                assert_eq!(events, "[]", "{}", node.name());
-            }
-            assert!(
-                beamlink
-                    .events()
-                    .iter()
-                    .all(|event| !is_event(event, "nodedown"))
-            );
-            logged_nothing(&mut nodes);
-            assert!(beamlink.terminate().unwrap().success());
-            for node in &mut nodes {
-                node.wait_until("length(Node.list())", "2", LIMIT);
-            }
-            logged_nothing(&mut nodes);
-        },
-    );
+            assert_eq!(events, "[]", "{}", node.name());
+        }
+        assert!(
+            beamlink
+                .events()
+                .iter()
+                .all(|event| !is_event(event, "nodedown"))
+        );
+        logged_nothing(&mut nodes);
+        assert!(beamlink.terminate().unwrap().success());
+        for node in &mut nodes {
+            node.wait_until("length(Node.list())", "2", LIMIT);
+        }
+        logged_nothing(&mut nodes);
+    });
 }
 
-fn joins(name: &str, gossip: Gossip) {
-    on_ground(name, Network::new(&["node0"]), |ground| {
+fn joins(gossip: Gossip) {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, gossip);
         let _beamlink = ready(gossip.of_beamlink(ground.beamlink(0)));
         for node in &mut nodes {
@@ -67,7 +63,7 @@ fn it_joins_by_plain_gossip() {
         secret: None,
         ..ENCRYPTED
     };
-    joins("it_joins_by_plain_gossip", plain);
+    joins(plain);
 }
 
 #[test]
@@ -78,7 +74,7 @@ fn it_joins_by_multicast() {
         broadcast_only: false,
         ..ENCRYPTED
     };
-    joins("it_joins_by_multicast", multicast);
+    joins(multicast);
 }
 
 #[test]
@@ -88,10 +84,7 @@ fn it_joins_by_a_broadcast_address_that_is_given_as_multicast() {
         broadcast_only: false,
         ..ENCRYPTED
     };
-    joins(
-        "it_joins_by_a_broadcast_address_that_is_given_as_multicast",
-        forgiving,
-    );
+    joins(forgiving);
 }
 
 #[test]
@@ -101,16 +94,14 @@ fn it_joins_by_limited_broadcast() {
         address: "255.255.255.255",
         ..ENCRYPTED
     };
-    joins("it_joins_by_limited_broadcast", limited);
+    joins(limited);
 }
 
 /// Three hosts on a bridge; on that of beamlink there is neither Erlang nor EPMD.
 #[test]
 #[ignore = "system"]
 fn it_joins_from_a_host_without_erlang() {
-    let name = "it_joins_from_a_host_without_erlang";
     on_ground(
-        name,
         Network::without_epmd(&["node0", "node1", "rust0"]),
         |ground| {
             let options = [0, 1].map(|at| ENCRYPTED.of_beam(ground.beam("ex_esdb", at)));
@@ -130,8 +121,7 @@ fn it_joins_from_a_host_without_erlang() {
 #[test]
 #[ignore = "system"]
 fn elixir_nodes_register_with_our_epmd_and_are_found_there() {
-    let name = "elixir_nodes_register_with_our_epmd_and_are_found_there";
-    on_ground(name, Network::without_epmd(&["node0"]), |ground| {
+    on_ground(Network::without_epmd(&["node0"]), |ground| {
         let _beamlink = ready(
             ENCRYPTED
                 .of_beamlink(ground.beamlink(0))
@@ -155,8 +145,7 @@ fn elixir_nodes_register_with_our_epmd_and_are_found_there() {
 #[test]
 #[ignore = "system"]
 fn two_of_ours_and_one_elixir_node_are_a_full_mesh() {
-    let name = "two_of_ours_and_one_elixir_node_are_a_full_mesh";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(1, ENCRYPTED);
         let first = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));
         let other = ground.beamlink(0).args(&["--name", "zz_maint_other@node0"]);
@@ -179,28 +168,23 @@ fn two_of_ours_and_one_elixir_node_are_a_full_mesh() {
 #[test]
 #[ignore = "system"]
 fn a_peer_named_by_hand_needs_no_gossip() {
-    on_ground(
-        "a_peer_named_by_hand_needs_no_gossip",
-        Network::new(&["node0"]),
-        |ground| {
-            let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
-            let by_hand = ["--no-gossip", "--peer", "ex_esdb@node0", "--exit-when", "1"];
-            let mut beamlink = Beamlink::start(ground.beamlink(0).args(&by_hand));
-            assert_eq!(
-                beamlink.wait(LIMIT).and_then(|status| status.code()),
-                Some(0)
-            );
-            node.wait_until("length(Node.list())", "0", LIMIT);
-        },
-    );
+    on_ground(Network::new(&["node0"]), |ground| {
+        let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
+        let by_hand = ["--no-gossip", "--peer", "ex_esdb@node0", "--exit-when", "1"];
+        let mut beamlink = Beamlink::start(ground.beamlink(0).args(&by_hand));
+        assert_eq!(
+            beamlink.wait(LIMIT).and_then(|status| status.code()),
+            Some(0)
+        );
+        node.wait_until("length(Node.list())", "0", LIMIT);
+    });
 }
 
 /// As in a container whose port is published: its host name leads nowhere.
 #[test]
 #[ignore = "system"]
 fn a_peer_is_reached_by_an_address_apart_from_its_name() {
-    let name = "a_peer_is_reached_by_an_address_apart_from_its_name";
-    on_ground(name, Network::new(&["node0", "rust0"]), |ground| {
+    on_ground(Network::new(&["node0", "rust0"]), |ground| {
         let mut options = ground.beam("app", 0);
         options.name = "app@c0ffee".to_owned();
         let mut node = BeamNode::start(options).unwrap();
@@ -216,8 +200,7 @@ fn a_peer_is_reached_by_an_address_apart_from_its_name() {
 #[test]
 #[ignore = "system"]
 fn it_is_found_by_nodes_that_it_cannot_dial() {
-    let name = "it_is_found_by_nodes_that_it_cannot_dial";
-    on_ground(name, Network::without_epmd(&["node0", "rust0"]), |ground| {
+    on_ground(Network::without_epmd(&["node0", "rust0"]), |ground| {
         let fixed = ENCRYPTED.of_beam(ground.beam("ex_esdb", 0));
         let fixed = fixed.erl("-start_epmd false -erl_epmd_port 9100");
         let mut node = BeamNode::start(fixed).unwrap();
@@ -230,8 +213,7 @@ fn it_is_found_by_nodes_that_it_cannot_dial() {
 #[test]
 #[ignore = "system"]
 fn a_hidden_node_is_in_no_list_of_visible_ones() {
-    let name = "a_hidden_node_is_in_no_list_of_visible_ones";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let hidden = ENCRYPTED
             .of_beamlink(ground.beamlink(0))
@@ -254,37 +236,32 @@ fn a_hidden_node_is_in_no_list_of_visible_ones() {
 #[test]
 #[ignore = "system"]
 fn it_dials_whom_its_peers_know() {
-    on_ground(
-        "it_dials_whom_its_peers_know",
-        Network::new(&["node0"]),
-        |ground| {
-            let options = ["ex_esdb0", "ex_esdb1"].map(|name| ground.beam(name, 0));
-            let mut nodes = BeamNode::start_all(options.into()).unwrap();
-            assert_eq!(nodes[0].value("Node.connect(:ex_esdb1@node0)"), "true");
-            let by_hand = ["--no-gossip", "--peer", "ex_esdb0@node0"];
-            let _beamlink = ready(ground.beamlink(0).args(&by_hand));
-            for node in &mut nodes {
-                lists(node, &ground.guest(0), LONG_LIMIT);
-            }
-            logged_nothing(&mut nodes);
-        },
-    );
+    on_ground(Network::new(&["node0"]), |ground| {
+        let options = ["ex_esdb0", "ex_esdb1"].map(|name| ground.beam(name, 0));
+        let mut nodes = BeamNode::start_all(options.into()).unwrap();
+        assert_eq!(nodes[0].value("Node.connect(:ex_esdb1@node0)"), "true");
+        let by_hand = ["--no-gossip", "--peer", "ex_esdb0@node0"];
+        let _beamlink = ready(ground.beamlink(0).args(&by_hand));
+        for node in &mut nodes {
+            lists(node, &ground.guest(0), LONG_LIMIT);
+        }
+        logged_nothing(&mut nodes);
+    });
 }
 
 /// The mark that OTP 25, 27 and 29 are treated alike.
 #[test]
 #[ignore = "long"]
 fn it_joins_nodes_of_every_release() {
-    let name = "it_joins_nodes_of_every_release";
     for suite in ["trixie", "sid"] {
         let otp = match interop::Otp::of(suite) {
             Ok(otp) => otp,
             Err(missing) => {
-                interop::skip(name, &missing);
+                missing.skip();
                 continue;
             }
         };
-        on_ground(name, Network::new(&["node0"]), |mut ground| {
+        on_ground(Network::new(&["node0"]), |mut ground| {
             ground.otp = otp;
             let mut nodes = ground.cluster(2, ENCRYPTED);
             let _beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));

@@ -27,60 +27,54 @@ fn warnings(beamlink: &Beamlink) -> Vec<Value> {
 #[test]
 #[ignore = "system"]
 fn join_warns_once_of_each_library_that_counts_guests() {
-    on_ground(
-        "join_warns_once_of_each_library_that_counts_guests",
-        Network::new(&["node0"]),
-        |ground| {
-            let mut nodes = ground.cluster(2, ENCRYPTED);
-            for node in &mut nodes {
-                pretend(node, "horde", "Elixir.App.Horde.NodeListener");
-                pretend(node, "cachex", "sessions_router");
-                node.value(
-                    "Process.register(spawn(fn -> Process.sleep(:infinity) end), :sessions)",
-                );
-            }
-            let visible = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(0)));
-            for node in &mut nodes {
-                lists(node, &ground.guest(0), LIMIT);
-            }
-            // Quantum starts after the node has connected.
-            pretend(
-                &mut nodes[0],
-                "quantum",
-                "Elixir.App.Jobs.NodeSelectorBroadcaster",
-            );
-            visible.wait_event(LIMIT, |event| event["library"] == "Quantum");
-            // By then the other node, too, has been asked for the second time.
-            std::thread::sleep(Duration::from_secs(1));
-            let warnings_of_visible = warnings(&visible);
-            let mut libraries: Vec<&str> = warnings_of_visible
-                .iter()
-                .filter_map(|event| event["library"].as_str())
-                .collect();
-            libraries.sort_unstable();
-            assert_eq!(libraries, ["Cachex", "Horde", "Quantum"]);
-            let horde = warnings_of_visible
-                .iter()
-                .find(|event| event["library"] == "Horde");
-            assert!(
-                horde.unwrap()["message"]
-                    .as_str()
-                    .unwrap()
-                    .contains("--hidden")
-            );
-            assert!(visible.terminate().unwrap().success());
+    on_ground(Network::new(&["node0"]), |ground| {
+        let mut nodes = ground.cluster(2, ENCRYPTED);
+        for node in &mut nodes {
+            pretend(node, "horde", "Elixir.App.Horde.NodeListener");
+            pretend(node, "cachex", "sessions_router");
+            node.value("Process.register(spawn(fn -> Process.sleep(:infinity) end), :sessions)");
+        }
+        let visible = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(0)));
+        for node in &mut nodes {
+            lists(node, &ground.guest(0), LIMIT);
+        }
+        // Quantum starts after the node has connected.
+        pretend(
+            &mut nodes[0],
+            "quantum",
+            "Elixir.App.Jobs.NodeSelectorBroadcaster",
+        );
+        visible.wait_event(LIMIT, |event| event["library"] == "Quantum");
+        // By then the other node, too, has been asked for the second time.
+        std::thread::sleep(Duration::from_secs(1));
+        let warnings_of_visible = warnings(&visible);
+        let mut libraries: Vec<&str> = warnings_of_visible
+            .iter()
+            .filter_map(|event| event["library"].as_str())
+            .collect();
+        libraries.sort_unstable();
+        assert_eq!(libraries, ["Cachex", "Horde", "Quantum"]);
+        let horde = warnings_of_visible
+            .iter()
+            .find(|event| event["library"] == "Horde");
+        assert!(
+            horde.unwrap()["message"]
+                .as_str()
+                .unwrap()
+                .contains("--hidden")
+        );
+        assert!(visible.terminate().unwrap().success());
 
-            // A ring of Cachex takes hidden nodes as well. The others do not.
-            let hidden = Beamlink::start(
-                ENCRYPTED
-                    .of_beamlink(ground.beamlink(0))
-                    .args(&["--hidden"]),
-            );
-            let cachex = hidden.wait_event(LIMIT, |event| is_event(event, "counts_guests"));
-            assert!(cachex["message"].as_str().unwrap().contains("remsh"));
-            std::thread::sleep(Duration::from_secs(1));
-            assert_eq!(warnings(&hidden).len(), 1);
-            logged_nothing(&mut nodes);
-        },
-    );
+        // A ring of Cachex takes hidden nodes as well. The others do not.
+        let hidden = Beamlink::start(
+            ENCRYPTED
+                .of_beamlink(ground.beamlink(0))
+                .args(&["--hidden"]),
+        );
+        let cachex = hidden.wait_event(LIMIT, |event| is_event(event, "counts_guests"));
+        assert!(cachex["message"].as_str().unwrap().contains("remsh"));
+        std::thread::sleep(Duration::from_secs(1));
+        assert_eq!(warnings(&hidden).len(), 1);
+        logged_nothing(&mut nodes);
+    });
 }

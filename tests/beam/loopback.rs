@@ -16,7 +16,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 #[test]
 fn elixir_nodes_find_beamlink_by_gossip_and_list_it() {
     let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LIMIT));
-    on_ground("the main job", host, |host| {
+    on_ground(host, |host| {
         let (epmd, gossip) = (host.epmd.port().to_string(), interop::udp().to_string());
         let env = [
             ("RELEASE_COOKIE", COOKIE),

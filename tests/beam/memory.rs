@@ -20,8 +20,7 @@ fn kept(before: u64, peak: u64) -> u64 {
 #[test]
 #[ignore = "long, alone"]
 fn memory_of_a_burst_is_given_back() {
-    let name = "memory_of_a_burst_is_given_back";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(1, ENCRYPTED);
         let guest = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(0)));
         lists(&mut nodes[0], &ground.guest(0), LONG_LIMIT);

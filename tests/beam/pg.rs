@@ -26,11 +26,10 @@ const SHAPES: &str = "me = self(); groups = [{:g, [me, me]}, {make_ref(), []}]; 
 #[test]
 #[ignore = "system"]
 fn scopes_of_every_release_are_whole_beside_a_guest() {
-    let name = "scopes_of_every_release_are_whole_beside_a_guest";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         // Each among its own: the scope of an OTP 25 dies of what OTP 29 says to it.
         for otp in Otp::each() {
-            on_ground(name, otp, |otp| scopes_are_whole(&ground, &otp));
+            on_ground(otp, |otp| scopes_are_whole(&ground, &otp));
         }
     });
 }

@@ -45,35 +45,30 @@ fn both_stay(beamlink: &mut Beamlink, node: &mut BeamNode) {
 #[test]
 #[ignore = "system"]
 fn a_wrong_cookie_when_we_dial() {
-    on_ground(
-        "a_wrong_cookie_when_we_dial",
-        Network::new(&["node0"]),
-        |ground| {
-            let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
-            let wrong = ground.beamlink(0).env("RELEASE_COOKIE", "wrong");
-            let mut beamlink = ready(wrong.args(&["--no-gossip", "--peer", "ex_esdb@node0"]));
-            let event = told(&beamlink, "refused", "cookie_mismatch", HOST);
-            assert_eq!(event["node"], "ex_esdb@node0");
-            let message = event["message"].as_str().unwrap();
-            assert!(message.contains("from env RELEASE_COOKIE"), "{message}");
-            assert!(
-                !beamlink.stderr().contains("wrong"),
-                "the cookie is in the log"
-            );
-            both_stay(&mut beamlink, &mut node);
-            // One error line at the peer for each attempt: there must not be many.
-            std::thread::sleep(Duration::from_secs(5));
-            assert_eq!(node.value("length(Fixture.Log.entries())"), "1");
-        },
-    );
+    on_ground(Network::new(&["node0"]), |ground| {
+        let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
+        let wrong = ground.beamlink(0).env("RELEASE_COOKIE", "wrong");
+        let mut beamlink = ready(wrong.args(&["--no-gossip", "--peer", "ex_esdb@node0"]));
+        let event = told(&beamlink, "refused", "cookie_mismatch", HOST);
+        assert_eq!(event["node"], "ex_esdb@node0");
+        let message = event["message"].as_str().unwrap();
+        assert!(message.contains("from env RELEASE_COOKIE"), "{message}");
+        assert!(
+            !beamlink.stderr().contains("wrong"),
+            "the cookie is in the log"
+        );
+        both_stay(&mut beamlink, &mut node);
+        // One error line at the peer for each attempt: there must not be many.
+        std::thread::sleep(Duration::from_secs(5));
+        assert_eq!(node.value("length(Fixture.Log.entries())"), "1");
+    });
 }
 
 /// A node that has a fixed port asks the nodes that it hears, and then dials them: that must not be two errors in their logs.
 #[test]
 #[ignore = "system"]
 fn a_wrong_cookie_when_we_hear_a_node() {
-    let name = "a_wrong_cookie_when_we_hear_a_node";
-    on_ground(name, Network::new(&["node0", "rust0"]), |ground| {
+    on_ground(Network::new(&["node0", "rust0"]), |ground| {
         let options = ENCRYPTED.of_beam(ground.beam("ex_esdb", 0));
         let mut node = BeamNode::start(options).unwrap();
         let wrong = ENCRYPTED.of_beamlink(ground.beamlink(1));
@@ -89,26 +84,22 @@ fn a_wrong_cookie_when_we_hear_a_node() {
 #[test]
 #[ignore = "system"]
 fn a_wrong_cookie_when_we_are_dialled() {
-    on_ground(
-        "a_wrong_cookie_when_we_are_dialled",
-        Network::new(&["node0"]),
-        |ground| {
-            let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
-            let wrong = ground.beamlink(0).env("RELEASE_COOKIE", "wrong");
-            let mut beamlink = ready(wrong.args(&["--no-gossip"]));
-            assert_eq!(
-                node.value(&format!("Node.connect(:{GUEST}@node0)")),
-                "false"
-            );
-            let event = told(&beamlink, "refused", "cookie_mismatch", HOST);
-            assert_eq!(event["node"], "ex_esdb@node0");
-            both_stay(&mut beamlink, &mut node);
-        },
-    );
+    on_ground(Network::new(&["node0"]), |ground| {
+        let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
+        let wrong = ground.beamlink(0).env("RELEASE_COOKIE", "wrong");
+        let mut beamlink = ready(wrong.args(&["--no-gossip"]));
+        assert_eq!(
+            node.value(&format!("Node.connect(:{GUEST}@node0)")),
+            "false"
+        );
+        let event = told(&beamlink, "refused", "cookie_mismatch", HOST);
+        assert_eq!(event["node"], "ex_esdb@node0");
+        both_stay(&mut beamlink, &mut node);
+    });
 }
 
-fn heartbeats(name: &str, theirs: Option<&'static str>, ours: Option<&'static str>, reason: &str) {
-    on_ground(name, Network::new(&["node0", "rust0"]), |ground| {
+fn heartbeats(theirs: Option<&'static str>, ours: Option<&'static str>, reason: &str) {
+    on_ground(Network::new(&["node0", "rust0"]), |ground| {
         let their_gossip = Gossip {
             secret: theirs,
             ..ENCRYPTED
@@ -128,40 +119,25 @@ fn heartbeats(name: &str, theirs: Option<&'static str>, ours: Option<&'static st
 #[test]
 #[ignore = "system"]
 fn a_wrong_secret() {
-    heartbeats(
-        "a_wrong_secret",
-        Some("theirs"),
-        Some("ours"),
-        "undecryptable",
-    );
+    heartbeats(Some("theirs"), Some("ours"), "undecryptable");
 }
 
 #[test]
 #[ignore = "system"]
 fn a_secret_that_only_they_have() {
-    heartbeats(
-        "a_secret_that_only_they_have",
-        Some("theirs"),
-        None,
-        "encrypted_but_no_secret",
-    );
+    heartbeats(Some("theirs"), None, "encrypted_but_no_secret");
 }
 
 #[test]
 #[ignore = "system"]
 fn a_secret_that_only_we_have() {
-    heartbeats(
-        "a_secret_that_only_we_have",
-        None,
-        Some("ours"),
-        "plain_but_secret",
-    );
+    heartbeats(None, Some("ours"), "plain_but_secret");
 }
 
 #[test]
 #[ignore = "system"]
 fn a_name_that_is_taken() {
-    on_ground("a_name_that_is_taken", Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut node = BeamNode::start(ground.beam(GUEST, 0)).unwrap();
         let mut beamlink = Beamlink::start(ground.beamlink(0));
         assert_eq!(
@@ -178,32 +154,27 @@ fn a_name_that_is_taken() {
 #[test]
 #[ignore = "system"]
 fn a_long_name_among_short_ones() {
-    on_ground(
-        "a_long_name_among_short_ones",
-        Network::new(&["node0"]),
-        |ground| {
-            let mut options = ENCRYPTED.of_beam(ground.beam("ex_esdb", 0));
-            options.name = format!("ex_esdb@{HOST}");
-            let mut node = BeamNode::start(options).unwrap();
-            let mut beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));
-            let event = beamlink.wait_event(LONG_LIMIT, |event| event["reason"] == "name_form");
-            let message = event["message"].as_str().unwrap();
-            assert!(
-                message.contains(HOST) && message.contains("long") && message.contains("short"),
-                "{message}"
-            );
-            let flag = format!("start it with --name zz_maint_beamlink@{HOST}");
-            assert!(message.ends_with(&flag), "{message}");
-            both_stay(&mut beamlink, &mut node);
-        },
-    );
+    on_ground(Network::new(&["node0"]), |ground| {
+        let mut options = ENCRYPTED.of_beam(ground.beam("ex_esdb", 0));
+        options.name = format!("ex_esdb@{HOST}");
+        let mut node = BeamNode::start(options).unwrap();
+        let mut beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));
+        let event = beamlink.wait_event(LONG_LIMIT, |event| event["reason"] == "name_form");
+        let message = event["message"].as_str().unwrap();
+        assert!(
+            message.contains(HOST) && message.contains("long") && message.contains("short"),
+            "{message}"
+        );
+        let flag = format!("start it with --name zz_maint_beamlink@{HOST}");
+        assert!(message.ends_with(&flag), "{message}");
+        both_stay(&mut beamlink, &mut node);
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn ports_that_are_closed_silent_or_something_else() {
-    let name = "ports_that_are_closed_silent_or_something_else";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
         // Accepted by the kernel, and never answered.
         let silent = "spawn(fn -> {:ok, _} = :gen_tcp.listen(5001, [:binary]); Process.sleep(:infinity) end)";
@@ -239,55 +210,46 @@ fn ports_that_are_closed_silent_or_something_else() {
 #[test]
 #[ignore = "system"]
 fn garbage_on_every_port() {
-    on_ground(
-        "garbage_on_every_port",
-        Network::without_epmd(&["node0", "rust0"]),
-        |ground| {
-            let mut node = BeamNode::start(ENCRYPTED.of_beam(ground.beam("ex_esdb", 0))).unwrap();
-            let beamlink = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(1)));
-            let event = beamlink.wait_event(LIMIT, |event| is_event(event, "ready"));
-            let dist_port = event["dist_port"].to_string();
-            let mut beamlink = beamlink;
-            lists(&mut node, &ground.guest(1), LIMIT);
-            for port in [&dist_port, "4369"] {
-                let send = format!(
-                    "{{:ok, s}} = :gen_tcp.connect('rust0', {port}, [:binary]); :gen_tcp.send(s, \"GET / HTTP/1.1\\r\\n\\r\\n\"); :gen_tcp.close(s)"
-                );
-                assert_eq!(node.value(&send), ":ok");
-            }
-            let send = "{:ok, s} = :gen_udp.open(0); :gen_udp.send(s, 'rust0', 45892, \"{\\\"node\\\": 1}\")";
-            assert_eq!(node.value(send), ":ok");
-            told(&beamlink, "refused", "not_a_node", HOST);
-            told(&beamlink, "heartbeat_rejected", "malformed", HOST);
-            both_stay(&mut beamlink, &mut node);
-            lists(&mut node, &ground.guest(1), Duration::ZERO);
-            beamlink.wait_stderr(LIMIT, |line| line.contains("EPMD") && line.contains(HOST));
-            assert!(!beamlink.stderr().contains(COOKIE));
-        },
-    );
+    on_ground(Network::without_epmd(&["node0", "rust0"]), |ground| {
+        let mut node = BeamNode::start(ENCRYPTED.of_beam(ground.beam("ex_esdb", 0))).unwrap();
+        let beamlink = Beamlink::start(ENCRYPTED.of_beamlink(ground.beamlink(1)));
+        let event = beamlink.wait_event(LIMIT, |event| is_event(event, "ready"));
+        let dist_port = event["dist_port"].to_string();
+        let mut beamlink = beamlink;
+        lists(&mut node, &ground.guest(1), LIMIT);
+        for port in [&dist_port, "4369"] {
+            let send = format!(
+                "{{:ok, s}} = :gen_tcp.connect('rust0', {port}, [:binary]); :gen_tcp.send(s, \"GET / HTTP/1.1\\r\\n\\r\\n\"); :gen_tcp.close(s)"
+            );
+            assert_eq!(node.value(&send), ":ok");
+        }
+        let send =
+            "{:ok, s} = :gen_udp.open(0); :gen_udp.send(s, 'rust0', 45892, \"{\\\"node\\\": 1}\")";
+        assert_eq!(node.value(send), ":ok");
+        told(&beamlink, "refused", "not_a_node", HOST);
+        told(&beamlink, "heartbeat_rejected", "malformed", HOST);
+        both_stay(&mut beamlink, &mut node);
+        lists(&mut node, &ground.guest(1), Duration::ZERO);
+        beamlink.wait_stderr(LIMIT, |line| line.contains("EPMD") && line.contains(HOST));
+        assert!(!beamlink.stderr().contains(COOKIE));
+    });
 }
 
 /// The name of a real node of another host, as an environment that both share would give it.
 #[test]
 #[ignore = "system"]
 fn the_name_of_a_node_elsewhere() {
-    on_ground(
-        "the_name_of_a_node_elsewhere",
-        Network::new(&["node0", "node1", GUEST]),
-        |ground| {
-            let options = vec![ground.beam("ex_esdb", 0), ground.beam("ex_esdb", 1)];
-            let mut nodes = BeamNode::start_all(options).unwrap();
-            nodes[1].wait_until("Node.connect(:ex_esdb@node0)", "true", LIMIT);
-            let thief = ground.beamlink(2).env("BEAMLINK_NAME", "ex_esdb@node0");
-            let mut thief =
-                Beamlink::start(thief.args(&["--no-gossip", "--peer", "ex_esdb@node1"]));
-            assert_eq!(thief.wait(LIMIT).and_then(|status| status.code()), Some(13));
-            thief.wait_stderr(LIMIT, |line| {
-                line.contains("name taken") && line.contains(HOST)
-            });
-            let events =
-                nodes[1].value("for {_, :nodedown, n, _} <- Fixture.Nodes.events(), do: n");
-            assert_eq!(events, "[]");
-        },
-    );
+    on_ground(Network::new(&["node0", "node1", GUEST]), |ground| {
+        let options = vec![ground.beam("ex_esdb", 0), ground.beam("ex_esdb", 1)];
+        let mut nodes = BeamNode::start_all(options).unwrap();
+        nodes[1].wait_until("Node.connect(:ex_esdb@node0)", "true", LIMIT);
+        let thief = ground.beamlink(2).env("BEAMLINK_NAME", "ex_esdb@node0");
+        let mut thief = Beamlink::start(thief.args(&["--no-gossip", "--peer", "ex_esdb@node1"]));
+        assert_eq!(thief.wait(LIMIT).and_then(|status| status.code()), Some(13));
+        thief.wait_stderr(LIMIT, |line| {
+            line.contains("name taken") && line.contains(HOST)
+        });
+        let events = nodes[1].value("for {_, :nodedown, n, _} <- Fixture.Nodes.events(), do: n");
+        assert_eq!(events, "[]");
+    });
 }

@@ -11,34 +11,30 @@ use crate::harness::{
 #[test]
 #[ignore = "system"]
 fn beamlink_is_killed_and_started_again() {
-    on_ground(
-        "beamlink_is_killed_and_started_again",
-        Network::new(&["node0"]),
-        |ground| {
-            let mut nodes = ground.cluster(2, ENCRYPTED);
-            let options = || ENCRYPTED.of_beamlink(ground.beamlink(0));
-            let first = ready(options());
-            for node in &mut nodes {
-                lists(node, &ground.guest(0), LIMIT);
-            }
-            // What it is asked while it is frozen is open when it is killed.
-            first.freeze();
-            let guest = ground.guest(0);
-            let calls = format!("{{:rex, :\"{guest}\"}}, :hello, 1000, :infinity");
-            nodes[0].value(&format!("Fixture.Waiting.begin({calls})"));
-            std::thread::sleep(Duration::from_millis(500));
-            first.kill9();
-            let ended = format!("%{{{{:nodedown, :{guest}}} => 1000}}");
-            nodes[0].wait_until("Fixture.Waiting.ends()", &ended, LIMIT);
-            let _second = ready(options());
-            for node in &mut nodes {
-                lists(node, &ground.guest(0), LONG_LIMIT);
-                let pong = node.value(":net_adm.ping(:zz_maint_beamlink@node0)");
-                assert_eq!(pong, ":pong");
-                node.wait_until("length(Node.list())", "2", LIMIT);
-            }
-        },
-    );
+    on_ground(Network::new(&["node0"]), |ground| {
+        let mut nodes = ground.cluster(2, ENCRYPTED);
+        let options = || ENCRYPTED.of_beamlink(ground.beamlink(0));
+        let first = ready(options());
+        for node in &mut nodes {
+            lists(node, &ground.guest(0), LIMIT);
+        }
+        // What it is asked while it is frozen is open when it is killed.
+        first.freeze();
+        let guest = ground.guest(0);
+        let calls = format!("{{:rex, :\"{guest}\"}}, :hello, 1000, :infinity");
+        nodes[0].value(&format!("Fixture.Waiting.begin({calls})"));
+        std::thread::sleep(Duration::from_millis(500));
+        first.kill9();
+        let ended = format!("%{{{{:nodedown, :{guest}}} => 1000}}");
+        nodes[0].wait_until("Fixture.Waiting.ends()", &ended, LIMIT);
+        let _second = ready(options());
+        for node in &mut nodes {
+            lists(node, &ground.guest(0), LONG_LIMIT);
+            let pong = node.value(":net_adm.ping(:zz_maint_beamlink@node0)");
+            assert_eq!(pong, ":pong");
+            node.wait_until("length(Node.list())", "2", LIMIT);
+        }
+    });
 }
 
 /// The name stays registered and the sockets open, but nobody answers: the peers must notice, and so must a second
@@ -46,8 +42,7 @@ fn beamlink_is_killed_and_started_again() {
 #[test]
 #[ignore = "system"]
 fn an_elixir_node_is_killed_and_started_again() {
-    let name = "an_elixir_node_is_killed_and_started_again";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));
         for node in &mut nodes {
@@ -70,8 +65,7 @@ fn an_elixir_node_is_killed_and_started_again() {
 #[test]
 #[ignore = "system"]
 fn epmd_is_killed_and_another_takes_its_place() {
-    let name = "epmd_is_killed_and_another_takes_its_place";
-    on_ground(name, Network::new(&["node0"]), |mut ground| {
+    on_ground(Network::new(&["node0"]), |mut ground| {
         ground.epmds[0].take().unwrap().kill9();
         ground.epmds[0] = Some(Epmd::start(EPMD_PORT, Some(&ground.hosts[0])).unwrap());
         let mut nodes = ground.cluster(2, ENCRYPTED);
@@ -105,8 +99,7 @@ fn epmd_is_killed_and_another_takes_its_place() {
 #[test]
 #[ignore = "system"]
 fn epmd_is_killed_and_beamlink_takes_its_place() {
-    let name = "epmd_is_killed_and_beamlink_takes_its_place";
-    on_ground(name, Network::new(&["node0"]), |mut ground| {
+    on_ground(Network::new(&["node0"]), |mut ground| {
         let epmd = ground.epmds[0].take();
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let _beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));

@@ -159,7 +159,7 @@ fn large() -> Vec<(String, Term)> {
 async fn terms_are_equal_on_the_far_side() {
     let (_epmd, mut beam, node) = match connected().await {
         Ok(connected) => connected,
-        Err(missing) => return interop::skip("terms_are_equal_on_the_far_side", &missing),
+        Err(missing) => return missing.skip(),
     };
     let written = TERMS
         .iter()
@@ -208,7 +208,7 @@ async fn mirror(node: &Node) {
 async fn what_we_only_carry_comes_back_unchanged() {
     let (_epmd, mut beam, node) = match connected().await {
         Ok(connected) => connected,
-        Err(missing) => return interop::skip("what_we_only_carry_comes_back_unchanged", &missing),
+        Err(missing) => return missing.skip(),
     };
     mirror(&node).await;
     let things = "x = 7; {:ok, l} = :gen_tcp.listen(0, []); r = :erlang.monitor(:process, self(), [alias: :demonitor]); \
@@ -223,14 +223,13 @@ async fn what_we_only_carry_comes_back_unchanged() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn records_of_otp_29_come_back_unchanged() {
-    let name = "records_of_otp_29_come_back_unchanged";
     let connected = match Otp::of("sid") {
         Ok(otp) => connected_to(&otp).await,
         Err(missing) => Err(missing),
     };
     let (_epmd, mut beam, node) = match connected {
         Ok(connected) => connected,
-        Err(missing) => return interop::skip(name, &missing),
+        Err(missing) => return missing.skip(),
     };
     mirror(&node).await;
     let record = "atom = fn text -> <<119, byte_size(text), text::binary>> end; \
@@ -249,7 +248,7 @@ async fn a_flooded_process_ends_and_the_node_stays() {
     let (_epmd, mut beam, node) = match connected().await {
         Ok(connected) => connected,
         Err(missing) => {
-            return interop::skip("a_flooded_process_ends_and_the_node_stays", &missing);
+            return missing.skip();
         }
     };
     let (ready, mut told) = mpsc::channel(1);

@@ -14,7 +14,7 @@ const SECONDS: Duration = Duration::from_secs(5);
 
 #[test]
 fn a_peer_may_have_a_cookie_of_its_own() {
-    with_one("a_peer_may_have_a_cookie_of_its_own", |ground| {
+    with_one(|ground| {
         let mut others = ["one", "two"].map(|name| {
             let name = format!("{name}@localhost");
             let beam = ground.another(&name, "another");
@@ -37,7 +37,7 @@ fn a_peer_may_have_a_cookie_of_its_own() {
 
 #[test]
 fn the_first_signal_to_a_node_connects_to_it() {
-    with_one("the_first_signal_to_a_node_connects_to_it", |ground| {
+    with_one(|ground| {
         let node = ground.builder("demand@localhost").hidden(true);
         let node = ground.run(node.connect_on_demand(true).start()).unwrap();
         let peer = &peer();
@@ -62,37 +62,33 @@ fn the_first_signal_to_a_node_connects_to_it() {
 
 #[test]
 fn a_monitor_connects_and_comes_before_the_message() {
-    with_one(
-        "a_monitor_connects_and_comes_before_the_message",
-        |ground| {
-            let node = ground.builder("monitors@localhost").hidden(true);
-            let node = ground.run(node.connect_on_demand(true).start()).unwrap();
-            ground.ask(
-                "mortal = spawn(fn -> receive do reason -> exit(reason) end end); \
+    with_one(|ground| {
+        let node = ground.builder("monitors@localhost").hidden(true);
+        let node = ground.run(node.connect_on_demand(true).start()).unwrap();
+        ground.ask(
+            "mortal = spawn(fn -> receive do reason -> exit(reason) end end); \
                  Process.register(mortal, :mortal)",
-            );
-            let down = async |mut process: Process| {
-                let peer: NodeName = PEER.parse().unwrap();
-                process.monitor(("mortal", &peer).into());
-                let sent = process.send(("mortal", &peer), Term::atom("asked")).await;
-                sent.unwrap();
-                match process.receive().await {
-                    Received::Down { reason, .. } => beamlink::runtime::Exit::with(reason),
-                    other => panic!("{other:?}"),
-                }
-            };
-            let ended = ground.run(async { node.spawn(down).ended().await });
-            assert_eq!(ended.reason(), &Term::atom("asked"));
-            ground.run(node.stop());
-        },
-    );
+        );
+        let down = async |mut process: Process| {
+            let peer: NodeName = PEER.parse().unwrap();
+            process.monitor(("mortal", &peer).into());
+            let sent = process.send(("mortal", &peer), Term::atom("asked")).await;
+            sent.unwrap();
+            match process.receive().await {
+                Received::Down { reason, .. } => beamlink::runtime::Exit::with(reason),
+                other => panic!("{other:?}"),
+            }
+        };
+        let ended = ground.run(async { node.spawn(down).ended().await });
+        assert_eq!(ended.reason(), &Term::atom("asked"));
+        ground.run(node.stop());
+    });
 }
 
 /// A port that accepts and stays silent costs a caller one set-up time, however many call.
 #[test]
 fn an_unreachable_node_costs_each_caller_one_set_up_time() {
-    let name = "an_unreachable_node_costs_each_caller_one_set_up_time";
-    with_one(name, |ground: &mut Pair| {
+    with_one(|ground: &mut Pair| {
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let port = silent.local_addr().unwrap().port();
         let setup = Duration::from_secs(1);

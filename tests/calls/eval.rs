@@ -13,7 +13,7 @@ use crate::calls::ground::{LIMIT, Pair, peer, with_each};
 /// Whatever the code prints comes to us in order, before the value does.
 #[test]
 fn what_remote_code_prints_comes_to_the_caller() {
-    with_each("what_remote_code_prints_comes_to_the_caller", |ground| {
+    with_each(|ground| {
         let printed = Arc::new(Mutex::new(String::new()));
         let copy = printed.clone();
         let code = r#"IO.puts("first ü€"); :io.format("~p ~ts~n", [{:a, 1}, "é"]); IO.write([?x, [?y | "z"], 10]);
@@ -33,7 +33,7 @@ fn what_remote_code_prints_comes_to_the_caller() {
 
 #[test]
 fn a_beam_evaluates_what_we_send_it() {
-    with_each("a_beam_evaluates_what_we_send_it", |ground| {
+    with_each(|ground| {
         let (node, peer) = (ground.node(), &peer());
         let elixir = |source: &str| ground.run(node.eval_elixir(peer, source).run());
         assert_eq!(elixir("1 + 1 .\n").unwrap().value, Term::from(2));
@@ -108,7 +108,7 @@ const SLEEPER: &str = "Process.register(self(), :sleeper); Process.sleep(:infini
 
 #[test]
 fn a_call_that_ends_early_can_end_its_function() {
-    with_each("a_call_that_ends_early_can_end_its_function", |ground| {
+    with_each(|ground| {
         let limit = Duration::from_millis(300);
         let eval = |ground: &Pair, ends: bool| {
             let eval = ground.node().eval_elixir(&peer(), SLEEPER).timeout(limit);
@@ -136,7 +136,7 @@ fn a_call_that_ends_early_can_end_its_function() {
 
 #[test]
 fn what_remote_code_logs_comes_to_the_caller() {
-    with_each("what_remote_code_logs_comes_to_the_caller", |ground| {
+    with_each(|ground| {
         let logged = Arc::new(Mutex::new(Vec::new()));
         let copy = logged.clone();
         let rpc = ground
@@ -159,7 +159,7 @@ fn what_remote_code_logs_comes_to_the_caller() {
 fn the_generator_makes_the_forms_that_we_send() {
     let otp = match interop::Otp::host() {
         Ok(otp) => otp,
-        Err(missing) => return interop::skip("the generator", &missing),
+        Err(missing) => return missing.skip(),
     };
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/parse-erlang.escript");
     let mut escript = otp.command(None, "escript");

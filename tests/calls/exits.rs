@@ -50,7 +50,7 @@ const ERRORS: &[&str] = &[
 
 #[test]
 fn exceptions_and_exits_read_as_in_elixir() {
-    with_one("exceptions_and_exits_read_as_in_elixir", |ground| {
+    with_one(|ground| {
         for source in EXITS {
             let (reason, expected) = in_elixir(ground, "exit", source);
             same(&expected, &RpcError::Exit(reason.clone()));
@@ -86,8 +86,7 @@ fn same(expected: &str, ours: &impl ToString) {
 
 #[test]
 fn a_process_that_fails_exits_with_the_reason_of_the_error() {
-    let name = "a_process_that_fails_exits_with_the_reason_of_the_error";
-    with_one(name, |ground| {
+    with_one(|ground| {
         let body = async |process: Process| -> Result<(), Error> {
             let limit = std::time::Duration::from_secs(5);
             let asked = Term::tuple([Term::atom("exit"), Term::atom("ill")]);

@@ -225,7 +225,7 @@ fn peer() -> NodeName {
 }
 
 /// Runs `test` with each release of [`Otp::each`], in a thread on the near host.
-fn with_hosts(name: &str, test: impl Fn(&mut Hosts<'_>) + Sync) {
+fn with_hosts(test: impl Fn(&mut Hosts<'_>) + Sync) {
     let run = |otp: Otp| {
         let (_bridge, hosts) = Bridge::new(&["near", "far"])?;
         let [near, far] = &hosts[..] else {
@@ -235,7 +235,7 @@ fn with_hosts(name: &str, test: impl Fn(&mut Hosts<'_>) + Sync) {
     };
     for otp in Otp::each() {
         if let Err(missing) = otp.and_then(run) {
-            interop::skip(name, &missing);
+            missing.skip();
         }
     }
 }
@@ -243,7 +243,7 @@ fn with_hosts(name: &str, test: impl Fn(&mut Hosts<'_>) + Sync) {
 #[test]
 #[ignore = "system"]
 fn calls_of_a_node_that_is_killed_end_at_once() {
-    with_hosts("calls_of_a_node_that_is_killed", |hosts| {
+    with_hosts(|hosts| {
         let mut ends = Ends::default();
         hosts.call_and_wait(&mut ends, &Term::atom("never"));
         hosts.rpc(&mut ends, Term::atom("infinity"));
@@ -264,7 +264,7 @@ fn calls_of_a_node_that_is_killed_end_at_once() {
 #[test]
 #[ignore = "system"]
 fn calls_across_a_cut_end_when_they_should_on_both_sides() {
-    with_hosts("calls_across_a_cut", |hosts| {
+    with_hosts(|hosts| {
         let mut ends = Ends::default();
         hosts.call_and_wait(&mut ends, &Term::atom("never"));
         hosts.rpc(&mut ends, Term::atom("infinity"));
@@ -296,7 +296,7 @@ fn calls_across_a_cut_end_when_they_should_on_both_sides() {
 #[test]
 #[ignore = "long, alone"]
 fn calls_over_a_wire_that_becomes_slow_are_answered() {
-    with_hosts("calls_over_a_slow_wire", |hosts| {
+    with_hosts(|hosts| {
         let wire = hosts.far.impair(3).unwrap();
         let mut ends = Ends::default();
         hosts.call_and_wait(&mut ends, &after(2000, 7));

@@ -15,14 +15,14 @@ use crate::calls::ground::{COOKIE, LIMIT};
 type Start = fn(&str, &str, u16) -> Result<ForeignNode, Missing>;
 
 /// Runs `test` with a beamlink node that is connected to a node in C, and then to one in Java.
-async fn with_each(name: &str, test: impl AsyncFn(&Node, &NodeName, ForeignNode)) {
+async fn with_each(test: impl AsyncFn(&Node, &NodeName, ForeignNode)) {
     for start in [ForeignNode::in_c as Start, ForeignNode::in_java as Start] {
         let ground = Epmd::start(interop::tcp(), None)
             .and_then(|epmd| Ok((start("foreign", COOKIE, epmd.port())?, epmd)));
         let (foreign, epmd) = match ground {
             Ok(ground) => ground,
             Err(missing) => {
-                interop::skip(name, &missing);
+                missing.skip();
                 continue;
             }
         };
@@ -59,8 +59,7 @@ async fn heard(node: &Node, peer: &NodeName) -> (i64, i64, Term) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "system"]
 async fn calls_casts_and_messages_reach_nodes_of_c_and_java() {
-    let name = "calls_casts_and_messages_reach_nodes_of_c_and_java";
-    with_each(name, async |node, peer, _foreign| {
+    with_each(async |node, peer, _foreign| {
         for request in ["one", "two"] {
             let answer: (Atom, String) = node
                 .call_server(("server", peer), &request, LIMIT)
@@ -84,8 +83,7 @@ async fn calls_casts_and_messages_reach_nodes_of_c_and_java() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "system"]
 async fn links_and_monitors_of_nodes_of_c_and_java_do_what_they_can() {
-    let name = "links_and_monitors_of_nodes_of_c_and_java_do_what_they_can";
-    with_each(name, async |node, peer, foreign| {
+    with_each(async |node, peer, foreign| {
         let request = Atom::from_static("self");
         let server: Term = node.call_server(("server", peer), &request, LIMIT).await.unwrap();
         let server: Pid = server.as_pid().unwrap().clone();
@@ -127,28 +125,25 @@ async fn links_and_monitors_of_nodes_of_c_and_java_do_what_they_can() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "system"]
 async fn functions_run_by_rex_where_there_is_one() {
-    with_each(
-        "functions_run_by_rex_where_there_is_one",
-        async |node, peer, _foreign| {
-            let limit = Duration::from_secs(2);
-            let reversed = node
-                .apply::<Term>(peer, "java", "reverse", ("abc",))
-                .timeout(limit)
-                .await;
-            if reversed == Err(RpcError::RunsNoCode(peer.clone())) {
-                // It is the one in C.
-                return;
-            }
-            assert_eq!(reversed, Ok(Term::from("cba")));
-            let missing = node.apply::<Term>(peer, "lists", "sum", (vec![1],)).await;
-            assert!(
-                matches!(missing, Err(RpcError::Undefined { arity: 1, .. })),
-                "{missing:?}"
-            );
-            node.rpc_cast(peer, "java", "reverse", ("abc",))
-                .await
-                .unwrap();
-        },
-    )
+    with_each(async |node, peer, _foreign| {
+        let limit = Duration::from_secs(2);
+        let reversed = node
+            .apply::<Term>(peer, "java", "reverse", ("abc",))
+            .timeout(limit)
+            .await;
+        if reversed == Err(RpcError::RunsNoCode(peer.clone())) {
+            // It is the one in C.
+            return;
+        }
+        assert_eq!(reversed, Ok(Term::from("cba")));
+        let missing = node.apply::<Term>(peer, "lists", "sum", (vec![1],)).await;
+        assert!(
+            matches!(missing, Err(RpcError::Undefined { arity: 1, .. })),
+            "{missing:?}"
+        );
+        node.rpc_cast(peer, "java", "reverse", ("abc",))
+            .await
+            .unwrap();
+    })
     .await;
 }

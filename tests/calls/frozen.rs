@@ -15,10 +15,9 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 #[test]
 #[ignore = "system, alone"]
 fn a_frozen_peer_holds_up_nobody_else() {
-    let name = "a_frozen_peer_holds_up_nobody_else";
     let mut ground = match Otp::host().and_then(|otp| Pair::new(&otp)) {
         Ok(ground) => ground,
-        Err(missing) => return interop::skip(name, &missing),
+        Err(missing) => return missing.skip(),
     };
     let mut other = ground.another("other@localhost", crate::calls::ground::COOKIE);
     let frozen = ground.another("frozen@localhost", crate::calls::ground::COOKIE);

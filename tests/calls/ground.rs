@@ -131,31 +131,26 @@ pub(crate) fn peer() -> NodeName {
 }
 
 /// Runs `test` with each release of [`Otp::each`].
-pub(crate) fn with_each(name: &str, mut test: impl FnMut(&mut Pair)) {
-    on_each(name, Pair::new, &mut test);
+pub(crate) fn with_each(mut test: impl FnMut(&mut Pair)) {
+    on_each(Pair::new, &mut test);
 }
 
 /// Runs `test` with the OTP of this host only: for what takes long, and does not depend on the release.
-pub(crate) fn with_one(name: &str, mut test: impl FnMut(&mut Pair)) {
-    on(&[Otp::host()], name, Pair::new, &mut test);
+pub(crate) fn with_one(mut test: impl FnMut(&mut Pair)) {
+    on(&[Otp::host()], Pair::new, &mut test);
 }
 
 /// As [`with_each`], with a tick every second.
-pub(crate) fn ticking_with_each(name: &str, mut test: impl FnMut(&mut Pair)) {
-    on_each(name, |otp| Pair::ticking(otp, 4), &mut test);
+pub(crate) fn ticking_with_each(mut test: impl FnMut(&mut Pair)) {
+    on_each(|otp| Pair::ticking(otp, 4), &mut test);
 }
 
-fn on_each(
-    name: &str,
-    ground: impl Fn(&Otp) -> Result<Pair, Missing>,
-    test: &mut dyn FnMut(&mut Pair),
-) {
-    on(&Otp::each(), name, ground, test);
+fn on_each(ground: impl Fn(&Otp) -> Result<Pair, Missing>, test: &mut dyn FnMut(&mut Pair)) {
+    on(&Otp::each(), ground, test);
 }
 
 fn on(
     releases: &[Result<Otp, Missing>],
-    name: &str,
     ground: impl Fn(&Otp) -> Result<Pair, Missing>,
     test: &mut dyn FnMut(&mut Pair),
 ) {
@@ -169,7 +164,7 @@ fn on(
                     "the BEAM has nothing to complain of"
                 );
             }
-            Err(missing) => interop::skip(name, &missing),
+            Err(missing) => missing.skip(),
         }
     }
 }

@@ -15,7 +15,7 @@ const SECONDS: Duration = Duration::from_secs(5);
 
 #[test]
 fn a_handle_does_what_the_node_does_and_does_not_keep_it_alive() {
-    with_one("a_handle_does_what_the_node_does", |ground| {
+    with_one(|ground| {
         let node = ground.run(ground.builder("handled@localhost").hidden(true).start());
         let node = node.unwrap();
         let (handle, peer) = (node.handle(), &peer());
@@ -81,7 +81,7 @@ impl GenServer for Relay {
 
 #[test]
 fn a_server_of_ours_calls_others_from_inside() {
-    with_one("a_server_of_ours_calls_others_from_inside", |ground| {
+    with_one(|ground| {
         let relay = ground.node().start_server(Relay(peer())).name("relay");
         ground.run(relay.start()).unwrap();
         ground.expect("GenServer.call({:relay, rust}, {:a, 1})", "{:ok, {:a, 1}}");
@@ -96,7 +96,7 @@ fn a_server_of_ours_calls_others_from_inside() {
 
 #[test]
 fn a_process_calls_by_its_own_pid() {
-    with_one("a_process_calls_by_its_own_pid", |ground| {
+    with_one(|ground| {
         let body = async |mut process: Process| {
             let peer: NodeName = PEER.parse().unwrap();
             let request = ("hello", 7);

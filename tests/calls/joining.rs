@@ -8,7 +8,7 @@ use crate::calls::ground::{COOKIE, LIMIT, peer, with_each};
 
 #[test]
 fn no_peer_meets_a_node_before_it_joins() {
-    with_each("no_peer_meets_a_node_before_it_joins", |ground| {
+    with_each(|ground| {
         for (name, hidden) in [("zz_maint_late", false), ("zz_maint_unseen", true)] {
             let builder = ground.builder(&format!("{name}@localhost")).hidden(hidden);
             let node = ground.run(builder.peer(peer()).prepare()).unwrap();
@@ -39,7 +39,7 @@ fn no_peer_meets_a_node_before_it_joins() {
 
 #[test]
 fn visitors_and_guests_are_no_members() {
-    with_each("visitors_and_guests_are_no_members", |ground| {
+    with_each(|ground| {
         let mut events = ground.node().member_events();
         let own = ground.node().name().clone();
         let visit = beamlink::connect(own.as_str()).cookie(COOKIE);

@@ -28,7 +28,7 @@ const PACE: Duration = Duration::from_millis(1);
 #[test]
 #[ignore = "long, alone"]
 fn large_messages_and_small_calls_share_a_connection() {
-    ticking_with_each("large_messages", |ground| {
+    ticking_with_each(|ground| {
         let kept = keep(ground);
         ground.expect("Fixture.Keeper.check()", "{0, true}");
         let before = memory(ground);

@@ -64,7 +64,7 @@ impl GenServer for Ledger {
 #[test]
 #[ignore = "long"]
 fn a_hundred_thousand_calls_of_elixir_processes_are_answered_in_order() {
-    with_each("a_hundred_thousand_calls_of_elixir", |ground| {
+    with_each(|ground| {
         let book = Arc::new(Mutex::new(Book::default()));
         let server = Ledger(book.clone());
         let _server = ground
@@ -86,7 +86,7 @@ fn a_hundred_thousand_calls_of_elixir_processes_are_answered_in_order() {
 #[test]
 #[ignore = "long"]
 fn a_hundred_thousand_calls_of_rust_processes_are_answered_in_order() {
-    with_each("a_hundred_thousand_calls_of_rust", |ground| {
+    with_each(|ground| {
         let begin = Instant::now();
         let wrong = ground
             .tokio

@@ -19,7 +19,7 @@ const LONGEST: Duration = Duration::from_secs(1);
 #[test]
 #[ignore = "long, alone"]
 fn a_lost_node_is_cleaned_up_without_holding_others_up() {
-    ticking_with_each("a_lost_node", |ground| {
+    ticking_with_each(|ground| {
         let runtime = ground.node().runtime().clone();
         let before = runtime.process_count();
         let mut lost = ground.another(LOST, COOKIE);

@@ -16,7 +16,7 @@ use crate::calls::ground::{LIMIT, peer, with_one};
 
 #[test]
 fn names_come_from_strings_and_events_are_streams() {
-    with_one("names_come_from_strings", |ground| {
+    with_one(|ground| {
         let [module, function, echo, global] =
             ["erlang", "abs", "echo", "global"].map(str::to_owned);
         let long = "x".repeat(256);
@@ -170,7 +170,7 @@ fn the_question_mark_converts_every_error() {
 
 #[test]
 fn an_exported_function_may_block_at_every_call() {
-    with_one("an_exported_function_may_block", |ground| {
+    with_one(|ground| {
         let counter = tokio::sync::Mutex::new(0);
         ground.node().export("counter", "next", move |()| {
             let mut count = counter.blocking_lock();

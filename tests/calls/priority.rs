@@ -99,21 +99,18 @@ const WITH_ALL: &[(&str, &str)] = &[
 
 #[test]
 fn priority_messages_come_first_where_both_sides_want_it() {
-    with_each(
-        "priority_messages_come_first_where_both_sides_want_it",
-        |ground| {
-            worker::export(ground.node());
-            let has_priority = ground.beam.has_feature(28, "priority messages");
-            let known = if has_priority { QUESTIONS } else { &[] };
-            for (question, pattern) in WITH_ALL.iter().chain(known) {
-                let asked = format!("{} {FILLED} {question}", worker::PRELUDE);
-                ground.expect_match(&asked, pattern);
-            }
-            if !has_priority {
-                let asked = "w = worker.(); a = :erlang.alias(); send(self(), :first); tell.(w, {:exit_priority, a, :lost}); \
+    with_each(|ground| {
+        worker::export(ground.node());
+        let has_priority = ground.beam.has_feature(28, "priority messages");
+        let known = if has_priority { QUESTIONS } else { &[] };
+        for (question, pattern) in WITH_ALL.iter().chain(known) {
+            let asked = format!("{} {FILLED} {question}", worker::PRELUDE);
+            ground.expect_match(&asked, pattern);
+        }
+        if !has_priority {
+            let asked = "w = worker.(); a = :erlang.alias(); send(self(), :first); tell.(w, {:exit_priority, a, :lost}); \
                     tell.(w, {:send_priority, a, :plain}); {next.(), next.()}";
-                ground.expect(&format!("{} {asked}", worker::PRELUDE), "{:first, :plain}");
-            }
-        },
-    );
+            ground.expect(&format!("{} {asked}", worker::PRELUDE), "{:first, :plain}");
+        }
+    });
 }

@@ -239,7 +239,7 @@ const QUESTIONS: &[(&str, &str)] = &[
 
 #[test]
 fn every_signal_means_the_same_on_both_sides() {
-    with_each("every_signal_means_the_same_on_both_sides", |ground| {
+    with_each(|ground| {
         worker::export(ground.node());
         for (question, pattern) in QUESTIONS {
             ground.expect_match(&format!("{} {question}", worker::PRELUDE), pattern);
@@ -250,7 +250,7 @@ fn every_signal_means_the_same_on_both_sides() {
 /// A BEAM before OTP 29 drops the connection at a record. Ours is not sent there, and the sender hears of it.
 #[test]
 fn a_record_goes_only_to_who_knows_records() {
-    with_each("a_record_goes_only_to_who_knows_records", |ground| {
+    with_each(|ground| {
         let has_records = ground.beam.has_feature(29, "native records");
         let record = Term::parse_erlang("#Record<430000000001770161770162>").unwrap();
         let node = ground.node();
@@ -285,7 +285,7 @@ fn a_record_goes_only_to_who_knows_records() {
 /// The loss of the connection ends links, monitors and node monitors on both sides.
 #[test]
 fn both_sides_hear_of_a_lost_connection() {
-    with_each("both_sides_hear_of_a_lost_connection", |ground| {
+    with_each(|ground| {
         worker::export(ground.node());
         let asked = "w = worker.(); v = worker.(); tell.(v, {:trap, true}); \
             tell.(v, {:link, spawn(fn -> receive do :never -> 1 end end)}); tell.(v, {:monitor, {:counter, node()}}); tell.(v, {:monitor_node, node()}); tell.(v, {:monitor_nodes, true}); \

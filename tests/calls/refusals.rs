@@ -23,23 +23,20 @@ fn idle(ground: &Pair, overflow: Overflow) {
 
 #[test]
 fn exit_signals_count_towards_the_limit_of_a_mailbox() {
-    with_each(
-        "exit_signals_count_towards_the_limit_of_a_mailbox",
-        |ground| {
-            idle(ground, Overflow::End);
-            ground.expect(
+    with_each(|ground| {
+        idle(ground, Overflow::End);
+        ground.expect(
             "pid = :rpc.call(rust, :erlang, :whereis, [:idle]); ref = Process.monitor(pid); \
              for _ <- 1..100, do: spawn(fn -> Process.link(pid); exit(:binary.copy(\"x\", 65536)) end); \
              down.(ref)",
             ":mailbox_overflow",
         );
-        },
-    );
+    });
 }
 
 #[test]
 fn a_call_that_finds_a_full_mailbox_is_refused() {
-    with_each("a_call_that_finds_a_full_mailbox_is_refused", |ground| {
+    with_each(|ground| {
         idle(ground, Overflow::DropNewest);
         ground.expect_match(
             "for _ <- 1..17, do: send({:idle, rust}, :binary.copy(\"x\", 65536)); \
@@ -52,7 +49,7 @@ fn a_call_that_finds_a_full_mailbox_is_refused() {
 #[test]
 #[ignore = "system"]
 fn each_of_many_calls_to_rex_is_answered() {
-    with_one("each_of_many_calls_to_rex_is_answered", |ground| {
+    with_one(|ground| {
         ground.expect(
             "asked = for _ <- 1..50_000, do: :gen_server.send_request({:rex, rust}, {:call, :erlang, :node, [], self()}); \
              Enum.frequencies_by(asked, fn _ -> \

@@ -14,7 +14,7 @@ const SECONDS: Duration = Duration::from_secs(5);
 
 #[test]
 fn servers_are_found_by_global_and_by_via() {
-    with_one("servers_are_found_by_global_and_by_via", |ground| {
+    with_one(|ground| {
         ground.expect(
             ":global.register_name(:single, Process.whereis(:echo))",
             ":yes",
@@ -84,7 +84,7 @@ fn servers_are_found_by_global_and_by_via() {
 
 #[test]
 fn a_process_of_ours_keeps_its_global_name() {
-    with_one("a_process_of_ours_keeps_its_global_name", |ground| {
+    with_one(|ground| {
         let mut other = ground.another("other@localhost", COOKIE);
         ground.expect("Node.connect(:other@localhost)", "true");
         ground.expect(":global.sync()", ":ok");
@@ -151,7 +151,7 @@ fn holder(ground: &Pair, name: &str) -> ProcessHandle {
 
 #[test]
 fn a_name_that_was_taken_during_a_partition_has_one_living_holder() {
-    with_each("a_name_that_was_taken_during_a_partition", |ground| {
+    with_each(|ground| {
         let mut other = member(ground, "other@localhost");
         let [single, moved] = ["single", "moved"].map(|name| holder(ground, name));
         // OTP kills nobody if a name is moved on purpose. A new member triggers the check.
@@ -177,7 +177,7 @@ fn a_name_that_was_taken_during_a_partition_has_one_living_holder() {
 
 #[test]
 fn a_hidden_holder_connects_again_to_a_member_that_it_has_lost() {
-    with_one("a_hidden_holder_connects_again", |ground| {
+    with_one(|ground| {
         let mut other = member(ground, "other@localhost");
         let hidden = ground.host.node("hidden@localhost", true);
         ground.host.connect(&hidden, "app");
@@ -194,7 +194,7 @@ fn a_hidden_holder_connects_again_to_a_member_that_it_has_lost() {
 
 #[test]
 fn a_frozen_member_does_not_fail_lookups() {
-    with_one("a_frozen_member_does_not_fail_lookups", |ground| {
+    with_one(|ground| {
         let other = member(ground, "other@localhost");
         let ours = holder(ground, "ours");
         let global = ground.node().global();
@@ -211,7 +211,7 @@ fn a_frozen_member_does_not_fail_lookups() {
 
 #[test]
 fn unregister_reports_that_no_member_answered() {
-    with_one("unregister_reports_that_no_member_answered", |ground| {
+    with_one(|ground| {
         let _ours = holder(ground, "ours");
         ground.beam.freeze();
         let refused = ground.run(ground.node().global().unregister("ours"));

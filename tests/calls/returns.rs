@@ -12,20 +12,18 @@ use crate::calls::ground::{LIMIT, OWN, Pair, peer, with_one};
 /// Only the defect of ExESDB is a reason to wait.
 #[test]
 fn a_node_that_is_started_again_at_once_does_not_wait() {
-    let name = "a_node_that_is_started_again_at_once_does_not_wait";
     match Otp::host().and_then(|otp| Pair::new(&otp)) {
         Ok(mut ground) => {
             let took = ground.restart();
             assert!(took < Duration::from_secs(7), "{took:?}");
         }
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
 /// Only ExESDB and Swarm need the pause of ten seconds.
 #[test]
 fn a_peer_without_exesdb_is_dialled_again_soon() {
-    let name = "a_peer_without_exesdb_is_dialled_again_soon";
     match Otp::host().and_then(|otp| Pair::new(&otp)) {
         Ok(mut ground) => {
             // What a peer runs is certain after five seconds.
@@ -36,14 +34,13 @@ fn a_peer_without_exesdb_is_dialled_again_soon() {
             let took = ground.beam.wait_until("Node.list()", &list, LIMIT);
             assert!(took < Duration::from_secs(8), "{took:?}");
         }
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
 #[test]
 fn a_call_to_a_lost_peer_says_why_and_how_long_it_is_not_dialled() {
-    let name = "a_call_to_a_lost_peer_says_why_and_how_long_it_is_not_dialled";
-    with_one(name, |ground| {
+    with_one(|ground| {
         let mut events = ground.node().events();
         assert_eq!(ground.ask(":erlang.disconnect_node(rust)"), "true");
         ground.run(async {

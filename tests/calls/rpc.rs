@@ -282,20 +282,17 @@ const QUESTIONS: &[(&str, &str)] = &[
 
 #[test]
 fn a_beam_calls_what_was_exported_and_nothing_else() {
-    with_each(
-        "a_beam_calls_what_was_exported_and_nothing_else",
-        |ground| {
-            export(ground);
-            for (question, pattern) in QUESTIONS {
-                ground.expect_match(&format!("import Bitwise; {question}"), pattern);
-            }
-        },
-    );
+    with_each(|ground| {
+        export(ground);
+        for (question, pattern) in QUESTIONS {
+            ground.expect_match(&format!("import Bitwise; {question}"), pattern);
+        }
+    });
 }
 
 #[test]
 fn a_function_that_is_taken_back_is_gone() {
-    with_each("a_function_that_is_taken_back_is_gone", |ground| {
+    with_each(|ground| {
         export(ground);
         ground.expect(":rpc.call(rust, Metrics, :add, [1, 2])", "3");
         let (module, function) = (Atom::from_static(METRICS), Atom::from_static("add"));
@@ -309,89 +306,86 @@ fn a_function_that_is_taken_back_is_gone() {
 
 #[test]
 fn a_call_to_a_beam_ends_with_a_value_or_the_reason() {
-    with_each(
-        "a_call_to_a_beam_ends_with_a_value_or_the_reason",
-        |ground| {
-            let (node, peer) = (ground.node(), &peer());
-            let call = |module, function, arguments: Vec<Term>| {
-                ground.run(
-                    node.apply::<Term>(peer, module, function, arguments)
-                        .into_future(),
-                )
-            };
-            let sum: i64 = ground
-                .run(
-                    node.apply(peer, "Elixir.Enum", "sum", (vec![1, 2, 3],))
-                        .into_future(),
-                )
-                .unwrap();
-            assert_eq!(sum, 6);
-            assert_eq!(
-                call("erlang", "throw", vec![Term::from(1)]),
-                Err(RpcError::Throw(Term::from(1)))
-            );
-            assert_eq!(
-                call("erlang", "exit", vec![Term::atom("ill")]),
-                Err(RpcError::Exit(Term::atom("ill")))
-            );
-            match call("erlang", "error", vec![Term::atom("bad")]) {
-                Err(RpcError::Error { reason, .. }) => assert_eq!(reason, Term::atom("bad")),
-                other => panic!("{other:?}"),
-            }
-            match call("erlang", "binary_to_atom", vec![Term::from(1)]) {
-                Err(RpcError::Error { reason, stack }) => {
-                    assert_eq!(reason, Term::atom("badarg"));
-                    assert!(!stack.as_list().unwrap().is_empty());
-                }
-                other => panic!("{other:?}"),
-            }
-            let absent = call("no_such_module", "f", vec![Term::from(1)]).unwrap_err();
-            assert_eq!(
-                absent.to_string(),
-                "undef: there is no no_such_module.f/1 on the peer"
-            );
-            let alias = call("Enum", "sum", vec![Term::nil()]).unwrap_err();
-            assert!(alias.to_string().ends_with("\"Elixir.Enum\""), "{alias}");
-            // An undefined function further down is an error of the one that called it.
-            let deeper = vec![Term::atom("no_such"), Term::atom("f"), Term::nil()];
-            match call("erlang", "apply", deeper) {
-                Err(RpcError::Error { reason, .. }) => assert_eq!(reason, Term::atom("undef")),
-                other => panic!("{other:?}"),
-            }
-            let slow = node
-                .apply::<Term>(peer, "timer", "sleep", (2000,))
-                .timeout(Duration::from_millis(50));
-            let slow = ground.run(slow.into_future());
-            assert_eq!(slow, Err(RpcError::Timeout(Duration::from_millis(50))));
-            let elsewhere = "nobody@localhost".parse().unwrap();
-            let gone = ground.run(
-                node.apply::<Term>(&elsewhere, "erlang", "node", ())
+    with_each(|ground| {
+        let (node, peer) = (ground.node(), &peer());
+        let call = |module, function, arguments: Vec<Term>| {
+            ground.run(
+                node.apply::<Term>(peer, module, function, arguments)
                     .into_future(),
-            );
-            assert_eq!(gone, Err(RpcError::NoConnection(elsewhere.clone())));
-            let own = node.name().clone();
-            let here = ground.run(node.apply::<Term>(&own, "erlang", "node", ()).into_future());
-            assert_eq!(here, Ok(Term::Atom(own.atom().clone())));
+            )
+        };
+        let sum: i64 = ground
+            .run(
+                node.apply(peer, "Elixir.Enum", "sum", (vec![1, 2, 3],))
+                    .into_future(),
+            )
+            .unwrap();
+        assert_eq!(sum, 6);
+        assert_eq!(
+            call("erlang", "throw", vec![Term::from(1)]),
+            Err(RpcError::Throw(Term::from(1)))
+        );
+        assert_eq!(
+            call("erlang", "exit", vec![Term::atom("ill")]),
+            Err(RpcError::Exit(Term::atom("ill")))
+        );
+        match call("erlang", "error", vec![Term::atom("bad")]) {
+            Err(RpcError::Error { reason, .. }) => assert_eq!(reason, Term::atom("bad")),
+            other => panic!("{other:?}"),
+        }
+        match call("erlang", "binary_to_atom", vec![Term::from(1)]) {
+            Err(RpcError::Error { reason, stack }) => {
+                assert_eq!(reason, Term::atom("badarg"));
+                assert!(!stack.as_list().unwrap().is_empty());
+            }
+            other => panic!("{other:?}"),
+        }
+        let absent = call("no_such_module", "f", vec![Term::from(1)]).unwrap_err();
+        assert_eq!(
+            absent.to_string(),
+            "undef: there is no no_such_module.f/1 on the peer"
+        );
+        let alias = call("Enum", "sum", vec![Term::nil()]).unwrap_err();
+        assert!(alias.to_string().ends_with("\"Elixir.Enum\""), "{alias}");
+        // An undefined function further down is an error of the one that called it.
+        let deeper = vec![Term::atom("no_such"), Term::atom("f"), Term::nil()];
+        match call("erlang", "apply", deeper) {
+            Err(RpcError::Error { reason, .. }) => assert_eq!(reason, Term::atom("undef")),
+            other => panic!("{other:?}"),
+        }
+        let slow = node
+            .apply::<Term>(peer, "timer", "sleep", (2000,))
+            .timeout(Duration::from_millis(50));
+        let slow = ground.run(slow.into_future());
+        assert_eq!(slow, Err(RpcError::Timeout(Duration::from_millis(50))));
+        let elsewhere = "nobody@localhost".parse().unwrap();
+        let gone = ground.run(
+            node.apply::<Term>(&elsewhere, "erlang", "node", ())
+                .into_future(),
+        );
+        assert_eq!(gone, Err(RpcError::NoConnection(elsewhere.clone())));
+        let own = node.name().clone();
+        let here = ground.run(node.apply::<Term>(&own, "erlang", "node", ()).into_future());
+        assert_eq!(here, Ok(Term::Atom(own.atom().clone())));
 
-            let all = [peer.clone(), elsewhere];
-            let limit = Duration::from_secs(5);
-            let results = ground.run(node.multicall(&all, "erlang", "node", (), limit));
-            assert_eq!(results[0], Ok(Term::Atom(peer.atom().clone())));
-            assert!(results[1].is_err());
-            ground
-                .run(node.rpc_cast(
-                    peer,
-                    "erlang",
-                    "register",
-                    (Atom::from_static("cast"), echo_pid(ground)),
-                ))
-                .unwrap();
-            // It cannot be registered twice: the cast fails there, the BEAM logs that, and nobody here hears of it.
-            let logged = "length(Fixture.Log.entries())";
-            ground.beam.wait_until(logged, "1", Duration::from_secs(10));
-            ground.expect("Fixture.Log.clear()", ":ok");
-        },
-    );
+        let all = [peer.clone(), elsewhere];
+        let limit = Duration::from_secs(5);
+        let results = ground.run(node.multicall(&all, "erlang", "node", (), limit));
+        assert_eq!(results[0], Ok(Term::Atom(peer.atom().clone())));
+        assert!(results[1].is_err());
+        ground
+            .run(node.rpc_cast(
+                peer,
+                "erlang",
+                "register",
+                (Atom::from_static("cast"), echo_pid(ground)),
+            ))
+            .unwrap();
+        // It cannot be registered twice: the cast fails there, the BEAM logs that, and nobody here hears of it.
+        let logged = "length(Fixture.Log.entries())";
+        ground.beam.wait_until(logged, "1", Duration::from_secs(10));
+        ground.expect("Fixture.Log.clear()", ":ok");
+    });
 }
 
 /// A pid that has a name already.

@@ -264,7 +264,7 @@ const QUESTIONS: &[(&str, &str)] = &[
 
 #[test]
 fn a_server_of_ours_is_a_gen_server() {
-    with_each("a_server_of_ours_is_a_gen_server", |ground| {
+    with_each(|ground| {
         for (question, pattern) in QUESTIONS {
             if ground
                 .node()
@@ -282,7 +282,7 @@ fn a_server_of_ours_is_a_gen_server() {
 /// However it ends, unless it is killed, it is asked to clean up, once, and before anybody hears of its end.
 #[test]
 fn a_server_of_ours_terminates_as_a_gen_server_does() {
-    with_each("a_server_of_ours_terminates", |ground| {
+    with_each(|ground| {
         for (ended_by, reason) in [
             (":sys.terminate(store, :over)", Some(":over")),
             ("GenServer.call(store, {:stop, :done})", Some(":done")),
@@ -312,7 +312,7 @@ fn a_server_of_ours_terminates_as_a_gen_server_does() {
 
 #[test]
 fn servers_of_the_beam_answer_or_we_know_why_not() {
-    with_each("servers_of_the_beam_answer_or_we_know_why_not", |ground| {
+    with_each(|ground| {
         let (node, peer) = (ground.node(), &peer());
         let second = Duration::from_secs(5);
         let echoed: (String, i64) = ground
@@ -369,7 +369,7 @@ fn servers_of_the_beam_answer_or_we_know_why_not() {
 
 #[test]
 fn a_call_of_our_own_server_is_the_same() {
-    with_each("a_call_of_our_own_server_is_the_same", |ground| {
+    with_each(|ground| {
         start(ground);
         let (node, second) = (ground.node(), Duration::from_secs(5));
         let own = node.name().clone();
@@ -390,7 +390,7 @@ fn a_call_of_our_own_server_is_the_same() {
 
 #[test]
 fn a_supervisor_starts_again_until_it_gives_up() {
-    with_each("a_supervisor_starts_again_until_it_gives_up", |ground| {
+    with_each(|ground| {
         let store = ChildSpec::server(Atom::from_static("store"), named("store"), Store::default);
         let once = SpawnOptions::default();
         let idle = async |mut process: Process| {

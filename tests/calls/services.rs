@@ -7,7 +7,7 @@ use crate::calls::ground::{LIMIT, with_each};
 #[test]
 #[ignore = "long, alone"]
 fn a_service_that_a_peer_ends_is_started_again() {
-    with_each("a_service_that_a_peer_ends_is_started_again", |ground| {
+    with_each(|ground| {
         for name in ["net_kernel", "rex", "user", "global_name_server"] {
             let kill = format!(
                 "pid = :rpc.call(rust, :erlang, :whereis, [:{name}]); ref = Process.monitor(pid); \

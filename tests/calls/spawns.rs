@@ -96,7 +96,7 @@ const QUESTIONS: &[(&str, &str)] = &[
 
 #[test]
 fn links_and_monitors_stand_from_the_first_moment() {
-    with_each("links_and_monitors_stand_from_the_first_moment", |ground| {
+    with_each(|ground| {
         worker::export(ground.node());
         for (question, pattern) in QUESTIONS {
             let asked = format!("{} {SPAWN} {question}", worker::PRELUDE);
@@ -108,7 +108,7 @@ fn links_and_monitors_stand_from_the_first_moment() {
 /// The connection ends: link and monitor say `noconnection` here, and the spawned process ends there.
 #[test]
 fn a_lost_connection_ends_both() {
-    with_each("a_lost_connection_ends_both", |ground| {
+    with_each(|ground| {
         worker::export(ground.node());
         let asked = "w = worker.(); tell.(w, {:trap, true}); tell.(w, {:register, :survivor}); \
             {p, _} = run.(w, fn -> receive do :die -> :ok end end, [:link, :monitor]); ref = Process.monitor(p); Node.disconnect(rust); down.(ref)";
@@ -124,7 +124,7 @@ fn a_lost_connection_ends_both() {
 /// A caller that gives up before the answer leaves nothing behind: the linked process ends with the reason `abandoned`.
 #[test]
 fn an_abandoned_spawn_ends() {
-    with_each("an_abandoned_spawn_ends", |ground| {
+    with_each(|ground| {
         let node = ground.node().runtime().clone();
         let abandoned = async move |process: Process| {
             let sleep = (&Atom::from_static("timer"), &Atom::from_static("sleep"));

@@ -76,7 +76,7 @@ const STRANGERS: &[(&str, &str)] = &[
 
 #[test]
 fn a_beam_with_another_cookie_gets_nothing() {
-    with_each("a_beam_with_another_cookie", |ground| {
+    with_each(|ground| {
         let reached = Reached::new(ground);
         let mut stranger = ground.another("stranger@localhost", "another cookie");
         for (tried, expected) in STRANGERS {
@@ -114,7 +114,7 @@ enum Intrusion {
 
 #[test]
 fn a_socket_without_the_cookie_gets_no_further_than_the_challenge() {
-    with_each("a_socket_without_the_cookie", |ground| {
+    with_each(|ground| {
         let reached = Reached::new(ground);
         for intrusion in [
             Intrusion::WithoutAName,
@@ -250,7 +250,7 @@ fn spawned(call: &str) -> String {
 
 #[test]
 fn a_friend_gets_only_what_was_exported() {
-    with_each("a_friend", |ground| {
+    with_each(|ground| {
         let reached = Reached::new(ground);
         for call in NOT_EXPORTED {
             for way in [":rpc.call", ":rpc.block_call"] {

@@ -333,7 +333,7 @@ impl GenServer for Recorded {
 
 #[test]
 fn a_beam_sees_and_ends_the_children_of_a_tree() {
-    with_one("a_beam_sees_and_ends_the_children_of_a_tree", |ground| {
+    with_one(|ground| {
         let log = Shared::default();
         let child = |id| Child {
             id,
@@ -394,7 +394,7 @@ fn a_beam_sees_and_ends_the_children_of_a_tree() {
 
 #[test]
 fn children_start_and_end_in_the_order_of_otp() {
-    with_one("children_start_and_end_in_the_order_of_otp", |ground| {
+    with_one(|ground| {
         let cases: Vec<Case> = (0..CASES).map(Case::random).collect();
         let mut starts = 0;
         for (seed, case) in cases.iter().enumerate() {

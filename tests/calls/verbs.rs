@@ -20,7 +20,7 @@ fn connect(ground: &Pair) -> beamlink::node::Connect {
 
 #[test]
 fn both_have_the_five_verbs() {
-    with_each("both_have_the_five_verbs", |ground| {
+    with_each(|ground| {
         let verbs = async {
             let (node, peer, app) = (ground.node(), &peer(), connect(ground).await?);
             assert_eq!(app.apply("lists", "sum", (vec![1, 2],)).await, Ok(3));
@@ -61,7 +61,7 @@ fn both_have_the_five_verbs() {
 #[test]
 #[expect(deprecated)]
 fn the_former_verbs_work() {
-    with_each("the_former_verbs_work", |ground| {
+    with_each(|ground| {
         ground.run(async {
             let (node, peer, app) = (ground.node(), &peer(), connect(ground).await.unwrap());
             let [module, function] = ["erlang", "abs"].map(Atom::from_static);
@@ -80,7 +80,7 @@ fn the_former_verbs_work() {
 
 #[test]
 fn the_clones_of_a_visitor_reconnect_once_and_find_a_new_cookie() {
-    with_each("the_clones_of_a_visitor_reconnect", |ground| {
+    with_each(|ground| {
         let app = ground
             .run(connect(ground).reconnect().into_future())
             .unwrap();
@@ -118,7 +118,7 @@ fn the_clones_of_a_visitor_reconnect_once_and_find_a_new_cookie() {
 
 #[test]
 fn the_limit_of_a_call_includes_the_reconnection() {
-    with_each("the_limit_of_a_call_includes_the_reconnection", |ground| {
+    with_each(|ground| {
         let app = ground.run(connect(ground).reconnect().into_future());
         let (app, short) = (app.unwrap().timeout(LIMIT), Duration::from_millis(100));
         ground
@@ -176,7 +176,7 @@ impl GenServer for Parser {
 
 #[test]
 fn any_error_leaves_a_server_running_and_ends_a_process() {
-    with_each("any_error_leaves_a_server_running", |ground| {
+    with_each(|ground| {
         ground.run(async {
             let node = ground.node();
             let refused = node.start_server(Parser("x")).start().await.unwrap_err();
@@ -216,7 +216,7 @@ fn any_error_leaves_a_server_running_and_ends_a_process() {
 
 #[test]
 fn a_function_runs_as_many_calls_at_once_as_its_limit() {
-    with_each("a_function_runs_as_many_calls_at_once", |ground| {
+    with_each(|ground| {
         // No call returns before all have begun.
         let all = std::sync::Barrier::new(100);
         let meet = move |(): ()| Ok(all.wait().is_leader());

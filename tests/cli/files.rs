@@ -73,7 +73,7 @@ fn environment_files_are_read_as_docker_compose_reads_them() {
     }
     let expected = match compose(folder.path()) {
         Ok(expected) => expected,
-        Err(missing) => return interop::skip("environment_files", &missing),
+        Err(missing) => return missing.skip(),
     };
     for (at, expected) in expected.iter().enumerate() {
         let file = folder.path().join(format!("{at}.env"));

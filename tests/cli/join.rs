@@ -472,7 +472,7 @@ fn the_log_has_colours_on_a_terminal_unless_told_otherwise() {
             }
             Err(error) => {
                 let missing = interop::Missing(format!("script: {error}"));
-                interop::skip("the colours of the log", &missing);
+                missing.skip();
             }
         }
     }

@@ -70,7 +70,7 @@ impl Zone {
 fn among_nodes_that_poll_dns() {
     let ground = match Zone::new() {
         Ok(ground) => ground,
-        Err(missing) => return interop::skip("among_nodes_that_poll_dns", &missing),
+        Err(missing) => return missing.skip(),
     };
     // The first guest is behind the name itself.
     let own = || [ground.hosts[5].address().to_owned()];

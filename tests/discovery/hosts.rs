@@ -52,7 +52,7 @@ fn among_nodes_with_full_names() {
     };
     let (otp, _bridge, hosts, server) = match ground() {
         Ok(ground) => ground,
-        Err(missing) => return interop::skip("among_nodes_with_full_names", &missing),
+        Err(missing) => return missing.skip(),
     };
     let beam = |at: usize| BeamOptions::new(&otp, &name(at), COOKIE, EPMD_PORT).on(&hosts[at]);
     let mut nodes = BeamNode::start_all(vec![beam(0), beam(1), beam(2)]).unwrap();

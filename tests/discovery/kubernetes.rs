@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use beamlink::discovery::{Kubernetes, StrategyView};
 use beamlink::{Cookie, Node};
-use interop::{ApiServer, BeamNode, BeamOptions, Epmd, Missing, Namespace, SERVICE_LABEL, skip};
+use interop::{ApiServer, BeamNode, BeamOptions, Epmd, Missing, Namespace, SERVICE_LABEL};
 use tokio::runtime::Runtime;
 
 use crate::harness::{COOKIE, Network, extends};
@@ -130,7 +130,7 @@ impl Pods {
 fn a_guest_follows_what_the_api_lists() {
     match Pods::new() {
         Ok(ground) => follows(&ground),
-        Err(missing) => skip("a_guest_follows_what_the_api_lists", &missing),
+        Err(missing) => missing.skip(),
     }
 }
 

@@ -16,7 +16,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// The BEAM evaluates `announce` before each check.
 fn finds(announce: &str, discover: impl FnOnce(NodeBuilder) -> NodeBuilder) {
     let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LIMIT));
-    on_ground("discovery on loopback", host, |host| {
+    on_ground(host, |host| {
         let mut beam = BeamNode::start(host.beam_options("app@127.0.0.1")).unwrap();
         let builder = host.builder("zz_maint_rust@127.0.0.1");
         let node = host.run(discover(builder).start()).unwrap();
@@ -45,7 +45,7 @@ fn the_kubernetes_api_finds_a_node() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     let server = ApiServer::start(listener, "127.0.0.1", directory.path());
-    on_ground("Kubernetes on loopback", server, |server| {
+    on_ground(server, |server| {
         server.change(|cluster| cluster.pods.push(("127.0.0.1".to_owned(), true)));
         let strategy = Kubernetes::new(SERVICE_LABEL)
             .service_account(server.account("guest", "token", &["endpointslices"]))

@@ -31,7 +31,7 @@ const APPLICATION: &str = "
 #[ignore = "long"]
 fn a_cluster_forms_in_a_real_kubernetes() {
     if let Err(missing) = run() {
-        interop::skip("a_cluster_forms_in_a_real_kubernetes", &missing);
+        missing.skip();
     }
 }
 

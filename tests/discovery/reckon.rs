@@ -6,7 +6,7 @@ use beamlink::cluster::RefusalKind;
 use beamlink::discovery::{Reckon, ReckonCodec, ReckonVerdict};
 use beamlink::gossip::{EXESDB_GROUP, Gossip, VerdictKind};
 use beamlink::{Cookie, GossipSecret, Node, NodeName};
-use interop::{BeamNode, BeamOptions, Bridge, Missing, Otp, skip};
+use interop::{BeamNode, BeamOptions, Bridge, Missing, Otp};
 use tokio::runtime::Runtime;
 
 const COOKIE: &str = "reg_greenhouse_clique";
@@ -20,7 +20,7 @@ const LIMIT: Duration = Duration::from_secs(40);
 #[ignore = "system"]
 fn a_cluster_of_reckon_db() {
     if let Err(missing) = with_cluster() {
-        skip("a_cluster_of_reckon_db", &missing);
+        missing.skip();
     }
 }
 

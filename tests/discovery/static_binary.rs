@@ -79,7 +79,7 @@ fn static_binary() -> PathBuf {
 #[ignore = "long, alone"]
 fn the_static_program_loads_no_nss_module() {
     if let Err(missing) = resolve_names() {
-        interop::skip("the static program", &missing);
+        missing.skip();
     }
 }
 

@@ -19,10 +19,10 @@ const PORT: &str = "6789";
 const WITHOUT_EPMD: &[&str] = &["-start_epmd", "false", "-erl_epmd_port", PORT];
 
 /// Runs the test on hosts without nodes, or says that it is skipped, and why.
-fn on_hosts(name: &str, test: impl FnOnce(&[Namespace])) {
+fn on_hosts(test: impl FnOnce(&[Namespace])) {
     match Otp::host().and_then(|_| Bridge::new(HOSTS)) {
         Ok((_bridge, hosts)) => test(&hosts),
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
@@ -67,7 +67,7 @@ fn text<'a>(finding: &'a Value, key: &str) -> &'a str {
 #[test]
 #[ignore = "system"]
 fn an_epmd_on_loopback_is_no_missing_one() {
-    on_hosts("an_epmd_on_loopback_is_no_missing_one", |hosts| {
+    on_hosts(|hosts| {
         let flags: &[&[&str]] = &[&["-sname", "app@node0", "-setcookie", COOKIE]];
         // It starts the EPMD, which gets the variable, too.
         let _node = erl(&hosts[0], flags, &[("ERL_EPMD_ADDRESS", "127.0.0.1")]);
@@ -87,7 +87,7 @@ fn an_epmd_on_loopback_is_no_missing_one() {
 #[test]
 #[ignore = "system"]
 fn a_cluster_without_epmd_is_healthy() {
-    on_hosts("a_cluster_without_epmd_is_healthy", |hosts| {
+    on_hosts(|hosts| {
         let names = ["app@node0", "app@node1", "app@node2"];
         let start = |(host, name): (&Namespace, &&str)| {
             let meet = "[net_adm:ping(Node) || Node <- ['app@node0', 'app@node1']].";
@@ -142,8 +142,7 @@ fn a_cluster_without_epmd_is_healthy() {
 #[test]
 #[ignore = "system"]
 fn long_names_without_a_dot_are_blamed_and_not_the_right_one() {
-    let name = "long_names_without_a_dot_are_blamed_and_not_the_right_one";
-    on_hosts(name, |hosts| {
+    on_hosts(|hosts| {
         let right = format!("app@{}", hosts[2].address());
         let names = ["app@node0", "app@node1", &right];
         let start = |(host, name): (&Namespace, &&str)| {
@@ -162,7 +161,7 @@ fn long_names_without_a_dot_are_blamed_and_not_the_right_one() {
 #[test]
 #[ignore = "system"]
 fn a_host_that_is_a_number_needs_a_long_name() {
-    on_hosts("a_host_that_is_a_number_needs_a_long_name", |hosts| {
+    on_hosts(|hosts| {
         let found = doctor(&hosts[DOCTOR], &[], &["a@192"]);
         assert_eq!(found[0]["code"], "host-unresolved");
         assert!(text(&found[0], "remedy").contains("--name a@ADDRESS"));
@@ -180,7 +179,7 @@ fn cookie_file(folder: &Path, cookie: &str) -> String {
 #[test]
 #[ignore = "system"]
 fn the_cookie_that_fits_is_named() {
-    on_hosts("the_cookie_that_fits_is_named", |hosts| {
+    on_hosts(|hosts| {
         let home = tempfile::tempdir().unwrap();
         let stored = cookie_file(home.path(), "everybody_knows");
         let home = [("HOME", home.path().to_str().unwrap())];
@@ -220,12 +219,11 @@ fn boot_script() -> Result<Vec<u8>, Missing> {
 #[test]
 #[ignore = "system"]
 fn the_cookie_of_a_release_is_found_on_its_host() {
-    let name = "the_cookie_of_a_release_is_found_on_its_host";
     let script = match boot_script() {
         Ok(script) => script,
-        Err(missing) => return interop::skip(name, &missing),
+        Err(missing) => return missing.skip(),
     };
-    on_hosts(name, |hosts| {
+    on_hosts(|hosts| {
         let folder = tempfile::tempdir().unwrap();
         let releases = folder.path().join("releases");
         std::fs::create_dir_all(releases.join("0.1.0")).unwrap();
@@ -244,7 +242,7 @@ fn the_cookie_of_a_release_is_found_on_its_host() {
 #[test]
 #[ignore = "system"]
 fn the_node_that_cannot_resolve_its_peers_is_named() {
-    on_hosts("the_node_that_cannot_resolve_its_peers_is_named", |hosts| {
+    on_hosts(|hosts| {
         let start = |at: usize, meet: &str| {
             let name = format!("app@{}", HOSTS[at]);
             erl(

@@ -13,7 +13,7 @@ fn a_lost_connection_and_a_lost_node_are_reported() {
         let epmd = interop::Epmd::start(4369, Some(&it.hosts[1]))?;
         Ok((epmd, it))
     });
-    on_ground("a_lost_connection", network, |(_epmd, network)| {
+    on_ground(network, |(_epmd, network)| {
         let options = [0, 1].map(|at| network.named(&format!("app@n{at}"), at));
         let mut nodes = BeamNode::start_all(options.into()).unwrap();
         let watch = Program::start(
@@ -24,6 +24,8 @@ fn a_lost_connection_and_a_lost_node_are_reported() {
         );
         watch.wait_line(LONG_LIMIT, |line| line.starts_with("alone: 1 of 1"));
         nodes[0].value("Node.connect(:app@n1)");
+        // Only a node that the doctor has examined is missed later.
+        watch.wait_line(LONG_LIMIT, |line| line.contains("2 of 2"));
         // Each time, the connection is back at once.
         nodes[0].value(
             "Process.register(spawn(fn -> for _ <- 1..999 do Process.sleep(700); \

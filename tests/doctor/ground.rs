@@ -215,9 +215,9 @@ fn node<'a>(otp: &Otp, host: &'a Namespace, home: &Path, name: &str) -> BeamOpti
 }
 
 /// Runs the test, or says that it is skipped, and why.
-pub(crate) fn on_cluster(name: &str, test: impl FnOnce(Cluster)) {
+pub(crate) fn on_cluster(test: impl FnOnce(Cluster)) {
     match Otp::host().and_then(|otp| Cluster::of(&otp)) {
         Ok(cluster) => test(cluster),
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }

@@ -12,8 +12,7 @@ const ROUNDS: usize = 3;
 #[test]
 #[ignore = "system, alone"]
 fn nothing_is_found_in_a_sound_cluster_and_nothing_is_left_there() {
-    let name = "nothing_is_found_in_a_sound_cluster_and_nothing_is_left_there";
-    on_cluster(name, |mut cluster| {
+    on_cluster(|mut cluster| {
         let sixth = BeamNode::start(cluster.options("ex_esdb", SPARE)).unwrap();
         cluster.nodes.push(sixth);
         cluster.wait_whole();

@@ -141,27 +141,24 @@ fn with_store(cluster: &mut Cluster) -> Beamlink {
 #[test]
 #[ignore = "system"]
 fn members_that_do_not_run_a_store_are_counted() {
-    on_cluster(
-        "members_that_do_not_run_a_store_are_counted",
-        |mut cluster| {
-            let _guest = with_store(&mut cluster);
-            for node in &mut cluster.nodes {
-                node.wait_until(STARTED, "true", LIMIT);
-            }
-            both_find(&cluster, &[]);
-            swarm(&mut cluster);
-            cluster.nodes[1].value("Fixture.Khepri.run(false)");
-            both_find(&cluster, &["store-stopped ex_esdb@node1"]);
-            cluster.nodes[1].value("Fixture.Khepri.run(true)");
+    on_cluster(|mut cluster| {
+        let _guest = with_store(&mut cluster);
+        for node in &mut cluster.nodes {
+            node.wait_until(STARTED, "true", LIMIT);
+        }
+        both_find(&cluster, &[]);
+        swarm(&mut cluster);
+        cluster.nodes[1].value("Fixture.Khepri.run(false)");
+        both_find(&cluster, &["store-stopped ex_esdb@node1"]);
+        cluster.nodes[1].value("Fixture.Khepri.run(true)");
+        cluster.nodes.pop().unwrap().kill9();
+        both_find(&cluster, &["member-down ex_esdb@node4"]);
+        for _ in 0..2 {
             cluster.nodes.pop().unwrap().kill9();
-            both_find(&cluster, &["member-down ex_esdb@node4"]);
-            for _ in 0..2 {
-                cluster.nodes.pop().unwrap().kill9();
-            }
-            let lost = "no-quorum ex_esdb@node2 ex_esdb@node3 ex_esdb@node4";
-            both_find(&cluster, &[lost]);
-        },
-    );
+        }
+        let lost = "no-quorum ex_esdb@node2 ex_esdb@node3 ex_esdb@node4";
+        both_find(&cluster, &[lost]);
+    });
 }
 
 /// Trackers that wait for each other, and a gateway worker that is missing.
@@ -190,7 +187,7 @@ fn swarm(cluster: &mut Cluster) {
 #[test]
 #[ignore = "system"]
 fn a_part_that_is_cut_off_is_one_finding() {
-    on_cluster("a_part_that_is_cut_off_is_one_finding", |mut cluster| {
+    on_cluster(|mut cluster| {
         joining(&mut cluster);
         hidden(&cluster);
         other_settings(&cluster);
@@ -217,7 +214,7 @@ fn a_part_that_is_cut_off_is_one_finding() {
 #[test]
 #[ignore = "system"]
 fn the_defect_of_exesdb_is_a_hint_whose_command_fixes_it() {
-    on_cluster("the_defect_of_exesdb", |cluster| {
+    on_cluster(|cluster| {
         let options = cluster
             .options("gateway", SPARE)
             .env("FIXTURE_EXESDB", "on");
@@ -259,7 +256,7 @@ fn the_defect_of_exesdb_is_a_hint_whose_command_fixes_it() {
 #[test]
 #[ignore = "system"]
 fn a_store_that_does_not_run_on_a_new_node_is_starting() {
-    on_cluster("a_store_is_starting", |cluster| {
+    on_cluster(|cluster| {
         let mut new = BeamNode::start(cluster.options("ex_esdb", SPARE)).unwrap();
         new.value("Fixture.Khepri.run(false)");
         let told = cluster.ask_about(&[new.name()], &["--only", "exesdb"]);

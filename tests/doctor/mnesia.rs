@@ -3,7 +3,7 @@
 use std::process::Output;
 use std::time::Duration;
 
-use interop::{BeamNode, BeamOptions, Missing, skip};
+use interop::{BeamNode, BeamOptions, Missing};
 use serde_json::Value;
 
 use crate::harness::{COOKIE, EPMD_PORT, Network, extends};
@@ -79,10 +79,7 @@ fn a_rabbitmq_that_is_split_or_stopped_is_not_healthy() {
         run(&ground, nodes)
     });
     if let Err(missing) = test {
-        skip(
-            "a_rabbitmq_that_is_split_or_stopped_is_not_healthy",
-            &missing,
-        );
+        missing.skip();
     }
 }
 
@@ -107,7 +104,7 @@ fn inspect_finds_nothing_on_a_busy_rabbitmq() {
         Ok(())
     });
     if let Err(missing) = test {
-        skip("inspect_finds_nothing_on_a_busy_rabbitmq", &missing);
+        missing.skip();
     }
 }
 

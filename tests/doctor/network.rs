@@ -10,7 +10,7 @@ use crate::doctor::ground::{Cluster, DOCTOR, LIMIT, on_cluster};
 #[test]
 #[ignore = "system"]
 fn each_fault_of_the_network_is_found_first() {
-    on_cluster("each_fault_of_the_network_is_found_first", |mut cluster| {
+    on_cluster(|mut cluster| {
         gossip(&cluster);
         one_of_two_on_a_host(&cluster);
         no_broadcast(&cluster);

@@ -7,29 +7,26 @@ use crate::doctor::ground::{Cluster, LIMIT, PATIENTLY, SPARE, on_cluster};
 #[test]
 #[ignore = "system"]
 fn each_node_that_cannot_join_is_found_first() {
-    on_cluster(
-        "each_node_that_cannot_join_is_found_first",
-        |mut cluster| {
-            frozen(&mut cluster);
-            for at in 0..5 {
-                cluster.nodes[at].value("Fixture.Log.clear()");
-            }
-            let secret = cluster.options("ex_esdb", SPARE);
-            let secret = secret.env("EX_ESDB_CLUSTER_SECRET", "another");
-            // Named, and found by what is heard alone.
-            joins_not(&cluster, secret, "secret-differs", true);
-            let mut cookie = cluster.options("ex_esdb", SPARE);
-            cookie.cookie = "another".to_owned();
-            joins_not(&cluster, cookie, "cookie-mismatch", true);
-            another_cluster(&cluster);
-            let mut long = cluster.options("ex_esdb", SPARE);
-            long.name = format!("ex_esdb@{}", cluster.hosts[SPARE].address());
-            joins_not(&cluster, long, "name-form", true);
-            tls_only(&cluster);
-            silent(&mut cluster);
-            twice(&cluster);
-        },
-    );
+    on_cluster(|mut cluster| {
+        frozen(&mut cluster);
+        for at in 0..5 {
+            cluster.nodes[at].value("Fixture.Log.clear()");
+        }
+        let secret = cluster.options("ex_esdb", SPARE);
+        let secret = secret.env("EX_ESDB_CLUSTER_SECRET", "another");
+        // Named, and found by what is heard alone.
+        joins_not(&cluster, secret, "secret-differs", true);
+        let mut cookie = cluster.options("ex_esdb", SPARE);
+        cookie.cookie = "another".to_owned();
+        joins_not(&cluster, cookie, "cookie-mismatch", true);
+        another_cluster(&cluster);
+        let mut long = cluster.options("ex_esdb", SPARE);
+        long.name = format!("ex_esdb@{}", cluster.hosts[SPARE].address());
+        joins_not(&cluster, long, "name-form", true);
+        tls_only(&cluster);
+        silent(&mut cluster);
+        twice(&cluster);
+    });
 }
 
 fn frozen(cluster: &mut Cluster) {
@@ -93,7 +90,7 @@ fn tls_only(cluster: &Cluster) {
         .args(["-keyout", &key, "-out", &cert])
         .output();
     if let Err(missing) = interop::installed("openssl") {
-        return interop::skip("a TLS-only node", &missing);
+        return missing.skip();
     }
     assert!(made.as_ref().unwrap().status.success(), "{made:?}");
     let tls = cluster

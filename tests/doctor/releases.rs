@@ -11,7 +11,7 @@ fn the_same_with_other_releases_of_otp() {
         let mut cluster = match Otp::of(suite).and_then(|otp| Cluster::of(&otp)) {
             Ok(cluster) => cluster,
             Err(missing) => {
-                interop::skip("the_same_with_other_releases_of_otp", &missing);
+                missing.skip();
                 continue;
             }
         };

@@ -22,7 +22,7 @@ const GOSSIP: &[(&str, &str, &str)] = &[
 #[test]
 #[ignore = "system"]
 fn each_setting_that_differs_is_found_first() {
-    on_cluster("each_setting_that_differs_is_found_first", |mut cluster| {
+    on_cluster(|mut cluster| {
         let odd = Cluster::name(3);
         for (code, fault, undo) in GOSSIP {
             let set = |words: &str| format!("Fixture.Gossip.reconfigure({words})");

@@ -13,7 +13,7 @@ fn a_question_that_hangs_leaves_the_other_answers() {
         let options = BeamOptions::new(&otp, "app@localhost", COOKIE, epmd.port());
         Ok((BeamNode::start(options)?, epmd))
     });
-    on_ground("a_question_that_hangs", started, |(mut node, epmd)| {
+    on_ground(started, |(mut node, epmd)| {
         node.value("Enum.each([:application_controller, :file_server_2], &:sys.suspend/1)");
         let mut doctor = Command::new(env!("CARGO_BIN_EXE_beamlink"));
         doctor.env_clear().env("RELEASE_COOKIE", COOKIE);

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::harness::{COOKIE, LIMIT, Report, on_ground};
 
 /// Runs `test` with two nodes that are not connected. `second` is the name and cookie of one.
-fn with_two(name: &str, second: (&str, &str), test: impl FnOnce(&Doctor, Vec<BeamNode>)) {
+fn with_two(second: (&str, &str), test: impl FnOnce(&Doctor, Vec<BeamNode>)) {
     let started = Otp::host().and_then(|otp| {
         let epmd = Epmd::start(interop::tcp(), None)?;
         let options = [("app@localhost", COOKIE), second];
@@ -17,7 +17,7 @@ fn with_two(name: &str, second: (&str, &str), test: impl FnOnce(&Doctor, Vec<Bea
             options.map(|(name, cookie)| BeamOptions::new(&otp, name, cookie, epmd.port()));
         Ok((BeamNode::start_all(options.into())?, epmd))
     });
-    on_ground(name, started, |(nodes, epmd)| test(&Doctor(epmd), nodes));
+    on_ground(started, |(nodes, epmd)| test(&Doctor(epmd), nodes));
 }
 
 struct Doctor(Epmd);
@@ -50,108 +50,100 @@ fn configure(node: &mut BeamNode, strategy: &str, config: &str) {
 
 #[test]
 fn each_way_in_which_a_strategy_fails_is_found() {
-    with_two(
-        "each_way_in_which_a_strategy_fails",
-        ("two@localhost", COOKIE),
-        |doctor, mut nodes| {
-            const EPMD: &str = "Cluster.Strategy.Epmd";
-            let app = ["app@localhost"];
-            let report = doctor.report(&app);
-            assert_eq!(
-                (&report["verdict"], &report["alone"]),
-                (&"healthy".into(), &true.into())
-            );
-            for (strategy, config, first) in [
-                (
-                    EPMD,
-                    "[:hosts, [:two@localhost]]",
-                    "fault strategy-malformed",
-                ),
-                (
-                    EPMD,
-                    r#"[hosts: ["two@localhost"]]"#,
-                    "fault strategy-malformed",
-                ),
-                (EPMD, "[hosts: [:two]]", "fault strategy-malformed"),
-                (
-                    "Cluster.Strategy.DNSPoll",
-                    r#"[query: "q"]"#,
-                    "fault strategy-malformed",
-                ),
-                (
-                    EPMD,
-                    "[hosts: [:two@localhost]]",
-                    "fault strategy-not-running",
-                ),
-                (EPMD, "[hosts: [node()]]", "hint strategy-lists-nobody"),
-                ("Cluster.Strategy.Gossip", "[]", "hint strategy-not-running"),
-                ("Other.Strategy", "[]", "hint strategy-unexamined"),
-            ] {
-                configure(&mut nodes[0], strategy, config);
-                assert_eq!(doctor.finds(&app)[0], first, "{strategy} {config}");
-            }
-            assert_eq!(nodes[0].value("Node.list()"), "[]");
+    with_two(("two@localhost", COOKIE), |doctor, mut nodes| {
+        const EPMD: &str = "Cluster.Strategy.Epmd";
+        let app = ["app@localhost"];
+        let report = doctor.report(&app);
+        assert_eq!(
+            (&report["verdict"], &report["alone"]),
+            (&"healthy".into(), &true.into())
+        );
+        for (strategy, config, first) in [
+            (
+                EPMD,
+                "[:hosts, [:two@localhost]]",
+                "fault strategy-malformed",
+            ),
+            (
+                EPMD,
+                r#"[hosts: ["two@localhost"]]"#,
+                "fault strategy-malformed",
+            ),
+            (EPMD, "[hosts: [:two]]", "fault strategy-malformed"),
+            (
+                "Cluster.Strategy.DNSPoll",
+                r#"[query: "q"]"#,
+                "fault strategy-malformed",
+            ),
+            (
+                EPMD,
+                "[hosts: [:two@localhost]]",
+                "fault strategy-not-running",
+            ),
+            (EPMD, "[hosts: [node()]]", "hint strategy-lists-nobody"),
+            ("Cluster.Strategy.Gossip", "[]", "hint strategy-not-running"),
+            ("Other.Strategy", "[]", "hint strategy-unexamined"),
+        ] {
+            configure(&mut nodes[0], strategy, config);
+            assert_eq!(doctor.finds(&app)[0], first, "{strategy} {config}");
+        }
+        assert_eq!(nodes[0].value("Node.list()"), "[]");
 
-            nodes[0].value(&format!(
-                "Fixture.Discovery.start({EPMD}, hosts: [:two@localhost])"
-            ));
-            nodes[0].wait_until("Node.list()", "[:two@localhost]", LIMIT);
-            assert_eq!(doctor.finds(&app), ["hint strategy-never-retries"]);
-            nodes[0].value("Node.disconnect(:two@localhost)");
-            for words in [&app[..], &["app@localhost", "--via", "sh -c"]] {
-                assert_eq!(
-                    doctor.finds(words),
-                    ["fault strategy-never-retries", "fault partitioned"]
-                );
-            }
+        nodes[0].value(&format!(
+            "Fixture.Discovery.start({EPMD}, hosts: [:two@localhost])"
+        ));
+        nodes[0].wait_until("Node.list()", "[:two@localhost]", LIMIT);
+        assert_eq!(doctor.finds(&app), ["hint strategy-never-retries"]);
+        nodes[0].value("Node.disconnect(:two@localhost)");
+        for words in [&app[..], &["app@localhost", "--via", "sh -c"]] {
             assert_eq!(
-                nodes[0].value("Node.list()"),
-                "[]",
-                "the doctor has connected them"
+                doctor.finds(words),
+                ["fault strategy-never-retries", "fault partitioned"]
             );
+        }
+        assert_eq!(
+            nodes[0].value("Node.list()"),
+            "[]",
+            "the doctor has connected them"
+        );
 
-            nodes[0].value(":sys.suspend(elem(hd(Supervisor.which_children(:discovery)), 1))");
-            assert_eq!(doctor.finds(&app), ["fault node-unexamined"]);
-        },
-    );
+        nodes[0].value(":sys.suspend(elem(hd(Supervisor.which_children(:discovery)), 1))");
+        assert_eq!(doctor.finds(&app), ["fault node-unexamined"]);
+    });
 }
 
 #[test]
 fn only_a_member_is_told_to_take_the_cookie() {
-    with_two(
-        "only_a_member_takes_the_cookie",
-        ("broker@localhost", "its_own"),
-        |doctor, mut nodes| {
-            let remedy = |words: &[&str]| {
-                let report = doctor.report(words);
-                let mut findings = report["findings"].as_array().unwrap().iter();
-                let finding = findings.find(|it| it["code"] == "cookie-mismatch").unwrap();
-                finding["remedy"].as_str().unwrap().to_owned()
-            };
-            // Two nodes without peers and strategies may be meant for each other.
-            assert!(remedy(&[]).starts_with("if this is another cluster"));
-            configure(&mut nodes[0], "Cluster.Strategy.Epmd", "[hosts: [node()]]");
-            let mut found = doctor.finds(&[]);
-            found.sort();
-            assert_eq!(found, ["hint other-cluster", "hint strategy-lists-nobody"]);
-            assert!(remedy(&["app@localhost", "broker@localhost"]).starts_with("give it"));
-            // This strategy dials whatever runs on the host.
-            configure(&mut nodes[0], "Cluster.Strategy.LocalEpmd", "[]");
-            assert!(remedy(&[]).starts_with("if this is another cluster"));
-            configure(
-                &mut nodes[0],
-                "Cluster.Strategy.Epmd",
-                "[hosts: [:broker@localhost]]",
-            );
-            assert!(remedy(&[]).starts_with("give it"));
-        },
-    );
+    with_two(("broker@localhost", "its_own"), |doctor, mut nodes| {
+        let remedy = |words: &[&str]| {
+            let report = doctor.report(words);
+            let mut findings = report["findings"].as_array().unwrap().iter();
+            let finding = findings.find(|it| it["code"] == "cookie-mismatch").unwrap();
+            finding["remedy"].as_str().unwrap().to_owned()
+        };
+        // Two nodes without peers and strategies may be meant for each other.
+        assert!(remedy(&[]).starts_with("if this is another cluster"));
+        configure(&mut nodes[0], "Cluster.Strategy.Epmd", "[hosts: [node()]]");
+        let mut found = doctor.finds(&[]);
+        found.sort();
+        assert_eq!(found, ["hint other-cluster", "hint strategy-lists-nobody"]);
+        assert!(remedy(&["app@localhost", "broker@localhost"]).starts_with("give it"));
+        // This strategy dials whatever runs on the host.
+        configure(&mut nodes[0], "Cluster.Strategy.LocalEpmd", "[]");
+        assert!(remedy(&[]).starts_with("if this is another cluster"));
+        configure(
+            &mut nodes[0],
+            "Cluster.Strategy.Epmd",
+            "[hosts: [:broker@localhost]]",
+        );
+        assert!(remedy(&[]).starts_with("give it"));
+    });
 }
 
 #[test]
 fn a_frozen_node_of_this_host_is_reported_once() {
     let second = ("two@localhost", COOKIE);
-    with_two("a_frozen_node_of_this_host", second, |doctor, mut nodes| {
+    with_two(second, |doctor, mut nodes| {
         nodes[1].freeze();
         assert_eq!(doctor.finds(&[]), ["fault node-frozen"], "nobody lists it");
         nodes[1].thaw();
@@ -165,32 +157,27 @@ fn a_frozen_node_of_this_host_is_reported_once() {
 #[test]
 fn two_parts_that_nobody_named_may_be_two_clusters() {
     let second = ("canary@localhost", COOKIE);
-    with_two(
-        "two_parts_that_nobody_named",
-        second,
-        |doctor, mut nodes| {
-            let remedy = |words: &[&str]| doctor.report(words)["findings"][0]["remedy"].to_string();
-            assert!(remedy(&[]).contains("keep the two apart"));
-            assert!(!remedy(&["app@localhost", "canary@localhost"]).contains("apart"));
+    with_two(second, |doctor, mut nodes| {
+        let remedy = |words: &[&str]| doctor.report(words)["findings"][0]["remedy"].to_string();
+        assert!(remedy(&[]).contains("keep the two apart"));
+        assert!(!remedy(&["app@localhost", "canary@localhost"]).contains("apart"));
 
-            // A hidden connection is a connection, so the strategy has nothing to repair.
-            nodes[0].value(":net_kernel.hidden_connect_node(:canary@localhost)");
-            nodes[0].value(
-                "Fixture.Discovery.start(Cluster.Strategy.Epmd, hosts: [:canary@localhost])",
-            );
-            let found = doctor.finds(&["app@localhost"]);
-            assert!(
-                found.contains(&"hint strategy-never-retries".to_owned()),
-                "{found:?}"
-            );
-        },
-    );
+        // A hidden connection is a connection, so the strategy has nothing to repair.
+        nodes[0].value(":net_kernel.hidden_connect_node(:canary@localhost)");
+        nodes[0]
+            .value("Fixture.Discovery.start(Cluster.Strategy.Epmd, hosts: [:canary@localhost])");
+        let found = doctor.finds(&["app@localhost"]);
+        assert!(
+            found.contains(&"hint strategy-never-retries".to_owned()),
+            "{found:?}"
+        );
+    });
 }
 
 #[test]
 fn a_strategy_stays_text_and_a_search_that_ends_early_is_named() {
     let second = ("two@localhost", COOKIE);
-    with_two("a_strategy_stays_text", second, |doctor, mut nodes| {
+    with_two(second, |doctor, mut nodes| {
         let topology = r#"["a\e[2J\nhealthy": [strategy: Other]]"#;
         nodes[0].value(&format!(
             "Application.put_env(:libcluster, :topologies, {topology})"

@@ -71,7 +71,7 @@ fn the_nodes_of_this_host_need_no_name() {
     });
     let (mut nodes, epmd) = match started {
         Ok(started) => started,
-        Err(missing) => return interop::skip("the_nodes_of_this_host_need_no_name", &missing),
+        Err(missing) => return missing.skip(),
     };
     let port = epmd.port().to_string();
     let words = [
@@ -149,7 +149,7 @@ fn an_open_cookie_file_is_told_once() {
     });
     let (_node, epmd) = match started {
         Ok(started) => started,
-        Err(missing) => return interop::skip("an_open_cookie_file_is_told_once", &missing),
+        Err(missing) => return missing.skip(),
     };
     let port = epmd.port().to_string();
     let words = ["doctor", "one@localhost", "--epmd-port", &port];

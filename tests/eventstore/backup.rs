@@ -22,31 +22,28 @@ const RECORDS: &str = "(any = {:if_name_matches, :any, :undefined}; \
 
 #[test]
 fn a_store_is_exported_and_imported() {
-    on_ground(
-        "a_store_is_exported_and_imported",
-        &[
-            an_empty_store_has_an_export,
-            fill,
-            a_wiped_store_gets_the_exact_records_back,
-            a_cut_export_stores_no_gap,
-            two_imports_run_at_once,
-            other_records_are_not_overwritten,
-            a_reset_fails_the_export_and_the_import,
-            an_export_has_what_the_store_had_at_its_start,
-            a_failed_export_leaves_no_file,
-            a_terminal_gets_progress_and_no_export,
-            a_better_file_is_kept,
-            a_count_that_may_be_too_low_says_so,
-            // These share the cluster, because another one would take seconds to start.
-            wipe,
-            copies::odd_terms_are_copied_exactly,
-            copies::lines_of_several_streams_need_merge,
-            copies::tail_continues_from_its_position,
-            copies::tail_says_that_it_has_not_caught_up,
-            search::settings_come_from_files,
-            copies::an_unknown_outcome_prints_the_pending_lines,
-        ],
-    );
+    on_ground(&[
+        an_empty_store_has_an_export,
+        fill,
+        a_wiped_store_gets_the_exact_records_back,
+        a_cut_export_stores_no_gap,
+        two_imports_run_at_once,
+        other_records_are_not_overwritten,
+        a_reset_fails_the_export_and_the_import,
+        an_export_has_what_the_store_had_at_its_start,
+        a_failed_export_leaves_no_file,
+        a_terminal_gets_progress_and_no_export,
+        a_better_file_is_kept,
+        a_count_that_may_be_too_low_says_so,
+        // These share the cluster, because another one would take seconds to start.
+        wipe,
+        copies::odd_terms_are_copied_exactly,
+        copies::lines_of_several_streams_need_merge,
+        copies::tail_continues_from_its_position,
+        copies::tail_says_that_it_has_not_caught_up,
+        search::settings_come_from_files,
+        copies::an_unknown_outcome_prints_the_pending_lines,
+    ]);
 }
 
 fn on_leader(ground: &mut OpenStore, expression: &str) -> String {

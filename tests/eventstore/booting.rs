@@ -35,7 +35,7 @@ fn refuses(network: &Network) {
 fn a_store_of_one_node_is_used_once_that_node_has_had_time_to_meet_others() {
     let (network, mut store) = match start(1) {
         Ok(started) => started,
-        Err(missing) => return interop::skip("a_store_of_one_node", &missing),
+        Err(missing) => return missing.skip(),
     };
     let node = &mut store.members[0];
     node.value(r#"System.put_env("EX_ESDB_DB_TYPE", "single")"#);
@@ -58,12 +58,11 @@ fn a_store_of_one_node_is_used_once_that_node_has_had_time_to_meet_others() {
 #[test]
 #[ignore = "long"]
 fn exesdb_loses_what_is_written_through_a_node_that_restarts_behind_a_partition() {
-    let name = "a_restart_behind_a_partition";
     if !EventStore::is_chosen() {
-        return interop::skip_even_in_ci(name, &EventStore::missing());
+        return EventStore::missing().skip_even_in_ci();
     }
     if let Err(missing) = restart_behind_a_partition() {
-        interop::skip(name, &missing);
+        missing.skip();
     }
 }
 

@@ -19,27 +19,24 @@ struct Measured {
 
 #[test]
 fn a_healthy_store() {
-    on_ground(
-        "a_healthy_store",
-        &[
-            versions_are_checked,
-            pages_go_both_ways,
-            pages_share_a_confirmation,
-            an_id_alone_proves_nothing,
-            elixir_and_rust_read_each_other,
-            snapshots_are_kept,
-            crate::eventstore::streams::subscriptions_are_streams,
-            harmful_requests_are_refused,
-            subscriptions_need_no_pushes,
-            a_push_is_only_a_hint,
-            a_stream_that_was_reset_and_has_grown_is_reported,
-            large_appends_are_complete,
-            reckon_db_is_refused,
-            the_store_has_the_faults_that_the_client_avoids,
-            crate::eventstore::commands::the_page_gets_the_number_of_streams,
-            a_leader_that_has_left_gets_no_appends,
-        ],
-    );
+    on_ground(&[
+        versions_are_checked,
+        pages_go_both_ways,
+        pages_share_a_confirmation,
+        an_id_alone_proves_nothing,
+        elixir_and_rust_read_each_other,
+        snapshots_are_kept,
+        crate::eventstore::streams::subscriptions_are_streams,
+        harmful_requests_are_refused,
+        subscriptions_need_no_pushes,
+        a_push_is_only_a_hint,
+        a_stream_that_was_reset_and_has_grown_is_reported,
+        large_appends_are_complete,
+        reckon_db_is_refused,
+        the_store_has_the_faults_that_the_client_avoids,
+        crate::eventstore::commands::the_page_gets_the_number_of_streams,
+        a_leader_that_has_left_gets_no_appends,
+    ]);
 }
 
 fn versions_are_checked(ground: &mut OpenStore) {

@@ -17,29 +17,26 @@ pub(crate) const BEAMLINK: &str = env!("CARGO_BIN_EXE_beamlink");
 
 #[test]
 fn programs_use_the_store() {
-    on_ground(
-        "programs_use_the_store",
-        &[
-            health_names_the_leader,
-            a_stream_is_copied,
-            a_printed_pid_is_stored,
-            failures_have_a_status_and_a_reason,
-            tail_continues_after_ctrl_z,
-            a_gateway_is_enough,
-        ],
-    );
+    on_ground(&[
+        health_names_the_leader,
+        a_stream_is_copied,
+        a_printed_pid_is_stored,
+        failures_have_a_status_and_a_reason,
+        tail_continues_after_ctrl_z,
+        a_gateway_is_enough,
+    ]);
 }
 
 #[test]
 #[ignore = "system"]
 fn the_examples_use_the_store() {
-    on_ground("the_examples_use_the_store", &[the_examples_keep_accounts]);
+    on_ground(&[the_examples_keep_accounts]);
 }
 
 #[test]
 #[ignore = "long"]
 fn inspect_finds_nothing_on_a_busy_store() {
-    on_ground("inspect_finds_nothing_on_a_busy_store", &[nothing_is_found]);
+    on_ground(&[nothing_is_found]);
 }
 
 fn nothing_is_found(ground: &mut OpenStore) {

@@ -11,18 +11,15 @@ use crate::eventstore::ground::{LIMIT, OpenStore, events, eventually, on_ground}
 
 #[test]
 fn a_failing_store() {
-    on_ground(
-        "a_failing_store",
-        &[
-            a_request_whose_process_is_killed_is_stored_once,
-            an_unknown_outcome_stays_unknown_until_it_is_known,
-            two_requests_for_one_version_do_not_overwrite_each_other,
-            nothing_is_sent_without_a_quorum,
-            lost_connections_are_made_again,
-            the_leader_dies_with_a_request,
-            crate::eventstore::commands::health_fails_without_a_quorum,
-        ],
-    );
+    on_ground(&[
+        a_request_whose_process_is_killed_is_stored_once,
+        an_unknown_outcome_stays_unknown_until_it_is_known,
+        two_requests_for_one_version_do_not_overwrite_each_other,
+        nothing_is_sent_without_a_quorum,
+        lost_connections_are_made_again,
+        the_leader_dies_with_a_request,
+        crate::eventstore::commands::health_fails_without_a_quorum,
+    ]);
 }
 
 type Appending = JoinHandle<Result<u64, AppendError>>;

@@ -126,9 +126,9 @@ pub(crate) fn eventually<T>(mut value: impl FnMut() -> Option<T>) -> T {
 }
 
 /// Runs the checks on one cluster, or reports that the test is skipped.
-pub(crate) fn on_ground(name: &str, checks: &[fn(&mut OpenStore)]) {
+pub(crate) fn on_ground(checks: &[fn(&mut OpenStore)]) {
     match OpenStore::new() {
         Ok(mut ground) => checks.iter().for_each(|check| check(&mut ground)),
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }

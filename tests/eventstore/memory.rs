@@ -16,16 +16,13 @@ const TERMS: usize = 131_072;
 
 #[test]
 fn events_work_in_a_small_container() {
-    on_ground(
-        "events_work_in_a_small_container",
-        &[
-            large_events_are_read_followed_and_exported,
-            pages_are_sized_in_bytes,
-            an_event_that_cannot_fit_is_named,
-            an_event_that_is_not_needed_may_be_too_large,
-            a_line_is_stored_or_refused,
-        ],
-    );
+    on_ground(&[
+        large_events_are_read_followed_and_exported,
+        pages_are_sized_in_bytes,
+        an_event_that_cannot_fit_is_named,
+        an_event_that_is_not_needed_may_be_too_large,
+        a_line_is_stored_or_refused,
+    ]);
 }
 
 /// Runs `beamlink events WORDS` with 128 MiB of data, and returns stdout and stderr.

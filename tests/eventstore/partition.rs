@@ -45,7 +45,7 @@ fn member(at: usize) -> String {
 fn each_statement_about_a_partition_is_true() {
     match start() {
         Ok((network, store)) => partition(&network, store),
-        Err(missing) => interop::skip_even_in_ci("a_partition_of_exesdb", &missing),
+        Err(missing) => missing.skip_even_in_ci(),
     }
 }
 

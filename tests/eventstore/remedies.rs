@@ -10,23 +10,19 @@ use crate::eventstore::sides::{append_on, run, settle};
 #[test]
 #[ignore = "long"]
 fn each_remedy_works_without_a_restart() {
-    let name = "each_remedy_works_without_a_restart";
     if !EventStore::is_chosen() {
-        return interop::skip_even_in_ci(name, &EventStore::missing());
+        return EventStore::missing().skip_even_in_ci();
     }
-    on_ground(
-        name,
-        &[
-            first_event,
-            forgotten_workers,
-            waiting_tracker,
-            stopped_store,
-            no_quorum,
-            store_that_has_left,
-            split,
-            removed_member,
-        ],
-    );
+    on_ground(&[
+        first_event,
+        forgotten_workers,
+        waiting_tracker,
+        stopped_store,
+        no_quorum,
+        store_that_has_left,
+        split,
+        removed_member,
+    ]);
 }
 
 /// Returns the commands of a finding, in the order of their steps.

@@ -39,7 +39,7 @@ fn heartbeats_of_the_configured_cluster_lead_to_a_node() {
     let hosts = Otp::host().and_then(|otp| Ok((otp, Bridge::new(&["n0", "n1", "guest"])?)));
     let (otp, (_bridge, hosts)) = match hosts {
         Ok(hosts) => hosts,
-        Err(missing) => return interop::skip("heartbeats_lead_to_a_node", &missing),
+        Err(missing) => return missing.skip(),
     };
     let node = |at: usize| {
         BeamOptions::new(&otp, &format!("ex_esdb@n{at}"), COOKIE, 4369)

@@ -11,13 +11,13 @@ use crate::eventstore::ground::{OpenStore, on_ground};
 #[test]
 #[ignore = "system"]
 fn every_command_finds_a_split_and_the_remedy_saves_both_sides() {
-    on_ground("a_split_of_two_and_one", &[two_and_one, one_and_one]);
+    on_ground(&[two_and_one, one_and_one]);
 }
 
 #[test]
 #[ignore = "system"]
 fn every_command_finds_a_worker_without_its_store() {
-    on_ground("a_worker_without_its_store", &[worker_without_store]);
+    on_ground(&[worker_without_store]);
 }
 
 /// Waits until no node counts as starting.

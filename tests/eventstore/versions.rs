@@ -11,19 +11,16 @@ use crate::eventstore::sides::run;
 
 #[test]
 fn a_store_of_another_version() {
-    on_ground(
-        "a_store_of_another_version",
-        &[
-            an_append_that_is_refused_is_not_unknown,
-            a_store_that_cannot_be_written_can_be_read,
-            a_store_that_cannot_be_read_is_not_opened,
-        ],
-    );
+    on_ground(&[
+        an_append_that_is_refused_is_not_unknown,
+        a_store_that_cannot_be_written_can_be_read,
+        a_store_that_cannot_be_read_is_not_opened,
+    ]);
 }
 
 #[test]
 fn an_unsupported_version_of_exesdb_is_not_examined() {
-    on_ground("an_unsupported_version", &[nothing_is_said_about_the_store]);
+    on_ground(&[nothing_is_said_about_the_store]);
 }
 
 fn nothing_is_said_about_the_store(ground: &mut OpenStore) {

@@ -66,7 +66,7 @@ fn base64(bytes: &[u8]) -> String {
 }
 
 /// Runs the test, or says that it is skipped, and why.
-pub(crate) fn on_ground(name: &str, test: impl FnOnce(&Loopback)) {
+pub(crate) fn on_ground(test: impl FnOnce(&Loopback)) {
     let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LIMIT));
-    crate::harness::on_ground(name, host, |host| test(&host));
+    crate::harness::on_ground(host, |host| test(&host));
 }

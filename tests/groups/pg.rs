@@ -50,7 +50,7 @@ fn waiting(node: &beamlink::Node) -> (Pid, tokio::sync::oneshot::Receiver<Term>)
 
 #[test]
 fn members_of_all_nodes_are_known_everywhere() {
-    on_ground("members_of_all_nodes_are_known_everywhere", |ground| {
+    on_ground(|ground| {
         let _tokio = ground.tokio.enter();
         let mut beams = ground.beams(&["a", "b"]);
         let mut b = beams.pop().unwrap();

@@ -62,7 +62,7 @@ struct Update {
 /// The scope and the listener start anew for each subscription, because the last one was dropped.
 #[test]
 fn no_broadcast_is_missed_after_ready() {
-    on_ground("no_broadcast_is_missed_after_ready", |ground| {
+    on_ground(|ground| {
         let _tokio = ground.tokio.enter();
         let [_a] = beams(ground, [("a", 4)]);
         let node = ground.node(OWN, true);
@@ -85,7 +85,7 @@ fn no_broadcast_is_missed_after_ready() {
 
 #[test]
 fn ready_names_a_frozen_node() {
-    on_ground("ready_names_a_frozen_node", |ground| {
+    on_ground(|ground| {
         let _tokio = ground.tokio.enter();
         let [a] = beams(ground, [("a", 1)]);
         let node = ground.node(OWN, true);
@@ -108,8 +108,7 @@ fn ready_names_a_frozen_node() {
 /// Every broadcast of a BEAM comes from another process, so all workers of its pool take part.
 #[test]
 fn broadcasts_reach_all_subscribers_of_all_nodes_once() {
-    let name = "broadcasts_reach_all_subscribers_of_all_nodes_once";
-    on_ground(name, |ground| {
+    on_ground(|ground| {
         let _tokio = ground.tokio.enter();
         let [mut a, mut b] = beams(ground, [("a", 1), ("b", 4)]);
         let node = ground.node(OWN, false);
@@ -182,7 +181,7 @@ async fn broadcasts(
 
 #[test]
 fn an_event_names_only_a_dispatcher_that_its_node_has() {
-    on_ground("the dispatchers of events", |ground| {
+    on_ground(|ground| {
         let names = ["phoenix", "without", "later", "frozen"];
         let mut all = beams(ground, names.map(|name| (name, 1)));
         let [phoenix, without, later, frozen] = &mut all;
@@ -230,8 +229,7 @@ fn an_event_names_only_a_dispatcher_that_its_node_has() {
 /// A scope that has ended has lost its members, but the names of the workers are still there.
 #[test]
 fn broadcasts_go_on_when_scopes_end_and_nodes_start_again() {
-    let name = "broadcasts_go_on_when_scopes_end_and_nodes_start_again";
-    on_ground(name, |ground| {
+    on_ground(|ground| {
         let _tokio = ground.tokio.enter();
         let [mut a] = beams(ground, [("a", 1)]);
         let node = ground.node(OWN, false);
@@ -267,7 +265,7 @@ fn broadcasts_go_on_when_scopes_end_and_nodes_start_again() {
 /// A hidden node is not asked for its scope, and asks itself, also after the scope of the BEAM has ended.
 #[test]
 fn a_visitor_publishes_and_subscribes() {
-    on_ground("a_visitor_publishes_and_subscribes", |ground| {
+    on_ground(|ground| {
         let _tokio = ground.tokio.enter();
         let [mut a] = beams(ground, [("a", 4)]);
         let peer: NodeName = "a@localhost".parse().unwrap();

@@ -34,7 +34,7 @@ pub(crate) fn with_seeds(
     for result in results {
         match result {
             Ok(found) => differences.extend(found),
-            Err(missing) => interop::skip("a differential test", &missing),
+            Err(missing) => missing.skip(),
         }
     }
     assert!(

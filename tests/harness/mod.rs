@@ -18,10 +18,10 @@ pub(crate) use network::{
 };
 
 /// Runs `test` with `ground`, or reports that the test is skipped, and why.
-pub(crate) fn on_ground<T>(name: &str, ground: Result<T, Missing>, test: impl FnOnce(T)) {
+pub(crate) fn on_ground<T>(ground: Result<T, Missing>, test: impl FnOnce(T)) {
     match ground {
         Ok(ground) => test(ground),
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }
 

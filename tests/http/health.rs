@@ -21,8 +21,7 @@ fn health(host: &Namespace, words: &[&str]) -> (Option<i32>, String) {
 #[test]
 #[ignore = "system"]
 fn a_node_is_ready_while_its_peers_are_up() {
-    let name = "a_node_is_ready_while_its_peers_are_up";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let options: BeamlinkOptions<'_> = ground.beamlink(0);
@@ -63,8 +62,7 @@ fn a_node_is_ready_while_its_peers_are_up() {
 #[test]
 #[ignore = "system"]
 fn a_guest_that_waits_for_a_frozen_node_names_it() {
-    let name = "a_guest_that_waits_for_a_frozen_node_names_it";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let exesdb = |at| {
             let options = ground.beam(&format!("ex_esdb{at}"), 0).net_ticktime(60);
             ENCRYPTED.of_beam(options.env("FIXTURE_EXESDB", "on"))
@@ -105,8 +103,7 @@ fn wait_status(host: &Namespace, path: &str, status: u16, limit: Duration) {
 #[test]
 #[ignore = "system"]
 fn no_answer_holds_a_secret_and_none_takes_a_body() {
-    let name = "no_answer_holds_a_secret_and_none_takes_a_body";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT]));

@@ -42,8 +42,7 @@ fn cut(ground: &Network, from: usize, to: usize) {
 #[test]
 #[ignore = "system"]
 fn an_edge_is_cut_and_the_page_shows_it() {
-    let name = "an_edge_is_cut_and_the_page_shows_it";
-    on_ground(name, Network::without_epmd(HOSTS), |ground| {
+    on_ground(Network::without_epmd(HOSTS), |ground| {
         let (_epmds, mut nodes) = cluster(&ground);
         let host = &ground.hosts[GUEST];
         let options = ENCRYPTED.of_beamlink(ground.beamlink(GUEST));
@@ -54,7 +53,7 @@ fn an_edge_is_cut_and_the_page_shows_it() {
         }
         let browser = match Browser::start(host, (1280, 1000)) {
             Ok(browser) => browser,
-            Err(missing) => return interop::skip(name, &missing),
+            Err(missing) => return missing.skip(),
         };
         browser.open(&format!("http://127.0.0.1:{PORT}/"));
         browser.wait("document.querySelectorAll('g.dot.up').length === 6");
@@ -136,15 +135,14 @@ fn an_edge_is_cut_and_the_page_shows_it() {
 #[test]
 #[ignore = "system"]
 fn a_frozen_node_is_not_green_and_an_error_stays_in_its_column() {
-    let name = "a_frozen_node_is_not_green_and_an_error_stays_in_its_column";
-    on_ground(name, Network::new(&["node0", "rust0"]), |ground| {
+    on_ground(Network::new(&["node0", "rust0"]), |ground| {
         let mut node = BeamNode::start(ENCRYPTED.of_beam(ground.beam("app", 0))).unwrap();
         let options = ENCRYPTED.of_beamlink(ground.beamlink(1));
         let _beamlink = ready(options.args(&["--http", PORT, "--peer", "nobody@node0"]));
         lists(&mut node, &ground.guest(1), LONG_LIMIT);
         let browser = match Browser::start(&ground.hosts[1], (1280, 1100)) {
             Ok(browser) => browser,
-            Err(missing) => return interop::skip(name, &missing),
+            Err(missing) => return missing.skip(),
         };
         browser.open(&format!("http://127.0.0.1:{PORT}/"));
         browser.wait("document.querySelectorAll('.tag.up').length === 2");
@@ -188,8 +186,7 @@ fn reachable_by_keys(browser: &Browser<'_>) {
 #[test]
 #[ignore = "system"]
 fn the_policy_of_the_page_is_strict() {
-    let name = "the_policy_of_the_page_is_strict";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT]));
         let answer = get(&ground.hosts[0], "/");

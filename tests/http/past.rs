@@ -29,8 +29,7 @@ fn entry<'a>(cluster: &'a Value, kind: &str, node: &str) -> Option<&'a Value> {
 #[test]
 #[ignore = "system"]
 fn a_loss_has_its_own_time_and_a_visitor_is_not_missed() {
-    let name = "a_loss_has_its_own_time_and_a_visitor_is_not_missed";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT, "--net-ticktime", "4"]));

@@ -88,12 +88,11 @@ const FAULTS: &str = "(() => {
 #[test]
 #[ignore = "system"]
 fn clusters_of_all_sizes_can_be_read() {
-    let name = "clusters_of_all_sizes_can_be_read";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let _beamlink = ready(ground.beamlink(0).args(&["--http", PORT]));
         let browser = match Browser::start(&ground.hosts[0], (1280, 1000)) {
             Ok(browser) => browser,
-            Err(missing) => return interop::skip(name, &missing),
+            Err(missing) => return missing.skip(),
         };
         browser.open(&format!("http://127.0.0.1:{PORT}/"));
         browser.wait("document.querySelectorAll('g.dot').length === 1");

@@ -15,8 +15,7 @@ fn hang_up(beamlink: &Beamlink) {
 #[test]
 #[ignore = "system"]
 fn a_new_cookie_counts_for_new_handshakes() {
-    let name = "a_new_cookie_counts_for_new_handshakes";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("cookie");
         fs::write(&file, COOKIE).unwrap();
@@ -69,8 +68,7 @@ fn a_new_cookie_counts_for_new_handshakes() {
 #[test]
 #[ignore = "system"]
 fn both_secrets_count_while_they_change() {
-    let name = "both_secrets_count_while_they_change";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let folder = tempfile::tempdir().unwrap();
         let [new, old] = ["new", "old"].map(|name| folder.path().join(name));
         fs::write(&new, "the_next_secret").unwrap();

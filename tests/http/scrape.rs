@@ -22,8 +22,7 @@ fn seconds() -> u64 {
 #[test]
 #[ignore = "system"]
 fn promtool_has_nothing_to_say_against_the_metrics() {
-    let name = "promtool_has_nothing_to_say_against_the_metrics";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
@@ -61,7 +60,7 @@ fn promtool_has_nothing_to_say_against_the_metrics() {
             .stderr(Stdio::piped())
             .spawn()
         else {
-            return interop::skip(name, &Missing("promtool (Debian's prometheus)".to_owned()));
+            return Missing("promtool (Debian's prometheus)".to_owned()).skip();
         };
         let mut stdin = promtool.stdin.take().unwrap();
         stdin.write_all(text.as_bytes()).unwrap();
@@ -104,8 +103,7 @@ fn number(text: &str, name: &str) -> f64 {
 #[test]
 #[ignore = "system"]
 fn a_thousand_slow_clients_delay_neither_ticks_nor_scrapes() {
-    let name = "a_thousand_slow_clients_delay_neither_ticks_nor_scrapes";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         // Their net_ticktime is four seconds: they would drop a node whose ticks are late.
         let mut nodes = ground.cluster(2, ENCRYPTED);

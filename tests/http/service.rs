@@ -25,8 +25,7 @@ fn wait_for(socket: &UnixDatagram, wanted: &str) {
 #[test]
 #[ignore = "system"]
 fn systemd_hears_that_it_is_ready_lives_and_stops() {
-    let name = "systemd_hears_that_it_is_ready_lives_and_stops";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();

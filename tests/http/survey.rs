@@ -78,8 +78,7 @@ fn doctor(host: &Namespace) -> Vec<String> {
 #[test]
 #[ignore = "system"]
 fn a_node_and_the_doctor_find_the_same() {
-    let test = "a_node_and_the_doctor_find_the_same";
-    on_ground(test, Network::without_epmd(HOSTS), |ground| {
+    on_ground(Network::without_epmd(HOSTS), |ground| {
         let (_epmds, mut nodes) = cluster(&ground);
         let host = &ground.hosts[GUEST];
         let options = ENCRYPTED.of_beamlink(ground.beamlink(GUEST));

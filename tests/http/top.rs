@@ -11,8 +11,7 @@ use crate::http::client::PORT;
 #[test]
 #[ignore = "system"]
 fn top_shows_the_cluster_and_leaves_on_q() {
-    let name = "top_shows_the_cluster_and_leaves_on_q";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT, "--net-ticktime", "4"]));

@@ -25,7 +25,7 @@ fn find<'a>(rows: &'a Value, node: &str) -> &'a Value {
 #[test]
 #[ignore = "system"]
 fn who_is_heard_with_which_secret_and_where_a_dial_would_go() {
-    on("who_is_heard", &["n0", "n1", "n2", "n3", "n4"], |ground| {
+    on(&["n0", "n1", "n2", "n3", "n4"], |ground| {
         let mut nodes = BeamNode::start_all(vec![
             ground.gossiping("good", 0, Some(GROUP), Some(SECRET)),
             ground.gossiping("near", 1, Some(GROUP), Some(SECRET)),
@@ -158,8 +158,7 @@ fn who_is_heard_with_which_secret_and_where_a_dial_would_go() {
 #[test]
 #[ignore = "system"]
 fn no_node_hears_strangers_because_somebody_listens() {
-    let name = "no_node_hears_strangers_because_somebody_listens";
-    on(name, &["n0", "n1", "n2"], |ground| {
+    on(&["n0", "n1", "n2"], |ground| {
         let nodes = vec![
             ground.gossiping("one", 0, Some(GROUP), None),
             ground.gossiping("two", 1, Some(DEFAULT_GROUP), None),
@@ -208,7 +207,7 @@ fn no_node_hears_strangers_because_somebody_listens() {
 #[test]
 #[ignore = "system"]
 fn lines_for_people_and_the_table_at_the_end() {
-    on("lines_for_people", &["n0", "n1"], |ground| {
+    on(&["n0", "n1"], |ground| {
         let nodes = [ground.gossiping("good", 1, Some("172.20.255.255"), Some(SECRET))];
         let _nodes = BeamNode::start_all(nodes.into()).unwrap();
         let output = ground.run(0, &["gossip", "listen", "--seconds", "6"]);
@@ -229,7 +228,7 @@ fn lines_for_people_and_the_table_at_the_end() {
 #[test]
 #[ignore = "system"]
 fn who_is_announced_is_dialled() {
-    on("who_is_announced_is_dialled", &["n0", "n1"], |ground| {
+    on(&["n0", "n1"], |ground| {
         let nodes = vec![
             ground.gossiping("quiet", 0, None, None),
             ground.gossiping("good", 1, Some(GROUP), Some(SECRET)),
@@ -254,7 +253,7 @@ fn the_same_with_other_releases_of_otp() {
         let ground = match Otp::of(suite).and_then(|otp| Network::of(otp, &["n0", "n1", "n2"])) {
             Ok(ground) => ground,
             Err(missing) => {
-                interop::skip("the_same_with_other_releases_of_otp", &missing);
+                missing.skip();
                 continue;
             }
         };

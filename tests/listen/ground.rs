@@ -50,8 +50,8 @@ impl Network {
 }
 
 /// Runs the test, or says that it is skipped, and why.
-pub(crate) fn on(name: &str, hosts: &[&str], test: impl FnOnce(Network)) {
-    on_ground(name, Network::without_epmd(hosts), test);
+pub(crate) fn on(hosts: &[&str], test: impl FnOnce(Network)) {
+    on_ground(Network::without_epmd(hosts), test);
 }
 
 pub(crate) fn text(bytes: &[u8]) -> &str {

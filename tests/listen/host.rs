@@ -43,7 +43,7 @@ fn run(host: &Namespace, program: &str, words: &str) {
 #[test]
 #[ignore = "system"]
 fn a_healthy_host_yields_no_finding_and_each_fault_its_own() {
-    on("a_healthy_host", &["n0", "n1"], |ground| {
+    on(&["n0", "n1"], |ground| {
         let [n0, n1] = &ground.hosts[..] else {
             unreachable!()
         };

@@ -34,7 +34,7 @@ fn meet(beamlink: &Beamlink, node: &mut BeamNode) {
 #[test]
 #[ignore = "system"]
 fn the_secret_of_exesdb_alone_leads_to_its_group_and_to_that_of_libcluster() {
-    on("the_secret_of_exesdb_alone", &["n0", "n1"], |ground| {
+    on(&["n0", "n1"], |ground| {
         for group in [GROUP, DEFAULT_GROUP] {
             let mut node =
                 BeamNode::start(ground.gossiping("app", 0, Some(group), Some(SECRET))).unwrap();
@@ -50,38 +50,34 @@ fn the_secret_of_exesdb_alone_leads_to_its_group_and_to_that_of_libcluster() {
 #[test]
 #[ignore = "system"]
 fn no_group_that_the_user_did_not_name_is_joined_beside_a_beam() {
-    on(
-        "no_group_is_joined_beside_a_beam",
-        &["n0", "n1"],
-        |ground| {
-            let host = &ground.hosts[1];
-            // 233.252.1.32, as the kernel writes it.
-            let is_joined = || {
-                let groups = host.command("cat").arg("/proc/self/net/igmp").output();
-                text(&groups.unwrap().stdout).contains("2001FCE9")
-            };
-            let wait_until = |joined: bool| {
-                let begin = Instant::now();
-                while is_joined() != joined {
-                    assert!(begin.elapsed() < LIMIT, "joined: {}", !joined);
-                    std::thread::sleep(Duration::from_millis(100));
-                }
-            };
-            let secret = ("EX_ESDB_CLUSTER_SECRET", SECRET);
-            let first = join(host, &[secret]);
-            wait_until(true);
-            let mut node =
-                BeamNode::start(ground.gossiping("app", 1, Some(GROUP), Some(SECRET))).unwrap();
-            wait_until(false);
-            meet(&first, &mut node);
-            assert!(first.terminate().unwrap().success());
-            node.wait_until("Node.list()", "[]", LIMIT);
-            let second = join(host, &[secret]);
-            // What the BEAM has joined is heard all the same.
-            meet(&second, &mut node);
-            assert!(!is_joined());
-        },
-    );
+    on(&["n0", "n1"], |ground| {
+        let host = &ground.hosts[1];
+        // 233.252.1.32, as the kernel writes it.
+        let is_joined = || {
+            let groups = host.command("cat").arg("/proc/self/net/igmp").output();
+            text(&groups.unwrap().stdout).contains("2001FCE9")
+        };
+        let wait_until = |joined: bool| {
+            let begin = Instant::now();
+            while is_joined() != joined {
+                assert!(begin.elapsed() < LIMIT, "joined: {}", !joined);
+                std::thread::sleep(Duration::from_millis(100));
+            }
+        };
+        let secret = ("EX_ESDB_CLUSTER_SECRET", SECRET);
+        let first = join(host, &[secret]);
+        wait_until(true);
+        let mut node =
+            BeamNode::start(ground.gossiping("app", 1, Some(GROUP), Some(SECRET))).unwrap();
+        wait_until(false);
+        meet(&first, &mut node);
+        assert!(first.terminate().unwrap().success());
+        node.wait_until("Node.list()", "[]", LIMIT);
+        let second = join(host, &[secret]);
+        // What the BEAM has joined is heard all the same.
+        meet(&second, &mut node);
+        assert!(!is_joined());
+    });
 }
 
 /// A node whose `secret` is the empty text encrypts with it.
@@ -97,7 +93,7 @@ fn with_empty_secret(ground: &Network) -> BeamNode {
 #[test]
 #[ignore = "system"]
 fn a_cluster_whose_secret_is_the_empty_text_is_joined() {
-    on("a_cluster_whose_secret_is_empty", &["n0", "n1"], |ground| {
+    on(&["n0", "n1"], |ground| {
         let mut node = with_empty_secret(&ground);
         let group = ("EX_ESDB_GOSSIP_MULTICAST_ADDR", GROUP);
         let beamlink = join(&ground.hosts[1], &[group, ("EX_ESDB_CLUSTER_SECRET", "")]);
@@ -109,7 +105,7 @@ fn a_cluster_whose_secret_is_the_empty_text_is_joined() {
 #[test]
 #[ignore = "system"]
 fn a_node_that_hears_nobody_says_so_and_names_the_doctor() {
-    on("a_node_that_hears_nobody", &["n0", "n1"], |ground| {
+    on(&["n0", "n1"], |ground| {
         let begin = Instant::now();
         let beamlink = join(&ground.hosts[1], &[("EX_ESDB_CLUSTER_SECRET", SECRET)]);
         let line = beamlink.wait_stderr(LIMIT, |line| line.contains("beamlink doctor"));
@@ -123,7 +119,7 @@ fn a_node_that_hears_nobody_says_so_and_names_the_doctor() {
 #[test]
 #[ignore = "system"]
 fn the_test_datagram_of_the_doctor_is_not_reported() {
-    on("the_test_datagram_of_the_doctor", &["n0", "n1"], |ground| {
+    on(&["n0", "n1"], |ground| {
         let broadcast = ("EX_ESDB_GOSSIP_MULTICAST_ADDR", "172.20.255.255");
         let beamlink = join(&ground.hosts[1], &[broadcast]);
         beamlink.wait_event(LIMIT, |event| event["event"] == "ready");
@@ -161,37 +157,33 @@ fn names(guest: &Beamlink) -> Vec<String> {
 #[test]
 #[ignore = "system"]
 fn the_name_takes_the_form_of_the_nodes_that_have_our_cookie() {
-    on(
-        "the_name_takes_the_form",
-        &["n0", "n1", "n2", "n3"],
-        |ground| {
-            let mut options = ground.gossiping("app", 0, Some(GROUP), None);
-            options.name = format!("app@{}", ground.address(0));
-            let mut node = BeamNode::start(options).unwrap();
-            // The guests hear each other, and must not take that for the cluster.
-            let other = ["--no-secret", "--name", "zz_maint_other"];
-            let guests = [
-                unnamed(&ground, 1, COOKIE, &["--no-secret", "--http", "4000"]),
-                unnamed(&ground, 2, COOKIE, &other),
-            ];
-            let stranger = ["--no-secret", "--name", "zz_maint_stranger"];
-            let stranger = unnamed(&ground, 3, "another_cookie", &stranger);
-            let expected = [(1, "beamlink"), (2, "other")]
-                .map(|(at, name)| format!("zz_maint_{name}@{}", ground.address(at)));
-            let listed = format!("[:{:?}, :{:?}]", expected[0], expected[1]);
-            node.wait_until("Enum.sort(Node.list())", &listed, LIMIT);
-            for (guest, name) in guests.iter().zip(expected) {
-                assert_eq!(names(guest)[1..], [name]);
-            }
-            let health = ["health", "http://127.0.0.1:4000/health"];
-            let health = ground.exesdb_command(1, &health).output().unwrap();
-            assert!(health.status.success(), "{health:?}");
-            let warning = stranger.wait_stderr(LIMIT, |line| line.contains("keeping the name"));
-            assert!(warning.contains("cookie"), "{warning}");
-            assert_eq!(names(&stranger).len(), 1);
+    on(&["n0", "n1", "n2", "n3"], |ground| {
+        let mut options = ground.gossiping("app", 0, Some(GROUP), None);
+        options.name = format!("app@{}", ground.address(0));
+        let mut node = BeamNode::start(options).unwrap();
+        // The guests hear each other, and must not take that for the cluster.
+        let other = ["--no-secret", "--name", "zz_maint_other"];
+        let guests = [
+            unnamed(&ground, 1, COOKIE, &["--no-secret", "--http", "4000"]),
+            unnamed(&ground, 2, COOKIE, &other),
+        ];
+        let stranger = ["--no-secret", "--name", "zz_maint_stranger"];
+        let stranger = unnamed(&ground, 3, "another_cookie", &stranger);
+        let expected = [(1, "beamlink"), (2, "other")]
+            .map(|(at, name)| format!("zz_maint_{name}@{}", ground.address(at)));
+        let listed = format!("[:{:?}, :{:?}]", expected[0], expected[1]);
+        node.wait_until("Enum.sort(Node.list())", &listed, LIMIT);
+        for (guest, name) in guests.iter().zip(expected) {
+            assert_eq!(names(guest)[1..], [name]);
+        }
+        let health = ["health", "http://127.0.0.1:4000/health"];
+        let health = ground.exesdb_command(1, &health).output().unwrap();
+        assert!(health.status.success(), "{health:?}");
+        let warning = stranger.wait_stderr(LIMIT, |line| line.contains("keeping the name"));
+        assert!(warning.contains("cookie"), "{warning}");
+        assert_eq!(names(&stranger).len(), 1);
 
-            let with_secret = unnamed(&ground, 3, COOKIE, &[]);
-            with_secret.wait_stderr(LIMIT, |line| line.ends_with("add --no-secret"));
-        },
-    );
+        let with_secret = unnamed(&ground, 3, COOKIE, &[]);
+        with_secret.wait_stderr(LIMIT, |line| line.ends_with("add --no-secret"));
+    });
 }

@@ -15,7 +15,7 @@ fn join(ground: &Network, arguments: &[&str]) -> Beamlink {
 #[test]
 #[ignore = "system"]
 fn the_commands_hear_reckon_db_and_announce_nothing() {
-    on("the_commands_hear_reckon_db", &["n0", "n1"], |ground| {
+    on(&["n0", "n1"], |ground| {
         let name = format!("app@{}", ground.address(0));
         let mut node = BeamNode::start(ground.named(&name, 0)).unwrap();
         interop::used("our stand-in for reckon-db");

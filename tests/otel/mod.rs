@@ -34,8 +34,7 @@ fn quick(options: BeamlinkOptions<'_>) -> BeamlinkOptions<'_> {
 #[test]
 #[ignore = "system"]
 fn metrics_and_spans_reach_a_collector() {
-    let name = "metrics_and_spans_reach_a_collector";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let collector = Collector::start(host, Behaviour::Answers);
         let mut nodes = ground.cluster(2, ENCRYPTED);
@@ -119,7 +118,7 @@ fn metrics_and_spans_reach_a_collector() {
 #[test]
 fn a_call_from_a_beam_reaches_a_collector_on_loopback() {
     let host = Otp::chosen().and_then(|otp| Loopback::new(&otp, COOKIE, LONG_LIMIT));
-    on_ground("a collector on loopback", host, |host| {
+    on_ground(host, |host| {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let collector = Collector::at(listener, Behaviour::Answers);
         let mut nodes = host.beams(&["app"]);
@@ -211,8 +210,7 @@ fn a_collector_harms_nobody(ground: &Network, collector: &str, complaint: &str) 
 #[test]
 #[ignore = "system"]
 fn a_dead_collector_harms_nobody() {
-    let name = "a_dead_collector_harms_nobody";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         a_collector_harms_nobody(&ground, "http://127.0.0.1:4318", "cannot be reached");
     });
 }
@@ -220,8 +218,7 @@ fn a_dead_collector_harms_nobody() {
 #[test]
 #[ignore = "system"]
 fn a_collector_that_never_answers_harms_nobody() {
-    let name = "a_collector_that_never_answers_harms_nobody";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let collector = Collector::start(&ground.hosts[0], Behaviour::Silent);
         a_collector_harms_nobody(&ground, &collector.url(), "did not answer within");
     });
@@ -230,8 +227,7 @@ fn a_collector_that_never_answers_harms_nobody() {
 #[test]
 #[ignore = "system"]
 fn a_collector_that_comes_back_is_used_again() {
-    let name = "a_collector_that_comes_back_is_used_again";
-    on_ground(name, Network::new(&["node0"]), |ground| {
+    on_ground(Network::new(&["node0"]), |ground| {
         let host = &ground.hosts[0];
         let collector = Collector::start(host, Behaviour::Refuses);
         let options = quick(ground.beamlink(0));

@@ -16,7 +16,7 @@ fn a_new_project_goes_from_the_generator_to_a_cluster_of_releases() {
     let epmd: Result<Epmd, Missing> = Otp::host().and_then(|_| Epmd::start(interop::tcp(), None));
     let epmd = match epmd {
         Ok(epmd) => epmd,
-        Err(missing) => return interop::skip("a new mix project", &missing),
+        Err(missing) => return missing.skip(),
     };
     let directory = tempfile::tempdir().unwrap();
     let mut script = Command::new(Path::new(CHECKOUT).join("tests/service/new_project.bash"));

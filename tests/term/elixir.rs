@@ -60,7 +60,7 @@ impl Judge {
 fn values_are_those_of_each_elixir() {
     for otp in Otp::each() {
         let host = otp.and_then(|otp| Loopback::new(&otp, "values", Duration::from_secs(20)));
-        on_ground("values_are_those_of_each_elixir", host, |host| {
+        on_ground(host, |host| {
             let mut judge = Judge(host.beams(&["judge"]).remove(0));
             dates(&mut judge);
             collections(&mut judge);

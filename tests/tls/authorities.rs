@@ -34,7 +34,7 @@ const CHAINS: [(&[&str], &str, &[&str], bool); 5] = [
 #[test]
 fn only_an_authority_signs_and_within_its_constraints() {
     let ground = Otp::chosen().and_then(|otp| TlsHost::new(&otp));
-    on_ground("only_an_authority_signs", ground, |ground| {
+    on_ground(ground, |ground| {
         for (at, (root, middle, leaf, is_accepted)) in CHAINS.into_iter().enumerate() {
             sign(&ground, "root", "", root).unwrap();
             sign(&ground, "middle", "root", &[middle]).unwrap();

@@ -22,7 +22,7 @@ fn send_until_down(node: &str) -> String {
 }
 
 /// Checks after each round of `connect_and_close` that the BEAM soon has no connection.
-fn assert_noticed(name: &str, connect_and_close: impl Fn(&TlsHost, &mut BeamNode)) {
+fn assert_noticed(connect_and_close: impl Fn(&TlsHost, &mut BeamNode)) {
     let test = |otp: Otp| -> Result<(), Missing> {
         for version in ["tlsv1.2", "tlsv1.3"] {
             let ground = TlsHost::new(&otp)?;
@@ -38,7 +38,7 @@ fn assert_noticed(name: &str, connect_and_close: impl Fn(&TlsHost, &mut BeamNode
     };
     for otp in Otp::each() {
         if let Err(missing) = otp.and_then(test) {
-            interop::skip(name, &missing);
+            missing.skip();
         }
     }
 }
@@ -46,7 +46,7 @@ fn assert_noticed(name: &str, connect_and_close: impl Fn(&TlsHost, &mut BeamNode
 #[test]
 #[ignore = "system, alone"]
 fn a_node_that_stops_is_down_at_once() {
-    assert_noticed("a_node_that_stops_is_down_at_once", |ground, beam| {
+    assert_noticed(|ground, beam| {
         let node = ground.node(ground.options().load().unwrap());
         ground.run(node.connect(&peer())).unwrap();
         beam.wait_until("Node.list()", &format!("[:{OWN}]"), LIMIT);
@@ -58,7 +58,7 @@ fn a_node_that_stops_is_down_at_once() {
 #[test]
 #[ignore = "system, alone"]
 fn a_command_that_exits_is_down_at_once() {
-    assert_noticed("a_command_that_exits_is_down_at_once", |ground, _| {
+    assert_noticed(|ground, _| {
         // It finds the TLS flags of the BEAM by its name.
         let output = Command::new(env!("CARGO_BIN_EXE_beamlink"))
             .args(["rpc", PEER, &send_until_down("hd(Node.list(:hidden))")])

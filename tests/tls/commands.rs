@@ -156,7 +156,7 @@ fn a_command_uses_tls_as_the_node_beside_it() {
         Ok(())
     });
     if let Err(missing) = tried {
-        interop::skip("commands over TLS", &missing);
+        missing.skip();
     }
 }
 
@@ -174,7 +174,7 @@ fn is_for(ground: &TlsHost, node: &NodeName, port: u16) -> bool {
 fn sighup_reads_the_certificates_again() {
     let tried = Otp::host().and_then(|otp| sighup(&otp));
     if let Err(missing) = tried {
-        interop::skip("certificates", &missing);
+        missing.skip();
     }
 }
 

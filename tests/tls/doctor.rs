@@ -153,17 +153,15 @@ fn faulty(otp: &Otp) -> Result<(), Missing> {
 
 #[test]
 fn a_cluster_with_tls_is_examined_as_any_other() {
-    let name = "a_cluster_with_tls_is_examined_as_any_other";
     if let Err(missing) = Otp::chosen().and_then(|otp| sound(&otp)) {
-        interop::skip(name, &missing);
+        missing.skip();
     }
 }
 
 #[test]
 #[ignore = "system"]
 fn each_fault_names_the_node_and_the_file() {
-    let name = "each_fault_names_the_node_and_the_file";
     if let Err(missing) = Otp::chosen().and_then(|otp| faulty(&otp)) {
-        interop::skip(name, &missing);
+        missing.skip();
     }
 }

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use beamlink::cluster::{DownReason, Event};
 use beamlink::tls::TlsVersion;
-use interop::{Missing, Otp, skip};
+use interop::{Missing, Otp};
 
 use crate::tls::ground::{LIMIT, OWN, TlsHost, peer};
 
 /// Runs `test` with one OTP release.
-fn with_one(name: &str, test: impl FnOnce(&TlsHost) -> Result<(), Missing>) {
+fn with_one(test: impl FnOnce(&TlsHost) -> Result<(), Missing>) {
     let tried = Otp::chosen().and_then(|otp| test(&TlsHost::new(&otp)?));
     if let Err(missing) = tried {
-        skip(name, &missing);
+        missing.skip();
     }
 }
 
@@ -22,47 +22,44 @@ fn with_one(name: &str, test: impl FnOnce(&TlsHost) -> Result<(), Missing>) {
 #[test]
 #[ignore = "system"]
 fn a_connection_is_made_anew_before_its_keys_are_used_up() {
-    with_one(
-        "a_connection_is_made_anew_before_its_keys_are_used_up",
-        |ground| {
-            let mut beam = ground.strict_beam("inet_tls", ", {versions, ['tlsv1.2']}")?;
-            let options = ground.options().versions(&[TlsVersion::Tls12]);
-            let node = ground.node(options.renegotiate_at(400).load().unwrap());
-            let mut events = node.events();
-            ground.tokio.block_on(node.connect(&peer())).unwrap();
-            beam.wait_until("Node.list()", &format!("[:{OWN}]"), LIMIT);
-            // The connection ends some time after record 375, so any of the last calls may fail.
-            let calls = format!(
-                "Enum.take_while(1..385, fn _ -> is_atom(:rpc.call(:\"{OWN}\", :erlang, :node, [])) end)"
-            );
-            let answered: usize = beam.value(&format!("length({calls})")).parse().unwrap();
-            assert!(answered > 360, "{answered}");
-            let mut seen = Vec::new();
-            while seen.len() < 3
-                && let Some(event) = ground.within(LIMIT, events.recv())
-            {
-                match event {
-                    Event::Up { .. } => seen.push("up"),
-                    Event::Down { reason, .. } => {
-                        assert_eq!(reason, DownReason::KeysUsedUp);
-                        seen.push("down");
-                    }
-                    _ => {}
+    with_one(|ground| {
+        let mut beam = ground.strict_beam("inet_tls", ", {versions, ['tlsv1.2']}")?;
+        let options = ground.options().versions(&[TlsVersion::Tls12]);
+        let node = ground.node(options.renegotiate_at(400).load().unwrap());
+        let mut events = node.events();
+        ground.tokio.block_on(node.connect(&peer())).unwrap();
+        beam.wait_until("Node.list()", &format!("[:{OWN}]"), LIMIT);
+        // The connection ends some time after record 375, so any of the last calls may fail.
+        let calls = format!(
+            "Enum.take_while(1..385, fn _ -> is_atom(:rpc.call(:\"{OWN}\", :erlang, :node, [])) end)"
+        );
+        let answered: usize = beam.value(&format!("length({calls})")).parse().unwrap();
+        assert!(answered > 360, "{answered}");
+        let mut seen = Vec::new();
+        while seen.len() < 3
+            && let Some(event) = ground.within(LIMIT, events.recv())
+        {
+            match event {
+                Event::Up { .. } => seen.push("up"),
+                Event::Down { reason, .. } => {
+                    assert_eq!(reason, DownReason::KeysUsedUp);
+                    seen.push("down");
                 }
+                _ => {}
             }
-            assert_eq!(seen, ["up", "down", "up"]);
-            assert_eq!(beam.log(), "[]");
-            ground.tokio.block_on(node.stop());
-            Ok(())
-        },
-    );
+        }
+        assert_eq!(seen, ["up", "down", "up"]);
+        assert_eq!(beam.log(), "[]");
+        ground.tokio.block_on(node.stop());
+        Ok(())
+    });
 }
 
 /// There are 256 places for handshakes.
 #[test]
 #[ignore = "system"]
 fn clients_that_never_finish_keep_nobody_out() {
-    with_one("clients_that_never_finish_keep_nobody_out", |ground| {
+    with_one(|ground| {
         let mut beam = ground.strict_beam("inet_tls", "")?;
         let node = ground.node(ground.options().load().unwrap());
         let connect = |_| TcpStream::connect(("127.0.0.1", node.dist_port())).unwrap();
@@ -79,7 +76,7 @@ fn clients_that_never_finish_keep_nobody_out() {
 /// They end TLS before it has begun, and send more.
 #[test]
 fn clients_that_end_tls_at_once_block_nobody() {
-    with_one("clients_that_end_tls_at_once_block_nobody", |ground| {
+    with_one(|ground| {
         let mut beam = ground.strict_beam("inet_tls", "")?;
         let node = ground.node(ground.options().load().unwrap());
         let close_notify = [21, 3, 3, 0, 2, 1, 0];
@@ -102,7 +99,7 @@ fn clients_that_end_tls_at_once_block_nobody() {
 
 #[test]
 fn ipv6_works_too() {
-    with_one("ipv6_works_too", |ground| {
+    with_one(|ground| {
         let mut beam = ground.strict_beam("inet6_tls", "")?;
         let node = ground.node(ground.options().load().unwrap());
         ground.tokio.block_on(node.connect(&peer())).unwrap();

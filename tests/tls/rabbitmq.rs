@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::Output;
 use std::time::Duration;
 
-use interop::{BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Certificates, Missing, skip};
+use interop::{BeamNode, BeamOptions, Beamlink, BeamlinkOptions, Certificates, Missing};
 
 use crate::harness::{COOKIE, Network, extends};
 
@@ -78,7 +78,7 @@ fn rabbitmq_over_tls_is_asked_examined_and_joined() {
         Ok(())
     });
     if let Err(missing) = test {
-        skip("rabbitmq_over_tls_is_asked_examined_and_joined", &missing);
+        missing.skip();
     }
 }
 

@@ -11,7 +11,7 @@ use crate::visit::incidents::{assert_values, report};
 
 #[test]
 fn jobs_that_hang_are_named_by_their_own_function() {
-    with_each("jobs_that_hang_are_named_by_their_own_function", |ground| {
+    with_each(|ground| {
         ground.beam.value("Fixture.Incident.plant(:hanging_jobs)");
         let (status, value) = report(ground, &[PEER]);
         assert_eq!(status, Some(0), "{}", value["findings"]);
@@ -41,33 +41,30 @@ fn jobs_that_hang_are_named_by_their_own_function() {
 
 #[test]
 fn only_the_timeouts_of_its_callers_follow_from_a_stuck_server() {
-    with_each(
-        "only_the_timeouts_of_its_callers_follow_from_a_stuck_server",
-        |ground| {
-            ground.beam.value("Fixture.Incident.plant(:timeouts)");
-            let (_, value) = report(ground, &[PEER]);
-            let [stuck, payments] = &value["findings"].as_array().unwrap()[..] else {
-                panic!("{}", value["findings"]);
-            };
-            assert_eq!(stuck["process"]["name"], "mailer");
-            let mut effects = stuck["consequences"].as_array().unwrap().iter();
-            assert!(
-                effects.any(|it| it["errors"]["name"] == "GenServer.call/3"),
-                "{stuck}"
-            );
-            assert!(
-                stuck.to_string().contains(", calling mailer <0."),
-                "{stuck}"
-            );
-            assert_values(payments, "errors", &[("/errors/name", "Fixture.Incident.")]);
-        },
-    );
+    with_each(|ground| {
+        ground.beam.value("Fixture.Incident.plant(:timeouts)");
+        let (_, value) = report(ground, &[PEER]);
+        let [stuck, payments] = &value["findings"].as_array().unwrap()[..] else {
+            panic!("{}", value["findings"]);
+        };
+        assert_eq!(stuck["process"]["name"], "mailer");
+        let mut effects = stuck["consequences"].as_array().unwrap().iter();
+        assert!(
+            effects.any(|it| it["errors"]["name"] == "GenServer.call/3"),
+            "{stuck}"
+        );
+        assert!(
+            stuck.to_string().contains(", calling mailer <0."),
+            "{stuck}"
+        );
+        assert_values(payments, "errors", &[("/errors/name", "Fixture.Incident.")]);
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn the_nif_that_holds_much_memory_is_named() {
-    with_each("the_nif_that_holds_much_memory_is_named", |ground| {
+    with_each(|ground| {
         let streams = "for _ <- 1..1000, do: tap(:zlib.open(), &:zlib.deflateInit/1)";
         let keep = format!("Agent.start(fn -> {streams} end, timeout: :infinity)");
         ground.beam.value(&keep);
@@ -82,39 +79,35 @@ fn the_nif_that_holds_much_memory_is_named() {
 #[test]
 fn lost_and_unanswering_peers_are_named() {
     let patient = |otp| Target::with(&otp, PEER, |it| it.erl("-kernel net_setuptime 100"));
-    on_ground(
-        "lost_and_unanswering_peers_are_named",
-        Otp::chosen().and_then(patient),
-        |mut ground| {
-            let options = ["b@localhost", "c@localhost"].map(|it| ground.beam_options(it));
-            let mut others = BeamNode::start_all(options.into()).unwrap();
-            let beam = &mut ground.beam;
-            beam.value(
-                ":persistent_term.put(:b, :erpc.call(:b@localhost, Process, :whereis, [:init]))",
-            );
-            drop(others.remove(0));
-            beam.wait_until("Node.list()", "[]", LIMIT);
-            // An earlier visitor is no lost peer.
-            ground.command(&["ping", PEER], "");
-            others[0].freeze();
-            ground
-                .beam
-                .value("spawn(:erpc, :call, [:c@localhost, :erlang, :node, []])");
-            let (_, value) = report(&ground, &[PEER]);
-            others[0].thaw();
-            let account = &value["loads"][0]["account"];
-            let nodes = json!({
-                "connected": [], "connecting": ["c@localhost"], "lost": ["b@localhost"],
-                "mnesia_stopped": [],
-            });
-            assert_eq!(account["nodes"], nodes);
-            assert_values(
-                &value["findings"][0],
-                "blocked",
-                &[("/node", "c@"), ("/is_silent", "true")],
-            );
-        },
-    );
+    on_ground(Otp::chosen().and_then(patient), |mut ground| {
+        let options = ["b@localhost", "c@localhost"].map(|it| ground.beam_options(it));
+        let mut others = BeamNode::start_all(options.into()).unwrap();
+        let beam = &mut ground.beam;
+        beam.value(
+            ":persistent_term.put(:b, :erpc.call(:b@localhost, Process, :whereis, [:init]))",
+        );
+        drop(others.remove(0));
+        beam.wait_until("Node.list()", "[]", LIMIT);
+        // An earlier visitor is no lost peer.
+        ground.command(&["ping", PEER], "");
+        others[0].freeze();
+        ground
+            .beam
+            .value("spawn(:erpc, :call, [:c@localhost, :erlang, :node, []])");
+        let (_, value) = report(&ground, &[PEER]);
+        others[0].thaw();
+        let account = &value["loads"][0]["account"];
+        let nodes = json!({
+            "connected": [], "connecting": ["c@localhost"], "lost": ["b@localhost"],
+            "mnesia_stopped": [],
+        });
+        assert_eq!(account["nodes"], nodes);
+        assert_values(
+            &value["findings"][0],
+            "blocked",
+            &[("/node", "c@"), ("/is_silent", "true")],
+        );
+    });
 }
 
 /// The node gets its own mounts, in which the cgroup above its own is nearly full of a tmpfs.
@@ -134,25 +127,21 @@ fn a_container_is_as_full_as_the_kernel_counts() {
         exec erl -noshell -sname full@localhost -setcookie "$0" \
             -eval 'io:put_chars("ready"), io:get_line(""), halt().'"#;
     let ground = Otp::host().and_then(|otp| Target::of(&otp, PEER));
-    on_ground(
-        "a_container_is_as_full_as_the_kernel_counts",
-        ground,
-        |ground| {
-            let mut node = Command::new("unshare")
-                .args(["--mount", "sh", "-c", SCRIPT, COOKIE])
-                .env("ERL_EPMD_PORT", ground.epmd.port().to_string())
-                .stdin(Stdio::piped())
-                .stdout(Stdio::piped())
-                .spawn()
-                .unwrap();
-            std::io::Read::read_exact(node.stdout.as_mut().unwrap(), &mut [0; 5]).unwrap();
-            let (_, value) = report(&ground, &["full@localhost"]);
-            // This closes its stdin.
-            node.wait().unwrap();
-            let values = &[("/usage/count", "290000000"), ("/usage/limit", "300000000")];
-            assert_values(&value["findings"][0], "memory_limit", values);
-            let machine = json!({"count": 950_000 * 1024, "limit": 1_000_000 * 1024});
-            assert_eq!(value["loads"][0]["account"]["machine_memory"], machine);
-        },
-    );
+    on_ground(ground, |ground| {
+        let mut node = Command::new("unshare")
+            .args(["--mount", "sh", "-c", SCRIPT, COOKIE])
+            .env("ERL_EPMD_PORT", ground.epmd.port().to_string())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        std::io::Read::read_exact(node.stdout.as_mut().unwrap(), &mut [0; 5]).unwrap();
+        let (_, value) = report(&ground, &["full@localhost"]);
+        // This closes its stdin.
+        node.wait().unwrap();
+        let values = &[("/usage/count", "290000000"), ("/usage/limit", "300000000")];
+        assert_values(&value["findings"][0], "memory_limit", values);
+        let machine = json!({"count": 950_000 * 1024, "limit": 1_000_000 * 1024});
+        assert_eq!(value["loads"][0]["account"]["machine_memory"], machine);
+    });
 }

@@ -43,7 +43,7 @@ fn run(ground: &mut Target, code: &str) {
 
 #[test]
 fn processes_in_one_function_are_counted_by_their_kind() {
-    with_each("processes are counted by their kind", |ground| {
+    with_each(|ground| {
         run(ground, SHOP);
         run(ground, "for _ <- 1..20, do: spawn(Shop, :visit, [])");
         run(ground, "spawn(Shop, :import, [])");
@@ -61,7 +61,7 @@ fn processes_in_one_function_are_counted_by_their_kind() {
 #[test]
 #[ignore = "system"]
 fn steady_work_and_many_children_can_stop_but_a_timer_cannot() {
-    with_each("what can stop", |ground| {
+    with_each(|ground| {
         run(ground, SHOP);
         run(
             ground,
@@ -92,7 +92,7 @@ fn steady_work_and_many_children_can_stop_but_a_timer_cannot() {
 #[test]
 #[ignore = "system, alone"]
 fn a_process_that_does_most_of_the_work_is_observed() {
-    with_each("a process that does most of the work", |ground| {
+    with_each(|ground| {
         let quiet = ground.command(&["inspect", PEER], "").stdout;
         let is_narrow = quiet.lines().all(|it| it.chars().count() <= 100);
         assert!(is_narrow && quiet.lines().count() <= 12, "{quiet}");

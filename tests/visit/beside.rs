@@ -32,7 +32,7 @@ pub(super) fn expect(command: &mut Command, status: i32, part: &str) -> Said {
 
 #[test]
 fn the_only_node_is_taken_and_several_are_listed() {
-    with_one("the only node", |ground| {
+    with_one(|ground| {
         let found = "found app@localhost, and connected with the cookie from the running node";
         for words in [
             &["inspect", "--tree"][..],
@@ -74,7 +74,7 @@ fn the_only_node_is_taken_and_several_are_listed() {
 
 #[test]
 fn a_given_cookie_wins_and_the_default_file_still_counts() {
-    with_one("a given cookie", |ground| {
+    with_one(|ground| {
         let doctor = ["doctor", PEER, "--only=nodes", "--cookie-file=/dev/stdin"];
         let piped = ground.command(&doctor, crate::visit::ground::COOKIE);
         assert_eq!(piped.status, Some(0), "{piped:?}");
@@ -102,7 +102,7 @@ fn a_given_cookie_wins_and_the_default_file_still_counts() {
 
 #[test]
 fn config_shows_the_route_with_the_origin_of_each_part() {
-    with_one("config with a node", |ground| {
+    with_one(|ground| {
         let mut config = bare(ground, &["config", ".", "--via", "env", "--json"]);
         let said = expect(&mut config, 0, "route");
         let route = &serde_json::from_str::<serde_json::Value>(&said.stdout).unwrap()["route"];
@@ -126,7 +126,7 @@ fn config_shows_the_route_with_the_origin_of_each_part() {
 
 #[test]
 fn connect_runs_many_times_at_once_and_leads_to_a_probe() {
-    with_each_named("connect", "long@127.0.0.1", |ground| {
+    with_each_named("long@127.0.0.1", |ground| {
         let connect = |node| beamlink::connect(node).epmd_port(ground.epmd.port());
         ground.run(async {
             let ways = [connect("."), connect("long"), connect("long@127.0.0.1")];

@@ -16,7 +16,7 @@ fn json(ground: &Target, words: &[&str]) -> Value {
 
 #[test]
 fn ping() {
-    with_each("ping", |ground| {
+    with_each(|ground| {
         let said = ground.command(&["ping", PEER, "--count", "2"], "");
         let lines: Vec<&str> = said.stdout.lines().collect();
         assert_eq!((said.status, lines.len()), (Some(0), 2), "{said:?}");
@@ -36,7 +36,7 @@ fn ping() {
 
 #[test]
 fn rpc_in_elixir() {
-    with_each("rpc_in_elixir", |ground| {
+    with_each(|ground| {
         ground.expect(&["rpc", PEER, "1 + 1"], "2\n");
         ground.expect(&["rpc", PEER, "Node.self()."], ":app@localhost\n");
         let shown = "{MapSet.new([1]), ~D[2026-01-01], \"ä\", 1..2}";
@@ -67,7 +67,7 @@ fn rpc_in_elixir() {
 
 #[test]
 fn rpc_that_fails() {
-    with_each("rpc_that_fails", |ground| {
+    with_each(|ground| {
         let fails = |source: &str, parts: &[&str]| {
             ground.expect_failure(&["rpc", PEER, source], 17, parts);
         };
@@ -109,7 +109,7 @@ fn rpc_that_fails() {
 
 #[test]
 fn rpc_in_erlang() {
-    with_each("rpc_in_erlang", |ground| {
+    with_each(|ground| {
         let erlang = |source| ["rpc", PEER, "--erlang", source];
         ground.expect(&erlang("node()."), "app@localhost\n");
         ground.expect(&erlang("1 + 1 % and no dot"), "2\n");
@@ -126,7 +126,7 @@ fn rpc_in_erlang() {
 
 #[test]
 fn apply() {
-    with_each("apply", |ground| {
+    with_each(|ground| {
         ground.expect(&["apply", PEER, "Enum", "sum", "[[1, 2, 3]]"], "6\n");
         ground.expect(
             &["apply", PEER, ":lists", ":reverse", "[[1, 2]]"],
@@ -197,7 +197,7 @@ fn apply() {
 
 #[test]
 fn call_cast_and_send() {
-    with_each("call_cast_and_send", |ground| {
+    with_each(|ground| {
         ground.expect(&["call", PEER, "counter", "{:inc, 5}"], "5\n");
         ground.expect(
             &["call", PEER, ":echo", "%{a: [1.5, \"b\"]}"],
@@ -230,7 +230,7 @@ fn call_cast_and_send() {
 
 #[test]
 fn nodes_and_names() {
-    with_each("nodes_and_names", |ground| {
+    with_each(|ground| {
         ground.expect(&["nodes", PEER], "");
         ground.expect(&["nodes", PEER, "--all", "-o", "json"], "[]\n");
         ground.expect(&["nodes", "app@localhost"], "");
@@ -257,14 +257,13 @@ fn nodes_and_names() {
 
 #[test]
 fn a_node_with_a_long_name() {
-    let name = "a_node_with_a_long_name";
     match Otp::host().and_then(|otp| Target::of(&otp, "app@127.0.0.1")) {
         Ok(ground) => {
             let words = ["rpc", "app@127.0.0.1", "hd(Node.list(:hidden))"];
             let said = ground.command(&words, "");
             assert!(said.stdout.ends_with("@127.0.0.1\"\n"), "{said:?}");
         }
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
@@ -272,7 +271,7 @@ fn a_node_with_a_long_name() {
 fn a_node_without_elixir() {
     let Ok(epmd) = interop::Epmd::start(interop::tcp(), None) else {
         let missing = interop::Missing("no epmd".to_owned());
-        return interop::skip("a_node_without_elixir", &missing);
+        return missing.skip();
     };
     let port = epmd.port().to_string();
     let erl = std::process::Command::new("erl")
@@ -289,7 +288,7 @@ fn a_node_without_elixir() {
         .spawn();
     let Ok(mut erl) = erl else {
         let missing = interop::Missing("no erl".to_owned());
-        return interop::skip("a_node_without_elixir", &missing);
+        return missing.skip();
     };
     let rpc = |words: &[&str]| {
         let output = std::process::Command::new(env!("CARGO_BIN_EXE_beamlink"))
@@ -324,7 +323,7 @@ fn a_node_without_elixir() {
 /// Colours that the code prints are its own business. What else comes from the node controls no terminal.
 #[test]
 fn what_a_node_says_controls_no_terminal() {
-    with_each("what_a_node_says_controls_no_terminal", |ground| {
+    with_each(|ground| {
         let hostile = r#""\e[31mred\u202E""#;
         let safe = "\\u{1b}[31mred\\u{202e}";
         let raises = format!("raise {hostile}");
@@ -350,7 +349,7 @@ fn what_a_node_says_controls_no_terminal() {
 
 #[test]
 fn impossible_pids_and_funs_in_odd_places_do_no_harm() {
-    with_each("impossible pids", |ground| {
+    with_each(|ground| {
         ground.expect_failure(&["call", PEER, "<0.40000.0>", "1"], 17, &["noproc"]);
         let code = "S = <<\"secret\">>, F = fun() -> S end, {[F | a], #{F => 1}}";
         let json = ground

@@ -15,7 +15,7 @@ fn nodes_of_c_and_java_are_called_cast_and_sent_to() {
         let (foreign, epmd) = match ground {
             Ok(ground) => ground,
             Err(missing) => {
-                interop::skip("nodes_of_c_and_java_are_called_cast_and_sent_to", &missing);
+                missing.skip();
                 continue;
             }
         };

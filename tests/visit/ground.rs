@@ -40,10 +40,10 @@ impl Target {
     }
 
     /// Runs `test` with a node that gives up peers which do not tick for four seconds.
-    pub(crate) fn ticking(name: &str, test: impl FnOnce(&mut Target)) {
+    pub(crate) fn ticking(test: impl FnOnce(&mut Target)) {
         match Otp::chosen().and_then(|otp| Target::with_ticktime(&otp, PEER, 4)) {
             Ok(mut ground) => test(&mut ground),
-            Err(missing) => interop::skip(name, &missing),
+            Err(missing) => missing.skip(),
         }
     }
 
@@ -150,24 +150,24 @@ impl Said {
 }
 
 /// Runs `test` with each release of [`Otp::each`].
-pub(crate) fn with_each(name: &str, test: impl FnMut(&mut Target)) {
-    with_each_named(name, PEER, test);
+pub(crate) fn with_each(test: impl FnMut(&mut Target)) {
+    with_each_named(PEER, test);
 }
 
 /// Does the same with a node that is called `node`.
-pub(crate) fn with_each_named(name: &str, node: &str, mut test: impl FnMut(&mut Target)) {
+pub(crate) fn with_each_named(node: &str, mut test: impl FnMut(&mut Target)) {
     for otp in Otp::each() {
         match otp.and_then(|otp| Target::of(&otp, node)) {
             Ok(mut ground) => test(&mut ground),
-            Err(missing) => interop::skip(name, &missing),
+            Err(missing) => missing.skip(),
         }
     }
 }
 
 /// Runs `test` with one OTP release, or says loudly that it is missing.
-pub(crate) fn with_one(name: &str, test: impl FnOnce(&mut Target)) {
+pub(crate) fn with_one(test: impl FnOnce(&mut Target)) {
     match Otp::chosen().and_then(|otp| Target::of(&otp, PEER)) {
         Ok(mut ground) => test(&mut ground),
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }

@@ -83,7 +83,7 @@ const ROUNDS: [(usize, Option<&str>); 6] = [
 #[ignore = "long, alone"]
 fn all_commands_in_all_states_and_endings() {
     for otp in Otp::each() {
-        on_ground("all_commands_in_all_states_and_endings", otp, |otp| {
+        on_ground(otp, |otp| {
             in_all_states(&otp, |_, _, _| true);
         });
     }
@@ -93,22 +93,18 @@ fn all_commands_in_all_states_and_endings() {
 #[test]
 #[ignore = "system"]
 fn a_sample_of_commands_states_and_endings() {
-    on_ground(
-        "a_sample_of_commands_states_and_endings",
-        Otp::chosen(),
-        |otp| {
-            in_all_states(&otp, |state, command, round| {
-                round == command % ROUNDS.len() && (command == 0 || state == command % STATES.len())
-            });
-        },
-    );
+    on_ground(Otp::chosen(), |otp| {
+        in_all_states(&otp, |state, command, round| {
+            round == command % ROUNDS.len() && (command == 0 || state == command % STATES.len())
+        });
+    });
 }
 
 /// Runs the cases that `is_wanted` selects by the indices of state, command and round.
 fn in_all_states(otp: &Otp, is_wanted: impl Fn(usize, usize, usize) -> bool + Sync) {
     let test = |at: usize, state| {
         let small = Target::with(otp, PEER, |options| options.erl("+P 1024"));
-        on_ground(state, small, |mut ground| {
+        on_ground(small, |mut ground| {
             ground
                 .beam
                 .value(&format!("Fixture.Witness.start(:{state})"));

@@ -235,38 +235,34 @@ const OBSERVED: &[(&str, &str, Values)] = &[
 fn each_incident_among_innocents_is_the_first_finding() {
     for otp in Otp::each() {
         let ground = otp.and_then(|otp| Target::of(&otp, PEER));
-        on_ground(
-            "each_incident_among_innocents_is_the_first_finding",
-            ground,
-            |mut ground| {
-                let small = ground
-                    .beam_options("b@localhost")
-                    .erl("+P 16384 +Q 1024 +t 65536");
-                let options = vec![small, ground.beam_options("c@localhost")];
-                let mut others = BeamNode::start_all(options).unwrap();
-                for node in others.iter_mut().chain([&mut ground.beam]) {
-                    node.value("Enum.each([:b@localhost, :c@localhost], &Node.connect/1)");
-                    node.value("Fixture.Incident.innocents(10_000)");
-                }
-                assert_eq!(inspect(&ground, &[PEER, "--all"]), (Some(0), vec![]));
-                for (incident, kind, values) in VICTIMS.iter().chain(INCIDENTS) {
-                    others[0].value(&format!("Fixture.Incident.plant({incident})"));
-                    let (status, findings) = inspect(&ground, &[PEER, "--all"]);
-                    // A child may be in its `init` for a whole interval, which is a second finding.
-                    let most = if incident.contains("slow") { 3 } else { 1 };
-                    assert!(
-                        status == Some(1) && findings.len() <= most,
-                        "{incident}: {findings:?}"
-                    );
-                    let first = &findings[0];
-                    assert_values(first, kind, values);
-                    let rates = ["per_second", "objects_per_second", "seconds_left"];
-                    let mut rates = rates.iter().filter_map(|rate| first.get(rate));
-                    assert!(rates.all(|rate| rate.as_f64() > Some(0.0)), "{first}");
-                    others[0].value("Fixture.Incident.clear()");
-                }
-            },
-        );
+        on_ground(ground, |mut ground| {
+            let small = ground
+                .beam_options("b@localhost")
+                .erl("+P 16384 +Q 1024 +t 65536");
+            let options = vec![small, ground.beam_options("c@localhost")];
+            let mut others = BeamNode::start_all(options).unwrap();
+            for node in others.iter_mut().chain([&mut ground.beam]) {
+                node.value("Enum.each([:b@localhost, :c@localhost], &Node.connect/1)");
+                node.value("Fixture.Incident.innocents(10_000)");
+            }
+            assert_eq!(inspect(&ground, &[PEER, "--all"]), (Some(0), vec![]));
+            for (incident, kind, values) in VICTIMS.iter().chain(INCIDENTS) {
+                others[0].value(&format!("Fixture.Incident.plant({incident})"));
+                let (status, findings) = inspect(&ground, &[PEER, "--all"]);
+                // A child may be in its `init` for a whole interval, which is a second finding.
+                let most = if incident.contains("slow") { 3 } else { 1 };
+                assert!(
+                    status == Some(1) && findings.len() <= most,
+                    "{incident}: {findings:?}"
+                );
+                let first = &findings[0];
+                assert_values(first, kind, values);
+                let rates = ["per_second", "objects_per_second", "seconds_left"];
+                let mut rates = rates.iter().filter_map(|rate| first.get(rate));
+                assert!(rates.all(|rate| rate.as_f64() > Some(0.0)), "{first}");
+                others[0].value("Fixture.Incident.clear()");
+            }
+        });
     }
 }
 
@@ -275,27 +271,23 @@ fn each_incident_among_innocents_is_the_first_finding() {
 fn what_has_no_victim_is_only_observed() {
     for otp in Otp::each() {
         let ground = otp.and_then(|otp| Target::of(&otp, PEER));
-        on_ground(
-            "what_has_no_victim_is_only_observed",
-            ground,
-            |mut ground| {
-                for (incident, kind, values) in OBSERVED {
-                    ground
-                        .beam
-                        .value(&format!("Fixture.Incident.plant({incident})"));
-                    let (status, value) = report(&ground, &[PEER]);
-                    assert_eq!(status, Some(0), "{incident}: {}", value["findings"]);
-                    assert_values(&value["observations"][0], kind, values);
-                    ground.beam.value("Fixture.Incident.clear()");
-                }
-            },
-        );
+        on_ground(ground, |mut ground| {
+            for (incident, kind, values) in OBSERVED {
+                ground
+                    .beam
+                    .value(&format!("Fixture.Incident.plant({incident})"));
+                let (status, value) = report(&ground, &[PEER]);
+                assert_eq!(status, Some(0), "{incident}: {}", value["findings"]);
+                assert_values(&value["observations"][0], kind, values);
+                ground.beam.value("Fixture.Incident.clear()");
+            }
+        });
     }
 }
 
 #[test]
 fn pools_crashes_and_stuck_servers_are_findings() {
-    with_each("pools_crashes_and_stuck_servers_are_findings", |ground| {
+    with_each(|ground| {
         let filters = ground.beam.value(":logger.get_primary_config()");
         for (incident, ..) in &VICTIMS[..3] {
             ground
@@ -320,71 +312,65 @@ fn pools_crashes_and_stuck_servers_are_findings() {
 
 #[test]
 fn listeners_devices_and_receivers_that_are_stuck_are_findings() {
-    with_each(
-        "listeners_devices_and_receivers_that_are_stuck_are_findings",
-        |ground| {
-            for incident in VICTIMS[3..6].iter().map(|it| it.0).chain([":large_bag"]) {
-                ground
-                    .beam
-                    .value(&format!("Fixture.Incident.plant({incident})"));
-            }
-            let (_, value) = report(ground, &[PEER]);
-            let findings = value["findings"].as_array().unwrap();
-            for (_, kind, values) in &VICTIMS[3..6] {
-                let finding = findings.iter().find(|it| it["kind"] == *kind);
-                let finding = finding.unwrap_or_else(|| panic!("{kind}: {findings:?}"));
-                assert_values(finding, kind, values);
-            }
-            // To copy from this table would block a scheduler.
-            let bag = &value["loads"][0]["tables"][0];
-            assert!(
-                bag["name"] == "measurements" && bag["binaries"].is_null(),
-                "{bag}"
-            );
-        },
-    );
+    with_each(|ground| {
+        for incident in VICTIMS[3..6].iter().map(|it| it.0).chain([":large_bag"]) {
+            ground
+                .beam
+                .value(&format!("Fixture.Incident.plant({incident})"));
+        }
+        let (_, value) = report(ground, &[PEER]);
+        let findings = value["findings"].as_array().unwrap();
+        for (_, kind, values) in &VICTIMS[3..6] {
+            let finding = findings.iter().find(|it| it["kind"] == *kind);
+            let finding = finding.unwrap_or_else(|| panic!("{kind}: {findings:?}"));
+            assert_values(finding, kind, values);
+        }
+        // To copy from this table would block a scheduler.
+        let bag = &value["loads"][0]["tables"][0];
+        assert!(
+            bag["name"] == "measurements" && bag["binaries"].is_null(),
+            "{bag}"
+        );
+    });
 }
 
 #[test]
 fn leaks_are_findings_for_the_library_and_on_request() {
-    with_each(
-        "leaks_are_findings_for_the_library_and_on_request",
-        |ground| {
-            for incident in [":binaries", ":small_table"] {
-                ground
-                    .beam
-                    .value(&format!("Fixture.Incident.plant({incident})"));
-            }
-            let kinds = |findings: &[Value]| -> Vec<Value> {
-                findings.iter().map(|it| it["kind"].clone()).collect()
-            };
-            assert_eq!(inspect(ground, &[PEER]), (Some(0), vec![]));
-            let (status, findings) = inspect(ground, &[PEER, "--fail-on", "leak,throttled"]);
-            assert_eq!(status, Some(1));
-            assert_eq!(kinds(&findings), ["binaries", "table"]);
-            ground.expect_failure(&["inspect", PEER, "--fail-on", "tables"], 2, &["table"]);
+    with_each(|ground| {
+        for incident in [":binaries", ":small_table"] {
+            ground
+                .beam
+                .value(&format!("Fixture.Incident.plant({incident})"));
+        }
+        let kinds = |findings: &[Value]| -> Vec<Value> {
+            findings.iter().map(|it| it["kind"].clone()).collect()
+        };
+        assert_eq!(inspect(ground, &[PEER]), (Some(0), vec![]));
+        let (status, findings) = inspect(ground, &[PEER, "--fail-on", "leak,throttled"]);
+        assert_eq!(status, Some(1));
+        assert_eq!(kinds(&findings), ["binaries", "table"]);
+        ground.expect_failure(&["inspect", PEER, "--fail-on", "tables"], 2, &["table"]);
 
-            let findings = tokio::runtime::Runtime::new().unwrap().block_on(async {
-                let visitor = beamlink::connect(PEER)
-                    .cookie(COOKIE)
-                    .epmd_port(ground.epmd.port());
-                let visitor = visitor.await.unwrap();
-                let mut probe = Probe::start(visitor.runtime(), visitor.peer())
-                    .await
-                    .unwrap();
-                probe.inspect(Duration::from_secs(1)).await.unwrap()
-            });
-            assert_eq!(
-                kinds(json!(findings).as_array().unwrap()),
-                ["binaries", "table"]
-            );
-        },
-    );
+        let findings = tokio::runtime::Runtime::new().unwrap().block_on(async {
+            let visitor = beamlink::connect(PEER)
+                .cookie(COOKIE)
+                .epmd_port(ground.epmd.port());
+            let visitor = visitor.await.unwrap();
+            let mut probe = Probe::start(visitor.runtime(), visitor.peer())
+                .await
+                .unwrap();
+            probe.inspect(Duration::from_secs(1)).await.unwrap()
+        });
+        assert_eq!(
+            kinds(json!(findings).as_array().unwrap()),
+            ["binaries", "table"]
+        );
+    });
 }
 
 #[test]
 fn a_baseline_shows_what_has_grown() {
-    with_each("a_baseline_shows_what_has_grown", |ground| {
+    with_each(|ground| {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("earlier.json");
         let words = [PEER, "--baseline", file.to_str().unwrap()];
@@ -409,40 +395,36 @@ fn a_baseline_shows_what_has_grown() {
 fn a_nif_that_holds_all_dirty_schedulers_is_named() {
     for otp in Otp::each() {
         let one = |otp| Target::with(&otp, PEER, |options| options.erl("+SDcpu 1:1"));
-        on_ground(
-            "a_nif_that_holds_all_dirty_schedulers_is_named",
-            otp.and_then(one),
-            |mut ground| {
-                // So many processes need a dirty scheduler to collect the list of them.
-                ground
-                    .beam
-                    .value("Enum.each(1..70_000, fn _ -> spawn(Process, :sleep, [:infinity]) end)");
-                ground.beam.value(":erlang.garbage_collect()");
-                ground.beam.value(
-                    "Process.register(spawn(:erts_debug, :dirty_cpu, [:wait, 600_000]), :hasher)",
-                );
-                let (status, findings) = inspect(&ground, &[PEER]);
-                assert_eq!(status, Some(1));
-                let values = &[
-                    ("/is_stuck", "true"),
-                    ("/processes/0/example/name", "hasher"),
-                ];
-                assert_values(&findings[0], "schedulers", values);
-                let top = ground.command(&["top", PEER], "").stdout;
-                assert!(
-                    top.contains("stuck: hasher") && top.contains("Not examined"),
-                    "{top}"
-                );
-            },
-        );
+        on_ground(otp.and_then(one), |mut ground| {
+            // So many processes need a dirty scheduler to collect the list of them.
+            ground
+                .beam
+                .value("Enum.each(1..70_000, fn _ -> spawn(Process, :sleep, [:infinity]) end)");
+            ground.beam.value(":erlang.garbage_collect()");
+            ground.beam.value(
+                "Process.register(spawn(:erts_debug, :dirty_cpu, [:wait, 600_000]), :hasher)",
+            );
+            let (status, findings) = inspect(&ground, &[PEER]);
+            assert_eq!(status, Some(1));
+            let values = &[
+                ("/is_stuck", "true"),
+                ("/processes/0/example/name", "hasher"),
+            ];
+            assert_values(&findings[0], "schedulers", values);
+            let top = ground.command(&["top", PEER], "").stdout;
+            assert!(
+                top.contains("stuck: hasher") && top.contains("Not examined"),
+                "{top}"
+            );
+        });
     }
 }
 
 /// Checks that `inspect` names a server for which `count` processes wait, and counts them.
-fn names_the_server_of(test: &str, count: u64) {
+fn names_the_server_of(count: u64) {
     for otp in Otp::each() {
         let large = |otp| Target::with(&otp, PEER, |options| options.erl("+P 2000000"));
-        on_ground(test, otp.and_then(large), |mut ground| {
+        on_ground(otp.and_then(large), |mut ground| {
             ground
                 .beam
                 .value(&format!("Fixture.Incident.plant({{:crowd, {count}}})"));
@@ -459,21 +441,20 @@ fn names_the_server_of(test: &str, count: u64) {
 #[test]
 #[ignore = "system"]
 fn the_server_of_200_000_callers_is_named() {
-    names_the_server_of("the_server_of_200_000_callers_is_named", 200_000);
+    names_the_server_of(200_000);
 }
 
 #[test]
 #[ignore = "long, alone"]
 fn the_server_of_a_million_callers_is_named() {
-    names_the_server_of("the_server_of_a_million_callers_is_named", 1_000_000);
+    names_the_server_of(1_000_000);
 }
 
 #[test]
 #[ignore = "long, alone"]
 fn old_lists_of_processes_do_not_add_up_to_the_heap_limit() {
-    let test = "old_lists_of_processes_do_not_add_up_to_the_heap_limit";
     let large = |otp| Target::with(&otp, PEER, |options| options.erl("+P 2000000"));
-    on_ground(test, Otp::chosen().and_then(large), |mut ground| {
+    on_ground(Otp::chosen().and_then(large), |mut ground| {
         ground
             .beam
             .value("Fixture.Incident.plant({:crowd, 1_900_000})");
@@ -492,7 +473,7 @@ fn old_lists_of_processes_do_not_add_up_to_the_heap_limit() {
 #[test]
 #[ignore = "system"]
 fn a_node_that_stops_answering_gets_a_note() {
-    with_each("a_node_that_stops_answering_gets_a_note", |ground| {
+    with_each(|ground| {
         let mut command = beamlink(ground.epmd.port(), &["inspect", PEER, "--interval", "5s"]);
         let command = command.stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();
@@ -526,73 +507,64 @@ fn command_in(finding: &Value) -> Vec<&str> {
 
 #[test]
 fn calls_are_followed_to_other_nodes_and_to_a_frozen_one() {
-    with_each(
-        "calls_are_followed_to_other_nodes_and_to_a_frozen_one",
-        |ground| {
-            let others = ground.with_two_more();
-            ground
-                .beam
-                .value("Fixture.Incident.plant({:deadlock, :b@localhost})");
-            let (status, findings) = inspect(ground, &[PEER]);
-            assert_eq!((status, findings.len()), (Some(1), 1), "{findings:?}");
-            assert_eq!(findings[0]["cycle"][1]["node"], "b@localhost");
-            let text = ground
-                .command(&["inspect", PEER, "--interval", "1s"], "")
-                .stdout;
-            assert!(
-                text.contains("\n1. Deadlock on app@localhost\n   first <0."),
-                "{text}"
-            );
-            ground.expect(&command_in(&findings[0]), "true\n");
-            assert_eq!(inspect(ground, &[PEER, "--all"]), (Some(0), vec![]));
+    with_each(|ground| {
+        let others = ground.with_two_more();
+        ground
+            .beam
+            .value("Fixture.Incident.plant({:deadlock, :b@localhost})");
+        let (status, findings) = inspect(ground, &[PEER]);
+        assert_eq!((status, findings.len()), (Some(1), 1), "{findings:?}");
+        assert_eq!(findings[0]["cycle"][1]["node"], "b@localhost");
+        let text = ground
+            .command(&["inspect", PEER, "--interval", "1s"], "")
+            .stdout;
+        assert!(
+            text.contains("\n1. Deadlock on app@localhost\n   first <0."),
+            "{text}"
+        );
+        ground.expect(&command_in(&findings[0]), "true\n");
+        assert_eq!(inspect(ground, &[PEER, "--all"]), (Some(0), vec![]));
 
-            others[1].freeze();
-            ground
-                .beam
-                .value("spawn(GenServer, :call, [{:db, :c@localhost}, :get, :infinity])");
-            let (status, findings) = inspect(ground, &[PEER, "--all"]);
-            assert_eq!(status, Some(16));
-            let silent = json!({"node": "c@localhost", "name": "db", "pid": "unknown"});
-            assert_eq!(findings[0]["process"], silent, "{findings:?}");
-            others[1].thaw();
-        },
-    );
+        others[1].freeze();
+        ground
+            .beam
+            .value("spawn(GenServer, :call, [{:db, :c@localhost}, :get, :infinity])");
+        let (status, findings) = inspect(ground, &[PEER, "--all"]);
+        assert_eq!(status, Some(16));
+        let silent = json!({"node": "c@localhost", "name": "db", "pid": "unknown"});
+        assert_eq!(findings[0]["process"], silent, "{findings:?}");
+        others[1].thaw();
+    });
 }
 
 #[test]
 fn a_supervisor_that_cannot_be_examined_is_a_finding() {
-    with_each(
-        "a_supervisor_that_cannot_be_examined_is_a_finding",
-        |ground| {
-            ground.beam.value("Fixture.Incident.plant(:odd_supervisor)");
-            let (status, findings) = inspect(ground, &[PEER]);
-            assert_eq!((status, findings.len()), (Some(1), 1), "{findings:?}");
-            assert_eq!(findings[0]["kind"], "unreadable");
-            assert_eq!(findings[0]["supervisor"]["name"], "boss");
-            let words = command_in(&findings[0]).into_iter();
-            let tree: Vec<_> = words.flat_map(|word| word.split("' ")).collect();
-            assert!(ground.command(&tree, "").stdout.contains("boss"));
-        },
-    );
+    with_each(|ground| {
+        ground.beam.value("Fixture.Incident.plant(:odd_supervisor)");
+        let (status, findings) = inspect(ground, &[PEER]);
+        assert_eq!((status, findings.len()), (Some(1), 1), "{findings:?}");
+        assert_eq!(findings[0]["kind"], "unreadable");
+        assert_eq!(findings[0]["supervisor"]["name"], "boss");
+        let words = command_in(&findings[0]).into_iter();
+        let tree: Vec<_> = words.flat_map(|word| word.split("' ")).collect();
+        assert!(ground.command(&tree, "").stdout.contains("boss"));
+    });
 }
 
 #[test]
 fn many_calls_to_another_node_are_followed_in_few_round_trips() {
-    with_each(
-        "many_calls_to_another_node_are_followed_in_few_round_trips",
-        |ground| {
-            let _others = ground.with_two_more();
-            let beam = &mut ground.beam;
-            beam.value("Fixture.Incident.plant({:remote_calls, :b@localhost})");
-            beam.value("Fixture.Incident.plant({:deadlock, :b@localhost})");
-            beam.value(":erlang.trace_pattern({:erpc, :call, 4}, true, [:call_count])");
-            let (_, value) = report(ground, &[PEER]);
-            let count = "elem(:erlang.trace_info({:erpc, :call, 4}, :call_count), 1)";
-            let count: u32 = ground.beam.value(count).parse().unwrap();
-            assert!((1..=25).contains(&count), "{count} round trips");
-            assert_eq!(value["findings"][0]["kind"], "deadlock");
-            let gaps = &value["loads"][0]["account"]["gaps"];
-            assert_eq!(gaps[0]["part"], "some calls", "{gaps}");
-        },
-    );
+    with_each(|ground| {
+        let _others = ground.with_two_more();
+        let beam = &mut ground.beam;
+        beam.value("Fixture.Incident.plant({:remote_calls, :b@localhost})");
+        beam.value("Fixture.Incident.plant({:deadlock, :b@localhost})");
+        beam.value(":erlang.trace_pattern({:erpc, :call, 4}, true, [:call_count])");
+        let (_, value) = report(ground, &[PEER]);
+        let count = "elem(:erlang.trace_info({:erpc, :call, 4}, :call_count), 1)";
+        let count: u32 = ground.beam.value(count).parse().unwrap();
+        assert!((1..=25).contains(&count), "{count} round trips");
+        assert_eq!(value["findings"][0]["kind"], "deadlock");
+        let gaps = &value["loads"][0]["account"]["gaps"];
+        assert_eq!(gaps[0]["part"], "some calls", "{gaps}");
+    });
 }

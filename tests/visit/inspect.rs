@@ -14,7 +14,7 @@ fn is_hidden(text: &str) {
 
 #[test]
 fn answers_errors_and_log_events() {
-    with_each("answers_errors_and_log_events", |ground| {
+    with_each(|ground| {
         ground.beam.value(&format!(
             ":pg.start(:chat); :pg.join(:chat, {ACCOUNT}, Process.whereis(:init))"
         ));
@@ -62,7 +62,7 @@ fn answers_errors_and_log_events() {
 
 #[test]
 fn logs_and_pubsub() {
-    with_each("logs_and_pubsub", |ground| {
+    with_each(|ground| {
         let filters =
             "Enum.count(:logger.get_primary_config().filters, &(elem(&1, 0) == :beamlink_logs))";
         let mut logs = Listening::start(ground, &["logs", PEER, "--json"], filters);

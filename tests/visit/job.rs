@@ -19,7 +19,7 @@ pub(super) fn visit(ground: &Target) -> Visitor {
 
 #[test]
 fn items_are_delivered_or_counted() {
-    with_each("items_are_delivered_or_counted", |ground| {
+    with_each(|ground| {
         let visitor = visit(ground);
         let code = "Send([Mark, <<0:80000000>>]), [Send([<<0:80000>>]) || _ <- lists:seq(1, 500)], \
             register(sent, self()), receive Message -> Message end.";
@@ -50,7 +50,7 @@ fn items_are_delivered_or_counted() {
 /// A probe sets another clean-up function for each inspection.
 #[test]
 fn the_guard_keeps_only_the_last_clean_up() {
-    with_each("the_guard_keeps_only_the_last_clean_up", |ground| {
+    with_each(|ground| {
         let visitor = visit(ground);
         let code = "[OnExit(fun(_) -> N end) || N <- lists:seq(1, 100)], \
             register(guard, Guard), timer:sleep(infinity).";
@@ -64,7 +64,7 @@ fn the_guard_keeps_only_the_last_clean_up() {
 
 #[test]
 fn the_peer_cleans_up_however_a_job_ends() {
-    with_each("the_peer_cleans_up_however_a_job_ends", |ground| {
+    with_each(|ground| {
         let code = "OnExit(fun(_) -> persistent_term:put(cleaned, End) end), Send([ready]), \
             case End of \
                 heap -> length(lists:seq(1, 10000000)); \

@@ -32,7 +32,7 @@ fn limited(ground: &Target, words: &[&str], stdin: Stdio) -> Said {
 
 #[test]
 fn large_messages_and_endless_input_are_refused() {
-    with_one("large_messages_and_endless_input_are_refused", |ground| {
+    with_one(|ground| {
         let prints = "[io:put_chars(binary:copy(<<0>>, 4000000)) || _ <- [1, 2, 3]]";
         for (words, status) in [
             (
@@ -81,47 +81,44 @@ fn large_messages_and_endless_input_are_refused() {
 
 #[test]
 fn a_node_under_a_memory_limit_survives_a_message_that_exceeds_it() {
-    with_one(
-        "a_node_under_a_memory_limit_survives_a_message_that_exceeds_it",
-        |ground| {
-            // It arrives in 4 MB, and each process that decodes such a message would take 160 MB.
-            let call = "spawn(fn -> :rpc.call(:small@localhost, :erlang, :length, \
+    with_one(|ground| {
+        // It arrives in 4 MB, and each process that decodes such a message would take 160 MB.
+        let call = "spawn(fn -> :rpc.call(:small@localhost, :erlang, :length, \
             [List.duplicate([], 4_000_000)]) end)";
-            let listed = ":small@localhost in Node.list(:hidden)";
-            let words = [
-                "join",
-                "--no-gossip",
-                "--hidden",
-                "--name",
-                "small@localhost",
-            ];
-            let words = [&words[..], &["--peer", PEER]].concat();
-            let said = std::thread::scope(|scope| {
-                let mut command = command(ground, &words);
-                let child = command
-                    .stdout(Stdio::piped())
-                    .stderr(Stdio::piped())
-                    .spawn()
-                    .unwrap();
-                let id = rustix::process::Pid::from_child(&child);
-                let output = scope.spawn(|| child.wait_with_output().unwrap());
-                ground.beam.wait_until(listed, "true", LIMIT);
-                let down = "receive do: ({:nodedown, _} -> :ok)";
-                ground.beam.value(&format!(
-                    "Node.monitor(:small@localhost, true); {call}; {down}"
-                ));
-                let _ = rustix::process::kill_process(id, rustix::process::Signal::TERM);
-                Said::of(&output.join().unwrap())
-            });
-            assert_eq!(said.status, Some(0), "{}", said.stderr);
-            assert!(said.stderr.contains("memory limit"), "{}", said.stderr);
-        },
-    );
+        let listed = ":small@localhost in Node.list(:hidden)";
+        let words = [
+            "join",
+            "--no-gossip",
+            "--hidden",
+            "--name",
+            "small@localhost",
+        ];
+        let words = [&words[..], &["--peer", PEER]].concat();
+        let said = std::thread::scope(|scope| {
+            let mut command = command(ground, &words);
+            let child = command
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped())
+                .spawn()
+                .unwrap();
+            let id = rustix::process::Pid::from_child(&child);
+            let output = scope.spawn(|| child.wait_with_output().unwrap());
+            ground.beam.wait_until(listed, "true", LIMIT);
+            let down = "receive do: ({:nodedown, _} -> :ok)";
+            ground.beam.value(&format!(
+                "Node.monitor(:small@localhost, true); {call}; {down}"
+            ));
+            let _ = rustix::process::kill_process(id, rustix::process::Signal::TERM);
+            Said::of(&output.join().unwrap())
+        });
+        assert_eq!(said.status, Some(0), "{}", said.stderr);
+        assert!(said.stderr.contains("memory limit"), "{}", said.stderr);
+    });
 }
 
 #[test]
 fn pids_are_printed_as_their_node_prints_them() {
-    with_one("pids_are_printed_as_their_node_prints_them", |ground| {
+    with_one(|ground| {
         let said = limited(
             ground,
             &["apply", PEER, "erlang", "whereis", "[init]"],
@@ -133,7 +130,7 @@ fn pids_are_printed_as_their_node_prints_them() {
 
 #[test]
 fn an_idle_node_leaves_its_address_space_to_messages() {
-    with_one("an_idle_node_leaves_its_address_space", |ground| {
+    with_one(|ground| {
         let words = ["join", PEER, "--no-gossip", "--name", "zz@localhost"];
         let mut command = under("-v 1000000", ground, &words);
         command

@@ -22,7 +22,7 @@ fn object(listening: &mut Listening) -> Value {
 
 #[test]
 fn events_are_shown_from_their_level_up() {
-    with_each("events_are_shown_from_their_level_up", |ground| {
+    with_each(|ground| {
         let text = logs(ground, &["--level", "WARN", "--count", "3"]);
         ground.beam.value(
             "require Logger; Logger.info(\"too low\"); Logger.warning(\"grüße\\e[2J\\nmore\"); \
@@ -65,7 +65,7 @@ fn events_are_shown_from_their_level_up() {
 
 #[test]
 fn the_translators_of_the_node_apply() {
-    with_each("the_translators_of_the_node_apply", |ground| {
+    with_each(|ground| {
         let mut events = logs(ground, &["--json"]);
         ground.beam.value(
             "defmodule Quiet do def translate(_, _, :report, {:logger, %{login: _}}), \
@@ -89,7 +89,7 @@ fn the_translators_of_the_node_apply() {
 
 #[test]
 fn a_report_of_elixir_is_shown_as_the_node_logs_it() {
-    with_each("a_report_of_elixir_is_shown", |ground| {
+    with_each(|ground| {
         let mut events = logs(ground, &["--json"]);
         ground
             .beam
@@ -101,7 +101,7 @@ fn a_report_of_elixir_is_shown_as_the_node_logs_it() {
 
 #[test]
 fn the_filter_goes_however_the_command_ends() {
-    with_one("the_filter_goes_however_the_command_ends", |ground| {
+    with_one(|ground| {
         ground
             .beam
             .value(":logger.set_primary_config(:level, :info)");
@@ -125,64 +125,58 @@ fn the_filter_goes_however_the_command_ends() {
 
 #[test]
 fn events_that_a_stopped_command_cannot_take_are_counted() {
-    with_one(
-        "events_that_a_stopped_command_cannot_take_are_counted",
-        |ground| {
-            const EVENTS: u64 = 20_000;
-            let mut listening = logs(ground, &["--json"]);
-            listening.signal("STOP");
-            listening.wait_stopped();
-            ground.beam.value(&format!("text = String.duplicate(\"x\", 1000); Enum.each(1..{EVENTS}, &:logger.info(\"#{{&1}} #{{text}}\"))"));
-            listening.signal("CONT");
-            let (mut shown, mut missed, mut last) = (0, 0, 0);
-            while shown + missed < EVENTS {
-                let object = object(&mut listening);
-                missed += object["missed"].as_u64().unwrap_or(0);
-                if let Some(message) = object["message"].as_str() {
-                    shown += 1;
-                    // A count can be reported one batch late.
-                    let number: u64 = message.split_once(" x").unwrap().0.parse().unwrap();
-                    assert!(number > std::mem::replace(&mut last, number));
-                }
+    with_one(|ground| {
+        const EVENTS: u64 = 20_000;
+        let mut listening = logs(ground, &["--json"]);
+        listening.signal("STOP");
+        listening.wait_stopped();
+        ground.beam.value(&format!("text = String.duplicate(\"x\", 1000); Enum.each(1..{EVENTS}, &:logger.info(\"#{{&1}} #{{text}}\"))"));
+        listening.signal("CONT");
+        let (mut shown, mut missed, mut last) = (0, 0, 0);
+        while shown + missed < EVENTS {
+            let object = object(&mut listening);
+            missed += object["missed"].as_u64().unwrap_or(0);
+            if let Some(message) = object["message"].as_str() {
+                shown += 1;
+                // A count can be reported one batch late.
+                let number: u64 = message.split_once(" x").unwrap().0.parse().unwrap();
+                assert!(number > std::mem::replace(&mut last, number));
             }
-            assert_eq!(shown + missed, EVENTS);
-            // 1 MiB is on its way, and at most as much waits to be formatted.
-            assert!((500..2200).contains(&shown), "{shown}");
-            ground.beam.value(":logger.info(\"again\")");
-            assert_eq!(object(&mut listening)["message"], "again");
-            listening.signal("TERM");
-            assert_eq!(listening.end().0, Some(0));
-            assert_eq!(ground.beam.log(), "[]");
-        },
-    );
+        }
+        assert_eq!(shown + missed, EVENTS);
+        // 1 MiB is on its way, and at most as much waits to be formatted.
+        assert!((500..2200).contains(&shown), "{shown}");
+        ground.beam.value(":logger.info(\"again\")");
+        assert_eq!(object(&mut listening)["message"], "again");
+        listening.signal("TERM");
+        assert_eq!(listening.end().0, Some(0));
+        assert_eq!(ground.beam.log(), "[]");
+    });
 }
 
 #[test]
 fn the_filters_of_the_node_apply_and_metadata_is_shown() {
-    with_each(
-        "the_filters_of_the_node_apply_and_metadata_is_shown",
-        |ground| {
-            let mask = "fn event, _ -> %{event | msg: {:string, \"masked\"}} end";
-            ground.beam.value(&format!(
-                ":logger.add_primary_filter(:mask, {{{mask}, []}})"
-            ));
-            let mut listening = logs(ground, &["--json"]);
-            ground
-                .beam
-                .value(":logger.info(\"secret\", %{request_id: \"F1\", conn: %{a: 1}})");
-            let event = object(&mut listening);
-            assert_eq!(event["message"], "masked");
-            assert_eq!(event["metadata"], json!({"request_id": "F1"}));
-            listening.signal("TERM");
-            assert_eq!(listening.end().0, Some(0));
-        },
-    );
+    with_each(|ground| {
+        let mask = "fn event, _ -> %{event | msg: {:string, \"masked\"}} end";
+        ground.beam.value(&format!(
+            ":logger.add_primary_filter(:mask, {{{mask}, []}})"
+        ));
+        let mut listening = logs(ground, &["--json"]);
+        ground
+            .beam
+            .value(":logger.info(\"secret\", %{request_id: \"F1\", conn: %{a: 1}})");
+        let event = object(&mut listening);
+        assert_eq!(event["message"], "masked");
+        assert_eq!(event["metadata"], json!({"request_id": "F1"}));
+        listening.signal("TERM");
+        assert_eq!(listening.end().0, Some(0));
+    });
 }
 
 /// Reductions count work, so this does not depend on the speed of the machine.
 #[test]
 fn five_commands_cost_a_caller_what_one_does() {
-    with_each("five_commands_cost_a_caller_what_one_does", |ground| {
+    with_each(|ground| {
         let cost = |ground: &mut Target| -> u32 {
             ground
                 .beam
@@ -214,22 +208,19 @@ fn five_commands_cost_a_caller_what_one_does() {
 
 #[test]
 fn a_killed_hub_leaves_no_filter_and_fails_the_command() {
-    with_one(
-        "a_killed_hub_leaves_no_filter_and_fails_the_command",
-        |ground| {
-            let listening = logs(ground, &[]);
-            ground
-                .beam
-                .value("Process.exit(Process.whereis(:beamlink_logs_v1), :kill)");
-            assert_eq!(listening.end().0, Some(17));
-            assert_eq!(ground.beam.value(FILTERS), "0");
-        },
-    );
+    with_one(|ground| {
+        let listening = logs(ground, &[]);
+        ground
+            .beam
+            .value("Process.exit(Process.whereis(:beamlink_logs_v1), :kill)");
+        assert_eq!(listening.end().0, Some(17));
+        assert_eq!(ground.beam.value(FILTERS), "0");
+    });
 }
 
 #[test]
 fn the_command_waits_for_a_node_that_restarts() {
-    with_one("the_command_waits_for_a_node_that_restarts", |ground| {
+    with_one(|ground| {
         let name = "later@localhost";
         let mut listening = Listening::of(ground.start(&["logs", name, "--wait", "-l", "alert"]));
         let mut beam = None;
@@ -252,7 +243,7 @@ fn the_command_waits_for_a_node_that_restarts() {
 
 #[test]
 fn a_node_that_has_exited_is_not_called_running() {
-    with_one("a node that has exited", |ground| {
+    with_one(|ground| {
         for via in [&[][..], &["--via", "env"]] {
             let name = format!("gone{}@localhost", via.len());
             let mut beam = BeamNode::start(ground.beam_options(&name)).unwrap();
@@ -281,7 +272,7 @@ fn a_node_that_has_exited_is_not_called_running() {
 
 #[test]
 fn a_removed_filter_is_reported_and_added_again() {
-    with_one("a_removed_filter_is_reported_and_added_again", |ground| {
+    with_one(|ground| {
         let mut listening = logs(ground, &[]);
         ground
             .beam
@@ -298,7 +289,7 @@ fn a_removed_filter_is_reported_and_added_again() {
 #[test]
 #[ignore = "system, alone"]
 fn a_storm_of_large_events_takes_bounded_memory() {
-    with_each("a_storm_of_large_events_takes_bounded_memory", |ground| {
+    with_each(|ground| {
         let listening = logs(ground, &[]);
         let storm = "list = List.duplicate(?a, 10_000); before = :erlang.memory(:total); \
             log = fn _ -> :logger.info(\"x\", %{list: list}) end; \
@@ -315,7 +306,7 @@ fn a_storm_of_large_events_takes_bounded_memory() {
 #[test]
 #[ignore = "system"]
 fn a_frozen_node_does_not_pass_for_a_quiet_one() {
-    with_one("a_frozen_node_does_not_pass_for_a_quiet_one", |ground| {
+    with_one(|ground| {
         let listening = logs(ground, &["--timeout", "12s"]);
         ground.beam.freeze();
         let (status, _, stderr) = listening.end();

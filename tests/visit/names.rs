@@ -10,7 +10,7 @@ use crate::visit::ground::{COOKIE, PEER, Target, with_each, with_each_named};
 
 #[test]
 fn a_node_answers_to_other_names_of_its_host() {
-    with_each("a_node_answers_to_other_names_of_its_host", |ground| {
+    with_each(|ground| {
         for name in [
             "app@localhost",
             ":app@localhost",
@@ -60,7 +60,7 @@ fn at_another_address_the_name_must_fit() {
     let own = hostname::get().unwrap().into_string().unwrap();
     let short = own.split('.').next().unwrap();
     let [prod, staging] = ["prod", "staging"].map(|domain| format!("app@{short}.{domain}.test"));
-    with_each_named("a full name", &prod, |ground| {
+    with_each_named(&prod, |ground| {
         let listed = ground.command(&["names", "localhost", "--json"], "").stdout;
         let listed: serde_json::Value = serde_json::from_str(&listed).unwrap();
         let place = format!("=127.0.0.1:{}", listed["value"]["nodes"][0]["port"]);
@@ -76,7 +76,6 @@ fn at_another_address_the_name_must_fit() {
 /// As in a container whose port is published: nobody else resolves the name of its host.
 #[test]
 fn a_node_is_reached_by_an_address_apart_from_its_name() {
-    let name = "a_node_is_reached_by_an_address_apart_from_its_name";
     match Otp::host().and_then(|otp| Target::of(&otp, "app@c0ffee")) {
         Ok(ground) => {
             let listed = ground.command(&["names", "localhost", "--json"], "").stdout;
@@ -93,13 +92,13 @@ fn a_node_is_reached_by_an_address_apart_from_its_name() {
             );
             ground.expect_failure(&["ping", "other@c0ffee"], 10, &["c0ffee"]);
         }
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
 #[test]
 fn names_are_those_that_a_node_accepts() {
-    with_each("names_are_those_that_a_node_accepts", |ground| {
+    with_each(|ground| {
         for name in [
             "app@h",
             "a-b_C9@h",
@@ -156,7 +155,7 @@ fn code_without_a_node_is_told() {
 
 #[test]
 fn servers_by_global_and_via() {
-    with_each("servers_by_global_and_via", |ground| {
+    with_each(|ground| {
         let register = "for {name, server} <- [single: :counter, listener: :echo], \
              do: :yes = :global.register_name(name, Process.whereis(server)); :ok";
         ground.beam.value(register);
@@ -188,7 +187,6 @@ fn servers_by_global_and_via() {
 /// The command is connected to one node only, and the server is on another.
 #[test]
 fn a_global_server_on_another_node() {
-    let name = "a_global_server_on_another_node";
     let started = Otp::host().and_then(|otp| {
         let ground = Target::of(&otp, PEER)?;
         let other = BeamOptions::new(&otp, "other@localhost", COOKIE, ground.epmd.port());
@@ -216,18 +214,17 @@ fn a_global_server_on_another_node() {
                 Duration::from_secs(10),
             );
         }
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
 #[test]
 fn a_node_that_stops_before_it_answers() {
-    let name = "a_node_that_stops_before_it_answers";
     match Otp::host().and_then(|otp| Target::of(&otp, PEER)) {
         Ok(ground) => {
             let halt = ["rpc", PEER, "System.halt()"];
             ground.expect_failure(&halt, 18, &["connection lost before the answer"]);
         }
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }

@@ -12,7 +12,7 @@ const FILTERS: &str = "Keyword.keys(:logger.get_primary_config().filters)";
 
 #[test]
 fn lines_are_sent_ahead_and_a_slow_reader_gets_them_all() {
-    with_each("lines are sent ahead", |ground| {
+    with_each(|ground| {
         let code = format!(
             "{WARM_UP}; for i <- 1..1000, do: :io.format(\"~w~n\", [i]); \
              :persistent_term.put(:printed, true)"
@@ -42,7 +42,7 @@ fn lines_are_sent_ahead_and_a_slow_reader_gets_them_all() {
 
 #[test]
 fn log_events_and_surviving_processes_are_as_without_it() {
-    with_each("log events after many lines", |ground| {
+    with_each(|ground| {
         let filters = ground.beam.value(FILTERS);
         let code = format!(
             "true = is_integer({WARM_UP}); Task.await(Task.async(:logger, :error, [\"logged\"])); \

@@ -45,7 +45,7 @@ fn unread_for_a_while(ground: &mut Target, words: &[&str]) -> (String, String) {
 /// A process that prints waits for the reader: nothing piles up here, and the connection stays.
 #[test]
 fn who_prints_waits_for_who_reads() {
-    Target::ticking("who_prints_waits_for_who_reads", |ground| {
+    Target::ticking(|ground| {
         let words = ["for i <- 1..20_000, do: IO.puts(i); :done"];
         let (text, visitors) = unread_for_a_while(ground, &words);
         assert_eq!(visitors, "1", "the node has given the command up");
@@ -64,7 +64,7 @@ fn who_prints_waits_for_who_reads() {
 /// A long value, which is printed at the end.
 #[test]
 fn a_long_answer_waits_for_who_reads() {
-    Target::ticking("a_long_answer_waits_for_who_reads", |ground| {
+    Target::ticking(|ground| {
         let (text, _) = unread_for_a_while(ground, &["String.duplicate(\"x\", 2_000_000)"]);
         assert_eq!(text.len(), 2_000_003, "with its quotes");
     });

@@ -4,7 +4,7 @@ use crate::visit::ground::{LIMIT, PEER, with_each};
 
 #[test]
 fn each_printed_form_of_a_pid_is_accepted() {
-    with_each("printed pids", |ground| {
+    with_each(|ground| {
         let mut others = ground.with_two_more();
         let echo = "fn echo -> receive do {:\"$gen_call\", from, it} -> GenServer.reply(from, it); \
             it -> :persistent_term.put(:got, it) end; echo.(echo) end";

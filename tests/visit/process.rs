@@ -14,69 +14,64 @@ fn value(ground: &Target, words: &[&str]) -> Value {
 
 #[test]
 fn state_and_messages_are_copied_only_on_request_and_if_small() {
-    with_each(
-        "state_and_messages_are_copied_only_on_request_and_if_small",
-        |ground| {
-            let beam = &mut ground.beam;
-            beam.value(
-                "Agent.start(fn -> %Fixture.Account{password: \"hunter2\"} end, name: :small)",
-            );
-            beam.value("Agent.start(Enum, :to_list, [1..1_000_000], name: :large)");
-            beam.value("Process.register(spawn(Process, :sleep, [:infinity]), :deaf)");
-            beam.value("Enum.each(1..30, &send(:deaf, &1))");
-            let deaf = value(ground, &["deaf"]);
-            assert_eq!(
-                (&deaf["message_queue_len"], deaf.get("messages")),
-                (&30.into(), None)
-            );
-            let pid = deaf["process"]["pid"].as_str().unwrap();
-            let messages = value(ground, &[pid, "--messages"])["messages"].take();
-            assert_eq!(messages, Value::from_iter(1..=20));
+    with_each(|ground| {
+        let beam = &mut ground.beam;
+        beam.value("Agent.start(fn -> %Fixture.Account{password: \"hunter2\"} end, name: :small)");
+        beam.value("Agent.start(Enum, :to_list, [1..1_000_000], name: :large)");
+        beam.value("Process.register(spawn(Process, :sleep, [:infinity]), :deaf)");
+        beam.value("Enum.each(1..30, &send(:deaf, &1))");
+        let deaf = value(ground, &["deaf"]);
+        assert_eq!(
+            (&deaf["message_queue_len"], deaf.get("messages")),
+            (&30.into(), None)
+        );
+        let pid = deaf["process"]["pid"].as_str().unwrap();
+        let messages = value(ground, &[pid, "--messages"])["messages"].take();
+        assert_eq!(messages, Value::from_iter(1..=20));
 
-            let small = ground.command(&["inspect", PEER, "small", "--state"], "");
-            assert!(
-                small.stdout.contains("state:\n#Fixture.Account<"),
-                "{small:?}"
-            );
-            assert!(!small.stdout.contains("hunter2"), "{small:?}");
-            ground
-                .beam
-                .value("Agent.start(fn -> [self() | :improper] end, name: :own)");
-            let own = ground.command(&["inspect", PEER, "own", "--state"], "");
-            assert!(own.stdout.contains("state:\n[#PID<0."), "{own:?}");
-            // To measure all its 2^60 references would block a scheduler for ever.
-            let doubled = "fn -> Enum.reduce(1..60, [], fn _, term -> {term, term} end) end";
-            ground
-                .beam
-                .value(&format!("Agent.start({doubled}, name: :doubled)"));
-            ground.beam.value("Fixture.Incident.fragile()");
-            let large = ["large", "sharer", "doubled"].map(|name| (name, "too many to copy"));
-            let others = ["deaf", "sleeper", "receiver"].map(|name| (name, "only a GenServer"));
-            ground.beam.value(
-                "Agent.start(Tuple, :duplicate, [0, 200_000], name: :capped, \
+        let small = ground.command(&["inspect", PEER, "small", "--state"], "");
+        assert!(
+            small.stdout.contains("state:\n#Fixture.Account<"),
+            "{small:?}"
+        );
+        assert!(!small.stdout.contains("hunter2"), "{small:?}");
+        ground
+            .beam
+            .value("Agent.start(fn -> [self() | :improper] end, name: :own)");
+        let own = ground.command(&["inspect", PEER, "own", "--state"], "");
+        assert!(own.stdout.contains("state:\n[#PID<0."), "{own:?}");
+        // To measure all its 2^60 references would block a scheduler for ever.
+        let doubled = "fn -> Enum.reduce(1..60, [], fn _, term -> {term, term} end) end";
+        ground
+            .beam
+            .value(&format!("Agent.start({doubled}, name: :doubled)"));
+        ground.beam.value("Fixture.Incident.fragile()");
+        let large = ["large", "sharer", "doubled"].map(|name| (name, "too many to copy"));
+        let others = ["deaf", "sleeper", "receiver"].map(|name| (name, "only a GenServer"));
+        ground.beam.value(
+            "Agent.start(Tuple, :duplicate, [0, 200_000], name: :capped, \
                  spawn_opt: [max_heap_size: 1_250_000])",
+        );
+        let capped = [("capped", "max_heap_size")];
+        let refused = large.into_iter().chain(others).chain(capped);
+        for (name, why) in refused {
+            let said = ground.command(&["inspect", PEER, name, "--state"], "");
+            assert_eq!(said.status, Some(17), "{said:?}");
+            assert!(
+                said.stdout.contains("Reductions") && said.stderr.contains(why),
+                "{said:?}"
             );
-            let capped = [("capped", "max_heap_size")];
-            let refused = large.into_iter().chain(others).chain(capped);
-            for (name, why) in refused {
-                let said = ground.command(&["inspect", PEER, name, "--state"], "");
-                assert_eq!(said.status, Some(17), "{said:?}");
-                assert!(
-                    said.stdout.contains("Reductions") && said.stderr.contains(why),
-                    "{said:?}"
-                );
-            }
-            assert_eq!(value(ground, &["deaf"])["message_queue_len"], 30);
-            assert_eq!(ground.beam.log(), "[]");
-            ground.expect_failure(&["inspect", PEER, "nobody"], 17, &["noproc"]);
-            ground.expect_failure(&["inspect", PEER, "<0.30000.0>"], 17, &["noproc"]);
-        },
-    );
+        }
+        assert_eq!(value(ground, &["deaf"])["message_queue_len"], 30);
+        assert_eq!(ground.beam.log(), "[]");
+        ground.expect_failure(&["inspect", PEER, "nobody"], 17, &["noproc"]);
+        ground.expect_failure(&["inspect", PEER, "<0.30000.0>"], 17, &["noproc"]);
+    });
 }
 
 #[test]
 fn a_tree_is_read_while_its_supervisor_is_stuck() {
-    with_each("a_tree_is_read_while_its_supervisor_is_stuck", |ground| {
+    with_each(|ground| {
         ground.beam.value(
             "{:ok, pid} = DynamicSupervisor.start_link(strategy: :one_for_one, name: :boss); \
              Process.unlink(pid); \
@@ -124,7 +119,7 @@ fn a_tree_is_read_while_its_supervisor_is_stuck() {
 
 #[test]
 fn data_in_an_exit_reason_stays_on_the_node() {
-    with_each("data_in_an_exit_reason_stays_on_the_node", |ground| {
+    with_each(|ground| {
         ground.beam.value(
             "crash = fn -> [] = Enum.to_list([{:alice, \"hunter2\", \"secret\", []}]) end; \
              spawn(fn -> for _ <- Stream.interval(100), do: :proc_lib.spawn(crash) end)",

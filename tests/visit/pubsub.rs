@@ -11,8 +11,8 @@ use crate::visit::listening::Listening;
 const LISTEN: &[&str] = &["pubsub", PEER, "MyApp.PubSub", "t"];
 const SUBSCRIBERS: &str = "length(Registry.lookup(MyApp.PubSub, \"t\"))";
 
-fn on_ground(name: &str, test: impl FnOnce(&mut Target)) {
-    with_one(name, |ground| {
+fn on_ground(test: impl FnOnce(&mut Target)) {
+    with_one(|ground| {
         start_pubsub(&mut ground.beam);
         test(ground);
     });
@@ -40,7 +40,7 @@ fn has_no_trace(beam: &mut BeamNode) {
 
 #[test]
 fn messages_are_shown_as_they_come() {
-    on_ground("messages_are_shown_as_they_come", |ground| {
+    on_ground(|ground| {
         let event = "%{__struct__: Phoenix.Socket.Broadcast, topic: \"t\", event: \"new\", payload: %{\"n\" => 1}}";
         let mut text = listen(ground, &["--count", "2"]);
         broadcast(&mut ground.beam, "{:price, 42}");
@@ -84,8 +84,7 @@ const FLOOD: &str = "text = String.duplicate(\"x\", 20_000); \
 #[test]
 #[ignore = "system, alone"]
 fn broadcasts_do_not_wait_for_a_command_that_does_not_read() {
-    let name = "broadcasts_do_not_wait_for_a_command_that_does_not_read";
-    on_ground(name, |ground| {
+    on_ground(|ground| {
         let listening = listen(ground, &[]);
         listening.signal("STOP");
         listening.wait_stopped();
@@ -107,7 +106,7 @@ fn broadcasts_do_not_wait_for_a_command_that_does_not_read() {
 #[test]
 #[ignore = "system, alone"]
 fn dropped_messages_are_counted() {
-    on_ground("dropped_messages_are_counted", |ground| {
+    on_ground(|ground| {
         let mut listening = listen(ground, &["--json"]);
         assert_eq!(ground.beam.value(FLOOD), ":ok");
         let (mut shown, mut missed) = (0, 0);
@@ -130,7 +129,7 @@ fn dropped_messages_are_counted() {
 /// Otherwise the node would log that its ticks are not answered.
 #[test]
 fn a_suspended_command_disconnects() {
-    on_ground("a_suspended_command_disconnects", |ground| {
+    on_ground(|ground| {
         let mut listening = listen(ground, &[]);
         listening.signal("TSTP");
         listening.wait_stopped();
@@ -147,7 +146,7 @@ fn a_suspended_command_disconnects() {
 
 #[test]
 fn publish_reaches_all_nodes_or_one() {
-    on_ground("publish_reaches_all_nodes_or_one", |ground| {
+    on_ground(|ground| {
         let options = BeamOptions::new(&ground.otp, "b@localhost", COOKIE, ground.epmd.port());
         let mut other = BeamNode::start(options).unwrap();
         start_pubsub(&mut other);
@@ -220,7 +219,7 @@ fn publish_reaches_all_nodes_or_one() {
 
 #[test]
 fn publish_refuses_other_adapters() {
-    on_ground("publish_refuses_other_adapters", |ground| {
+    on_ground(|ground| {
         let publish = ["publish", PEER, "MyApp.PubSub", "t", "1"];
         let adapter = |name| format!("Registry.put_meta(MyApp.PubSub, :pubsub, {{{name}, :name}})");
         ground.beam.value(&adapter("Phoenix.PubSub.PG2"));
@@ -233,7 +232,7 @@ fn publish_refuses_other_adapters() {
 /// Releases differ in which module runs a scope.
 #[test]
 fn groups_of_all_releases() {
-    with_each("groups_of_all_releases", |ground| {
+    with_each(|ground| {
         let join =
             "{:ok, _} = :pg.start(:chat); :pg.join(:chat, {:room, 1}, Process.whereis(:init))";
         assert_eq!(ground.beam.value(join), ":ok");
@@ -245,7 +244,7 @@ fn groups_of_all_releases() {
 
 #[test]
 fn publish_names_a_node_that_stalls() {
-    on_ground("publish_names_a_node_that_stalls", |ground| {
+    on_ground(|ground| {
         let other = BeamNode::start(ground.beam_options("b@localhost")).unwrap();
         assert_eq!(ground.beam.value("Node.connect(:b@localhost)"), "true");
         ground
@@ -268,7 +267,7 @@ fn publish_names_a_node_that_stalls() {
 #[test]
 #[ignore = "system, alone"]
 fn large_messages_do_not_pile_up_on_the_node() {
-    on_ground("large_messages_do_not_pile_up_on_the_node", |ground| {
+    on_ground(|ground| {
         let listening = listen(ground, &[]);
         let peak = "text = :binary.copy(\"x\", 200_000); \
             Enum.max(for _ <- 1..3000 do \

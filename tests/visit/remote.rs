@@ -11,7 +11,7 @@ const LIMIT: Duration = Duration::from_secs(20);
 
 #[test]
 fn code_runs_once_whatever_it_raises() {
-    with_each("code_runs_once_whatever_it_raises", |ground| {
+    with_each(|ground| {
         ground.beam.value(
             "defmodule Once do \
                def plain, do: (IO.puts(\"once\"); :erlang.error(:undef)); \
@@ -57,7 +57,7 @@ fn code_ends_with_its_command() {
     let code = "Process.flag(:trap_exit, true); Process.register(self(), :code);
         spawn(fn -> Process.register(self(), :started); receive do :log -> :logger.error(\"at home\") end end);
         Process.sleep(:infinity)";
-    with_each("code_ends_with_its_command", |ground| {
+    with_each(|ground| {
         let is_there = "is_pid(Process.whereis(:code)) and is_pid(Process.whereis(:started))";
         for name in ["KILL", "TERM", "INT"] {
             // As in a shell's background job, whose programs ignore it too.
@@ -100,33 +100,30 @@ fn code_ends_with_its_command() {
 
 #[test]
 fn log_events_of_remote_code_are_written_to_stderr() {
-    with_each(
-        "log_events_of_remote_code_are_written_to_stderr",
-        |ground| {
-            let code = "require Logger; Logger.warning(\"of Elixir\"); :logger.error('~s', [\"of Erlang\"]);
+    with_each(|ground| {
+        let code = "require Logger; Logger.warning(\"of Elixir\"); :logger.error('~s', [\"of Erlang\"]);
             {_, down} = spawn_monitor(fn -> raise \"crashed\" end); receive do {:DOWN, ^down, _, _, _} -> :ok end;
             Process.sleep(200)";
-            let said = ground.command(&["rpc", PEER, code], "");
-            assert_eq!((said.status, &*said.stdout), (Some(0), ":ok\n"), "{said:?}");
-            for part in [
-                "[warning] of Elixir\n",
-                "[error] of Erlang\n",
-                "raised an exception",
-                "crashed",
-            ] {
-                assert!(said.stderr.contains(part), "{part}: {said:?}");
-            }
-            let apply = ["apply", PEER, "logger", "critical", "['of apply']"];
-            let said = ground.command(&apply, "");
-            assert_eq!(said.stderr, "[critical] of apply\n");
-            ground.beam.value("Fixture.Log.clear()");
-        },
-    );
+        let said = ground.command(&["rpc", PEER, code], "");
+        assert_eq!((said.status, &*said.stdout), (Some(0), ":ok\n"), "{said:?}");
+        for part in [
+            "[warning] of Elixir\n",
+            "[error] of Erlang\n",
+            "raised an exception",
+            "crashed",
+        ] {
+            assert!(said.stderr.contains(part), "{part}: {said:?}");
+        }
+        let apply = ["apply", PEER, "logger", "critical", "['of apply']"];
+        let said = ground.command(&apply, "");
+        assert_eq!(said.stderr, "[critical] of apply\n");
+        ground.beam.value("Fixture.Log.clear()");
+    });
 }
 
 #[test]
 fn remote_code_reads_stdin() {
-    with_each("remote_code_reads_stdin", |ground| {
+    with_each(|ground| {
         let reads = |words: &[&str], stdin: &str, stdout: &str| {
             let said = ground.command(words, stdin);
             assert_eq!(
@@ -155,7 +152,7 @@ fn remote_code_reads_stdin() {
 
 #[test]
 fn dots_and_comments_at_the_end() {
-    with_each("dots_and_comments_at_the_end", |ground| {
+    with_each(|ground| {
         for (source, shown) in [
             ("?.", "46\n"),
             ("1 + 1. # two", "2\n"),
@@ -180,7 +177,7 @@ fn most_memory(ground: &mut Target) -> usize {
 #[test]
 #[ignore = "system"]
 fn a_large_value_costs_the_node_little() {
-    with_each("a_large_value_costs_the_node_little", |ground| {
+    with_each(|ground| {
         let before = most_memory(ground);
         for (source, format) in [
             ("Enum.to_list(1..1_000_000)", "json"),
@@ -207,42 +204,35 @@ fn a_large_value_costs_the_node_little() {
 
 #[test]
 fn code_can_be_traced_and_keeps_the_flags_of_others() {
-    with_each(
-        "code_can_be_traced_and_keeps_the_flags_of_others",
-        |ground| {
-            ground
-                .beam
-                .value("Process.register(spawn(Process, :sleep, [:infinity]), :tracer)");
-            let trace =
-                |whom| format!("erlang:trace({whom}, true, [send, {{tracer, whereis(tracer)}}])");
-            ground.expect(&["rpc", PEER, "--erlang", &trace("self()")], "1\n");
-            ground.expect(&["rpc", PEER, "--erlang", &trace("new_processes")], "0\n");
-            let flags =
-                "spawn(fun() -> ok end), timer:sleep(100), erlang:trace_info(self(), flags)";
-            ground.expect(&["rpc", PEER, "--erlang", flags], "{flags,[send]}\n");
-            assert_eq!(ground.beam.log(), "[]");
-        },
-    );
+    with_each(|ground| {
+        ground
+            .beam
+            .value("Process.register(spawn(Process, :sleep, [:infinity]), :tracer)");
+        let trace =
+            |whom| format!("erlang:trace({whom}, true, [send, {{tracer, whereis(tracer)}}])");
+        ground.expect(&["rpc", PEER, "--erlang", &trace("self()")], "1\n");
+        ground.expect(&["rpc", PEER, "--erlang", &trace("new_processes")], "0\n");
+        let flags = "spawn(fun() -> ok end), timer:sleep(100), erlang:trace_info(self(), flags)";
+        ground.expect(&["rpc", PEER, "--erlang", flags], "{flags,[send]}\n");
+        assert_eq!(ground.beam.log(), "[]");
+    });
 }
 
 #[test]
 fn the_node_enforces_the_time_limit_of_a_frozen_command() {
-    with_one(
-        "the_node_enforces_the_time_limit_of_a_frozen_command",
-        |ground| {
-            let code = "register(code, self()), timer:sleep(infinity)";
-            let mut child = ground.start(&["rpc", PEER, "--timeout", "4s", "--erlang", code]);
-            ground
-                .beam
-                .wait_until("is_pid(Process.whereis(:code))", "true", LIMIT);
-            signal(child.id(), "STOP");
-            ground
-                .beam
-                .wait_until("Process.whereis(:code)", "nil", LIMIT);
-            signal(child.id(), "CONT");
-            assert_eq!(child.wait().unwrap().code(), Some(16));
-        },
-    );
+    with_one(|ground| {
+        let code = "register(code, self()), timer:sleep(infinity)";
+        let mut child = ground.start(&["rpc", PEER, "--timeout", "4s", "--erlang", code]);
+        ground
+            .beam
+            .wait_until("is_pid(Process.whereis(:code))", "true", LIMIT);
+        signal(child.id(), "STOP");
+        ground
+            .beam
+            .wait_until("Process.whereis(:code)", "nil", LIMIT);
+        signal(child.id(), "CONT");
+        assert_eq!(child.wait().unwrap().code(), Some(16));
+    });
 }
 
 /// Such a node ticks every 150 s, and our own limit is 75 s.
@@ -250,21 +240,17 @@ fn the_node_enforces_the_time_limit_of_a_frozen_command() {
 #[ignore = "long"]
 fn a_long_ticktime_of_the_node_is_adopted() {
     let slow = |otp| Target::with(&otp, PEER, |options| options.net_ticktime(600));
-    on_ground(
-        "a_long_ticktime_of_the_node_is_adopted",
-        Otp::chosen().and_then(slow),
-        |mut ground| {
-            let code = "register(code, self()), timer:sleep(6000), receive go -> done end";
-            let child = ground.start(&["rpc", PEER, "--erlang", code]);
-            ground
-                .beam
-                .wait_until("is_pid(Process.whereis(:code))", "true", LIMIT);
-            std::thread::sleep(Duration::from_secs(5));
-            ground.beam.freeze();
-            std::thread::sleep(Duration::from_secs(85));
-            ground.beam.thaw();
-            ground.beam.value("send(:code, :go)");
-            assert_eq!(child.wait_with_output().unwrap().stdout, b"done\n");
-        },
-    );
+    on_ground(Otp::chosen().and_then(slow), |mut ground| {
+        let code = "register(code, self()), timer:sleep(6000), receive go -> done end";
+        let child = ground.start(&["rpc", PEER, "--erlang", code]);
+        ground
+            .beam
+            .wait_until("is_pid(Process.whereis(:code))", "true", LIMIT);
+        std::thread::sleep(Duration::from_secs(5));
+        ground.beam.freeze();
+        std::thread::sleep(Duration::from_secs(85));
+        ground.beam.thaw();
+        ground.beam.value("send(:code, :go)");
+        assert_eq!(child.wait_with_output().unwrap().stdout, b"done\n");
+    });
 }

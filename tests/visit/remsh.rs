@@ -135,7 +135,7 @@ fn transcript(tmux: &Tmux, interrupt: impl Fn(&Tmux)) -> Vec<String> {
 #[test]
 #[ignore = "system"]
 fn a_shell_reads_as_in_iex_remsh() {
-    with_tmux("a_shell_reads_as_in_iex_remsh", |ground| {
+    with_tmux(|ground| {
         let ours = transcript(&Tmux::beamlink(ground, &["remote", PEER]), |tmux| {
             tmux.press("C-c")
         });

@@ -90,13 +90,13 @@ const PAIRS: &[(&str, Option<&str>)] = &[
     ("twin@web2", Some("twin@web2.prod.test on web2")),
 ];
 
-fn on_hosts(name: &str, test: impl FnOnce(&Namespace, &Namespace)) {
+fn on_hosts(test: impl FnOnce(&Namespace, &Namespace)) {
     match Otp::host().and_then(|_| Bridge::new(&["web1", "web2"])) {
         Ok((_bridge, hosts)) => {
             hosts.iter().for_each(|host| host.set_hosts(HOSTS));
             test(&hosts[0], &hosts[1]);
         }
-        Err(missing) => interop::skip(name, &missing),
+        Err(missing) => missing.skip(),
     }
 }
 
@@ -155,7 +155,7 @@ fn code_runs_on_the_intended_node_or_nowhere() {
     if let Ok(node) = std::env::var("ROUTE_TO") {
         return connect_from_rust(&node);
     }
-    on_hosts(NAME, |web1, web2| {
+    on_hosts(|web1, web2| {
         let port = "-kernel inet_dist_listen_min 9001 inet_dist_listen_max 9001";
         let _nodes = [
             erl(web1, &format!("-name app@web1.prod.test {port}")),
@@ -204,104 +204,98 @@ fn code_runs_on_the_intended_node_or_nowhere() {
 #[test]
 #[ignore = "system"]
 fn names_and_cookies_are_found_by_the_rules_of_otp() {
-    on_hosts(
-        "names_and_cookies_are_found_by_the_rules_of_otp",
-        |web1, _| {
-            let folder = tempfile::tempdir().unwrap();
-            for (path, content) in [
-                ("home/.erlang.cookie", "at home \r\n"),
-                ("home/.config/erlang/.erlang.cookie", "passed_over"),
-                ("bare/.config/erlang/.erlang.cookie", "in_config"),
-                ("xdg/erlang/.erlang.cookie", "in_xdg"),
-                (
-                    "args",
-                    "-sname filed # -sname no\r\n-setcookie 'in a file'\r\n",
-                ),
-            ] {
-                let path = folder.path().join(path);
-                fs::create_dir_all(path.parent().unwrap()).unwrap();
-                fs::write(&path, content).unwrap();
-                fs::set_permissions(&path, fs::Permissions::from_mode(0o400)).unwrap();
-            }
-            for line in [
-                "erl -name long@127.0.0.1 -sname short",
-                "erl -sname first -sname second -setcookie one -setcookie two",
-                "erl -sname not valid -name valid@127.0.0.1 -setcookie -setcookie one",
-                "erl -sname app@ -setcookie other@web2 theirs -setcookie ours",
-                "erl -sname app -setcookie too many values",
-                "erl -sname app -nocookie",
-                "erl -sname app -nocookie -setcookie given",
-                "erl -sname app -home {}/bare",
-                "erl -args_file {}/args",
-                "ERL_AFLAGS='-sname before' ERL_ZFLAGS='-setcookie after' erl -sname app",
-                "HOME={}/bare erl -sname app",
-                "HOME={}/bare XDG_CONFIG_HOME={}/xdg erl -sname app",
-                "HOME={}/bare erl -sname app -env XDG_CONFIG_HOME {}/xdg",
-                "XDG_CONFIG_HOME={}/xdg erl -sname app",
-                "LC_ALL=C.UTF-8 erl -sname app -setcookie crème",
-                "LC_ALL=C erl -sname app -setcookie crème",
-                "LC_ALL=C erl +fnu -sname app -setcookie crème",
-                "ERL_EPMD_PORT=4370 erl -sname app -epmd_port 4371",
-            ] {
-                let home = folder.path().to_str().unwrap();
-                let node = start(
-                    web1,
-                    &format!("HOME={{}}/home {line}").replace("{}", home),
-                    "ok",
+    on_hosts(|web1, _| {
+        let folder = tempfile::tempdir().unwrap();
+        for (path, content) in [
+            ("home/.erlang.cookie", "at home \r\n"),
+            ("home/.config/erlang/.erlang.cookie", "passed_over"),
+            ("bare/.config/erlang/.erlang.cookie", "in_config"),
+            ("xdg/erlang/.erlang.cookie", "in_xdg"),
+            (
+                "args",
+                "-sname filed # -sname no\r\n-setcookie 'in a file'\r\n",
+            ),
+        ] {
+            let path = folder.path().join(path);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(&path, content).unwrap();
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o400)).unwrap();
+        }
+        for line in [
+            "erl -name long@127.0.0.1 -sname short",
+            "erl -sname first -sname second -setcookie one -setcookie two",
+            "erl -sname not valid -name valid@127.0.0.1 -setcookie -setcookie one",
+            "erl -sname app@ -setcookie other@web2 theirs -setcookie ours",
+            "erl -sname app -setcookie too many values",
+            "erl -sname app -nocookie",
+            "erl -sname app -nocookie -setcookie given",
+            "erl -sname app -home {}/bare",
+            "erl -args_file {}/args",
+            "ERL_AFLAGS='-sname before' ERL_ZFLAGS='-setcookie after' erl -sname app",
+            "HOME={}/bare erl -sname app",
+            "HOME={}/bare XDG_CONFIG_HOME={}/xdg erl -sname app",
+            "HOME={}/bare erl -sname app -env XDG_CONFIG_HOME {}/xdg",
+            "XDG_CONFIG_HOME={}/xdg erl -sname app",
+            "LC_ALL=C.UTF-8 erl -sname app -setcookie crème",
+            "LC_ALL=C erl -sname app -setcookie crème",
+            "LC_ALL=C erl +fnu -sname app -setcookie crème",
+            "ERL_EPMD_PORT=4370 erl -sname app -epmd_port 4371",
+        ] {
+            let home = folder.path().to_str().unwrap();
+            let node = start(
+                web1,
+                &format!("HOME={{}}/home {line}").replace("{}", home),
+                "ok",
+            );
+            let ready = node.wait_line(LIMIT, |line| line.starts_with("ready "));
+            let name = ready.split(' ').nth(1).unwrap();
+            for via in [&[][..], &["--via", "env"]] {
+                eprintln!("{line}: {ready}");
+                expect(who(web1, ".").args(via), 0, &format!("'{name} on web1'"));
+                let epmd = if line.contains("4370") { "4370" } else { "" };
+                expect(
+                    who(web1, name).args(via).env("ERL_EPMD_PORT", epmd),
+                    0,
+                    name,
                 );
-                let ready = node.wait_line(LIMIT, |line| line.starts_with("ready "));
-                let name = ready.split(' ').nth(1).unwrap();
-                for via in [&[][..], &["--via", "env"]] {
-                    eprintln!("{line}: {ready}");
-                    expect(who(web1, ".").args(via), 0, &format!("'{name} on web1'"));
-                    let epmd = if line.contains("4370") { "4370" } else { "" };
-                    expect(
-                        who(web1, name).args(via).env("ERL_EPMD_PORT", epmd),
-                        0,
-                        name,
-                    );
-                }
             }
-        },
-    );
+        }
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn nodes_that_name_themselves_get_their_own_cookies() {
-    on_hosts(
-        "nodes_that_name_themselves_get_their_own_cookies",
-        |web1, _| {
-            let _nodes = [
-                erl(web1, "-sname first"),
-                start(web1, "erl", "ok"),
-                late(web1, "mq@127.0.0.1", "one"),
-                late(web1, "shop@web1.prod.test", "two"),
-            ];
-            for via in [&[][..], &["--via", "env"]] {
-                expect(
-                    who(web1, ".").args(via),
-                    2,
-                    "name one of them: first, mq, shop",
-                );
-                for name in ["mq", "mq@127.0.0.1", "shop", "shop@web1.prod.test"] {
-                    expect(who(web1, name).args(via), 0, name);
-                }
-                let doctor = ["doctor", "shop", "--only=nodes"];
-                expect(
-                    run(web1, BINARY, &doctor).args(via),
-                    0,
-                    "1 of 1 nodes answered",
-                );
+    on_hosts(|web1, _| {
+        let _nodes = [
+            erl(web1, "-sname first"),
+            start(web1, "erl", "ok"),
+            late(web1, "mq@127.0.0.1", "one"),
+            late(web1, "shop@web1.prod.test", "two"),
+        ];
+        for via in [&[][..], &["--via", "env"]] {
+            expect(
+                who(web1, ".").args(via),
+                2,
+                "name one of them: first, mq, shop",
+            );
+            for name in ["mq", "mq@127.0.0.1", "shop", "shop@web1.prod.test"] {
+                expect(who(web1, name).args(via), 0, name);
             }
-        },
-    );
+            let doctor = ["doctor", "shop", "--only=nodes"];
+            expect(
+                run(web1, BINARY, &doctor).args(via),
+                0,
+                "1 of 1 nodes answered",
+            );
+        }
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn a_short_name_may_have_another_host_name_than_ours() {
-    on_hosts("a node with another host name", |web1, web2| {
+    on_hosts(|web1, web2| {
         let as_host = |name| format!("unshare --uts sh -c '{}' {name} erl", AS_HOST[3]);
         let port = "-kernel inet_dist_listen_min 9001";
         let line = format!("{} -sname app -setcookie own {port}", as_host("old"));
@@ -324,7 +318,7 @@ fn a_short_name_may_have_another_host_name_than_ours() {
 #[test]
 #[ignore = "system"]
 fn the_only_node_is_found_by_its_name_at_any_epmd() {
-    on_hosts("an unusual EPMD", |web1, web2| {
+    on_hosts(|web1, web2| {
         let unusual = |name| {
             let line = format!("ERL_EPMD_PORT=4370 erl -name {name} -setcookie {COOKIE}");
             start(web1, &line, "ok")
@@ -360,7 +354,7 @@ fn the_only_node_is_found_by_its_name_at_any_epmd() {
 #[test]
 #[ignore = "system"]
 fn a_failure_names_what_is_there() {
-    on_hosts("a_failure_names_what_is_there", |web1, web2| {
+    on_hosts(|web1, web2| {
         let nameless = start(web1, "erl -boot_var RELEASE_LIB /", "ok");
         for node in [".", "shop"] {
             expect(&mut who(web1, node), 2, "without RELEASE_DISTRIBUTION=none");
@@ -416,7 +410,7 @@ fn a_failure_names_what_is_there() {
 #[test]
 #[ignore = "system"]
 fn a_namesake_at_another_epmd_takes_nobodys_place() {
-    on_hosts("a namesake at another EPMD", |web1, _| {
+    on_hosts(|web1, _| {
         let staging = "ERL_EPMD_PORT=4370 erl -sname app -setcookie staging";
         let _staging = start(web1, staging, "ok");
         let ways = [&[][..], &["--via", "env"]];
@@ -449,7 +443,7 @@ fn a_namesake_at_another_epmd_takes_nobodys_place() {
 #[test]
 #[ignore = "system"]
 fn a_listed_name_means_what_it_means_on_the_host_of_its_node() {
-    on_hosts("a listed name", |web1, web2| {
+    on_hosts(|web1, web2| {
         // For web2 alone, `db` is web2. Each peer of its `app` has a namesake on web1.
         web1.set_hosts(&format!("{HOSTS}172.20.0.2 db.test\n"));
         web2.set_hosts(&format!("{HOSTS}172.20.0.3 db.test\n"));
@@ -487,7 +481,7 @@ const FORWARD: &str = "Copy = fun Copy(From, To) -> \
 #[test]
 #[ignore = "system"]
 fn a_listed_node_that_cannot_be_compared_is_not_taken_for_its_namesake() {
-    on_hosts("a listed node that cannot be compared", |web1, web2| {
+    on_hosts(|web1, web2| {
         // web2 cannot resolve `box.test`, and its `near` freezes.
         web1.set_hosts(&format!("{HOSTS}127.0.0.1 box.test\n"));
         let names = ["near@127.0.0.1", "w@box.test", "app@web1.prod.test"];
@@ -519,7 +513,7 @@ fn a_listed_node_that_cannot_be_compared_is_not_taken_for_its_namesake() {
 #[test]
 #[ignore = "system"]
 fn a_command_that_waits_takes_a_found_cookie_to_no_other_machine() {
-    on_hosts("a clone that restarts", |web1, web2| {
+    on_hosts(|web1, web2| {
         let twin = |host: &Namespace, text: &str| {
             let log =
                 format!("spawn(fun L() -> logger:error(\"{text}\"), timer:sleep(99), L() end)");
@@ -545,7 +539,7 @@ fn a_command_that_waits_takes_a_found_cookie_to_no_other_machine() {
 #[test]
 #[ignore = "system"]
 fn a_command_that_waits_reads_a_found_cookie_again() {
-    on_hosts("a new cookie", |web1, _| {
+    on_hosts(|web1, _| {
         for via in [&[][..], &["--via", "env"]] {
             let log = "spawn(fun L() -> logger:error(erlang:atom_to_list(erlang:get_cookie())), \
                        timer:sleep(200), L() end)";

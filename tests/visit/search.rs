@@ -21,7 +21,7 @@ fn with_port(ground: &Target) -> String {
 
 #[test]
 fn a_peer_in_a_file_is_read_but_runs_no_code() {
-    with_one("a peer in a file", |ground| {
+    with_one(|ground| {
         let mut far = Target::of(&Otp::chosen().unwrap(), "far@localhost").unwrap();
         far.beam.value("Node.set_cookie(:far)");
         let (peer, directory) = (with_port(&far), tempfile::tempdir().unwrap());
@@ -73,7 +73,7 @@ fn a_peer_in_a_file_is_read_but_runs_no_code() {
 
 #[test]
 fn the_doctor_names_the_command_for_what_it_does_not_examine() {
-    with_one("the doctor points to inspect", |ground| {
+    with_one(|ground| {
         let said = ground.command(&["doctor", &with_port(ground), "--only=nodes"], "");
         let lines: Vec<_> = said.stdout.lines().collect();
         let [.., gap, last] = lines[..] else {
@@ -101,7 +101,7 @@ fn heartbeats_and_discovery_lead_to_a_beam_of_the_cluster() {
     let hosts = Otp::host().and_then(|otp| Ok((otp, Bridge::new(&["n0", "n1", "guest"])?)));
     let (otp, (_bridge, hosts)) = match hosts {
         Ok(hosts) => hosts,
-        Err(missing) => return interop::skip("heartbeats lead to a BEAM", &missing),
+        Err(missing) => return missing.skip(),
     };
     let group = ("EX_ESDB_GOSSIP_MULTICAST_ADDR", "239.255.0.1");
     let node = |at: usize| {

@@ -5,7 +5,7 @@ use crate::visit::ground::{LIMIT, PEER, Target, signal};
 
 #[test]
 fn no_ending_abandons_a_trace_session() {
-    Target::ticking("no_ending_abandons_a_trace_session", |ground| {
+    Target::ticking(|ground| {
         if !ground.beam.has_feature(28, "monitors in trace sessions") {
             return;
         }

@@ -16,7 +16,7 @@ fn leaving_nothing(ground: &mut Target, test: impl FnOnce(&mut Target)) {
 
 #[test]
 fn lines_come_from_a_pipe() {
-    with_one("lines_come_from_a_pipe", |ground| {
+    with_one(|ground| {
         leaving_nothing(ground, |ground| {
             let script = "double = fn number ->\n  number * 2\nend\nx = double.(4)\n1 / 0\n\
                 IO.gets(\"name? \")\nJürgen\nIO.puts(IO.ANSI.red() <> \"日本\")\nx + 1";
@@ -43,7 +43,7 @@ fn lines_come_from_a_pipe() {
 
 #[test]
 fn a_script_from_windows_is_read_as_any_other() {
-    with_one("a_script_from_windows_is_read_as_any_other", |ground| {
+    with_one(|ground| {
         let script = "IO.gets(\"\")\r\nline\r\n";
         let utf16 = script.chars().flat_map(|letter| [letter, '\0']).collect();
         for script in [format!("\u{feff}{script}"), utf16] {
@@ -55,20 +55,17 @@ fn a_script_from_windows_is_read_as_any_other() {
 
 #[test]
 fn characters_are_read_from_as_many_lines_as_it_takes() {
-    with_one(
-        "characters_are_read_from_as_many_lines_as_it_takes",
-        |ground| {
-            let script = "IO.getn(\"\", 5)\nab\nc\nIO.getn(\"\", 9)\nend\n";
-            let said = ground.command(&["remote", PEER], script);
-            assert_eq!(said.stdout, "\"ab\\nc\\n\"\n\"end\\n\"\n");
-        },
-    );
+    with_one(|ground| {
+        let script = "IO.getn(\"\", 5)\nab\nc\nIO.getn(\"\", 9)\nend\n";
+        let said = ground.command(&["remote", PEER], script);
+        assert_eq!(said.stdout, "\"ab\\nc\\n\"\n\"end\\n\"\n");
+    });
 }
 
 #[test]
 #[ignore = "system, alone"]
 fn a_terminal_has_completion_and_interrupts() {
-    with_tmux("a_terminal_has_completion_and_interrupts", |ground| {
+    with_tmux(|ground| {
         leaving_nothing(ground, |ground| {
             let tmux = Tmux::beamlink(ground, &["remote", PEER]);
             tmux.types(")1>", "x = String.dup", "Tab");
@@ -109,7 +106,7 @@ fn a_terminal_has_completion_and_interrupts() {
 
 #[test]
 fn log_events_and_crashes_are_shown() {
-    with_each("log_events_and_crashes_are_shown", |ground| {
+    with_each(|ground| {
         let script = "{_, R} = spawn_monitor(fun() -> error(job_crashed) end).\n\
             receive {'DOWN', R, _, _, _} -> timer:sleep(200) end.\n\
             logger:error(\"refund ~p\", [42]).\n";
@@ -123,7 +120,7 @@ fn log_events_and_crashes_are_shown() {
 
 #[test]
 fn a_process_that_prints_outlives_its_shell() {
-    with_each("a_process_that_prints_outlives_its_shell", |ground| {
+    with_each(|ground| {
         let script = "Process.register(spawn(fn -> \
             Enum.each(Stream.interval(1), fn _ -> IO.write(\"\") end) end), :job)\n";
         assert_eq!(ground.command(&["remote", PEER], script).status, Some(0));
@@ -135,7 +132,7 @@ fn a_process_that_prints_outlives_its_shell() {
 
 #[test]
 fn a_script_that_is_not_run_to_its_end_fails() {
-    with_each("a_script_that_is_not_run_to_its_end_fails", |ground| {
+    with_each(|ground| {
         let kill = "Process.exit(Process.get(:iex_server), :kill); Process.sleep(60_000)\n";
         for (flags, script, status, part) in [
             (
@@ -160,7 +157,7 @@ fn a_script_that_is_not_run_to_its_end_fails() {
 
 #[test]
 fn a_stuck_code_server_is_named() {
-    with_one("a_stuck_code_server_is_named", |ground| {
+    with_one(|ground| {
         // The first call lets the node load all that the second needs.
         let stick = "Self = self(), spawn(fun() -> erlang:suspend_process(whereis(code_server)), \
             Self ! ok, receive after infinity -> ok end end), receive ok -> ok end";
@@ -181,7 +178,7 @@ fn a_stuck_code_server_is_named() {
 #[test]
 #[ignore = "system"]
 fn a_terminal_behaves_as_in_a_remote_shell() {
-    with_tmux("a_terminal_behaves_as_in_a_remote_shell", |ground| {
+    with_tmux(|ground| {
         let tmux = Tmux::beamlink(ground, &["remote", PEER]);
         let draws = "IO.write(\"\\e[H\\e[J\"); \
             spawn(fn -> Process.sleep(500); IO.puts(\"frame#{42}\") end); IO.gets(\"\")";
@@ -201,24 +198,20 @@ fn a_terminal_behaves_as_in_a_remote_shell() {
 #[test]
 #[ignore = "system"]
 fn a_process_in_pry_goes_on_when_the_shell_is_left() {
-    with_tmux(
-        "a_process_in_pry_goes_on_when_the_shell_is_left",
-        |ground| {
-            for signal_name in ["TERM", "KILL"] {
-                let tmux = Tmux::beamlink(ground, &["remote", PEER]);
-                tmux.wait(|screen| screen.contains(")1>"));
-                let pry =
-                    "spawn(fn -> Process.register(self(), :pried); IEx.Pry.pry([], __ENV__) end)";
-                ground.beam.value(pry);
-                tmux.wait(|screen| screen.contains("Allow?"));
-                tmux.types("", "y", "Enter");
-                // Since Elixir 1.19, the prompt of the new session is the usual one.
-                tmux.wait(|screen| screen.contains("pry(") || screen.matches(")1>").count() > 1);
-                signal(tmux.pid(), signal_name);
-                ground
-                    .beam
-                    .wait_until("Process.whereis(:pried)", "nil", LIMIT);
-            }
-        },
-    );
+    with_tmux(|ground| {
+        for signal_name in ["TERM", "KILL"] {
+            let tmux = Tmux::beamlink(ground, &["remote", PEER]);
+            tmux.wait(|screen| screen.contains(")1>"));
+            let pry = "spawn(fn -> Process.register(self(), :pried); IEx.Pry.pry([], __ENV__) end)";
+            ground.beam.value(pry);
+            tmux.wait(|screen| screen.contains("Allow?"));
+            tmux.types("", "y", "Enter");
+            // Since Elixir 1.19, the prompt of the new session is the usual one.
+            tmux.wait(|screen| screen.contains("pry(") || screen.matches(")1>").count() > 1);
+            signal(tmux.pid(), signal_name);
+            ground
+                .beam
+                .wait_until("Process.whereis(:pried)", "nil", LIMIT);
+        }
+    });
 }

@@ -60,7 +60,7 @@ fn signalled(tmux: &Tmux, name: &str) {
 #[test]
 #[ignore = "system"]
 fn sigterm_during_an_evaluation_is_a_failure() {
-    with_tmux("SIGTERM during an evaluation", |ground| {
+    with_tmux(|ground| {
         let code = "Process.register(self(), :code); Process.sleep(:infinity)";
         let mut remote = beamlink(ground.epmd.port(), &["remote", PEER]);
         let mut terminate = |id| {
@@ -98,38 +98,35 @@ fn all_endings(ground: &mut Target) {
 #[test]
 #[ignore = "long"]
 fn a_hundred_shells_leave_no_process_no_atom_and_no_log_line() {
-    with_tmux(
-        "a_hundred_shells_leave_no_process_no_atom_and_no_log_line",
-        |ground| {
-            const ATOMS: &str = ":erlang.system_info(:atom_count)";
-            // An evaluator that is printing crashes when its terminal goes. The report is meant for that terminal, so OTP's
-            // default handler drops it by this filter. Elixir shows no such reports by default.
-            ground.beam.value(":logger.add_handler_filter(:fixture, :remote_gl, {&:logger_filters.remote_gl/2, :stop})");
-            // Modules bring their atoms, so load them all, as a release does.
-            ground.beam.value(
-                "for app <- [:kernel, :stdlib, :elixir, :iex, :logger], Application.load(app), \
+    with_tmux(|ground| {
+        const ATOMS: &str = ":erlang.system_info(:atom_count)";
+        // An evaluator that is printing crashes when its terminal goes. The report is meant for that terminal, so OTP's
+        // default handler drops it by this filter. Elixir shows no such reports by default.
+        ground.beam.value(":logger.add_handler_filter(:fixture, :remote_gl, {&:logger_filters.remote_gl/2, :stop})");
+        // Modules bring their atoms, so load them all, as a release does.
+        ground.beam.value(
+            "for app <- [:kernel, :stdlib, :elixir, :iex, :logger], Application.load(app), \
                  do: :code.ensure_modules_loaded(Application.spec(app, :modules))",
-            );
-            // Visitors have 16 names. `proc_lib` makes the other atoms when an evaluator first fails to write.
-            ground
-                .beam
-                .value("for n <- 0..15, do: {:\"remsh#{n}@localhost\", :\"Argument__#{n}\"}");
-            // The first round adds the names in the typed lines and in the script that starts a shell.
-            ground.leaving_no_process(all_endings);
-            assert_eq!(ground.beam.log(), "[]");
-            let atoms = ground.beam.value(ATOMS);
-            ground.leaving_no_process(|ground| (0..3).for_each(|_| all_endings(ground)));
-            assert_eq!(ground.beam.value(ATOMS), atoms);
-            assert_eq!(ground.beam.log(), "[]");
-        },
-    );
+        );
+        // Visitors have 16 names. `proc_lib` makes the other atoms when an evaluator first fails to write.
+        ground
+            .beam
+            .value("for n <- 0..15, do: {:\"remsh#{n}@localhost\", :\"Argument__#{n}\"}");
+        // The first round adds the names in the typed lines and in the script that starts a shell.
+        ground.leaving_no_process(all_endings);
+        assert_eq!(ground.beam.log(), "[]");
+        let atoms = ground.beam.value(ATOMS);
+        ground.leaving_no_process(|ground| (0..3).for_each(|_| all_endings(ground)));
+        assert_eq!(ground.beam.value(ATOMS), atoms);
+        assert_eq!(ground.beam.log(), "[]");
+    });
 }
 
 /// The node gives up the connection after `net_ticktime`, and logs that, as for every peer.
 #[test]
 #[ignore = "system"]
 fn a_shell_ends_if_its_command_falls_silent() {
-    Target::ticking("a_shell_ends_if_its_command_falls_silent", |ground| {
+    Target::ticking(|ground| {
         let mut command = beamlink(ground.epmd.port(), &["remote", PEER]);
         let mut silent = None;
         ground.leaving_no_process(|ground| {

@@ -18,7 +18,7 @@ fn waiting(ground: &mut Target, flags: &[&str]) -> Child {
 
 #[test]
 fn a_command_warns_while_its_node_is_silent_and_then_goes_on() {
-    with_one("a silent node", |ground| {
+    with_one(|ground| {
         let mut child = waiting(ground, &["--timeout", "60"]);
         let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
         ground.beam.freeze();
@@ -38,7 +38,7 @@ fn a_command_warns_while_its_node_is_silent_and_then_goes_on() {
 
 #[test]
 fn slow_code_and_a_stopped_command_are_not_silence() {
-    with_one("slow code", |ground| {
+    with_one(|ground| {
         let child = waiting(ground, &[]);
         for name in ["STOP", "CONT"] {
             signal(child.id(), name);
@@ -53,7 +53,7 @@ fn slow_code_and_a_stopped_command_are_not_silence() {
 #[test]
 #[ignore = "long"]
 fn after_a_silent_minute_the_error_claims_no_cause() {
-    with_one("a silent minute", |ground| {
+    with_one(|ground| {
         let child = waiting(ground, &["--via", "env"]);
         ground.beam.freeze();
         let said = Said::of(&child.wait_with_output().unwrap());
@@ -66,7 +66,7 @@ fn after_a_silent_minute_the_error_claims_no_cause() {
 /// On a dead link, ssh does not exit at the end of its input.
 #[test]
 fn a_stuck_via_command_does_not_keep_stderr_open() {
-    with_one("a stuck via command", |ground| {
+    with_one(|ground| {
         for (stuck, is_killed) in [
             ("sleep 60", false),
             ("sleep 60", true),
@@ -90,7 +90,7 @@ fn a_stuck_via_command_does_not_keep_stderr_open() {
 /// ssh's `ControlMaster` leaves its `ProxyJump` running like this.
 #[test]
 fn what_a_via_command_leaves_running_stays() {
-    with_one("a helper of a via command", |ground| {
+    with_one(|ground| {
         let via = "sh -c '(sleep 5; echo survived >&2) >/dev/null & \"$@\"; sleep 0.3' link";
         let mut child = ground.start(&["ping", PEER, "--via", via]);
         let mut stderr = String::new();
@@ -104,7 +104,7 @@ fn what_a_via_command_leaves_running_stays() {
 #[test]
 #[ignore = "system"]
 fn a_shell_on_a_silent_node_can_be_left() {
-    with_tmux("a shell on a silent node", |ground| {
+    with_tmux(|ground| {
         for (line, keys, last) in [
             (Some("1 + 1"), &["C-c", "C-c"][..], "left the shell"),
             (None, &["C-c", "C-c"], "left the shell"),
@@ -132,7 +132,7 @@ fn a_shell_on_a_silent_node_can_be_left() {
 #[test]
 #[ignore = "system"]
 fn ctrl_c_leaves_a_command_that_is_connecting_again() {
-    with_tmux("Ctrl+C while connecting again", |ground| {
+    with_tmux(|ground| {
         let directory = tempfile::tempdir().unwrap();
         let dead = directory.path().join("dead");
         let via = format!(
@@ -153,7 +153,7 @@ fn ctrl_c_leaves_a_command_that_is_connecting_again() {
 #[test]
 #[ignore = "system"]
 fn top_marks_old_figures_and_leaves_its_last_sample() {
-    with_tmux("the last sample of top", |ground| {
+    with_tmux(|ground| {
         let mut others = ground.with_two_more();
         others[0].value("Agent.start(Enum, :to_list, [1..1_000_000], name: :large)");
         let one = Tmux::beamlink(ground, &["top", "b@localhost", "--delay", "200ms"]);

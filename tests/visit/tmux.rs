@@ -8,10 +8,10 @@ use interop::Missing;
 use crate::visit::ground::{LIMIT, Target, beamlink, with_one};
 
 /// Runs `test` with one OTP release, or says loudly that it or `tmux` is missing.
-pub(crate) fn with_tmux(name: &str, test: impl FnOnce(&mut Target)) {
+pub(crate) fn with_tmux(test: impl FnOnce(&mut Target)) {
     match Command::new("tmux").arg("-V").output() {
-        Ok(_) => with_one(name, test),
-        Err(error) => interop::skip(name, &Missing(format!("tmux: {error}"))),
+        Ok(_) => with_one(test),
+        Err(error) => Missing(format!("tmux: {error}")).skip(),
     }
 }
 

@@ -22,7 +22,7 @@ fn spawn(ground: &mut Target, name: &str, body: &str) {
 
 #[test]
 fn the_greatest_of_many_processes_are_found() {
-    with_each("the_greatest_of_many_processes_are_found", |ground| {
+    with_each(|ground| {
         spawn(ground, "App.Deaf", "Process.sleep(:infinity)");
         ground.beam.value("Enum.each(1..777, &send(App.Deaf, &1))");
         ground
@@ -61,41 +61,38 @@ fn the_greatest_of_many_processes_are_found() {
 #[test]
 #[ignore = "system"]
 fn a_full_connection_is_shown_with_the_processes_that_wait_for_it() {
-    with_tmux(
-        "a_full_connection_is_shown_with_the_processes_that_wait_for_it",
-        |ground| {
-            let slow = BeamOptions::new(&ground.otp, "slow@localhost", COOKIE, ground.epmd.port());
-            let slow = BeamNode::start(slow).unwrap();
-            assert_eq!(ground.beam.value("Node.connect(:slow@localhost)"), "true");
-            let sends = "Enum.each(Stream.interval(5), fn _ -> send({:nobody, :slow@localhost}, <<0::400_000>>) end)";
-            spawn(ground, ":sender", sends);
-            let peer = load(ground)["peers"][0].take();
-            let sent = peer["sent_bytes_per_second"].as_u64().unwrap();
-            assert!((50_000..100_000_000).contains(&sent), "{peer}");
-            ground.beam.wait_until(MONITOR, ":undefined", LIMIT);
+    with_tmux(|ground| {
+        let slow = BeamOptions::new(&ground.otp, "slow@localhost", COOKIE, ground.epmd.port());
+        let slow = BeamNode::start(slow).unwrap();
+        assert_eq!(ground.beam.value("Node.connect(:slow@localhost)"), "true");
+        let sends = "Enum.each(Stream.interval(5), fn _ -> send({:nobody, :slow@localhost}, <<0::400_000>>) end)";
+        spawn(ground, ":sender", sends);
+        let peer = load(ground)["peers"][0].take();
+        let sent = peer["sent_bytes_per_second"].as_u64().unwrap();
+        assert!((50_000..100_000_000).contains(&sent), "{peer}");
+        ground.beam.wait_until(MONITOR, ":undefined", LIMIT);
 
-            let tmux = Tmux::beamlink(ground, &["top", PEER, "--delay", "200ms"]);
-            tmux.types("Quit", "", "F5");
-            slow.freeze();
-            let is_sender = |line: &str| {
-                let words = line.split_whitespace().skip(1);
-                words.eq(["sender", "slow@localhost", "suspended"])
-            };
-            tmux.wait(|screen| screen.lines().any(is_sender));
-            let peer = load(ground)["peers"][0].take();
-            assert!(peer["waiting_bytes"].as_u64() > Some(50_000), "{peer}");
-            slow.thaw();
-            tmux.wait(|screen| screen.contains(" 0 suspended"));
-            tmux.press("q");
-            tmux.wait_ended();
-        },
-    );
+        let tmux = Tmux::beamlink(ground, &["top", PEER, "--delay", "200ms"]);
+        tmux.types("Quit", "", "F5");
+        slow.freeze();
+        let is_sender = |line: &str| {
+            let words = line.split_whitespace().skip(1);
+            words.eq(["sender", "slow@localhost", "suspended"])
+        };
+        tmux.wait(|screen| screen.lines().any(is_sender));
+        let peer = load(ground)["peers"][0].take();
+        assert!(peer["waiting_bytes"].as_u64() > Some(50_000), "{peer}");
+        slow.thaw();
+        tmux.wait(|screen| screen.contains(" 0 suspended"));
+        tmux.press("q");
+        tmux.wait_ended();
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn the_system_monitor_stays_with_its_owner() {
-    with_tmux("the_system_monitor_stays_with_its_owner", |ground| {
+    with_tmux(|ground| {
         spawn(ground, ":owner", "Process.sleep(:infinity)");
         let take =
             format!(":erlang.system_monitor(Process.whereis(:owner), [:busy_port]); {MONITOR}");
@@ -126,36 +123,33 @@ fn the_system_monitor_stays_with_its_owner() {
 #[test]
 #[ignore = "system"]
 fn a_process_of_any_node_is_opened_beside_a_frozen_node() {
-    with_tmux(
-        "a_process_of_any_node_is_opened_beside_a_frozen_node",
-        |ground| {
-            let mut others = ground.with_two_more();
-            others[0].value("Fixture.Incident.plant(:binaries); Fixture.Incident.plant(:table)");
-            let tmux = Tmux::beamlink(ground, &["top", PEER, "--all", "--delay", "200ms"]);
-            let has = |screen: &str, words: &[&str]| {
-                let has_all = |line: &str| words.iter().all(|word| line.contains(word));
-                screen.lines().any(has_all)
-            };
-            tmux.wait(|screen| screen.matches("schedulers").count() == 3);
-            others[1].freeze();
-            tmux.press("b");
-            tmux.wait(|screen| has(screen, &["b@localhost", "hoarder", "100 MB"]));
-            tmux.press("Enter");
-            tmux.wait(|screen| has(screen, &["Process", "hoarder", "on b@localhost"]));
-            tmux.press("e");
-            tmux.wait(|screen| has(screen, &["b@localhost", "sessions", "collector"]));
-            tmux.wait(|screen| has(screen, &["c@localhost", "does not answer"]));
-            others[1].thaw();
-            tmux.press("q");
-            tmux.wait_ended();
-        },
-    );
+    with_tmux(|ground| {
+        let mut others = ground.with_two_more();
+        others[0].value("Fixture.Incident.plant(:binaries); Fixture.Incident.plant(:table)");
+        let tmux = Tmux::beamlink(ground, &["top", PEER, "--all", "--delay", "200ms"]);
+        let has = |screen: &str, words: &[&str]| {
+            let has_all = |line: &str| words.iter().all(|word| line.contains(word));
+            screen.lines().any(has_all)
+        };
+        tmux.wait(|screen| screen.matches("schedulers").count() == 3);
+        others[1].freeze();
+        tmux.press("b");
+        tmux.wait(|screen| has(screen, &["b@localhost", "hoarder", "100 MB"]));
+        tmux.press("Enter");
+        tmux.wait(|screen| has(screen, &["Process", "hoarder", "on b@localhost"]));
+        tmux.press("e");
+        tmux.wait(|screen| has(screen, &["b@localhost", "sessions", "collector"]));
+        tmux.wait(|screen| has(screen, &["c@localhost", "does not answer"]));
+        others[1].thaw();
+        tmux.press("q");
+        tmux.wait_ended();
+    });
 }
 
 #[test]
 #[ignore = "system, alone"]
 fn an_idle_node_is_shown_as_idle() {
-    with_each("an_idle_node_is_shown_as_idle", |ground| {
+    with_each(|ground| {
         ground
             .beam
             .value("Enum.each(1..50_000, fn _ -> spawn(Process, :sleep, [:infinity]) end)");

@@ -11,8 +11,8 @@ const ECHO: &str = "Fixture.Incident.echo/1";
 const WORD: &str = ":erlang.system_info(:trace_control_word)";
 
 /// Runs `test` on each release that has trace sessions. The others must say that they have none.
-fn with_sessions(name: &str, mut test: impl FnMut(&mut Target)) {
-    with_each(name, |ground| {
+fn with_sessions(mut test: impl FnMut(&mut Target)) {
+    with_each(|ground| {
         ground.beam.value("Code.ensure_loaded(Fixture.Incident)");
         if ground.beam.has_feature(27, "trace sessions") {
             return test(ground);
@@ -67,7 +67,7 @@ fn assert_lines(text: &str, parts: &[&str]) {
 
 #[test]
 fn calls_are_printed_by_two_traces_at_once() {
-    with_sessions("calls_are_printed_by_two_traces_at_once", |ground| {
+    with_sessions(|ground| {
         let plain = start(ground, &[ECHO, "--count", "4", "--json"]);
         let full = start(ground, &[ECHO, "--count", "4", "--args"]);
         ground.beam.value(
@@ -122,7 +122,7 @@ fn calls_are_printed_by_two_traces_at_once() {
 
 #[test]
 fn a_printed_pid_selects_the_process_and_the_argument() {
-    with_sessions("a trace with a printed pid", |ground| {
+    with_sessions(|ground| {
         let pid = ground
             .beam
             .value("elem(Agent.start(fn -> 0 end, name: :it), 1)");
@@ -138,7 +138,7 @@ fn a_printed_pid_selects_the_process_and_the_argument() {
 
 #[test]
 fn each_call_of_a_burst_is_printed_or_counted() {
-    with_sessions("each_call_of_a_burst_is_printed_or_counted", |ground| {
+    with_sessions(|ground| {
         let burst = "Enum.each(List.duplicate(1, 5000), &Fixture.Incident.echo/1)";
         let run = |ground: &mut Target, words: &[&str]| {
             let child = start(ground, words);
@@ -166,7 +166,7 @@ fn each_call_of_a_burst_is_printed_or_counted() {
 
 #[test]
 fn ctrl_c_prints_the_unread_calls() {
-    with_sessions("ctrl_c_prints_the_unread_calls", |ground| {
+    with_sessions(|ground| {
         let child = start(ground, &[ECHO, "--count", "99"]);
         signal(child.id(), "STOP");
         ground
@@ -185,7 +185,7 @@ fn ctrl_c_prints_the_unread_calls() {
 
 #[test]
 fn filters_select_calls() {
-    with_sessions("filters_select_calls", |ground| {
+    with_sessions(|ground| {
         ground.beam.value(
             "Process.register(spawn(fn -> receive do: (:go -> Fixture.Incident.echo(:own)) end), \
              :chosen)",
@@ -220,7 +220,7 @@ fn filters_select_calls() {
 
 #[test]
 fn a_module_is_traced_until_it_is_reloaded() {
-    with_sessions("a_module_is_traced_until_it_is_reloaded", |ground| {
+    with_sessions(|ground| {
         ground.beam.value("Code.ensure_loaded(:calendar)");
         let child = start(ground, &["Fixture.Incident", "calendar:is_leap_year"]);
         ground.beam.value(
@@ -235,7 +235,7 @@ fn a_module_is_traced_until_it_is_reloaded() {
 
 #[test]
 fn all_traces_each_node() {
-    with_sessions("all_traces_each_node", |ground| {
+    with_sessions(|ground| {
         let mut others = ground.with_two_more();
         for node in &mut others {
             node.value("Code.ensure_loaded(Fixture.Incident)");
@@ -250,55 +250,51 @@ fn all_traces_each_node() {
 #[test]
 #[ignore = "long"]
 fn a_hot_function_costs_little_memory_and_nothing_is_left() {
-    with_sessions(
-        "a_hot_function_costs_little_memory_and_nothing_is_left",
-        |ground| {
-            ground.beam.value(
-                "Fixture.Witness.start(:traced); \
+    with_sessions(|ground| {
+        ground.beam.value(
+            "Fixture.Witness.start(:traced); \
              :erlang.trace_pattern({Fixture.Incident, :echo, 1}, true, [:call_count])",
-            );
-            let spin = "for _ <- 1..8, do: spawn(Fixture.Incident, :spin, [Enum.to_list(1..100)])";
-            ground
-                .beam
-                .value(&format!(":persistent_term.put(:hot, ({spin}))"));
-            let peak = "Enum.max(for _ <- 1..100, do: (Process.sleep(10); :erlang.memory(:total)))";
-            let before: u64 = ground.beam.value(peak).parse().unwrap();
-            assert_eq!(output(start(ground, &[ECHO])).lines().count(), 10);
-            let many = [ECHO, "--args", "--count", "99999999"];
-            // Nobody reads the first, and the second is frozen, so only the node can stop it.
-            let mut children = [
-                start(ground, &many),
-                start(ground, &[ECHO, "-c", "9999", "-d", "3s"]),
-                start(ground, &["Fixture.Incident", "--exceptions"]),
-            ];
-            signal(children[1].id(), "STOP");
-            let during: u64 = ground.beam.value(peak).parse().unwrap();
-            assert!(during < before + 10_000_000, "{before} to {during}");
-            children[0].kill().unwrap();
-            children[2].kill().unwrap();
-            ground.beam.wait_until("Fixture.Witness.jobs()", "0", LIMIT);
-            for child in &mut children {
-                child.kill().unwrap();
-                child.wait().unwrap();
-            }
-            let count = ":erlang.trace_info({Fixture.Incident, :echo, 1}, :call_count)";
-            assert_eq!(
-                ground.beam.value(&format!("elem({count}, 1) > 1_000_000")),
-                "true"
-            );
-            ground
-                .beam
-                .value("Enum.each(:persistent_term.get(:hot), &Process.exit(&1, :kill))");
-            assert_eq!(ground.beam.value("Fixture.Witness.changes()"), "[]");
-        },
-    );
+        );
+        let spin = "for _ <- 1..8, do: spawn(Fixture.Incident, :spin, [Enum.to_list(1..100)])";
+        ground
+            .beam
+            .value(&format!(":persistent_term.put(:hot, ({spin}))"));
+        let peak = "Enum.max(for _ <- 1..100, do: (Process.sleep(10); :erlang.memory(:total)))";
+        let before: u64 = ground.beam.value(peak).parse().unwrap();
+        assert_eq!(output(start(ground, &[ECHO])).lines().count(), 10);
+        let many = [ECHO, "--args", "--count", "99999999"];
+        // Nobody reads the first, and the second is frozen, so only the node can stop it.
+        let mut children = [
+            start(ground, &many),
+            start(ground, &[ECHO, "-c", "9999", "-d", "3s"]),
+            start(ground, &["Fixture.Incident", "--exceptions"]),
+        ];
+        signal(children[1].id(), "STOP");
+        let during: u64 = ground.beam.value(peak).parse().unwrap();
+        assert!(during < before + 10_000_000, "{before} to {during}");
+        children[0].kill().unwrap();
+        children[2].kill().unwrap();
+        ground.beam.wait_until("Fixture.Witness.jobs()", "0", LIMIT);
+        for child in &mut children {
+            child.kill().unwrap();
+            child.wait().unwrap();
+        }
+        let count = ":erlang.trace_info({Fixture.Incident, :echo, 1}, :call_count)";
+        assert_eq!(
+            ground.beam.value(&format!("elem({count}, 1) > 1_000_000")),
+            "true"
+        );
+        ground
+            .beam
+            .value("Enum.each(:persistent_term.get(:hot), &Process.exit(&1, :kill))");
+        assert_eq!(ground.beam.value("Fixture.Witness.changes()"), "[]");
+    });
 }
 
 #[test]
 #[ignore = "long"]
 fn large_arguments_do_not_add_up_to_the_heap_limit() {
-    let name = "large_arguments_do_not_add_up_to_the_heap_limit";
-    with_sessions(name, |ground| {
+    with_sessions(|ground| {
         let spin = "spawn(Fixture.Incident, :spin, [Enum.to_list(1..200_000)])";
         ground.beam.value(spin);
         let child = start(ground, &[ECHO, "--args", "-c", "50", "-d", "60s"]);

@@ -24,42 +24,39 @@ const ROUND: &[&[&str]] = &[
 #[test]
 #[ignore = "long"]
 fn a_thousand_commands_burn_no_atom_and_are_no_nodeup() {
-    with_each(
-        "a_thousand_commands_burn_no_atom_and_are_no_nodeup",
-        |ground| {
-            let round = |ground: &Target| {
-                for words in ROUND {
-                    let said = ground.command(words, "");
-                    assert_eq!(said.status, Some(0), "{words:?}: {said:?}");
-                }
-            };
-            ground.beam.value(
-                "spawn(fn -> Process.register(self(), :monitor); :net_kernel.monitor_nodes(true); \
+    with_each(|ground| {
+        let round = |ground: &Target| {
+            for words in ROUND {
+                let said = ground.command(words, "");
+                assert_eq!(said.status, Some(0), "{words:?}: {said:?}");
+            }
+        };
+        ground.beam.value(
+            "spawn(fn -> Process.register(self(), :monitor); :net_kernel.monitor_nodes(true); \
              receive do :never -> :ok end end); :ok",
-            );
-            // The node keeps the atoms of the 16 names that visits have, some of which may come up late.
-            ground
-                .beam
-                .value(r#"for n <- 0..15, do: :"remsh#{n}@localhost""#);
-            for _ in 0..5 {
-                round(ground);
-            }
-            let atoms = "(for _ <- 1..2, do: :erlang.system_info(:atom_count)) |> List.last()";
-            let before: i64 = ground.beam.value(atoms).parse().unwrap();
-            for _ in 0..100 {
-                round(ground);
-            }
-            let heard = "Process.info(Process.whereis(:monitor), :messages)";
-            assert_eq!(ground.beam.value(heard), "{:messages, []}");
-            let after: i64 = ground.beam.value(atoms).parse().unwrap();
-            assert!(
-                (after - before).abs() <= 5,
-                "{before} atoms before, {after} after"
-            );
-            assert_eq!(ground.beam.value("Node.list(:connected)"), "[]");
-            assert_eq!(ground.beam.log(), "[]");
-        },
-    );
+        );
+        // The node keeps the atoms of the 16 names that visits have, some of which may come up late.
+        ground
+            .beam
+            .value(r#"for n <- 0..15, do: :"remsh#{n}@localhost""#);
+        for _ in 0..5 {
+            round(ground);
+        }
+        let atoms = "(for _ <- 1..2, do: :erlang.system_info(:atom_count)) |> List.last()";
+        let before: i64 = ground.beam.value(atoms).parse().unwrap();
+        for _ in 0..100 {
+            round(ground);
+        }
+        let heard = "Process.info(Process.whereis(:monitor), :messages)";
+        assert_eq!(ground.beam.value(heard), "{:messages, []}");
+        let after: i64 = ground.beam.value(atoms).parse().unwrap();
+        assert!(
+            (after - before).abs() <= 5,
+            "{before} atoms before, {after} after"
+        );
+        assert_eq!(ground.beam.value("Node.list(:connected)"), "[]");
+        assert_eq!(ground.beam.log(), "[]");
+    });
 }
 
 /// Libraries that watch hidden nodes exclude these names: Cachex, libring and Swarm by `~r/^remsh.*$/`.
@@ -74,7 +71,7 @@ fn is_a_name_of_visits(node: &str) -> bool {
 
 #[test]
 fn visits_have_one_of_sixteen_names() {
-    with_each("visits_have_one_of_sixteen_names", |ground| {
+    with_each(|ground| {
         let shared = &*ground;
         // More than one at a time: two handshakes under one name make the node log an error.
         std::thread::scope(|scope| {
@@ -105,7 +102,7 @@ fn visits_have_one_of_sixteen_names() {
 fn a_visit_leaves_the_names_of_others_alone() {
     // The visits of this host claim a name for the name of a node, so no other test may have it.
     const PEER: &str = "crowded@localhost";
-    with_each_named("a_visit_leaves_the_names_of_others_alone", PEER, |ground| {
+    with_each_named(PEER, |ground| {
         let tokio = tokio::runtime::Runtime::new().unwrap();
         let epmd = PeerAddress::Epmd(ground.epmd.port());
         let connected = |number: u32| {

@@ -23,7 +23,7 @@ fn start(ground: &Target, code: &str, stdout: fn() -> Stdio) -> [Child; 3] {
 
 #[test]
 fn short_code_finishes_without_a_reader() {
-    with_one("short code without a reader", |ground| {
+    with_one(|ground| {
         let full = || File::create("/dev/full").unwrap().into();
         let code = "for i <- 1..20, do: (IO.puts(i); Process.sleep(5)); \
             Agent.update(:finished, & &1 + 1)";
@@ -43,7 +43,7 @@ fn short_code_finishes_without_a_reader() {
 
 #[test]
 fn code_that_is_stopped_for_lack_of_a_reader_is_status_19() {
-    with_one("endless code without a reader", |ground| {
+    with_one(|ground| {
         ground.leaving_no_process(|ground| {
             let code = "for i <- Stream.interval(20), do: IO.puts(i)";
             for child in start(ground, code, closed_pipe) {

@@ -79,7 +79,7 @@ fn relays(ground: &mut Target, programs: &str, place: impl Fn(&str) -> PathBuf, 
 fn bash_or_else_a_vm_relays_and_nothing_is_left() {
     // The far end must see the files of the node, so this needs the release of this host.
     let ground = Otp::host().and_then(|otp| Target::of(&otp, PEER));
-    on_ground("the relays", ground, |mut ground| {
+    on_ground(ground, |mut ground| {
         let place = |program: &str| find(program).unwrap();
         relays(&mut ground, "sh id cat dd bash", place, "/dev/tcp");
         relays(&mut ground, "sh id cat tr", place, "beam.smp");
@@ -90,8 +90,8 @@ fn bash_or_else_a_vm_relays_and_nothing_is_left() {
 #[ignore = "system"]
 fn busybox_relays_and_nothing_is_left() {
     let busybox = find("busybox").ok_or_else(|| Missing("busybox is not installed".into()));
-    on_ground("BusyBox", busybox, |busybox| {
-        with_one("BusyBox", |ground| {
+    on_ground(busybox, |busybox| {
+        with_one(|ground| {
             relays(ground, "sh id cat dd nc", |_| busybox.clone(), "exec 3<&0");
         });
     });
@@ -99,7 +99,7 @@ fn busybox_relays_and_nothing_is_left() {
 
 #[test]
 fn all_nodes_are_reached_through_a_second_shell_and_a_banner() {
-    with_one("--via with --all", |ground| {
+    with_one(|ground| {
         let others = ground.with_two_more();
         let run = |words: &[&str], status, part| {
             expect(bare(ground, words).args(["--via", LIKE_SSH]), status, part).stdout
@@ -127,7 +127,7 @@ fn all_nodes_are_reached_through_a_second_shell_and_a_banner() {
 #[test]
 #[ignore = "system"]
 fn the_command_can_ask_on_the_terminal_and_outlives_ctrl_c() {
-    with_tmux("a password for --via", |ground| {
+    with_tmux(|ground| {
         let asks = "printf Password: >&2; read it </dev/tty && [ $it = sesame ] &&";
         for signals in ["--default-signal", "--ignore-signal=TTIN,TTOU"] {
             let mut remote = Command::new("env");
@@ -152,7 +152,7 @@ fn the_command_can_ask_on_the_terminal_and_outlives_ctrl_c() {
 
 #[test]
 fn a_printed_command_names_the_node_and_the_way_but_no_secret() {
-    with_one("a remedy with --via", |ground| {
+    with_one(|ground| {
         ground.beam.value(
             "for {own, other} <- [one: :two, two: :one], do: Process.register(spawn(fn -> \
              receive do _ -> GenServer.call(other, :x, :infinity) end end), own); send(:one, :go)",

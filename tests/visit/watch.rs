@@ -54,7 +54,7 @@ impl Drop for Watch {
 
 #[test]
 fn problems_begin_and_end_and_spikes_are_named() {
-    with_each("problems_begin_and_end_and_spikes_are_named", |ground| {
+    with_each(|ground| {
         let watch = Watch::start(ground, &["--json"]);
         watch.until(&[r#""event":"watching""#]);
         for _ in 0..3 {
@@ -81,7 +81,7 @@ fn problems_begin_and_end_and_spikes_are_named() {
 #[test]
 #[ignore = "system"]
 fn the_holder_of_a_spike_of_binaries_is_named() {
-    with_each("the_holder_of_a_spike_of_binaries_is_named", |ground| {
+    with_each(|ground| {
         let mut spike_of = |name: &str, megabytes: u32| {
             let watch = Watch::start(ground, &[]);
             watch.until(&["watching"]);
@@ -101,65 +101,59 @@ fn the_holder_of_a_spike_of_binaries_is_named() {
 #[test]
 #[ignore = "system"]
 fn a_watch_leaves_the_last_account_and_survives_a_restart() {
-    with_each(
-        "a_watch_leaves_the_last_account_and_survives_a_restart",
-        |ground| {
-            let mut others = ground.with_two_more();
-            let watch = Watch::start(ground, &["--all", "--via", "/usr/bin/env"]);
-            for _ in 0..3 {
-                watch.until(&["watching"]);
-            }
-            others[1].value("Process.unregister(:echo)");
-            watch.until(&["c@localhost", "begin", "no process has the name echo"]);
-            drop(others.remove(0));
-            watch.until(&["b@localhost", "down"]);
-            watch.until(&["Last account of b@localhost, at 20"]);
-            watch.until(&["b@localhost", "Memory"]);
-            watch.until(&[PEER, "begin", "the node b@localhost is not connected"]);
-            let mut again = BeamNode::start(ground.beam_options("b@localhost")).unwrap();
-            watch.until(&["watching", "b@localhost, OTP"]);
-            again.value("Node.connect(:app@localhost)");
-            watch.until(&[PEER, "end", "the node b@localhost is not connected"]);
-            assert_eq!(watch.stop(), Some(0));
-        },
-    );
+    with_each(|ground| {
+        let mut others = ground.with_two_more();
+        let watch = Watch::start(ground, &["--all", "--via", "/usr/bin/env"]);
+        for _ in 0..3 {
+            watch.until(&["watching"]);
+        }
+        others[1].value("Process.unregister(:echo)");
+        watch.until(&["c@localhost", "begin", "no process has the name echo"]);
+        drop(others.remove(0));
+        watch.until(&["b@localhost", "down"]);
+        watch.until(&["Last account of b@localhost, at 20"]);
+        watch.until(&["b@localhost", "Memory"]);
+        watch.until(&[PEER, "begin", "the node b@localhost is not connected"]);
+        let mut again = BeamNode::start(ground.beam_options("b@localhost")).unwrap();
+        watch.until(&["watching", "b@localhost, OTP"]);
+        again.value("Node.connect(:app@localhost)");
+        watch.until(&[PEER, "end", "the node b@localhost is not connected"]);
+        assert_eq!(watch.stop(), Some(0));
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn one_inspection_names_spikes_and_leaves_the_system_monitor_to_its_owner() {
-    with_each(
-        "one_inspection_names_spikes_and_leaves_the_system_monitor_to_its_owner",
-        |ground| {
-            ground.beam.value("Fixture.Incident.plant(:spikes)");
-            let names_export = |ground: &Target| {
-                let said = ground.command(&["inspect", PEER, "--json"], "").stdout;
-                let is_named =
-                    said.contains("Fixture.Incident.export/0 <0.") && said.contains("large_heap");
-                assert_ne!(is_named, said.contains("short spikes"), "{said}");
-                is_named
-            };
-            assert!(names_export(ground));
-            ground
-                .beam
-                .wait_until(":erlang.system_monitor()", ":undefined", LIMIT);
-            ground
-                .beam
-                .value(":erlang.system_monitor(spawn(Fixture.Incident, :hold, []), [:busy_port])");
-            let monitor = ground.beam.value(":erlang.system_monitor()");
-            let has_sessions = ground
-                .beam
-                .has_feature(28, "system monitors in trace sessions");
-            assert_eq!(names_export(ground), has_sessions);
-            assert_eq!(ground.beam.value(":erlang.system_monitor()"), monitor);
-        },
-    );
+    with_each(|ground| {
+        ground.beam.value("Fixture.Incident.plant(:spikes)");
+        let names_export = |ground: &Target| {
+            let said = ground.command(&["inspect", PEER, "--json"], "").stdout;
+            let is_named =
+                said.contains("Fixture.Incident.export/0 <0.") && said.contains("large_heap");
+            assert_ne!(is_named, said.contains("short spikes"), "{said}");
+            is_named
+        };
+        assert!(names_export(ground));
+        ground
+            .beam
+            .wait_until(":erlang.system_monitor()", ":undefined", LIMIT);
+        ground
+            .beam
+            .value(":erlang.system_monitor(spawn(Fixture.Incident, :hold, []), [:busy_port])");
+        let monitor = ground.beam.value(":erlang.system_monitor()");
+        let has_sessions = ground
+            .beam
+            .has_feature(28, "system monitors in trace sessions");
+        assert_eq!(names_export(ground), has_sessions);
+        assert_eq!(ground.beam.value(":erlang.system_monitor()"), monitor);
+    });
 }
 
 #[test]
 #[ignore = "system"]
 fn a_watch_that_ends_beside_a_frozen_node_fails() {
-    with_one("a watch beside a frozen node", |ground| {
+    with_one(|ground| {
         let mut watch = Watch::start(ground, &[]);
         watch.until(&["watching"]);
         ground.beam.freeze();
@@ -174,7 +168,7 @@ fn a_watch_that_ends_beside_a_frozen_node_fails() {
 #[test]
 #[ignore = "system"]
 fn a_flood_of_events_does_not_fill_a_mailbox() {
-    with_each("a flood of heap events", |ground| {
+    with_each(|ground| {
         let watch = Watch::start(ground, &[]);
         watch.until(&["watching"]);
         let longest = ground.beam.value("Fixture.Incident.collect_often(100_000)");
@@ -185,29 +179,25 @@ fn a_flood_of_events_does_not_fill_a_mailbox() {
 
 #[test]
 fn a_baseline_shows_a_child_that_was_not_restarted() {
-    with_each(
-        "a_baseline_shows_a_child_that_was_not_restarted",
-        |ground| {
-            ground.beam.value(
-                "child = Supervisor.child_spec({Fixture.Incident, name: :consumer}, \
+    with_each(|ground| {
+        ground.beam.value(
+            "child = Supervisor.child_spec({Fixture.Incident, name: :consumer}, \
              restart: :temporary); \
              {:ok, pid} = Supervisor.start_link([child], strategy: :one_for_one, name: :boss); \
              Process.unlink(pid)",
-            );
-            let file = tempfile::NamedTempFile::new().unwrap();
-            let earlier = ground.command(&["inspect", PEER, "--json", "--interval", "1s"], "");
-            std::fs::write(&file, earlier.stdout).unwrap();
-            ground.beam.value("GenServer.stop(:consumer)");
-            let (status, value) =
-                report(ground, &[PEER, "--baseline", file.path().to_str().unwrap()]);
-            let stopped = serde_json::json!([
-                {"what": "process", "name": "consumer"},
-                {"what": "child", "name": "Fixture.Incident.init/1", "supervisor": "boss"},
-            ]);
-            assert_eq!(
-                (status, &value["baseline"][0]["stopped"]),
-                (Some(0), &stopped)
-            );
-        },
-    );
+        );
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let earlier = ground.command(&["inspect", PEER, "--json", "--interval", "1s"], "");
+        std::fs::write(&file, earlier.stdout).unwrap();
+        ground.beam.value("GenServer.stop(:consumer)");
+        let (status, value) = report(ground, &[PEER, "--baseline", file.path().to_str().unwrap()]);
+        let stopped = serde_json::json!([
+            {"what": "process", "name": "consumer"},
+            {"what": "child", "name": "Fixture.Incident.init/1", "supervisor": "boss"},
+        ]);
+        assert_eq!(
+            (status, &value["baseline"][0]["stopped"]),
+            (Some(0), &stopped)
+        );
+    });
 }

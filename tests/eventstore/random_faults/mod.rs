@@ -31,7 +31,7 @@ const OF_STAND_IN: &[Fault] = &[Sigterm, Sigkill, Pause, Partition, Crashes];
 #[ignore = "system"]
 fn no_event_is_lost_in_a_short_run() {
     if let Err(missing) = run(1, 3, OF_STAND_IN) {
-        interop::skip("no_event_is_lost_in_a_short_run", &missing);
+        missing.skip();
     }
 }
 
@@ -39,16 +39,15 @@ fn no_event_is_lost_in_a_short_run() {
 #[test]
 #[ignore = "long"]
 fn no_event_is_lost_by_the_real_exesdb() {
-    let name = "no_event_is_lost_by_the_real_exesdb";
     if !EventStore::is_chosen() {
-        return interop::skip_even_in_ci(name, &EventStore::missing());
+        return EventStore::missing().skip_even_in_ci();
     }
     let random = u32::from(rand::random::<u16>());
     let seeds = std::env::var("FAULT_SEED").unwrap_or(format!("{random},{}", random + 1));
     for seed in seeds.split(',').map(|seed| seed.parse::<u64>().unwrap()) {
         let count = if seed % 2 == 0 { 5 } else { 3 };
         if let Err(missing) = run(seed, count, &[OF_STAND_IN, &[FullDisk, Snapshot]].concat()) {
-            return interop::skip(name, &missing);
+            return missing.skip();
         }
     }
 }

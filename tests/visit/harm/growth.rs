@@ -9,7 +9,7 @@ use crate::visit::job::visit;
 
 #[test]
 fn a_process_with_many_monitors_is_seen_to_grow() {
-    with_each("large processes grow", |ground| {
+    with_each(|ground| {
         ground.beam.value(
             "stuck = spawn(Process, :sleep, [:infinity]); \
              monitor = fn -> Enum.each(1..150_000, fn _ -> Process.monitor(stuck) end) end; \

@@ -59,7 +59,7 @@ fn inspections_do_not_enlarge_supervisors() {
 #[test]
 #[ignore = "system"]
 fn a_crash_loop_is_found_among_more_busy_supervisors_than_are_asked() {
-    with_each("a crash loop among busy supervisors", |ground| {
+    with_each(|ground| {
         ground.beam.value("Fixture.Extreme.start(:supervisors)");
         ground.beam.value("Fixture.Incident.plant(:crash_loop)");
         let said = ground.command(&["inspect", PEER, "--json"], "").stdout;
@@ -72,7 +72,7 @@ fn a_crash_loop_is_found_among_more_busy_supervisors_than_are_asked() {
 #[test]
 #[ignore = "system"]
 fn a_process_that_is_named_is_measured_whatever_its_mailbox() {
-    with_each("a named process with a huge mailbox", |ground| {
+    with_each(|ground| {
         let flood = "pid = spawn(Process, :sleep, [:infinity]); Process.register(pid, :flooded); \
             Enum.each(1..1_100_000, &send(pid, &1)); elem(Process.info(pid, :memory), 1)";
         let bytes = ground.beam.value(flood);
@@ -141,7 +141,7 @@ fn harm_run(extreme: &str, alone: &[Command], rounds: usize) {
     let mut failures = Vec::new();
     for otp in Otp::each() {
         let twins = otp.and_then(|otp| Ok((Twins::start(&otp, extreme)?, otp.version())));
-        on_ground(extreme, twins, |(mut twins, version)| {
+        on_ground(twins, |(mut twins, version)| {
             let case = format!("{extreme} on OTP {version}, seed {}", seed());
             let own_seed = case
                 .bytes()
@@ -215,7 +215,7 @@ fn round(
 #[test]
 #[ignore = "long"]
 fn a_node_that_reloads_code_survives_a_thousand_inspections() {
-    with_each("a thousand inspections", |ground| {
+    with_each(|ground| {
         if !ground.beam.has_feature(28, "monitors in trace sessions") {
             return;
         }

@@ -8,7 +8,7 @@ use crate::visit::ground::{PEER, with_each, with_one};
 
 #[test]
 fn a_timeout_leaves_the_first_sample() {
-    with_one("a_timeout_leaves_the_first_sample", |ground| {
+    with_one(|ground| {
         // A node that has loaded the probe's modules needs little time for a sample.
         ground.command(&["top", PEER, "--delay", "100ms"], "");
         let words = [
@@ -50,22 +50,18 @@ fn a_timeout_leaves_the_first_sample() {
 #[test]
 #[ignore = "long"]
 fn a_starved_node_gives_notes_and_its_totals() {
-    with_each("a starved node", |ground| {
+    with_each(|ground| {
         ground.command(&["top", PEER, "--delay", "100ms"], "");
         ground.beam.value("Fixture.Extreme.start(:processes)");
         ground.beam.value("Fixture.Extreme.start(:quota)");
         let pid = ground.beam.value("String.to_integer(System.pid())");
-        on_ground(
-            "a starved node",
-            Quota::set(pid.parse().unwrap(), 3),
-            |_quota| {
-                let said = ground.command(&["inspect", PEER, "--timeout", "30s"], "");
-                assert_eq!(said.status, Some(16), "{said:?}");
-                assert!(said.stderr.contains("is slow: after"), "{said:?}");
-                for part in ["sent only its totals", "MB used", "MB, binaries"] {
-                    assert!(said.stdout.contains(part), "{part}: {said:?}");
-                }
-            },
-        );
+        on_ground(Quota::set(pid.parse().unwrap(), 3), |_quota| {
+            let said = ground.command(&["inspect", PEER, "--timeout", "30s"], "");
+            assert_eq!(said.status, Some(16), "{said:?}");
+            assert!(said.stderr.contains("is slow: after"), "{said:?}");
+            for part in ["sent only its totals", "MB used", "MB, binaries"] {
+                assert!(said.stdout.contains(part), "{part}: {said:?}");
+            }
+        });
     });
 }
