@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 
 use beamlink::otp::chardata;
+use beamlink::otp::io_request::{self, IoRequest, Wanted, error};
 use beamlink::term::{Atom, Pid, Term};
 
 use super::text::plain;
@@ -151,12 +152,9 @@ impl Leader {
 
     /// Handles a message to the group leader. `size` is that of the terminal, if there is one.
     pub(super) fn message(&mut self, message: Term, size: Option<Size>) -> Vec<Effect> {
-        let Some([head, Term::Pid(from), reply_as, request]) = message.as_tuple() else {
+        let Some((from, reply_as, request)) = io_request::parts(&message) else {
             return Vec::new();
         };
-        if head.as_atom() != Some("io_request") {
-            return Vec::new();
-        }
         self.last += 1;
         let open = Request {
             from: from.clone(),
@@ -295,14 +293,8 @@ impl Leader {
     }
 
     fn begin(&mut self, job: Job, request: &Term, size: Option<Size>) -> Vec<Effect> {
-        let whole = [request.clone()];
-        let parts = request.as_tuple().unwrap_or(&whole);
-        let (head, rest) = match parts.split_first() {
-            Some((head, rest)) => (head.as_atom().unwrap_or_default(), rest),
-            None => ("", parts),
-        };
-        let reply = match (head, rest) {
-            ("requests", [Term::List(requests)]) => {
+        let reply = match IoRequest::of(request) {
+            IoRequest::Requests(requests) => {
                 if let Some(open) = self.open.get_mut(&job) {
                     for request in requests.iter().rev() {
                         open.others.push_front(request.clone());
@@ -310,44 +302,39 @@ impl Leader {
                 }
                 ok()
             }
-            ("put_chars", [encoding, chars]) => match text(encoding, chars) {
-                Some(text) => return vec![Effect::Print(job, text)],
-                None => error("put_chars"),
-            },
-            (
-                "put_chars",
-                [
-                    _,
-                    Term::Atom(module),
-                    Term::Atom(function),
-                    Term::List(arguments),
-                ],
-            ) => {
-                let (module, function) = (module.clone(), function.clone());
-                return vec![Effect::Call(job, module, function, arguments.to_vec())];
+            IoRequest::PutChars(Some(text)) => return vec![Effect::Print(job, text)],
+            IoRequest::PutChars(None) => error("put_chars"),
+            IoRequest::PutResult(_, (module, function, arguments)) => {
+                return vec![Effect::Call(job, module, function, arguments)];
             }
-            ("setopts", [Term::List(options)]) => {
+            IoRequest::SetOptions(options) => {
                 options.iter().for_each(|option| self.set(option));
                 ok()
             }
-            ("getopts", []) => self.options(size.is_some()),
-            ("get_geometry", [what]) => match (what.as_atom(), size) {
+            IoRequest::GetOptions => self.options(size.is_some()),
+            IoRequest::GetGeometry(what) => match (what.as_atom(), size) {
                 (Some("columns"), Some((columns, _))) => Term::from(i64::from(columns)),
                 (Some("rows"), Some((_, rows))) => Term::from(i64::from(rows)),
                 _ => error("enotsup"),
             },
-            _ => match read(head, rest) {
-                Some(read) => {
-                    if let Some(open) = self.open.get_mut(&job) {
-                        open.read = Some(read);
-                    }
-                    self.readers.push(job);
-                    return self.serve(size);
-                }
-                None => error("request"),
-            },
+            IoRequest::GetPassword => return self.read(job, String::new(), How::Password, size),
+            IoRequest::Get(prompt, wanted) => return self.read(job, prompt, wanted.into(), size),
+            IoRequest::Unknown => error("request"),
         };
         self.finish(job, reply, size)
+    }
+
+    fn read(&mut self, job: Job, prompt: String, how: How, size: Option<Size>) -> Vec<Effect> {
+        if let Some(open) = self.open.get_mut(&job) {
+            open.read = Some(Read {
+                is_for_shell: is_shell_prompt(&plain(&prompt)).unwrap_or(false),
+                prompt,
+                is_at_end: false,
+                how,
+            });
+        }
+        self.readers.push(job);
+        self.serve(size)
     }
 
     /// Answers a request, or goes on with the next one of its list. The first that fails ends the list.
@@ -439,40 +426,15 @@ impl Leader {
     }
 }
 
-/// Reads what `{Head, Rest…}` wants to read.
-fn read(head: &str, rest: &[Term]) -> Option<Read> {
-    let (prompt, how) = match (head, rest) {
-        ("get_line", [_, prompt]) => (prompt, How::Line),
-        ("get_chars", [_, prompt, Term::Int(count)]) => (
-            prompt,
-            How::Chars(usize::try_from(*count).unwrap_or_default()),
-        ),
-        ("get_until", [_, prompt, module, function, arguments]) => {
-            let function = [module, function, arguments].map(Term::clone);
-            let function = Term::tuple(function);
-            let state = start();
-            (prompt, How::Until { state, function })
-        }
-        ("get_password", _) => {
-            return Some(Read::new(String::new(), How::Password));
-        }
-        _ => return None,
-    };
-    let prompt = match prompt {
-        Term::Atom(prompt) => prompt.as_str().to_owned(),
-        chars => chardata::unicode(chars).unwrap_or_default(),
-    };
-    Some(Read::new(prompt, how))
-}
-
-impl Read {
-    fn new(prompt: String, how: How) -> Read {
-        let is_for_shell = is_shell_prompt(&plain(&prompt)).unwrap_or(false);
-        Read {
-            prompt,
-            is_for_shell,
-            is_at_end: false,
-            how,
+impl From<Wanted> for How {
+    fn from(wanted: Wanted) -> How {
+        match wanted {
+            Wanted::Line => How::Line,
+            Wanted::Chars(count) => How::Chars(count),
+            Wanted::Until((module, name, arguments)) => How::Until {
+                state: start(),
+                function: Term::tuple([module.into(), name.into(), Term::list(arguments)]),
+            },
         }
     }
 }
@@ -516,19 +478,8 @@ fn is_end(result: &Term) -> bool {
     head.unwrap_or(result).as_atom() == Some("eof")
 }
 
-fn text(encoding: &Term, chars: &Term) -> Option<String> {
-    match encoding.as_atom() {
-        Some("latin1") => chardata::latin1(chars),
-        _ => chardata::unicode(chars),
-    }
-}
-
 fn ok() -> Term {
     Term::atom("ok")
-}
-
-fn error(reason: &'static str) -> Term {
-    Term::tuple([Term::atom("error"), Term::atom(reason)])
 }
 
 #[cfg(test)]

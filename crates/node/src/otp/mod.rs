@@ -23,6 +23,8 @@ mod global;
 mod inbox;
 #[doc(hidden)]
 pub mod inspect;
+#[doc(hidden)]
+pub mod io_request;
 pub mod job;
 mod kept;
 mod live_dashboard;

@@ -19,12 +19,12 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 use blocking::Blocking;
+use input::Input;
 pub(crate) use input::ReadLine;
-use input::{Input, Wanted};
 
-use super::chardata;
 use super::erpc::{self, Request};
 use super::gen_server::{self, Asked, next};
+use super::io_request::{self, IoRequest, error};
 use super::logger::{self, LogEvent};
 use crate::NodeName;
 use crate::log;
@@ -215,17 +215,17 @@ async fn serve(mut process: Process, mut open: Open) {
         {
             guard = Some(Destination::Pid(pid.clone()));
         }
-        let Some((from, reply_as, request)) = io_request(&message) else {
+        let Some((from, reply_as, request)) = io_request::parts(&message) else {
             continue;
         };
-        let is_input = input::is_wanted(request);
-        if !reading.is_empty() && (is_input || input::is_among(request)) {
+        if !reading.is_empty() && reads(request) {
             waiting.push_back(message);
             continue;
         }
         let (runtime, own) = (process.runtime(), process.pid());
         let (to, reply_as) = (from.clone(), reply_as.clone());
-        if !is_input {
+        let request = IoRequest::of(request);
+        let IoRequest::Get(prompt, wanted) = request else {
             // Single lines are not worth a process on the peer. That process sends integers.
             if let Some(guard) = &guard
                 && answered.is_some_and(|at| at.elapsed() < BURST)
@@ -241,13 +241,13 @@ async fn serve(mut process: Process, mut open: Open) {
             answered = Some(Instant::now());
             io_reply(runtime, own, to, reply_as, reply);
             continue;
-        }
-        match ask(request, &mut open).await {
-            Ok((mut input, wanted)) => {
-                let (runtime, own) = (runtime.clone(), own.clone());
+        };
+        match ask(prompt, &mut open).await {
+            Ok(mut input) => {
+                let (runtime, own, binary) = (runtime.clone(), own.clone(), open.binary);
                 // Others are served meanwhile.
                 reading.spawn(async move {
-                    let reply = input.answer(&runtime, &to, wanted).await;
+                    let reply = input.answer(&runtime, &to, wanted, binary).await;
                     io_reply(&runtime, &own, to, reply_as, reply);
                     input
                 });
@@ -263,64 +263,41 @@ fn io_reply(runtime: &Runtime, own: &Pid, from: Pid, reply_as: Term, reply: Term
     runtime.answer(own, &Destination::Pid(from), message);
 }
 
-/// The parts of `{io_request, From, ReplyAs, Request}`.
-fn io_request(message: &Term) -> Option<(&Pid, &Term, &Term)> {
-    match message.as_tuple()? {
-        [head, Term::Pid(from), reply_as, request] if head.as_atom() == Some("io_request") => {
-            Some((from, reply_as, request))
-        }
-        _ => None,
+/// Returns whether a request, or one in its list, asks for input.
+fn reads(request: &Term) -> bool {
+    let is_get = |request| matches!(IoRequest::of(request), IoRequest::Get(..));
+    match IoRequest::of(request) {
+        IoRequest::Requests(requests) => requests.iter().any(is_get),
+        request => matches!(request, IoRequest::Get(..)),
     }
 }
 
-async fn answer(runtime: &Runtime, from: &Pid, request: &Term, open: &mut Open) -> Term {
-    match request.as_tuple() {
-        // The first that fails ends it; the answer is that of the last.
-        Some([head, Term::List(requests)]) if head.as_atom() == Some("requests") => {
-            for request in requests.iter() {
-                let reply = one(runtime, from, request, open).await;
-                if reply != Term::atom("ok") {
-                    return reply;
-                }
-            }
+async fn answer(runtime: &Runtime, from: &Pid, request: IoRequest<'_>, open: &mut Open) -> Term {
+    let IoRequest::Requests(requests) = request else {
+        return one(runtime, from, request, open).await;
+    };
+    for request in requests {
+        let reply = one(runtime, from, IoRequest::of(request), open).await;
+        if reply != Term::atom("ok") {
+            return reply;
+        }
+    }
+    Term::atom("ok")
+}
+
+async fn one(runtime: &Runtime, from: &Pid, request: IoRequest<'_>, open: &mut Open) -> Term {
+    match request {
+        IoRequest::PutChars(text) => put_chars(text, open).await,
+        IoRequest::PutResult(_, (_, _, arguments)) if open.output.is_none() => {
+            log!(debug, arguments = %Term::list(arguments).to_erlang(), "output for user");
             Term::atom("ok")
         }
-        _ => one(runtime, from, request, open).await,
-    }
-}
-
-async fn one(runtime: &Runtime, from: &Pid, request: &Term, open: &mut Open) -> Term {
-    let whole = [request.clone()];
-    let parts = request.as_tuple().unwrap_or(&whole);
-    let Some((head, rest)) = parts.split_first() else {
-        return error("request");
-    };
-    match (head.as_atom(), rest) {
-        (Some("put_chars"), [encoding, chars]) => put_chars(encoding, chars, open).await,
-        (Some("put_chars"), [chars]) => put_chars(&Term::atom("latin1"), chars, open).await,
-        (
-            Some("put_chars"),
-            [
-                encoding,
-                Term::Atom(module),
-                Term::Atom(function),
-                Term::List(arguments),
-            ],
-        ) => {
-            if open.output.is_none() {
-                let arguments = Term::List(arguments.clone());
-                log!(debug, arguments = %arguments.to_erlang(), "output for user");
-                return Term::atom("ok");
-            }
-            // `io:format/2` leaves the work to us: `io_lib:format/2` is at the peer, so it runs there.
-            let arguments = arguments.to_vec();
-            match remote(runtime, from, module, function, arguments, FORMAT_LIMIT).await {
-                Some(chars) => put_chars(encoding, &chars, open).await,
-                None => error("put_chars"),
-            }
+        IoRequest::PutResult(encoding, (module, function, arguments)) => {
+            let chars = remote(runtime, from, &module, &function, arguments, FORMAT_LIMIT).await;
+            put_chars(chars.and_then(|it| io_request::text(encoding, &it)), open).await
         }
-        (Some("setopts"), [options]) => {
-            for option in options.as_list().unwrap_or_default() {
+        IoRequest::SetOptions(options) => {
+            for option in options {
                 match (option.as_atom(), option.as_tuple()) {
                     (Some("binary"), _) => open.binary = true,
                     (Some("list"), _) => open.binary = false,
@@ -332,20 +309,20 @@ async fn one(runtime: &Runtime, from: &Pid, request: &Term, open: &mut Open) -> 
             }
             Term::atom("ok")
         }
-        (Some("getopts"), []) => Term::list([
+        IoRequest::GetOptions => Term::list([
             Term::tuple([Term::atom("binary"), Term::from(open.binary)]),
             Term::tuple([Term::atom("encoding"), Term::atom("unicode")]),
         ]),
-        _ if input::is_wanted(request) => match ask(request, open).await {
-            Ok((mut input, wanted)) => {
-                let reply = input.answer(runtime, from, wanted).await;
+        IoRequest::Get(prompt, wanted) => match ask(prompt, open).await {
+            Ok(mut input) => {
+                let reply = input.answer(runtime, from, wanted, open.binary).await;
                 open.input = Some(input);
                 reply
             }
             Err(refusal) => refusal,
         },
-        (Some("get_geometry" | "get_password"), _) => error("enotsup"),
-        _ => error("request"),
+        IoRequest::GetGeometry(_) | IoRequest::GetPassword => error("enotsup"),
+        IoRequest::Requests(_) | IoRequest::Unknown => error("request"),
     }
 }
 
@@ -353,19 +330,14 @@ async fn one(runtime: &Runtime, from: &Pid, request: &Term, open: &mut Open) -> 
 ///
 /// # Errors
 /// The answer, if nothing can be read.
-async fn ask(request: &Term, open: &mut Open) -> Result<(Input, Wanted), Term> {
+async fn ask(prompt: String, open: &mut Open) -> Result<Input, Term> {
     if open.input.is_none() {
         return Err(error("enotsup"));
     }
-    let Some((prompt, wanted)) = Wanted::of(request, open.binary) else {
-        log!(debug, request = %request.to_erlang(), "unknown input request");
-        return Err(error("request"));
-    };
     if !prompt.is_empty() && !open.print(prompt).await {
         return Err(error("terminated"));
     }
-    let input = open.input.take().ok_or_else(|| error("enotsup"))?;
-    Ok((input, wanted))
+    open.input.take().ok_or_else(|| error("enotsup"))
 }
 
 /// Calls a function on the node of `from`; `None` if that fails.
@@ -382,26 +354,14 @@ async fn remote(
     erpc::call(runtime, request.timeout(limit)).await.ok()
 }
 
-async fn put_chars(encoding: &Term, chars: &Term, open: &mut Open) -> Term {
-    let text = match encoding.as_atom() {
-        Some("latin1") => chardata::latin1(chars),
-        Some("unicode") => chardata::unicode(chars),
-        _ => None,
+async fn put_chars(text: Option<String>, open: &mut Open) -> Term {
+    let Some(text) = text else {
+        return error("put_chars");
     };
-    match text {
-        Some(text) => {
-            if open.print(text).await {
-                Term::atom("ok")
-            } else {
-                error("terminated")
-            }
-        }
-        None => error("put_chars"),
+    match open.print(text).await {
+        true => Term::atom("ok"),
+        false => error("terminated"),
     }
-}
-
-fn error(reason: &'static str) -> Term {
-    Term::tuple([Term::atom("error"), Term::atom(reason)])
 }
 
 #[cfg(test)]

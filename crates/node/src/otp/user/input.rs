@@ -1,68 +1,14 @@
 //! Input of remote code: lines that are read here, and given out as the I/O protocol asks for them.
 
 use super::blocking::Blocking;
-use super::{FORMAT_LIMIT, error, remote};
+use super::{FORMAT_LIMIT, remote};
 use crate::otp::chardata;
+use crate::otp::io_request::{Wanted, error};
 use crate::runtime::Runtime;
 use crate::term::{Atom, Pid, Term};
 
 /// Reads the next line with its end; `None` when there is none.
 pub(crate) type ReadLine = Box<dyn FnMut() -> Option<String> + Send>;
-
-/// What a process wants to read.
-pub(super) struct Wanted {
-    how: How,
-    /// Whether it is returned as a binary, and not as a list of characters.
-    binary: bool,
-}
-
-enum How {
-    Line,
-    Chars(usize),
-    /// What this function takes, with its arguments.
-    Until(Atom, Atom, Vec<Term>),
-}
-
-/// Whether `request` asks for input.
-pub(super) fn is_wanted(request: &Term) -> bool {
-    let head = request
-        .as_tuple()
-        .and_then(|parts| parts.first()?.as_atom());
-    matches!(head, Some("get_line" | "get_chars" | "get_until"))
-}
-
-/// Whether one of `{requests, Requests}` does.
-pub(super) fn is_among(request: &Term) -> bool {
-    match request.as_tuple() {
-        Some([_, Term::List(requests)]) => requests.iter().any(is_wanted),
-        _ => false,
-    }
-}
-
-impl Wanted {
-    /// Reads `{get_line, Encoding, Prompt}`, `{get_chars, Encoding, Prompt, Count}` or `{get_until, Encoding, Prompt, Module,
-    /// Function, Arguments}`. Returns the prompt, too.
-    pub(super) fn of(request: &Term, binary: bool) -> Option<(String, Wanted)> {
-        let [_head, _encoding, prompt, how @ ..] = request.as_tuple()? else {
-            return None;
-        };
-        let prompt = match prompt {
-            Term::Atom(prompt) => prompt.as_str().to_owned(),
-            chars => chardata::unicode(chars).unwrap_or_default(),
-        };
-        let how = match how {
-            [] => How::Line,
-            [Term::Int(count)] => How::Chars(usize::try_from(*count).unwrap_or_default()),
-            [
-                Term::Atom(module),
-                Term::Atom(function),
-                Term::List(arguments),
-            ] => How::Until(module.clone(), function.clone(), arguments.to_vec()),
-            _ => return None,
-        };
-        Some((prompt, Wanted { how, binary }))
-    }
-}
 
 /// Where remote code reads.
 pub(super) struct Input {
@@ -103,12 +49,18 @@ impl Input {
         }
     }
 
-    /// Reads what the process `from` wants.
-    pub(super) async fn answer(&mut self, runtime: &Runtime, from: &Pid, wanted: Wanted) -> Term {
-        match wanted.how {
-            How::Line => self.line(wanted.binary).await,
-            How::Chars(count) => self.chars(count, wanted.binary).await,
-            How::Until(module, function, arguments) => {
+    /// Reads what the process `from` wants, as a binary or as a list of characters.
+    pub(super) async fn answer(
+        &mut self,
+        runtime: &Runtime,
+        from: &Pid,
+        wanted: Wanted,
+        binary: bool,
+    ) -> Term {
+        match wanted {
+            Wanted::Line => self.line(binary).await,
+            Wanted::Chars(count) => self.chars(count, binary).await,
+            Wanted::Until((module, function, arguments)) => {
                 let called = (&module, &function);
                 self.until(runtime, from, called, &arguments).await
             }
