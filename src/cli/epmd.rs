@@ -1,6 +1,8 @@
 //! `beamlink epmd`: an EPMD and nothing else.
 
 use beamlink::epmd::{EpmdServer, ServeError, ServerSettings};
+use beamlink_node::block_on;
+use tokio::runtime::Builder;
 
 use super::exit::Exit;
 use super::log::Scribe;
@@ -27,22 +29,18 @@ pub(crate) fn run(args: &EpmdArgs) -> Exit {
         Err(error) => return tell(Err(Failure::new(Exit::NotStarted, error)), false),
     };
     start_log_with(None, &settings.log, LogFormat::Text, scribe.lines());
-    let runtime = match tokio::runtime::Runtime::new() {
-        Ok(runtime) => runtime,
-        Err(error) => return tell(Err(Failure::new(Exit::NotStarted, error)), false),
-    };
-    let served = runtime.block_on(serve(ServerSettings {
+    let serving = serve(ServerSettings {
         port: settings.port,
         addresses: settings.addresses,
         ..ServerSettings::default()
-    }));
-    runtime.shutdown_background();
-    match served {
-        Ok(signal) => {
+    });
+    match block_on(&mut Builder::new_multi_thread(), serving) {
+        Err(error) => tell(Err(Failure::new(Exit::NotStarted, error)), false),
+        Ok(Ok(signal)) => {
             tracing::info!("{signal}: shutting down");
             Exit::Done
         }
-        Err(error) => {
+        Ok(Err(error)) => {
             tracing::error!("not started: {error}");
             Exit::NotStarted
         }

@@ -4,8 +4,10 @@ use std::error::Error as _;
 use std::io;
 use std::time::Duration;
 
+use beamlink_node::block_on;
 use beamlink_node::http_client::{self, ConnectError, ReadBody};
 use hyper::{Request, Version, header};
+use tokio::runtime::Builder;
 use tokio::time::timeout;
 
 /// The longest answer that is read.
@@ -91,15 +93,10 @@ pub(crate) async fn get(url: &str, limit: Duration) -> Result<Answer, HttpGetErr
 
 /// Runs [`get`] in a runtime of its own, on the calling thread.
 pub(crate) fn get_blocking(url: &str, limit: Duration) -> Result<Answer, HttpGetError> {
-    let mut runtime = tokio::runtime::Builder::new_current_thread();
-    let runtime = runtime.enable_all().build().map_err(|error| {
+    block_on(&mut Builder::new_current_thread(), get(url, limit)).map_err(|error| {
         let host = url.to_owned();
         HttpGetError::Connect { host, error }
-    })?;
-    let answer = runtime.block_on(get(url, limit));
-    // Dropping it would wait for a look-up that has timed out.
-    runtime.shutdown_background();
-    answer
+    })?
 }
 
 /// Tells a connection that failed from a server that speaks another protocol.

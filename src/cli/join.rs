@@ -11,8 +11,10 @@ use beamlink::epmd::{EpmdError, RegisterError};
 use beamlink::gossip::VerdictKind;
 use beamlink::node::StartError;
 use beamlink::{Node, NodeName};
+use beamlink_node::block_on;
 use beamlink_node::settings::own_name;
 use beamlink_wire::shell::quoted;
+use tokio::runtime::Builder;
 use tracing::Level;
 
 use super::console;
@@ -45,14 +47,11 @@ pub(crate) fn run(settings: Settings, flags: &Flags) -> Exit {
     for warning in &settings.warnings {
         tracing::warn!("{warning}");
     }
-    let runtime = match tokio::runtime::Runtime::new() {
-        Ok(runtime) => runtime,
-        Err(error) => return not_started(&error, Exit::NotStarted),
-    };
-    let exit = runtime.block_on(join(settings, flags, exports));
-    // A look-up that the resolver does not answer must not hold up the leaving.
-    runtime.shutdown_background();
-    exit
+    block_on(
+        &mut Builder::new_multi_thread(),
+        join(settings, flags, exports),
+    )
+    .unwrap_or_else(|error| not_started(&error, Exit::NotStarted))
 }
 
 async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit {

@@ -10,7 +10,9 @@ use beamlink::doctor::validation::{
 };
 use beamlink::doctor::{Examined, Report, Section};
 use beamlink::gossip::Gossip;
+use beamlink_node::block_on;
 use serde_json::json;
+use tokio::runtime::Builder;
 
 use super::exit::Exit;
 use super::http_get::{self, HttpGetError};
@@ -95,16 +97,8 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
     if settings.doctor.nodes.is_empty() {
         settings.doctor.sections.push(Section::Discovery);
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build();
-    let runtime = match runtime {
-        Ok(runtime) => runtime,
-        Err(error) => return tell(Err(Failure::usage(error)), settings.json),
-    };
     let until = Instant::now() + args.wait.unwrap_or_default();
-    let (checks, gaps) = runtime.block_on(async {
+    let validated = block_on(Builder::new_multi_thread().worker_threads(2), async {
         loop {
             let report = settings.doctor.round_with(&settings.sources).await;
             let checks = checks(&report, &settings, args, &health).await;
@@ -114,8 +108,10 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
             tokio::time::sleep(PAUSE).await;
         }
     });
-    // A look-up that the resolver does not answer must not hold up the end.
-    runtime.shutdown_background();
+    let (checks, gaps) = match validated {
+        Ok(validated) => validated,
+        Err(error) => return tell(Err(Failure::usage(error)), settings.json),
+    };
     let text = if settings.json {
         let json =
             json!({"ok": true, "valid": is_valid(&checks), "checks": checks, "not_examined": gaps});

@@ -23,8 +23,8 @@ impl OwnHost {
             return None;
         }
         let hosts = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
-        let hostname = hostname::get().unwrap_or_default();
-        Some(OwnHost::new(&hostname.to_string_lossy(), &hosts))
+
+        Some(OwnHost::new(&beamlink_wire::host::name(), &hosts))
     }
 
     /// Takes the name of the host, and all names that `hosts` (the text of `/etc/hosts`) gives to loopback.

@@ -1,5 +1,6 @@
 //! The other nodes that a node is connected to, or knows of.
 
+use beamlink_wire::is_of_visitor;
 use serde::{Deserialize, Serialize};
 
 use super::sample::Sample;
@@ -44,10 +45,10 @@ fn names<'a>(nodes: impl Iterator<Item = &'a Atom>) -> Vec<String> {
 }
 
 fn is_visitor(node: &str) -> bool {
-    const PREFIXES: [&str; 6] = ["remsh", "rpc-", "rem-", "maint_", "rabbitmqcli-", "nonode@"];
+    const OTHERS: [&str; 3] = ["maint_", "rabbitmqcli-", "nonode@"];
     // OTP assigns such a name to `erl -remsh` and `erl_call`: 64 random bits in base 36.
     let name = node.split('@').next().unwrap_or_default();
     let is_digit = |it: u8| it.is_ascii_digit() || it.is_ascii_uppercase();
     let is_assigned = (11..=13).contains(&name.len()) && name.bytes().all(is_digit);
-    is_assigned || PREFIXES.iter().any(|it| node.starts_with(it))
+    is_of_visitor(name) || is_assigned || OTHERS.iter().any(|it| node.starts_with(it))
 }

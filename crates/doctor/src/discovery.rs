@@ -12,13 +12,12 @@ pub use super::interfaces::{interface_towards, own_addresses};
 
 use super::finding::Finding;
 use super::findings::of_datagrams;
-use super::interfaces::host_name;
 
 /// Returns the findings about datagrams that are not heartbeats, and about addresses that could not
 /// be listened on. Heartbeats encrypted with another secret are not reported, because deciding
 /// whose secret is wrong requires querying the nodes.
 pub fn findings(table: &Table, errors: &[ListenError]) -> Vec<Finding> {
-    of_datagrams(table, errors, &host_name())
+    of_datagrams(table, errors, &beamlink_wire::host::name())
 }
 
 /// An alias for [`GossipSockets`].

@@ -27,12 +27,6 @@ pub fn interface_towards(source: IpAddr) -> Option<String> {
         .next()
 }
 
-/// Returns the name of this host.
-pub(super) fn host_name() -> String {
-    let name = hostname::get().unwrap_or_default();
-    name.to_string_lossy().into_owned()
-}
-
 /// Returns the IPv4 addresses of this host, with their networks.
 pub(super) fn ipv4_addresses() -> Vec<Ifv4Addr> {
     let all = if_addrs::get_if_addrs().unwrap_or_default().into_iter();

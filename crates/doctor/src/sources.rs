@@ -136,8 +136,8 @@ impl Sources {
             match &self.reckon {
                 Some(reckon) => {
                     let answers = ReckonAnswers::ask(Some(reckon), listen).await;
-                    let here = hostname::get().unwrap_or_default();
-                    of_reckon(&answers, &here.to_string_lossy())
+
+                    of_reckon(&answers, &beamlink_wire::host::name())
                 }
                 None => Vec::new(),
             }

@@ -16,6 +16,7 @@
 //! `rust_decimal` and `eetf`. Items that the documentation hides serve beamlink's other crates, and
 //! may change in any release.
 
+mod block_on;
 pub mod cluster;
 pub mod discovery;
 #[cfg(feature = "eventstore")]
@@ -44,6 +45,8 @@ pub use beamlink_term as term;
 pub use beamlink_wire::{Cookie, GossipSecret, NodeName, NodeNameError, gossip, tls};
 #[doc(hidden)]
 pub use beamlink_wire::{dist, epmd, throttle};
+#[doc(hidden)]
+pub use block_on::block_on;
 pub use node::{Error, Node, Visitor, connect, serve};
 
 /// Distribution and EPMD, for programs that implement them without a [`Node`]. [`gossip`] has the

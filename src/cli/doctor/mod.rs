@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use beamlink::doctor::host::name_cookie;
 use beamlink::doctor::{Code, Doctor, Report, Section, Severity};
+use beamlink_node::block_on;
+use tokio::runtime::Builder;
 
 use super::exit::Exit;
 use super::settings::{DoctorFlags, Examine, Surroundings};
@@ -76,15 +78,7 @@ pub(crate) fn run(args: &DoctorArgs) -> Exit {
         console::warning(warning);
     }
     settings.doctor.listen = args.listen;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build();
-    let runtime = match runtime {
-        Ok(runtime) => runtime,
-        Err(error) => return tell(Err(Failure::usage(error)), settings.json),
-    };
-    let exit = runtime.block_on(async {
+    let exit = block_on(Builder::new_multi_thread().worker_threads(2), async {
         if args.watch {
             watch(&settings, args).await
         } else {
@@ -96,9 +90,7 @@ pub(crate) fn run(args: &DoctorArgs) -> Exit {
             show(report, &settings, args).0
         }
     });
-    // A look-up that the resolver does not answer must not hold up the end.
-    runtime.shutdown_background();
-    exit
+    exit.unwrap_or_else(|error| tell(Err(Failure::usage(error)), settings.json))
 }
 
 /// Reads `4.7` or `500ms`.

@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use beamlink::NodeName;
 use beamlink::doctor::discovery::{Candidates, HeardNode, Listening, News, Reach};
+use beamlink_node::block_on;
 use serde_json::{Value, json};
+use tokio::runtime::Builder;
 use tokio::task::JoinSet;
 
 use super::rows::{self, Row};
@@ -49,22 +51,13 @@ pub(crate) fn run(args: &ListenArgs) -> Exit {
         console::warning(warning);
     }
     let json = settings.json;
-    let started = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build();
-    let runtime = match started {
-        Ok(runtime) => runtime,
-        Err(error) => return tell(Err(Failure::new(Exit::NotStarted, error)), json),
-    };
     let time = args
         .seconds
         .map(|seconds| Duration::from_secs(seconds.into()));
-    let listened = runtime.block_on(listen(settings, time));
-    // A look-up that the resolver does not answer must not hold up the end.
-    runtime.shutdown_background();
-    match listened {
-        Ok(()) => Exit::Done,
-        Err(failure) => tell(Err(failure), json),
+    match block_on(&mut Builder::new_current_thread(), listen(settings, time)) {
+        Ok(Ok(())) => Exit::Done,
+        Ok(Err(failure)) => tell(Err(failure), json),
+        Err(error) => tell(Err(Failure::new(Exit::NotStarted, error)), json),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use beamlink::probe::{Finding, Group, Inspection, Load, Problem, SpikeKind};
+use beamlink::probe::{Finding, Group, Inspection, Load, Problem, ProblemKind, SpikeKind};
 use serde_json::{Value, json};
 
 use super::compare::Reference;
@@ -44,6 +44,7 @@ pub(super) struct Condition {
     /// It is not escaped yet.
     pub(super) text: String,
     pub(super) value: Value,
+    kind: Option<ProblemKind>,
     /// In how many inspections in a row it must be before it begins.
     patience: u32,
     /// Conditions with the same subject are stages of one problem.
@@ -87,15 +88,17 @@ impl Condition {
         };
         let place = place(&finding.problem).map(|it| format!(", {who}in {it}"));
         let value = findings::value(finding, targets);
-        let family = match value["kind"].as_str().unwrap_or_default() {
-            "blocked" | "queue" => "mailbox",
+        let kind = ProblemKind::from(&finding.problem);
+        let family = match kind {
+            ProblemKind::Blocked | ProblemKind::Queue => ProblemKind::Mailbox,
             kind => kind,
         };
         Condition {
             class,
             text: format!("{}: {first}{}", words.title, place.unwrap_or_default()),
-            subject: format!("{family} {} {}", finding.node, finding.problem.topic()),
+            subject: format!("{family:?} {} {}", finding.node, finding.problem.topic()),
             value,
+            kind: Some(kind),
             patience: 1,
         }
     }
@@ -106,6 +109,7 @@ impl Condition {
             class,
             text,
             value,
+            kind: None,
             patience,
             subject: subject.clone(),
         };
@@ -178,7 +182,7 @@ impl Tracker {
                 continue;
             }
             let is_wait =
-                condition.class != Class::Finding && condition.value["kind"] == "long_wait";
+                condition.class != Class::Finding && condition.kind == Some(ProblemKind::LongWait);
             if is_wait && self.waits.len() < MOST_PARTS && !self.waits.insert(topic.clone()) {
                 condition.patience = LONG_AGAIN;
             }
@@ -262,12 +266,7 @@ fn problems(inspection: &Inspection, targets: &Targets) -> Vec<Keyed> {
             if one.node != inspection.load.node {
                 condition.text += &format!(" (on {})", one.node);
             }
-            let topic = format!(
-                "{} {} {}",
-                condition.value["kind"],
-                one.node,
-                one.problem.topic()
-            );
+            let topic = format!("{:?} {} {}", condition.kind, one.node, one.problem.topic());
             if all.iter().all(|it| it.0 != topic) {
                 all.push((topic, condition));
             }

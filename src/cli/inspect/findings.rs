@@ -141,7 +141,12 @@ pub(super) fn describe(
 fn untold<'a>(load: &Load, findings: impl Iterator<Item = &'a Finding>) -> Load {
     let mut rest = load.clone();
     let account = &mut rest.account;
-    let told = findings.flat_map(|it| [it].into_iter().chain(it.consequences.iter().take(SHOWN)));
+    let told = findings.flat_map(|it| {
+        let (restated, others) = consequences(it);
+        [it].into_iter()
+            .chain(restated)
+            .chain(others.into_iter().take(SHOWN))
+    });
     for finding in told.filter(|it| it.node == load.node) {
         match &finding.problem {
             Problem::Errors { errors, .. } => account.errors.retain(|it| it != errors),
@@ -200,6 +205,12 @@ fn listed(names: impl Iterator<Item = String>) -> String {
     all.join(", ")
 }
 
+/// Returns the consequences that restate a finding, and the others.
+fn consequences(finding: &Finding) -> (Vec<&Finding>, Vec<&Finding>) {
+    let all = finding.consequences.iter();
+    all.partition(|it| restates(&it.problem, &finding.problem))
+}
+
 /// Returns whether a consequence only says again that the process of a finding holds others up.
 fn restates(consequence: &Problem, cause: &Problem) -> bool {
     use Problem as P;
@@ -239,8 +250,7 @@ fn paragraph(label: &str, advice: &str, finding: &Finding, targets: &Targets) ->
     let mut lines = vec![format!("{label} {title} on {}", finding.node)];
     lines.extend(seen);
     lines.extend(similar(finding));
-    let all = finding.consequences.iter();
-    let mut consequences = all.filter(|it| !restates(&it.problem, &finding.problem));
+    let mut consequences = consequences(finding).1.into_iter();
     for consequence in consequences.by_ref().take(SHOWN) {
         let first = words(consequence, targets).seen.into_iter().next();
         let place = (consequence.node != finding.node).then(|| format!(" on {}", consequence.node));

@@ -6,7 +6,9 @@ use beamlink::Cookie;
 use beamlink::doctor::{Doctor, Section, Sources};
 use beamlink::runtime::Route;
 use beamlink::tls::Tls;
+use beamlink_node::block_on;
 use beamlink_wire::host::{LocateError, Machine, Network as _, Plan, is_own_address};
+use tokio::runtime::Builder;
 
 use super::error::SettingsError;
 use super::flags::{Only, Subset};
@@ -23,7 +25,7 @@ pub(crate) type DoctorFlags = Only<Examining>;
 pub(crate) struct Examining;
 
 impl Subset for Examining {
-    const SETTINGS: &'static [&'static Setting] = table::DOCTOR;
+    const SETTINGS: table::Groups = table::DOCTOR;
     const COMMON: &'static [&'static Setting] = table::COMMON_OF_DOCTOR;
 }
 
@@ -208,18 +210,13 @@ fn accepted_cookie(
     }
     let mut route = Route::planned(plan, cookie.clone(), tls, from.beams.via.clone());
     (route.second_cookie, route.setup_time) = (second, Duration::from_secs(2));
-    let mut tokio = tokio::runtime::Builder::new_current_thread();
-    let accepted = tokio.enable_all().build().ok().and_then(|tokio| {
-        let accepted = tokio.block_on(async {
-            let visitor = route.connect().await.ok()?;
-            visitor.runtime().drain(route.setup_time).await;
-            Some(visitor.route().cookie.clone())
-        });
-        tokio.shutdown_background();
-        accepted
+    let accepted = block_on(&mut Builder::new_current_thread(), async {
+        let visitor = route.connect().await.ok()?;
+        visitor.runtime().drain(route.setup_time).await;
+        Some(visitor.route().cookie.clone())
     });
     match accepted {
-        Some(accepted) if accepted != cookie => from.cookie(),
+        Ok(Some(accepted)) if accepted != cookie => from.cookie(),
         _ => Ok(cookie),
     }
 }

@@ -16,9 +16,9 @@ const SECRETS: [&str; 2] = [table::COOKIE.flag, table::SECRET.flag];
 
 /// The settings that a command has.
 pub(crate) trait Subset {
-    const SETTINGS: &'static [&'static Setting];
-    /// Those that `-h` shows.
-    const COMMON: &'static [&'static Setting] = Self::SETTINGS;
+    const SETTINGS: table::Groups;
+    /// Those that `-h` shows. The default is the first group.
+    const COMMON: &'static [&'static Setting] = Self::SETTINGS[0];
 }
 
 /// The flags of a command that has only some of the settings.
@@ -31,7 +31,7 @@ pub(crate) struct Only<S> {
 pub(crate) struct Joining;
 
 impl Subset for Joining {
-    const SETTINGS: &'static [&'static Setting] = table::ALL;
+    const SETTINGS: table::Groups = table::ALL;
     const COMMON: &'static [&'static Setting] = table::COMMON_OF_JOIN;
 }
 
@@ -39,11 +39,11 @@ impl Subset for Joining {
 pub(crate) struct JoiningOrVisiting;
 
 impl Subset for JoiningOrVisiting {
-    const SETTINGS: &'static [&'static Setting] = &{
-        let mut all = [&table::VIA; table::ALL.len() + 2];
-        let (of_join, others) = all.split_at_mut(table::ALL.len());
-        of_join.copy_from_slice(table::ALL);
-        others[1] = &table::SETTINGS_OF;
+    const SETTINGS: table::Groups = &{
+        let mut all: [&[&Setting]; _] = [&[&table::VIA, &table::SETTINGS_OF]; table::ALL.len() + 1];
+        all.split_at_mut(table::ALL.len())
+            .0
+            .copy_from_slice(table::ALL);
         all
     };
     const COMMON: &'static [&'static Setting] = table::COMMON_OF_JOIN;
@@ -51,7 +51,7 @@ impl Subset for JoiningOrVisiting {
 
 impl<S: Subset> clap::Args for Only<S> {
     fn augment_args(command: Command) -> Command {
-        augmented(command, S::SETTINGS, S::COMMON)
+        augmented(command, &S::SETTINGS.concat(), S::COMMON)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -62,7 +62,7 @@ impl<S: Subset> clap::Args for Only<S> {
 impl<S: Subset> clap::FromArgMatches for Only<S> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Only<S>, clap::Error> {
         Ok(Only {
-            flags: given(matches, S::SETTINGS)?,
+            flags: given(matches, &S::SETTINGS.concat())?,
             of: PhantomData,
         })
     }
@@ -73,11 +73,7 @@ impl<S: Subset> clap::FromArgMatches for Only<S> {
     }
 }
 
-fn augmented(
-    command: Command,
-    settings: &'static [&'static Setting],
-    common: &[&Setting],
-) -> Command {
+fn augmented(command: Command, settings: &[&'static Setting], common: &[&Setting]) -> Command {
     let file = |name, help| {
         Arg::new(name)
             .long(name)

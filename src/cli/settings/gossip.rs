@@ -25,12 +25,12 @@ pub(crate) struct Listening;
 pub(crate) struct Sending;
 
 impl Subset for Listening {
-    const SETTINGS: &'static [&'static Setting] = table::LISTEN;
+    const SETTINGS: table::Groups = table::LISTEN;
     const COMMON: &'static [&'static Setting] = table::COMMON_OF_GOSSIP;
 }
 
 impl Subset for Sending {
-    const SETTINGS: &'static [&'static Setting] = table::HEARTBEAT;
+    const SETTINGS: table::Groups = table::HEARTBEAT;
     const COMMON: &'static [&'static Setting] = table::COMMON_OF_GOSSIP;
 }
 

@@ -187,7 +187,7 @@ fn every_variable_of_a_row_is_read_and_the_rows_are_consistent() {
         (Shape::List(_), _) => "a@b",
         _ => "77",
     };
-    for setting in table::ALL {
+    for setting in table::ALL.concat() {
         let own = format!("BEAMLINK_{}", setting.flag.to_uppercase().replace('-', "_"));
         assert_eq!(setting.env[0], own);
         let ranks: Vec<u8> = setting
@@ -219,7 +219,7 @@ fn every_variable_of_a_row_is_read_and_the_rows_are_consistent() {
 #[test]
 fn every_row_is_in_the_report() {
     let report = with_cookie().join("").unwrap().report;
-    for setting in table::ALL {
+    for setting in table::ALL.concat() {
         assert!(report.origin(setting).is_some(), "{}", setting.key);
     }
 }

@@ -28,16 +28,16 @@ pub(crate) struct Asking;
 pub(crate) struct Serving;
 
 impl Subset for Visiting {
-    const SETTINGS: &'static [&'static Setting] = table::VISIT;
+    const SETTINGS: table::Groups = table::VISIT;
     const COMMON: &'static [&'static Setting] = table::COMMON_OF_VISIT;
 }
 
 impl Subset for Asking {
-    const SETTINGS: &'static [&'static Setting] = table::ASK_EPMD;
+    const SETTINGS: table::Groups = table::ASK_EPMD;
 }
 
 impl Subset for Serving {
-    const SETTINGS: &'static [&'static Setting] = table::SERVE_EPMD;
+    const SETTINGS: table::Groups = table::SERVE_EPMD;
 }
 
 impl<S> Only<S> {

@@ -7,9 +7,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use beamlink_node::block_on;
 use ratatui::crossterm::terminal::disable_raw_mode;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
+use tokio::runtime::Builder;
 
 use crate::cli::exit::Exit;
 use crate::cli::signals::{Hangup, Signals};
@@ -43,17 +45,14 @@ fn end() -> io::Result<()> {
 }
 
 fn wait_for_signal() -> io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(async {
+    block_on(&mut Builder::new_current_thread(), async {
         let (mut signals, mut hangup) = (Signals::new()?, Hangup::new()?);
         tokio::select! {
             _ = signals.next() => {}
             () = hangup.next() => {}
         }
         Ok(())
-    })
+    })?
 }
 
 /// Waits until the terminal that crossterm reads keys from is gone.

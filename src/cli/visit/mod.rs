@@ -30,8 +30,10 @@ use beamlink::node::Visitor;
 use beamlink::otp::erpc::RpcError;
 use beamlink::runtime::{DownReason, Runtime};
 use beamlink::term::Term;
+use beamlink_node::block_on;
 use beamlink_wire::host::peer::is_loopback;
 use beamlink_wire::host::{Host, Machine};
+use tokio::runtime::Builder;
 
 pub(crate) use answer::{Answer, Format, refused, structs, tell};
 pub(crate) use apply::ApplyArgs;
@@ -451,14 +453,7 @@ pub(crate) fn in_tokio(
     json: bool,
     future: Pin<&mut dyn Future<Output = Result<Answer, Failure>>>,
 ) -> Exit {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build();
-    let runtime = match runtime {
-        Ok(runtime) => runtime,
-        Err(error) => return tell(Err(Failure::new(Exit::NotStarted, error)), json),
-    };
-    let exit = runtime.block_on(async {
+    let exit = block_on(&mut Builder::new_current_thread(), async {
         let result = future.await;
         if !answer::may_block(&result) {
             return tell(result, json);
@@ -467,7 +462,5 @@ pub(crate) fn in_tokio(
         let told = tokio::task::spawn_blocking(move || tell(result, json));
         told.await.unwrap_or(Exit::NotStarted)
     });
-    // Dropping the runtime would wait for a thread that still reads stdin.
-    runtime.shutdown_background();
-    exit
+    exit.unwrap_or_else(|error| tell(Err(Failure::new(Exit::NotStarted, error)), json))
 }

@@ -132,8 +132,7 @@ pub enum Epmd {
 impl Facts {
     /// Examines everything at the same time.
     pub(crate) async fn look(question: &Question<'_>) -> Facts {
-        let hostname = hostname::get().unwrap_or_default();
-        let hostname = hostname.to_string_lossy().into_owned();
+        let hostname = beamlink_wire::host::name();
         // This must come before we join any group.
         let memberships = proc_net::memberships();
         let gossip = async {

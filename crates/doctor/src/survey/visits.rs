@@ -24,7 +24,7 @@ use super::visit::{Visit, members, visit};
 use crate::dist::HandshakeError;
 use crate::gossip::Gossip;
 use crate::heartbeats::{Candidate, Candidates, Reason, Recording, Table};
-use crate::interfaces::{host_name, own_addresses};
+use crate::interfaces::own_addresses;
 use crate::node::Via;
 use crate::runtime::{PeerAddress, Route};
 use crate::{Cookie, NodeName};
@@ -199,7 +199,7 @@ impl Visits {
         examined.sort_by(|one, other| one.node.cmp(&other.node));
         survey.resolved_by_peers = visits.resolved_by_peers;
         survey.nodes = examined;
-        survey.host_name = host_name();
+        survey.host_name = beamlink_wire::host::name();
         survey.own_addresses = own_addresses;
         separate(&mut survey);
         (survey, recording, secrets)

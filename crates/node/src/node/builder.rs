@@ -1,35 +1,24 @@
-//! Describes a node and starts it.
+//! The settings of a node that is to be started.
+
+mod start;
 
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use tokio::sync::watch;
-use tokio::time::timeout;
 
-use super::last_life::{LastLife, RENEWAL};
 use super::parent::Parent;
 use super::start_error::StartError;
-use super::{Node, NodeHandle, Unjoined};
-use crate::cluster::{
-    self, AtGuestLimit, Demand, ListenAt, Shared, Visibility, VisibilityConfig, exesdb::ExEsdb,
-};
-use crate::discovery::{Heartbeats, Prepared, Strategy, Wanted, is_here};
-use crate::dist::HandshakeError;
-use crate::epmd::{EpmdKeeper, EpmdMode, EpmdSettings};
-use crate::gossip::{Gossip, GossipSocket};
-use crate::runtime::{
-    DialError, Listener, PeerAddress, Phase, Runtime, RuntimeSettings, VisitSettings,
-};
-use crate::timer::after;
+use super::{Node, Unjoined};
+use crate::cluster::{self, AtGuestLimit};
+use crate::discovery::{Strategy, Wanted};
+use crate::epmd::EpmdMode;
+use crate::gossip::Gossip;
 use crate::tls::Tls;
-use crate::{Cookie, NodeName, log, otp, task};
-
-/// How long a resolver may take to say where our own name leads.
-const ELSEWHERE: Duration = Duration::from_secs(1);
+use crate::{Cookie, NodeName};
 
 /// Finds the host for our name, by the final settings of the builder.
 #[derive(Clone)]
@@ -308,82 +297,6 @@ impl NodeBuilder {
         self
     }
 
-    /// A hidden node flaps for nobody.
-    fn last_life(&self, name: &NodeName) -> Result<Option<LastLife>, StartError> {
-        let Some(first) = self.state_folder.as_ref().filter(|_| !self.hidden) else {
-            return Ok(None);
-        };
-        let instead = self.state_folders_instead.as_ref();
-        for folder in std::iter::once(first).chain(instead.into_iter().flatten()) {
-            let (error, folder) = match LastLife::new(folder, name) {
-                Ok(life) => return Ok(Some(life)),
-                Err(error) => (error, folder.clone()),
-            };
-            match (StartError::StateFolder { folder, error }, instead) {
-                (error, Some(_)) => log!(info, "{error}"),
-                (error, None) => return Err(error),
-            }
-        }
-        log!(
-            info,
-            "running without a state directory: the time at which this node leaves will not be \
-             recorded"
-        );
-        Ok(None)
-    }
-
-    /// Registers the name and opens the gossip socket, for a node that takes connections at `dist_port`.
-    async fn make_public(
-        &self,
-        runtime: &Runtime,
-        dist_port: u16,
-    ) -> Result<(EpmdKeeper, Option<GossipSocket>), StartError> {
-        let epmd = EpmdKeeper::start(EpmdSettings {
-            mode: self.epmd_mode,
-            port: self.epmd_port,
-            addresses: self.epmd_addresses.clone(),
-            name: runtime.name().clone(),
-            dist_port,
-            hidden: self.hidden,
-        })
-        .await?;
-        if self.epmd_mode != EpmdMode::None {
-            let other = timeout(ELSEWHERE, other_owner(runtime, self.epmd_port, dist_port)).await;
-            // Where it cannot be looked up in time, nobody is found there.
-            if let Ok(Some(address)) = other {
-                let name = runtime.name().clone();
-                return Err(StartError::NameElsewhere { name, address });
-            }
-        }
-        let open = |gossip| GossipSocket::open_with(gossip, &self.gossip_also_at);
-        let gossip = self.gossip.as_ref().map(open).transpose()?;
-        Ok((epmd, gossip))
-    }
-
-    /// Creates what keeps a visible node out of sight at first.
-    fn visibility(&self, runtime: &Runtime, last_life: Option<&LastLife>) -> Arc<Visibility> {
-        let guard = self.cluster.guard;
-        let restart = last_life.map(|life| life.wait(guard));
-        let restart = restart.filter(|wait| !wait.is_zero());
-        let looks = self.gossip.is_some() || !self.strategies.is_empty();
-        let dials = !self.peers.is_empty() || self.parent.is_some();
-        let config = VisibilityConfig {
-            free_at: after(restart.unwrap_or(guard)),
-            is_exempt: self.hidden || guard.is_zero(),
-            // A node that is only dialled accepts BEAMs at once, unless it has just restarted.
-            seeks: looks || dials || restart.is_some(),
-            reappears: self.at_guest_limit != AtGuestLimit::Hide,
-        };
-        // Where the port is fixed, a firewall may keep BEAMs from any other, and each dial of the
-        // hidden node would hold them up for seconds.
-        let is_reached = self.dist_port == 0 && self.epmd_mode != EpmdMode::None;
-        let listen_at = (is_reached && self.gossip.is_some()).then_some(ListenAt {
-            epmd_port: self.epmd_port,
-            address: self.dist_address,
-        });
-        Visibility::new(runtime, ExEsdb::new(self.at_guest_limit), config, listen_at)
-    }
-
     /// Starts the node. This must be called inside a tokio runtime.
     ///
     /// The node opens its port and registers its name before it announces itself to other nodes. A
@@ -412,201 +325,5 @@ impl NodeBuilder {
     /// See [`StartError`].
     pub async fn prepare(self) -> Result<Unjoined, StartError> {
         self.starting(false).await.map(Unjoined)
-    }
-
-    /// In a box, so that the code is not compiled again in the caller's crate.
-    fn starting(self, joins: bool) -> BoxFuture<'static, Result<Node, StartError>> {
-        Box::pin(self.start_parts(joins))
-    }
-
-    async fn start_parts(self, joins: bool) -> Result<Node, StartError> {
-        let mut name = NodeName::new(&self.name)?;
-        let cookie = self.cookie.clone().ok_or_else(|| {
-            let why = self.cookie_error.clone();
-            why.map_or(StartError::NoCookie, StartError::Settings)
-        })?;
-        if let Some(HostFinder(find)) = &self.host_finder
-            && let Some(host) = find(self.clone()).await
-        {
-            name = NodeName::new(&format!("{}@{host}", name.name()))?;
-        }
-        // A supervised node dials its parent, so nobody has to know its port.
-        if self.epmd_mode == EpmdMode::None && self.dist_port == 0 && self.parent.is_none() {
-            return Err(StartError::NoPort);
-        }
-        #[cfg(feature = "tls")]
-        if self.tls.as_ref().is_some_and(|tls| !tls.can_serve()) {
-            return Err(StartError::NoCertificate);
-        }
-        let last_life = self.last_life(&name)?;
-        let listener = Listener::bind(self.dist_address, self.dist_port)
-            .map_err(|(address, error)| StartError::Listen { address, error })?;
-        let dist_port = listener.port();
-        let (runtime, peer_events) = Runtime::start(RuntimeSettings {
-            name,
-            cookie,
-            creation: rand::random_range(4..=u32::MAX),
-            hidden: self.hidden,
-            net_ticktime: self.net_ticktime,
-            setup_time: self.setup_time,
-        });
-        if !self.busy_wait {
-            runtime.forbid_busy_wait();
-        }
-        if let Some(tls) = &self.tls {
-            runtime.use_tls(tls.clone());
-        }
-        for (peer, host) in &self.peer_hosts {
-            runtime.look_at(peer, host);
-        }
-        for (peer, cookie) in &self.peer_cookies {
-            runtime.set_peer_cookie(peer, cookie.clone());
-        }
-        let functions = otp::Functions::default();
-        if let Err(error) = otp::install(&runtime, &functions) {
-            unreachable!("a new runtime has no names yet: {error}");
-        }
-        if self.parent.is_some() {
-            runtime.set_phase(Phase::Starting);
-            runtime.tick_while_blocked();
-            // A new runtime does not have this name yet.
-            let _ = otp::direct::start(&runtime, &functions);
-        }
-        let visibility = self.visibility(&runtime, last_life.as_ref());
-        let gate = visibility.clone();
-        let epmd_address = PeerAddress::Epmd(self.epmd_port);
-        let address = self.peer_port.map_or(epmd_address, PeerAddress::Port);
-        let named = self.peers.clone();
-        // The parent of a supervised node holds its calls back until the program serves them.
-        let joined = watch::Sender::new(joins || self.parent.is_some());
-        let has_joined = joined.subscribe();
-        runtime.admit_beams_if(move |peer| {
-            let port = named.iter().find(|(node, _)| *node == peer);
-            let port = port.and_then(|(_, port)| port.map(PeerAddress::Port));
-            let (gate, has_joined) = (gate.clone(), *has_joined.borrow());
-            Box::pin(
-                async move { has_joined && gate.accepts(&peer, port.unwrap_or(address)).await },
-            )
-        });
-        let (alive, ended) = watch::channel(());
-        listener.serve(runtime.clone(), ended.clone());
-        let public = self.make_public(&runtime, dist_port).await;
-        // A peer that has connected meanwhile must not keep a node alive that does not start.
-        let (epmd, gossip) = public.inspect_err(|_| runtime.stop())?;
-        let hidden_events = visibility.start_hidden_node(&runtime).await;
-        let (shared, requests) = Shared::new(self.hidden);
-        let heartbeats = gossip
-            .zip(self.gossip)
-            .map(|(socket, settings)| Heartbeats {
-                socket,
-                settings,
-                also_at: self.gossip_also_at.clone(),
-                traffic: shared.traffic().clone(),
-            });
-        let strategies = heartbeats.map(Prepared::new).into_iter();
-        let strategies = strategies.chain(self.strategies.iter().map(Wanted::prepare));
-        let dials = self.cluster.dials;
-        let driver = cluster::Driver::new(cluster::DriverSettings {
-            runtime: runtime.clone(),
-            shared: shared.clone(),
-            requests,
-            config: self.cluster,
-            strategies: strategies.collect(),
-            epmd_port: self.epmd_port,
-            peer_port: self.peer_port,
-            epmd: epmd.state(),
-            peers: self.peers,
-            visibility: visibility.clone(),
-            hidden_events,
-            joined: joined.subscribe(),
-        });
-        if let Some(last_life) = last_life {
-            task::spawn(keep_noted(last_life, shared.count(), ended.clone()));
-        }
-        let on_demand = self.connects_on_demand;
-        runtime.connect_by(Demand::new(&shared, &visibility, &ended, on_demand, dials));
-        let handle = NodeHandle {
-            runtime,
-            shared,
-            visibility,
-            address,
-            joined,
-            ended: ended.clone(),
-        };
-        let node = Node {
-            driver: task::spawn(driver.run(peer_events, ended)),
-            handle,
-            functions,
-            epmd,
-            dist_port,
-            parent: self.parent,
-            _alive: alive,
-        };
-        if let Some(parent) = &node.parent {
-            parent.connect(&node.handle).await?;
-        }
-        Ok(node)
-    }
-}
-
-/// Where another node than ours has our name, if the host in it leads there. The EPMD of this host knows nothing of others,
-/// and a peer that has the real owner of the name connected would cut that off for us (docs/PROTOCOL.md, 2.2).
-async fn other_owner(runtime: &Runtime, epmd_port: u16, dist_port: u16) -> Option<SocketAddr> {
-    let name = runtime.name();
-    let found = runtime.look_up(name, PeerAddress::Epmd(epmd_port)).await;
-    let address = *found.ok()?.first()?;
-    // Elsewhere the same port may be fixed for all nodes of this name.
-    if address.port() == dist_port && is_here(address.ip()) {
-        return None;
-    }
-    // EPMD knows what stands before the `@`: that may be `zz_maint_beamlink` on many hosts, and one of them is there.
-    let settings = VisitSettings {
-        cookie: runtime.cookie(),
-        host: name.host().to_owned(),
-        setup_time: ELSEWHERE,
-    };
-    let visit = runtime
-        .visit_beside(name, PeerAddress::Port(address.port()), &settings)
-        .await;
-    let is_there = match visit {
-        Ok((visitor, _)) => {
-            // A port that a host forwards may lead back to us.
-            let ours = runtime.settings().creation;
-            let is_other = visitor.peers().iter().any(|peer| peer.creation != ours);
-            visitor.stop();
-            is_other
-        }
-        Err(DialError::Handshake(failure)) => matches!(
-            failure.error,
-            HandshakeError::CookieDiffers | HandshakeError::CookieRefused
-        ),
-        Err(_) => false,
-    };
-    is_there.then_some(address)
-}
-
-/// Renews the note for as long as a real node lists us, and once more when we leave.
-async fn keep_noted(
-    last_life: LastLife,
-    mut count: watch::Receiver<usize>,
-    mut ended: watch::Receiver<()>,
-) {
-    let mut timer = tokio::time::interval(RENEWAL);
-    loop {
-        let before = *count.borrow_and_update();
-        tokio::select! {
-            _ = timer.tick() => {}
-            Ok(()) = count.changed() => {}
-            _ = ended.changed() => {
-                if before > 0 {
-                    last_life.renew();
-                }
-                return;
-            }
-        }
-        // The loss of the last one counts as ours of the cluster.
-        if before > 0 || *count.borrow() > 0 {
-            last_life.renew();
-        }
     }
 }

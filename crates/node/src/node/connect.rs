@@ -144,7 +144,7 @@ impl Connect {
             .via
             .map(|command| Via::open(&command, None))
             .transpose()?;
-        let mut host = Host::new(via, &hostname::get().unwrap_or_default().to_string_lossy());
+        let mut host = Host::new(via, &host::name());
         let cookie = self.cookie.map(Ok).or_else(given_cookie).transpose()?;
         let (epmd_port, peer_port) = match self.epmd_port {
             Some(port) => (Some(port), None),
@@ -206,11 +206,7 @@ impl Network for Route {
 }
 
 fn block_on<T>(future: impl Future<Output = T>) -> Option<T> {
-    let mut tokio = tokio::runtime::Builder::new_current_thread();
-    let tokio = tokio.enable_all().build().ok()?;
-    let value = tokio.block_on(future);
-    tokio.shutdown_background();
-    Some(value)
+    crate::block_on(&mut tokio::runtime::Builder::new_current_thread(), future).ok()
 }
 
 /// Leaves out the command, which may contain a token.

@@ -93,8 +93,7 @@ methods_of! { Node, NodeHandle => {
         peer: &NodeName,
         code: &str,
     ) -> Result<T, EvalError> {
-        let evaluated = self.eval_elixir(peer, code).without_text().run().await?;
-        Ok(evaluated.value.into_answer().map_err(RpcError::Answer)?)
+        self.eval_elixir(peer, code).value().await
     }
 
     /// Prepares [`Node::eval`] with more options, and with the value as the node prints it.

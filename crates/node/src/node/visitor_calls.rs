@@ -82,8 +82,11 @@ impl Visitor {
     /// Fails as [`Visitor::apply`] does, or if the code does not compile.
     pub async fn eval<T: DeserializeOwned>(&self, code: &str) -> Result<T, EvalError> {
         let current = self.current_within(self.limit).await;
-        let evaluated = current.eval_elixir(code).without_text().run().await?;
-        Ok(evaluated.value.into_answer().map_err(RpcError::Answer)?)
+        let value = current.eval_elixir(code).value().await;
+        value.map_err(|error| match error {
+            EvalError::Rpc(RpcError::Timeout(_)) => RpcError::Timeout(self.limit).into(),
+            error => error,
+        })
     }
 
     /// Calls a GenServer, as `GenServer.call/3` does.
@@ -106,7 +109,11 @@ impl Visitor {
     ) -> Result<R, CallError> {
         let current = self.current_within(timeout).await;
         let server = server.into().on(current.peer());
-        call_typed(current.runtime(), server, &Typed(request), current.limit).await
+        let answer = call_typed(current.runtime(), server, &Typed(request), current.limit).await;
+        answer.map_err(|error| match error {
+            CallError::Timeout(_) => CallError::Timeout(timeout),
+            error => error,
+        })
     }
 
     /// Sends `request` to a GenServer without waiting for a reply, as `GenServer.cast/2` does.

@@ -7,6 +7,8 @@ mod shown;
 use std::fmt;
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
+
 use super::erpc::{Request, Rpc, RpcError, Script, is_brief, parts, raised};
 use super::inspect::Inspector;
 use super::logger::LogEvent;
@@ -160,6 +162,12 @@ impl<'a> Eval<'a> {
                 .await;
         }
         result
+    }
+
+    /// Evaluates the code, and converts its value.
+    pub(crate) async fn value<T: DeserializeOwned>(self) -> Result<T, EvalError> {
+        let evaluated = self.without_text().run().await?;
+        Ok(evaluated.value.into_answer().map_err(RpcError::Answer)?)
     }
 }
 

@@ -73,9 +73,9 @@ async fn without_nss(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     });
     let (hosts, nsswitch) = read.await?;
     let sources = Sources::parse(&nsswitch);
-    let own = hostname::get().unwrap_or_default();
+    let own = beamlink_wire::host::name();
     let dns = async || by_dns(host, &sources).await;
-    let mut addresses = in_order(host, &hosts, &own.to_string_lossy(), &sources, dns).await?;
+    let mut addresses = in_order(host, &hosts, &own, &sources, dns).await?;
     // Some callers try the first address only. By default, a BEAM listens on IPv4.
     addresses.sort_by_cached_key(|address| (own_address(*address).is_none(), address.is_ipv6()));
     let addresses = addresses.into_iter();

@@ -47,7 +47,10 @@ impl Flags {
         let files = [("config", &self.config), ("env-file", &self.env_file)];
         let files = files.map(|(flag, path)| Some((flag, path.as_ref()?.to_str()?)));
         let own = [table::COOKIE, table::TIMEOUT, table::JSON, table::LOG].map(|it| it.flag);
-        let settings = table::VISIT.iter().filter(|it| !own.contains(&it.flag));
+        let settings = table::VISIT
+            .concat()
+            .into_iter()
+            .filter(|it| !own.contains(&it.flag));
         let given = settings.flat_map(|setting| {
             let texts = self.get(setting).unwrap_or_default().iter();
             texts.map(|text| (setting.flag, text.as_str()))

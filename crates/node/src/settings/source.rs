@@ -60,10 +60,10 @@ impl Surroundings {
     pub fn of_this_process() -> Surroundings {
         let vars =
             std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value)));
-        let hostname = hostname::get().unwrap_or_default();
+
         Surroundings {
             vars: vars.collect(),
-            hostname: hostname.to_string_lossy().into_owned(),
+            hostname: beamlink_wire::host::name(),
             etc: "/etc".into(),
             own_address: host::address,
         }

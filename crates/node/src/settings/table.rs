@@ -560,14 +560,21 @@ pub const QUIET_LOG: Setting = Setting {
     ..LOG
 };
 
-/// The settings of a command that visits a peer.
-pub const VISIT: &[&Setting] = &[
+/// The settings of a command, in the order of its help. Commands have some groups in common.
+pub type Groups = &'static [&'static [&'static Setting]];
+
+/// Where a node is, and its cookie.
+const FINDING: &[&Setting] = &[
     &VIA,
     &SETTINGS_OF,
     &COOKIE,
     &COOKIE_FILE,
     &EPMD_PORT,
     &PEER_PORT,
+];
+
+/// How to speak TLS.
+const CERTIFICATES: &[&Setting] = &[
     &TLS_OPTFILE,
     &TLS_CERT,
     &TLS_KEY,
@@ -575,13 +582,34 @@ pub const VISIT: &[&Setting] = &[
     &TLS_CA,
     &TLS_VERIFY,
     &TLS_PIN,
-    &TIMEOUT,
-    &ANSWER_JSON,
-    &QUIET_LOG,
 ];
 
+/// How to send and hear libcluster's heartbeats.
+const HEARTBEATS: &[&Setting] = &[
+    &GOSSIP_PORT,
+    &IF_ADDR,
+    &MULTICAST_IF,
+    &MULTICAST_ADDR,
+    &MULTICAST_TTL,
+    &BROADCAST_ONLY,
+    &SECRET,
+    &SECRET_FILE,
+    &NO_SECRET,
+];
+
+/// The same for ReckonDB.
+const RECKON_GOSSIP: &[&Setting] = &[
+    &RECKON_SECRET,
+    &RECKON_SECRET_FILE,
+    &RECKON_PORT,
+    &RECKON_MULTICAST_ADDR,
+];
+
+/// The settings of a command that visits a peer.
+pub const VISIT: Groups = &[FINDING, CERTIFICATES, &[&TIMEOUT, &ANSWER_JSON, &QUIET_LOG]];
+
 /// The settings of a command that asks an EPMD.
-pub const ASK_EPMD: &[&Setting] = &[&VIA, &EPMD_PORT, &TIMEOUT, &ANSWER_JSON];
+pub const ASK_EPMD: Groups = &[&[&VIA, &EPMD_PORT, &TIMEOUT, &ANSWER_JSON]];
 
 /// `--secret` of a command that tries many.
 pub const LISTEN_SECRET: Setting = Setting {
@@ -604,7 +632,7 @@ pub const LISTEN_JSON: Setting = Setting {
 };
 
 /// The settings of a command that listens for heartbeats.
-pub const LISTEN: &[&Setting] = &[
+pub const LISTEN: Groups = &[&[
     &GOSSIP_PORT,
     &MULTICAST_IF,
     &MULTICAST_ADDR,
@@ -612,7 +640,7 @@ pub const LISTEN: &[&Setting] = &[
     &LISTEN_SECRET_FILE,
     &EPMD_PORT,
     &LISTEN_JSON,
-];
+]];
 
 /// `--json` of a command that examines a cluster.
 pub const DOCTOR_JSON: Setting = Setting {
@@ -621,53 +649,20 @@ pub const DOCTOR_JSON: Setting = Setting {
 };
 
 /// The settings of the doctor.
-pub const DOCTOR: &[&Setting] = &[
-    &VIA,
-    &SETTINGS_OF,
-    &COOKIE,
-    &COOKIE_FILE,
-    &EPMD_PORT,
-    &PEER_PORT,
-    &TLS_OPTFILE,
-    &TLS_CERT,
-    &TLS_KEY,
-    &TLS_PASSWORD_FILE,
-    &TLS_CA,
-    &TLS_VERIFY,
-    &TLS_PIN,
-    &GOSSIP_PORT,
-    &IF_ADDR,
-    &MULTICAST_IF,
-    &MULTICAST_ADDR,
-    &MULTICAST_TTL,
-    &BROADCAST_ONLY,
-    &SECRET,
-    &SECRET_FILE,
-    &NO_SECRET,
-    &DISCOVER,
-    &RECKON_SECRET,
-    &RECKON_SECRET_FILE,
-    &RECKON_PORT,
-    &RECKON_MULTICAST_ADDR,
-    &DOCTOR_JSON,
+pub const DOCTOR: Groups = &[
+    FINDING,
+    CERTIFICATES,
+    HEARTBEATS,
+    &[&DISCOVER],
+    RECKON_GOSSIP,
+    &[&DOCTOR_JSON],
 ];
 
 /// The settings of a command that sends one.
-pub const HEARTBEAT: &[&Setting] = &[
-    &GOSSIP_PORT,
-    &IF_ADDR,
-    &MULTICAST_IF,
-    &MULTICAST_ADDR,
-    &MULTICAST_TTL,
-    &BROADCAST_ONLY,
-    &SECRET,
-    &SECRET_FILE,
-    &NO_SECRET,
-    &ANSWER_JSON,
-];
+pub const HEARTBEAT: Groups = &[HEARTBEATS, &[&ANSWER_JSON]];
 
 /// The settings of an EPMD.
-pub const SERVE_EPMD: &[&Setting] = &[&EPMD_PORT, &EPMD_ADDR, &LOG];
+pub const SERVE_EPMD: Groups = &[&[&EPMD_PORT, &EPMD_ADDR, &LOG]];
 
 pub const VIA: Setting = Setting {
     key: "via",
@@ -715,8 +710,8 @@ pub const EVENTS_STORE: Setting = Setting {
 
 /// Returns every setting that a file or a variable can have.
 pub fn all() -> impl Iterator<Item = &'static Setting> {
-    ALL.iter()
-        .copied()
+    ALL.concat()
+        .into_iter()
         .chain([&VIA, &SETTINGS_OF, &EVENTS_NODE, &EVENTS_STORE])
 }
 
@@ -745,51 +740,33 @@ pub const COMMON_OF_DOCTOR: &[&Setting] =
 pub const COMMON_OF_GOSSIP: &[&Setting] = &[&GOSSIP_PORT, &MULTICAST_ADDR, &SECRET_FILE, &JSON];
 
 /// Every row of `join`, in the order of the help and of `--print-config`.
-pub const ALL: &[&Setting] = &[
-    &NAME,
-    &LONG,
-    &COOKIE,
-    &COOKIE_FILE,
-    &HIDDEN,
-    &FORCE_VISIBLE,
-    &NET_TICKTIME,
-    &NO_GOSSIP,
-    &GOSSIP_PORT,
-    &IF_ADDR,
-    &MULTICAST_IF,
-    &MULTICAST_ADDR,
-    &MULTICAST_TTL,
-    &BROADCAST_ONLY,
-    &SECRET,
-    &SECRET_FILE,
-    &NO_SECRET,
-    &OLD_SECRET_FILE,
-    &RECKON_SECRET,
-    &RECKON_SECRET_FILE,
-    &RECKON_PORT,
-    &RECKON_MULTICAST_ADDR,
-    &PEER,
-    &DISCOVER,
-    &EPMD,
-    &EPMD_PORT,
-    &EPMD_ADDR,
-    &DIST_PORT,
-    &PEER_PORT,
-    &DIST_ADDR,
-    &STATE_DIR,
-    &TLS_OPTFILE,
-    &TLS_CERT,
-    &TLS_KEY,
-    &TLS_PASSWORD_FILE,
-    &TLS_CA,
-    &TLS_VERIFY,
-    &TLS_PIN,
-    &HTTP,
-    &READY_WHEN,
-    &OTLP,
-    &EXIT_WHEN,
-    &TIMEOUT,
-    &JSON,
-    &LOG,
-    &LOG_FORMAT,
+pub const ALL: Groups = &[
+    &[
+        &NAME,
+        &LONG,
+        &COOKIE,
+        &COOKIE_FILE,
+        &HIDDEN,
+        &FORCE_VISIBLE,
+        &NET_TICKTIME,
+        &NO_GOSSIP,
+    ],
+    HEARTBEATS,
+    &[&OLD_SECRET_FILE],
+    RECKON_GOSSIP,
+    &[
+        &PEER, &DISCOVER, &EPMD, &EPMD_PORT, &EPMD_ADDR, &DIST_PORT, &PEER_PORT, &DIST_ADDR,
+        &STATE_DIR,
+    ],
+    CERTIFICATES,
+    &[
+        &HTTP,
+        &READY_WHEN,
+        &OTLP,
+        &EXIT_WHEN,
+        &TIMEOUT,
+        &JSON,
+        &LOG,
+        &LOG_FORMAT,
+    ],
 ];

@@ -340,6 +340,12 @@ impl Host {
     }
 }
 
+/// Returns the name of this host, or nothing if the system does not tell.
+pub fn name() -> String {
+    let name = hostname::get().unwrap_or_default();
+    name.to_string_lossy().into_owned()
+}
+
 /// Returns whether `address` belongs to this host.
 pub fn is_own_address(address: IpAddr) -> bool {
     let interfaces = || if_addrs::get_if_addrs().unwrap_or_default();

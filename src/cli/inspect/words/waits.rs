@@ -60,8 +60,8 @@ impl Here<'_> {
         let advice = match waits_for {
             Some(_) => "it spends its time in calls, so make those faster or fewer",
             None if *is_stuck => {
-                "it reads next to no messages. Find out why that function takes so \
-                         long, and give it a timeout"
+                "it computes next to nothing, so it waits. Find out why that function takes so \
+                 long, and give it a timeout"
             }
             None if *waiting >= (messages / 2).min(100) => {
                 "its callers already wait for it. Move work out of it, or spread the calls \

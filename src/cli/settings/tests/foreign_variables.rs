@@ -36,7 +36,8 @@ fn what_kubernetes_sets_for_a_service_is_ignored_with_a_note() {
 #[test]
 fn a_value_for_another_program_never_prevents_a_start() {
     let mut others = table::ALL
-        .iter()
+        .concat()
+        .into_iter()
         .filter(|setting| !matches!(setting.shape, Shape::Secret(_)))
         .flat_map(|setting| setting.env)
         .filter(|name| {

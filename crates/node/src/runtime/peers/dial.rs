@@ -397,8 +397,7 @@ fn loopback(port: u16) -> Vec<SocketAddr> {
 
 /// Returns whether `host` is the name of this machine, with or without its domain.
 fn is_this_host(host: &str) -> bool {
-    let own = hostname::get().unwrap_or_default();
-    let own = own.to_string_lossy();
+    let own = beamlink_wire::host::name();
     let short = own.split('.').next().unwrap_or_default();
     !host.is_empty() && [&*own, short].contains(&host)
 }
