@@ -55,8 +55,8 @@ defmodule Beamlink.CallTest do
   end
 
   test "a late answer is dropped" do
-    assert %{reason: :timeout} = assert_raise(Error, fn -> call(:sleep, [200, :late], 20) end)
-    assert call(:sleep, [400, :next], 60_000) == :next
+    assert %{reason: :timeout} = assert_raise(Error, fn -> call(:sleep, [500, :late], 20) end)
+    assert call(:sleep, [700, :next], 60_000) == :next
     refute_received _
   end
 
@@ -71,6 +71,12 @@ defmodule Beamlink.CallTest do
       catch_error(call.(300))
       until(fn -> running() == 0 end)
     end
+  end
+
+  test "a timeout is reported as one, also if the program notices it first" do
+    cancelled = &call(:fail, [:exit, :cancelled], &1)
+    for _ <- 1..200, do: assert(assert_raise(Error, fn -> cancelled.(1) end).reason == :timeout)
+    assert catch_exit(cancelled.(60_000)) == :cancelled
   end
 
   test "blocking functions are limited to the cores, and one without a caller never starts" do

@@ -43,9 +43,9 @@ defmodule Beamlink.ServerTest do
     start_supervised!({Server, options})
     os_pid = Server.os_pid(name)
 
-    for pid <- processes(os_pid),
-        file <- ~w(cmdline environ),
-        do: refute(File.read!("/proc/#{pid}/#{file}") =~ cookie())
+    ours = processes(os_pid)
+
+    for file <- ~w(cmdline environ), pid <- matching(file, cookie()), do: refute(pid in ours)
 
     assert "#{os_pid}" in matching("environ", "TOKEN=hush é")
     shown = inspect({:sys.get_status(name), Server.child_spec(options)}, limit: :infinity)

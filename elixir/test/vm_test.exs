@@ -70,7 +70,7 @@ defmodule Beamlink.VmTest do
         env = ["ELIXIR_ERL_OPTIONS=", "ERL_EPMD_PORT=#{port}", "HOME=#{folder()}"]
         ["4", node, cookie | pids] = line(vm([], code, env), ~r/^is (\d+) (\S+) (\S+) (\d+) (\d+)/)
         assert node =~ ~r/@127.0.0.1$/
-        for pid <- pids, do: assert(listening(pid) == ["0100007F"])
+        for pid <- pids, do: until(fn -> listening(pid) == ["0100007F"] end)
         cookie
       end
 
@@ -85,7 +85,8 @@ defmodule Beamlink.VmTest do
     assert line(vm, ~r/started: (.*)/) == [":ok"]
   end
 
-  # Returns the addresses of the listening sockets of a process, as the kernel writes them.
+  # Returns the addresses of the listening sockets of a process, as the kernel writes them. Its
+  # table can repeat or skip a row while other sockets come and go.
   defp listening(pid) do
     links = for fd <- File.ls!("/proc/#{pid}/fd"), do: File.read_link("/proc/#{pid}/fd/#{fd}")
 

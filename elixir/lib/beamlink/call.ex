@@ -91,7 +91,10 @@ defmodule Beamlink.Call do
         {:exit, {:shutdown, :not_started}}
 
       _ ->
-        await(tag, left(deadline))
+        # The program cancels a call at its deadline, and its answer can overtake our timer.
+        with {:exit, :cancelled} = answer <- await(tag, left(deadline)) do
+          if left(deadline) in [0, 1], do: timed_out(), else: answer
+        end
     end
   end
 
