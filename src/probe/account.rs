@@ -173,6 +173,9 @@ pub struct Errors {
     /// The server that was called, if the reason is the timeout of a call.
     #[serde(default)]
     pub callee: Option<ProcessRef>,
+    /// Whether some of them had another reason or function.
+    #[serde(default)]
+    pub is_mixed: bool,
 }
 
 /// A part of the node that was not examined.
@@ -380,8 +383,13 @@ fn errors(failures: &[sample::Failure], seconds: f64) -> Vec<Errors> {
         };
         let chief = failures.iter();
         let chief = chief.max_by_key(|it| (it.report.is_some(), count(it), it.count as u64));
+        let differs = |chief: &&sample::Failure| {
+            let mut same_report = failures.iter().filter(|it| it.report == chief.report);
+            same_report.any(|it| (&it.reason, &it.function) != (&chief.reason, &chief.function))
+        };
         Errors {
             name: kind,
+            is_mixed: chief.is_some_and(differs),
             crashes_per_second: reports.map(|it| rate(Some(it))).fold(0.0, f64::max),
             events_per_second: rate(None),
             reason: chief.and_then(|it| it.reason.as_ref()).map(name),

@@ -18,6 +18,7 @@ use super::rank::{explain, lacked_scheduler, rank, subject, with_all};
 use super::stall::Stall;
 use super::{Gap, Probe, ProbeError};
 use crate::term::Term;
+pub(super) use work::NOTABLE_COLLECTION;
 
 /// A node that takes this many seconds for a reading was frozen. It normally takes milliseconds.
 const FROZEN_SECONDS: u64 = 4;
@@ -140,8 +141,10 @@ pub(super) fn diagnose(node: &str, seen: &Measurements) -> Inspection {
         (judged.iter()).any(|(it, is_finding)| *is_finding && is_delayed(it, &load, is_congested));
     let (mut findings, mut observations) = (Vec::new(), Vec::new());
     for (mut problem, mut is_finding) in judged {
-        if let Problem::Busy { is_delaying, .. } = &mut problem {
-            (*is_delaying, is_finding) = (starves, starves);
+        match &mut problem {
+            Problem::Busy { is_delaying, .. } => (*is_delaying, is_finding) = (starves, starves),
+            Problem::Blocked { is_delaying, .. } => *is_delaying = is_finding,
+            _ => {}
         }
         let list = if is_finding {
             &mut findings

@@ -155,6 +155,12 @@ pub enum Problem {
         is_silent: bool,
         /// The longest chain of callers. Each waits for the next, and the last for `process`.
         callers: Vec<ProcessRef>,
+        /// The process that it was calling at the end, unless that one was idle.
+        #[serde(default)]
+        waits_for: Option<ProcessRef>,
+        /// Whether it is known to delay others, which makes this a finding.
+        #[serde(default)]
+        is_delaying: bool,
         /// Whether the process did almost no work during the inspection.
         #[serde(default)]
         is_stuck: bool,
@@ -385,7 +391,7 @@ pub enum Problem {
         gap: Gap,
     },
     /// An observation: one process does at least 60% of the node's work, although the schedulers
-    /// are not full. It takes a tenth of a scheduler or more, with its garbage collection. If
+    /// are not full. It takes a tenth of a scheduler, or a twentieth for garbage collection. If
     /// requests pass through that process, they wait for each other there.
     #[non_exhaustive]
     BusyProcess {

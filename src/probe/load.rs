@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::account::{Account, Usage};
+use super::account::{Account, Kind, Usage};
 use super::name::{ProcessRef, local_pid, name};
 use super::sample::{self, Memory, Sample, Socket};
 
@@ -121,6 +121,21 @@ pub struct Peer {
 }
 
 impl Load {
+    /// Returns `kind`, or only its example if that one process does three quarters of its work.
+    #[doc(hidden)]
+    pub fn narrowed(&self, kind: &Kind) -> Kind {
+        let (mut kind, mut all) = (kind.clone(), self.processes.iter());
+        let example = all.find(|it| kind.group.example.has_pid(&self.node, &it.pid));
+        if let Some(one) = example
+            && one.reductions_per_second / 3 > kind.reductions_per_second / 4
+        {
+            (kind.group.count, kind.reductions_per_second) = (1, one.reductions_per_second);
+            (kind.memory, kind.binaries) = (one.memory, one.binaries);
+            kind.messages = one.message_queue_len;
+        }
+        kind
+    }
+
     pub(super) fn between(node: &str, before: &Sample, now: &Sample) -> Load {
         let vitals = &now.vitals;
         let [schedulers, ..] = now.utilization_since(before);

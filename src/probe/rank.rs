@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::mem::discriminant;
 
 use super::account::Queue;
+use super::diagnose::NOTABLE_COLLECTION;
 use super::finding::{Finding, Inspection, Problem, Resource};
 use super::group::Group;
 use super::name::ProcessRef;
@@ -338,6 +339,14 @@ fn gravity(problem: &Problem) -> (u8, Reverse<u64>) {
         P::Connection { senders, .. } => (6, senders.len() as u64),
         P::CrashLoop { restarts, .. } => (7, *restarts),
         P::Mailbox { messages, .. } => (8, *messages),
+        // A process of OTP or a library that nobody is known to wait for may be a bystander.
+        P::Blocked {
+            application_frame: None,
+            is_delaying: false,
+            queue: None,
+            callers,
+            ..
+        } if callers.is_empty() => (12, 0),
         P::Blocked { callers, .. } => (9, callers.len() as u64),
         P::Queue { queue, .. } => (10, queue.count),
         P::Backlog { .. } => (10, 0),
@@ -348,6 +357,11 @@ fn gravity(problem: &Problem) -> (u8, Reverse<u64>) {
         P::Table { table, .. } => (13, table.bytes()),
         // The collection of a large heap leaves unused memory for a while, so that heap is first.
         P::UnusedMemory { resident, used } => (14, resident.saturating_sub(*used)),
+        // Its words include its size, and say why that matters.
+        P::BusyProcess {
+            dirty_schedulers: NOTABLE_COLLECTION..,
+            ..
+        } => (12, 0),
         P::BusyProcess { share, .. } => (14, millionths(*share)),
         P::LongWait { work } => (12, work.processes.count),
         P::Spike { amount, .. } => (13, *amount),

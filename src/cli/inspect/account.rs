@@ -17,7 +17,7 @@ const USUAL_FOR_PLATFORM: u64 = 50_000_000;
 const NOTABLE_SHARE: f64 = 0.5;
 
 /// Nobody asks who does the work of a node that keeps fewer schedulers busy.
-const LITTLE_WORK: f64 = 0.1;
+const NOTABLE_WORK: f64 = 0.1;
 
 /// A name of more characters is a label with the data of one process.
 const LONGEST_NAME: usize = 50;
@@ -134,7 +134,10 @@ pub(super) fn failing(errors: &Errors) -> String {
     let (reason, function) = (reason.unwrap_or_default(), function.unwrap_or_default());
     let callee = errors.callee.as_ref().map(|it| format!(", calling {it}"));
     let (name, callee) = (&errors.name, callee.unwrap_or_default());
-    format!("{rate:.1} {what} a second of {name}{reason}{function}{callee}")
+    let is_named = !(reason.is_empty() && function.is_empty());
+    let which = (errors.is_mixed && is_named).then_some(", for example");
+    let which = which.unwrap_or_default();
+    format!("{rate:.1} {what} a second of {name}{which}{reason}{function}{callee}")
 }
 
 /// Returns the greatest of `items` that reach `least`.
@@ -177,13 +180,24 @@ fn memory(load: &Load) -> Vec<String> {
     let is_usual = |kind: &Kind| kind.is_platform && kind.bytes() < USUAL_FOR_PLATFORM;
     let kinds = load.account.kinds.iter();
     let kinds = kinds.filter(|it| it.group.count > 1 && !is_usual(it));
-    let kinds = kinds.map(|it| (it.memory, it.binaries, group(&it.group)));
+    let name = |process: &Process| {
+        let mut groups = kinds.clone().map(|it| &it.group);
+        let its = groups.find(|it| it.name == process.name || it.example.pid == process.pid);
+        let part = its.map(|it| format!(", one of the {}", it.count));
+        format!(
+            "{} {}{}",
+            process.name,
+            process.pid,
+            part.unwrap_or_default()
+        )
+    };
+    let kinds = (kinds.clone()).map(|it| (it.memory, it.binaries, group(&it.group)));
     let single = load.processes.iter().filter(|process| {
         let mut usual = load.account.kinds.iter().filter(|it| is_usual(it));
         !usual.any(|it| it.group.example.pid == process.pid)
     });
     let held = |process: &Process| process.binaries.min(memory.binary);
-    let single = single.map(|it| (it.memory, held(it), format!("{} {}", it.name, it.pid)));
+    let single = single.map(|it| (it.memory, held(it), name(it)));
     let tables = load.tables.iter();
     let tables = tables.map(|it| {
         (
@@ -233,7 +247,7 @@ fn cpu(load: &Load) -> Vec<String> {
     }
     let mut lines = vec![pools];
     let dirty = account.dirty_cpu.unwrap_or(0.0) * load.schedulers.len() as f64;
-    if normal.is_some() && busy + dirty < LITTLE_WORK {
+    if normal.is_some() && busy + dirty < NOTABLE_WORK {
         return lines;
     }
     let rate = |kind: &Kind| kind.reductions_per_second;
@@ -243,7 +257,9 @@ fn cpu(load: &Load) -> Vec<String> {
         None => "the living processes' work",
     };
     for kind in greatest(&account.kinds, 3, 100_000, rate) {
-        if let share @ 0.1.. = account.share_of_work(rate(kind)) {
+        if account.share_of_work(rate(kind)) >= 0.1 {
+            let kind = load.narrowed(kind);
+            let share = account.share_of_work(rate(&kind));
             let (share, name) = (percent(share), group(&kind.group));
             lines.push(format!("{share:>4} of {whole}  {name}"));
         }

@@ -303,3 +303,29 @@ fn a_lost_peer_leads_to_the_doctor() {
     assert!(text(&["b@h"]).contains("`beamlink doctor a@h`"));
     assert!(!text(&[]).contains("doctor"));
 }
+
+#[test]
+fn the_account_tells_a_process_from_its_kind() {
+    let text = |reductions: u64| {
+        let mut value = json!(inspection(1, json!([])));
+        value["load"]["account"]["kinds"][0]["name"] = json!("Job");
+        value["load"]["account"]["kinds"][0]["memory"] = json!(40_000_000);
+        value["load"]["account"]["kinds"][0]["example"]["name"] = json!("Jobs");
+        value["load"]["processes"] = json!([{
+            "pid": "<0.1.0>", "name": "Jobs", "current_function": "f/0", "status": "waiting",
+            "memory": 30_000_000, "binaries": 0, "message_queue_len": 0,
+            "reductions_per_second": reductions,
+        }]);
+        describe(vec![serde_json::from_value(value).unwrap()], None).0
+    };
+    assert!(text(2_000_000).contains("work  7 × Job\n"));
+    let text = text(8_100_000);
+    assert!(
+        text.contains("90% of the living processes' work  Jobs <0.1.0>"),
+        "{text}"
+    );
+    assert!(
+        text.contains("30 MB  Jobs <0.1.0>, one of the 7\n"),
+        "{text}"
+    );
+}

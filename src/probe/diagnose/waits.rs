@@ -187,6 +187,7 @@ fn blocked(seen: &Measurements, load: &Load, end: &Activity, callers: &[&Activit
     let chain = callers.iter().copied().chain([end]);
     let queues = chain.filter_map(|it| queue_of(&seen.after, &it.id));
     let first = seen.looks[0].get(&end.id);
+    let callee = seen.looks[1].callee(end).filter(|it| !it.is_idle());
     let is_same = |first: &Activity| {
         first.stack == end.stack
             && end.reductions.saturating_sub(first.reductions) < REDUCTIONS_OF_AN_INSPECTION
@@ -196,6 +197,8 @@ fn blocked(seen: &Measurements, load: &Load, end: &Activity, callers: &[&Activit
         stack: end.frames(),
         is_silent: end.is_silent(),
         callers: callers.iter().map(|caller| caller.to_ref()).collect(),
+        waits_for: callee.map(Activity::to_ref),
+        is_delaying: false,
         is_stuck: seen.is_stuck(&end.id) || first.is_some_and(is_same),
         messages: end.message_queue_len,
         queue: queues.max_by_key(|queue| queue.count).map(Queue::of),

@@ -36,7 +36,11 @@ const MOST_OF_THE_WORK: f64 = 0.6;
 /// Less work than this, in schedulers, delays nobody.
 const LITTLE_WORK: f64 = 0.1;
 
-/// The probe itself can take that much, so a process must also make this many reductions a second.
+/// A process serves nobody while its garbage is collected, so less of that matters.
+pub(in crate::probe) const NOTABLE_COLLECTION: f64 = 0.05;
+
+/// The probe itself can take a tenth of a scheduler, so a process must also make this many
+/// reductions a second.
 const MANY_REDUCTIONS: u64 = 1_000_000;
 
 /// The VM collects the garbage of a process of this many bytes on a dirty CPU scheduler.
@@ -204,13 +208,13 @@ fn busiest(load: &Load) -> Vec<Kind> {
     let at_work = |kind: &Kind| {
         let mut all = running(load).map(|it| &it.processes);
         let seen = all.find(|it| it.name == kind.group.name);
-        Kind {
+        load.narrowed(&Kind {
             group: Group {
                 count: kind.group.count,
                 ..seen.unwrap_or(&kind.group).clone()
             },
             ..kind.clone()
-        }
+        })
     };
     let mut kinds: Vec<Kind> = load
         .account
@@ -313,7 +317,7 @@ fn busy_process(seen: &Measurements, load: &Load) -> Option<Problem> {
     let computes = rate >= MANY_REDUCTIONS && schedulers >= LITTLE_WORK;
     let collects = rate >= BUSY_REDUCTIONS
         && leader.memory >= DIRTY_COLLECTION
-        && dirty_schedulers >= LITTLE_WORK;
+        && dirty_schedulers >= NOTABLE_COLLECTION;
     let work = running(load).find(|it| it.processes.example.has_pid(&load.node, &leader.pid));
     let is_probe = leader.name == "beamlink_probe";
     (share >= MOST_OF_THE_WORK && (computes || collects) && !is_probe).then(|| {

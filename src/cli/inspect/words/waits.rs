@@ -60,8 +60,8 @@ impl Here<'_> {
         let advice = match waits_for {
             Some(_) => "it spends its time in calls, so make those faster or fewer",
             None if *is_stuck => {
-                "it computes next to nothing, so it waits. Find out why that function takes so \
-                 long, and give it a timeout"
+                "it reads few messages or none. Find out why that function takes so long, and \
+                 give it a timeout"
             }
             None if *waiting >= (messages / 2).min(100) => {
                 "its callers already wait for it. Move work out of it, or spread the calls \
@@ -111,6 +111,7 @@ impl Here<'_> {
             stack,
             callers: chain,
             is_silent: false,
+            waits_for,
             is_stuck,
             messages,
             queue,
@@ -135,6 +136,7 @@ impl Here<'_> {
             stack,
             application_frame,
         );
+        seen.extend((waits_for.iter()).map(|it| format!("it was calling {}", self.shown(it))));
         if chain.len() > 1 || queue.is_none() {
             seen.extend(self.chain(&chain.iter().chain([process]).collect::<Vec<_>>()));
         }
@@ -143,11 +145,13 @@ impl Here<'_> {
             seen.push(format!("{count} callers wait for {server}"));
             seen.extend(callers(queue));
         }
+        let slow = waits_for.as_ref().filter(|_| !is_stuck).unwrap_or(process);
         let advice = match is_stuck {
             true => "find out why that function takes so long, and give it a timeout",
+            false if waits_for.is_some() => "make those calls faster or fewer",
             false => "move the slow work out of it, or spread it over several processes",
         };
-        let remedy = format!("{advice}. {} shows more", self.inspect(process, ""));
+        let remedy = format!("{advice}. {} shows more", self.inspect(slow, ""));
         Some(("Blocked call", seen, remedy))
     }
 

@@ -36,7 +36,8 @@ impl Here<'_> {
         let logs = self.command("logs", " --level error");
         let child = match &children[..] {
             [] => "a child".to_owned(),
-            _ => children.join(", "),
+            [child] => format!("its child {child}"),
+            _ => format!("its children {}", children.join(", ")),
         };
         let supervisor = self.shown(supervisor);
         let mut seen = vec![format!(
@@ -44,8 +45,8 @@ impl Here<'_> {
         )];
         seen.extend(reason.iter().map(|it| format!("it exits with {it}")));
         let remedy = format!(
-            "fix the cause of the exit. {logs} shows crashes, but Elixir logs no \
-                     {{:shutdown, _}}"
+            "fix the cause of the exit. {logs} shows crashes, but Elixir logs no exit with \
+             :normal or :shutdown"
         );
         Some(("Crash loop", seen, remedy))
     }
@@ -84,7 +85,7 @@ impl Here<'_> {
         let mut head = format!("the node keeps {schedulers:.1} schedulers busy");
         let most = processes.as_ref().map(|kind| &kind.group);
         if let Some(most) = most {
-            head += &format!(", {} of that with {}", percent(*share), group(most));
+            head += &format!("; {} of the work is by {}", percent(*share), group(most));
         }
         let mut seen = vec![head];
         seen.extend(hot_functions(work));

@@ -235,3 +235,29 @@ fn a_pool_that_sheds_load_is_the_cause_of_its_callers_crashes() {
     assert_eq!(pool(2.0), ["queue+errors", ""]);
     assert_eq!(pool(0.1), ["errors", "queue"]);
 }
+
+#[test]
+fn a_slow_server_that_goes_from_call_to_call_names_its_callee() {
+    let mut seen = quiet();
+    add_server(&mut seen, 1, "%{kind: :call, callee: @3}", [80, 0], 100_000);
+    add_server(&mut seen, 2, CALLS_1, [0, 0], 0);
+    add_server(&mut seen, 3, "nil", [0, 0], 100_000);
+    seen.looks[1].0[0].reductions = 100_000;
+    let finding = serde_json::json!(diagnose("a@h", &seen).findings[0]);
+    let pids = [&finding["process"]["pid"], &finding["waits_for"]["pid"]];
+    assert_eq!(pids, ["<0.1.0>", "<0.3.0>"]);
+}
+
+#[test]
+fn a_stuck_process_of_otp_without_callers_follows_waiting_requests() {
+    let verdict = judged(|seen| {
+        add_server(seen, 1, "nil", [1, 0], 0);
+        for reading in &mut seen.readings {
+            reading.look = read(
+                "[%{function: :lock, state: :node, weight: 200.0, group: %{name: :request,
+                    count: 200, example: %{id: @6}, stack: [], own_frame: {:lock, 1}}}]",
+            );
+        }
+    });
+    assert_eq!(verdict, ["", "long_wait blocked"]);
+}

@@ -162,3 +162,37 @@ fn beside_long_run_queues_a_pool_is_a_victim_unless_its_holders_wait() {
     assert_eq!(pool(0.1, "[@6, @7]"), ["busy queue", ""]);
     assert_eq!(pool(2.0, "[@3, @4]"), ["busy queue", ""]);
 }
+
+#[test]
+fn crashes_with_several_reasons_say_so() {
+    let is_mixed = |other: &str| {
+        let mut seen = quiet();
+        let one =
+            |reason| format!("%{{kind: :request, report: :task, reason: {reason}, count: 9.0}}");
+        seen.after.failures = Part::Value(vec![read(&one(":badarg")), read(&one(other))]);
+        serde_json::json!(diagnose("a@h", &seen).findings[0])["errors"]["is_mixed"].take()
+    };
+    assert_eq!([is_mixed(":badarg"), is_mixed(":undef")], [false, true]);
+}
+
+#[test]
+fn garbage_collection_comes_before_the_size_that_makes_it_slow() {
+    let observed = |percent: u32| {
+        let [_, observations] = judged(|seen| {
+            seen.before.schedulers_after = read("{[{1, 0, 0}], [{2, 0, 0}], []}");
+            seen.after.schedulers =
+                read(&format!("{{[{{1, 5, 100}}], [{{2, {percent}, 100}}], []}}"));
+            seen.after.processes.push(read(
+                "%{pid: @1, name: :store, current_function: :f, status: :waiting, binaries: 0,
+                   memory: 80000000, reductions: 900000, message_queue_len: 0, waited_for: nil}",
+            ));
+            seen.after.kinds.push(read(
+                "%{group: %{name: :store, count: 1, example: %{id: @1}, stack: []},
+                   memory: 80000000, binaries: 0, reductions: 900000, messages: 0}",
+            ));
+        });
+        observations
+    };
+    assert_eq!(observed(1), "memory");
+    assert_eq!(observed(6), "busy_process+memory");
+}

@@ -12,7 +12,7 @@ use super::{HostFinder, NodeBuilder};
 use crate::cluster::{
     self, AtGuestLimit, Demand, ListenAt, Shared, Visibility, VisibilityConfig, exesdb::ExEsdb,
 };
-use crate::discovery::{Heartbeats, Prepared, Strategy, Wanted, is_here};
+use crate::discovery::{Heartbeats, Prepared, Wanted, is_here};
 use crate::dist::HandshakeError;
 use crate::epmd::{EpmdKeeper, EpmdMode, EpmdSettings};
 use crate::gossip::GossipSocket;
