@@ -391,7 +391,7 @@ pub enum Problem {
         gap: Gap,
     },
     /// An observation: one process does at least 60% of the node's work, although the schedulers
-    /// are not full. It takes a tenth of a scheduler, or a twentieth for garbage collection. If
+    /// are not full. It takes a tenth of a scheduler, or 3% of one for garbage collection. If
     /// requests pass through that process, they wait for each other there.
     #[non_exhaustive]
     BusyProcess {

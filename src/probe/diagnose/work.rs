@@ -36,8 +36,9 @@ const MOST_OF_THE_WORK: f64 = 0.6;
 /// Less work than this, in schedulers, delays nobody.
 const LITTLE_WORK: f64 = 0.1;
 
-/// A process serves nobody while its garbage is collected, so less of that matters.
-pub(in crate::probe) const NOTABLE_COLLECTION: f64 = 0.05;
+/// A process serves nobody while its garbage is collected. This many schedulers are a pause of
+/// about 100 ms in an inspection.
+pub(in crate::probe) const NOTABLE_COLLECTION: f64 = 0.03;
 
 /// The probe itself can take a tenth of a scheduler, so a process must also make this many
 /// reductions a second.

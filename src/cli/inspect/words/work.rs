@@ -128,7 +128,7 @@ impl Here<'_> {
                 .iter()
                 .map(|it| format!("it was seen running in {it}")),
         );
-        if *dirty >= 0.05 {
+        if *dirty >= 0.03 {
             seen.push(format!(
                 "it has {size}, and the dirty CPU schedulers work, which collect the garbage of \
                  large processes"
