@@ -18,7 +18,6 @@ use super::rank::{explain, lacked_scheduler, rank, subject, with_all};
 use super::stall::Stall;
 use super::{Gap, Probe, ProbeError};
 use crate::term::Term;
-pub(super) use work::NOTABLE_COLLECTION;
 
 /// A node that takes this many seconds for a reading was frozen. It normally takes milliseconds.
 const FROZEN_SECONDS: u64 = 4;

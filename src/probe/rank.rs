@@ -4,10 +4,13 @@ use std::cmp::Reverse;
 use std::mem::discriminant;
 
 use super::account::Queue;
-use super::diagnose::NOTABLE_COLLECTION;
 use super::finding::{Finding, Inspection, Problem, Resource};
 use super::group::Group;
 use super::name::ProcessRef;
+
+/// A process serves nobody while its garbage is collected. This many schedulers are a pause of
+/// about 100 ms in an inspection.
+pub(super) const NOTABLE_COLLECTION: f64 = 0.03;
 
 /// Merges the findings of several nodes, and sorts them with the most serious first.
 ///

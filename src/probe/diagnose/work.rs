@@ -11,6 +11,7 @@ use crate::probe::group::Group;
 use crate::probe::load::Load;
 use crate::probe::measurements::{CrashLoop, Measurements, Reading};
 use crate::probe::name::{ProcessRef, name, opaque, process_ref, sleeps};
+use crate::probe::rank::NOTABLE_COLLECTION;
 use crate::probe::work::{Work, WorkState};
 use crate::term::Term;
 
@@ -35,10 +36,6 @@ const MOST_OF_THE_WORK: f64 = 0.6;
 
 /// Less work than this, in schedulers, delays nobody.
 const LITTLE_WORK: f64 = 0.1;
-
-/// A process serves nobody while its garbage is collected. This many schedulers are a pause of
-/// about 100 ms in an inspection.
-pub(in crate::probe) const NOTABLE_COLLECTION: f64 = 0.03;
 
 /// The probe itself can take a tenth of a scheduler, so a process must also make this many
 /// reductions a second.
