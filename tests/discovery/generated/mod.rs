@@ -98,7 +98,8 @@ fn judge(mut cluster: Cluster) -> Result<(), String> {
         node.wait_until(STARTED, "true", LIMIT);
         // `global` disconnects nodes for as long as it sees an overlapping partition.
         node.wait_until(count, &others, LIMIT);
-        node.value(":global.sync()");
+        // After such disconnections, OTP 25.2 may never return from this.
+        node.value("Task.yield(Task.async(&:global.sync/0), 10_000)");
     }
     for node in &mut cluster.nodes {
         node.wait_until(count, &others, LIMIT);
