@@ -113,6 +113,15 @@ defmodule Beamlink.ClusterTest do
     on(b, Node, :set_cookie, [program, :another])
     on(b, Node, :disconnect, [program])
     until(fn -> node_b not in on(a, :rpc, :call, [program, :erlang, :nodes, [:connected]]) end)
+
+    # A broadcast at the moment of the loss is lost with the connection. The first flush reports
+    # the loss, and the second fails once broadcasts are kept.
+    until(fn ->
+      call(a, R, :publish, ["other", 0])
+      call(a, R, :flush, [0])
+      not call(a, R, :flush, [500])
+    end)
+
     call(a, R, :publish, ["out", 17])
     publish = fn -> on(a, :rpc, :call, [program, Service, :publish, ["other", 0]]) end
     failure = until(fn -> Process.sleep(200) && publish.() end)
