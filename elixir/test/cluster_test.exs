@@ -113,15 +113,6 @@ defmodule Beamlink.ClusterTest do
     on(b, Node, :set_cookie, [program, :another])
     on(b, Node, :disconnect, [program])
     until(fn -> node_b not in on(a, :rpc, :call, [program, :erlang, :nodes, [:connected]]) end)
-
-    # A broadcast at the moment of the loss is lost with the connection. The first flush reports
-    # the loss, and the second fails once broadcasts are kept.
-    until(fn ->
-      call(a, R, :publish, ["other", 0])
-      call(a, R, :flush, [0])
-      not call(a, R, :flush, [500])
-    end)
-
     call(a, R, :publish, ["out", 17])
     publish = fn -> on(a, :rpc, :call, [program, Service, :publish, ["other", 0]]) end
     failure = until(fn -> Process.sleep(200) && publish.() end)
@@ -134,6 +125,25 @@ defmodule Beamlink.ClusterTest do
     assert on(b, Node, :connect, [program])
     assert call(a, R, :flush, [60_000])
     hears(b, "out", Enum.to_list(11..17))
+  end
+
+  test "a broadcast just after a lost connection is kept" do
+    [{a, _}, {b, node_b}] = [peer(:loss_a), peer(:loss_b)]
+    true = on(a, Node, :connect, [node_b])
+    start(a, R)
+    program = on(a, Server, :node, [R])
+
+    for round <- 1..150 do
+      on(b, Node, :set_cookie, [program, :another])
+      on(b, Node, :disconnect, [program])
+      until(fn -> node_b not in on(a, :rpc, :call, [program, :erlang, :nodes, [:connected]]) end)
+      call(a, R, :publish, ["out", round])
+      on(b, Node, :set_cookie, [program, on(b, Node, :get_cookie, [])])
+      until(fn -> on(b, Node, :connect, [program]) end)
+      until(fn -> call(a, R, :flush, [5000]) end)
+    end
+
+    hears(b, "out", Enum.to_list(1..150))
   end
 
   test "the connection survives servers that block all threads" do

@@ -40,8 +40,8 @@ pub(super) async fn start(node: &NodeHandle, parent: &NodeName) {
     follower.update();
     task::spawn(follower.run(first.unwrap_or_default()));
     if node.runtime.is_hidden() {
-        let expected = node.runtime.expected();
-        let dials = expected
+        let listed = node.runtime.listed();
+        let dials = listed
             .iter()
             .map(|(peer, _)| node.runtime.await_expected(peer));
         let _ = timeout(FIRST_DIALS, join_all(dials)).await;
@@ -84,7 +84,7 @@ impl Follower {
                 }
                 Some(_) = events.recv() => {}
                 () = until(due) => {}
-                _ = ended.changed() => return node.runtime.expect(std::iter::empty()),
+                _ = ended.changed() => return node.runtime.list(std::iter::empty()),
             }
         }
     }
@@ -105,7 +105,7 @@ impl Follower {
         self.listed.remove(self.node.name());
     }
 
-    /// Dials the nodes that are missing, and tells the runtime which these are.
+    /// Dials the nodes that are missing, and tells the runtime which should be connected.
     fn update(&mut self) {
         let (runtime, now) = (&self.node.runtime, Instant::now());
         let is_missing = |node: &NodeName| !runtime.is_connected(node);
@@ -125,10 +125,10 @@ impl Follower {
                 );
             }
         }
-        runtime.expect(self.missing.iter().map(|(node, missing)| {
+        runtime.list(listed.iter().map(|(node, is_member)| {
             let expectation = Expectation {
-                is_member: listed.get(node) == Some(&true),
-                is_overdue: missing.due.is_none(),
+                is_member: *is_member,
+                is_overdue: self.missing.get(node).is_some_and(|it| it.due.is_none()),
             };
             (node.atom().clone(), expectation)
         }));

@@ -25,9 +25,8 @@ impl Groups {
     /// Does the same as [`Groups::ready`], and returns the node that did not answer.
     pub(in crate::otp) async fn synchronize(&self) -> Result<(), Atom> {
         let runtime = &self.0.core.runtime;
-        let expected = runtime.expected().into_iter();
-        let members = expected.filter(|(_, state)| state.is_member);
-        let mut nodes: Vec<Atom> = members.map(|(node, _)| node).collect();
+        let mut nodes: Vec<Atom> = runtime.listed().into_iter().map(|it| it.0).collect();
+        nodes.retain(|node| runtime.expectation(node).is_some_and(|it| it.is_member));
         for peer in runtime.peers() {
             // A C node has no scope, and no monitors that would say so.
             let is_asked = !peer.hidden || runtime.is_hidden();
@@ -42,7 +41,7 @@ impl Groups {
     async fn exchange(&self, node: &Atom) -> Result<(), Atom> {
         let runtime = &self.0.core.runtime;
         let _ = timeout(TURN_LIMIT, runtime.await_expected(node)).await;
-        if runtime.expected().iter().any(|(other, _)| other == node) {
+        if runtime.expectation(node).is_some() {
             return Err(node.clone());
         }
         // We send `discover`, the peer answers and asks back, we answer, and the peer reads that.

@@ -335,11 +335,9 @@ impl PubSub {
             message,
             dispatcher,
         };
-        // In this order, so that a node that connects meanwhile is in at least one of the lists.
-        let expected = self.runtime.expected();
         let mut receivers = self.receivers();
         let mut unreachable = None;
-        for (node, state) in expected {
+        for (node, state) in self.runtime.listed() {
             let to = Destination::Remote(self.group.clone(), node.clone());
             if receivers.contains(&to) {
                 continue;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use foldhash::HashMap;
 use tokio::time::{Instant, sleep};
 
-use super::expected::Expected;
+use super::expected::Listed;
 use crate::lock::Lock;
 use crate::runtime::peers::Connection;
 use crate::runtime::{Caller as _, Destination, Runtime, SendError};
@@ -44,7 +44,7 @@ pub(in crate::runtime) struct Demand {
     waiting: Mutex<HashMap<Atom, Vec<Signal>>>,
     /// Whether `waiting` has any. Messages to a connected node look at it.
     has_waiting: AtomicBool,
-    pub(super) expected: Expected,
+    pub(super) listed: Listed,
 }
 
 impl Runtime {
@@ -69,8 +69,7 @@ impl Runtime {
 
     fn connects_on_demand(&self, node: &Atom) -> bool {
         let connector = self.0.demand.connector.get();
-        connector.is_some_and(|connector| connector.is_on_demand())
-            || self.0.demand.expected.has(node)
+        connector.is_some_and(|connector| connector.is_on_demand()) || self.is_expected(node)
     }
 
     /// Returns the connection to `node`, or `None` if `node` is this node. Connects to it first, if this node does so on demand.
@@ -90,7 +89,7 @@ impl Runtime {
     }
 
     async fn connect_and_send_waiting(&self, node: &Atom) {
-        if self.0.demand.expected.has(node) {
+        if self.is_expected(node) {
             self.await_expected(node).await;
         } else if let Ok(peer) = NodeName::new(node.as_str()) {
             self.seek(&peer).await;
@@ -109,7 +108,7 @@ impl Runtime {
         let demand = &self.0.demand;
         // The lock is held until they are sent, so that no message overtakes them.
         let mut waiting = demand.waiting.lock().unpoisoned();
-        let is_unreachable = self.connection(node).is_none() && self.is_unreachable(node);
+        let is_unreachable = self.is_unreachable(node);
         for signal in waiting.remove(node).unwrap_or_default() {
             match signal.is_promised && is_unreachable {
                 true => waiting.entry(node.clone()).or_default().push(signal),
@@ -152,10 +151,10 @@ impl Runtime {
         }
     }
 
-    /// Queues a message of `size` bytes for the process `name` on an expected node. Returns false
-    /// if the node is not expected, or its queue is full.
+    /// Queues a message of `size` bytes for the process `name` on a listed node. Returns false
+    /// if the node is not listed, or its queue is full.
     pub(crate) fn queue_for(&self, name: &Atom, node: &Atom, size: usize, message: Term) -> bool {
-        let fits = self.0.demand.expected.reserve(node, size);
+        let fits = self.0.demand.listed.reserve(node, size);
         if fits {
             let to = Destination::Remote(name.clone(), node.clone());
             let send =

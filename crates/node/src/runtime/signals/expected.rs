@@ -1,5 +1,5 @@
-//! Nodes that belong to the cluster of a supervised program and are not connected yet. Signals to
-//! them wait, as they do while a BEAM connects.
+//! The nodes that belong to the cluster of a supervised program. Such a node is expected from the
+//! moment when it is not connected: signals to it wait, as they do while a BEAM connects.
 
 use foldhash::HashMap;
 use tokio::sync::watch;
@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use crate::runtime::{Runtime, memory};
 use crate::term::Atom;
 
-/// The state of a node that should be connected, and is not.
+/// The state of a node that should be connected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Expectation {
     /// Whether it is in the parent's `Node.list()`. Otherwise it is another supervised program.
@@ -18,27 +18,11 @@ pub(crate) struct Expectation {
 
 /// Each such node, with the number of bytes that are queued for it.
 #[derive(Default)]
-pub(super) struct Expected(watch::Sender<HashMap<Atom, (Expectation, usize)>>);
+pub(super) struct Listed(watch::Sender<HashMap<Atom, (Expectation, usize)>>);
 
-impl Expected {
-    /// Returns whether signals to `node` wait.
-    pub(super) fn has(&self, node: &Atom) -> bool {
-        let nodes = self.0.borrow();
-        nodes.get(node).is_some_and(|(state, _)| !state.is_overdue)
-    }
-
-    /// Returns whether `node` is a member of the cluster, and has been missing for long.
-    pub(super) fn is_unreachable(&self, node: &Atom) -> bool {
-        let nodes = self.0.borrow();
-        nodes
-            .get(node)
-            .is_some_and(|(state, _)| state.is_member && state.is_overdue)
-    }
-
-    /// Waits while signals to `node` do.
-    pub(super) async fn resolved(&self, node: &Atom) {
-        let mut changes = self.0.subscribe();
-        while self.has(node) && changes.changed().await.is_ok() {}
+impl Listed {
+    fn get(&self, node: &Atom) -> Option<Expectation> {
+        self.0.borrow().get(node).map(|(state, _)| *state)
     }
 
     /// Counts `size` more bytes for `node`. Returns false if they must not be queued.
@@ -56,11 +40,15 @@ impl Expected {
 }
 
 impl Runtime {
-    /// Replaces the expected nodes.
-    pub(crate) fn expect(&self, nodes: impl Iterator<Item = (Atom, Expectation)>) {
+    /// Replaces the nodes that should be connected. Call it also when one has connected, to wake
+    /// those who wait for it.
+    pub(crate) fn list(&self, nodes: impl Iterator<Item = (Atom, Expectation)>) {
         let mut before = HashMap::default();
-        self.0.demand.expected.0.send_modify(|known| {
-            let queued = |node: &Atom| known.get(node).map_or(0, |(_, bytes)| *bytes);
+        self.0.demand.listed.0.send_modify(|known| {
+            let queued = |node: &Atom| match known.get(node) {
+                Some((_, bytes)) if self.connection(node).is_none() => *bytes,
+                _ => 0,
+            };
             let nodes = nodes.map(|(node, state)| (node.clone(), (state, queued(&node))));
             let nodes = nodes.collect();
             before = std::mem::replace(known, nodes);
@@ -71,22 +59,35 @@ impl Runtime {
         }
     }
 
-    /// Returns whether `node` is in the parent's cluster, and has not been reachable for long.
-    pub(crate) fn is_unreachable(&self, node: &Atom) -> bool {
-        self.0.demand.expected.is_unreachable(node)
-    }
-
-    /// Returns the expected nodes. Some may have been connected a moment ago.
-    pub(crate) fn expected(&self) -> Vec<(Atom, Expectation)> {
-        let nodes = self.0.demand.expected.0.borrow();
+    /// Returns the nodes that should be connected, whether they are or not.
+    pub(crate) fn listed(&self) -> Vec<(Atom, Expectation)> {
+        let nodes = self.0.demand.listed.0.borrow();
         let nodes = nodes.iter();
         nodes
             .map(|(node, (state, _))| (node.clone(), *state))
             .collect()
     }
 
-    /// Waits until `node` is connected, overdue, or no longer expected.
+    /// Returns the state of `node`, if it should be connected and is not.
+    pub(crate) fn expectation(&self, node: &Atom) -> Option<Expectation> {
+        let listed = self.0.demand.listed.get(node);
+        listed.filter(|_| self.connection(node).is_none())
+    }
+
+    /// Returns whether signals to `node` wait.
+    pub(super) fn is_expected(&self, node: &Atom) -> bool {
+        self.expectation(node).is_some_and(|it| !it.is_overdue)
+    }
+
+    /// Returns whether `node` is in the parent's cluster, and has not been reachable for long.
+    pub(crate) fn is_unreachable(&self, node: &Atom) -> bool {
+        self.expectation(node)
+            .is_some_and(|it| it.is_member && it.is_overdue)
+    }
+
+    /// Waits until `node` is connected, overdue, or no longer listed.
     pub(crate) async fn await_expected(&self, node: &Atom) {
-        self.0.demand.expected.resolved(node).await;
+        let mut changes = self.0.demand.listed.0.subscribe();
+        while self.is_expected(node) && changes.changed().await.is_ok() {}
     }
 }
