@@ -84,12 +84,11 @@ impl IoRequest<'_> {
     }
 }
 
-/// Returns the text of `chars`, if they are valid in `encoding`.
+/// Returns the text of `chars`, if they are valid in `encoding`. All but `latin1` mean Unicode.
 pub(super) fn text(encoding: &Term, chars: &Term) -> Option<String> {
-    match encoding.as_atom()? {
-        "latin1" => chardata::latin1(chars),
-        "unicode" => chardata::unicode(chars),
-        _ => None,
+    match encoding.as_atom() {
+        Some("latin1") => chardata::latin1(chars),
+        _ => chardata::unicode(chars),
     }
 }
 
@@ -98,4 +97,16 @@ fn function(parts: &[Term]) -> Option<Function> {
         return None;
     };
     Some((module.clone(), name.clone(), arguments.as_list()?.to_vec()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_encoding_outside_the_protocol_means_unicode() {
+        let chars = Term::list([Term::Int(0x20ac)]);
+        assert_eq!(text(&Term::atom("utf8"), &chars).as_deref(), Some("€"));
+        assert_eq!(text(&Term::atom("latin1"), &chars), None);
+    }
 }
