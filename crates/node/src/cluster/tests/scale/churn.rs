@@ -41,7 +41,11 @@ fn two_guests_among_many(seed: u64) -> Vec<Vec<(Duration, Option<usize>)>> {
 
 #[test]
 fn two_guests_among_two_hundred_nodes_that_restart() {
-    assert_ne!(two_guests_among_many(1), two_guests_among_many(2));
+    for seed in 1..=2 {
+        for met in two_guests_among_many(seed) {
+            assert!(met.len() > 201, "seed {seed}: no connection was made again");
+        }
+    }
 }
 
 #[test]

@@ -19,10 +19,10 @@ impl Sim {
             End::Acceptor => Direction::Inbound,
         };
         if let Some(membership) = &mut it.membership {
-            if direction == Direction::Outbound {
-                it.errands -= 1;
-            }
             membership.connected(now, &name, false, direction);
+            if direction == Direction::Outbound {
+                it.errand_ends(peer);
+            }
         }
         self.pump(node);
     }
@@ -44,11 +44,11 @@ impl Sim {
         let Some(membership) = &mut node.membership else {
             return;
         };
-        node.errands -= 1;
         match failed {
             Some(kind) => membership.dial_failed(now, &name, refusal(kind)),
             None => membership.found(now, &name),
         }
+        node.errand_ends(at);
         self.pump(by);
     }
 

@@ -131,14 +131,21 @@ struct Node {
     wake: Option<Duration>,
     /// What the name server listed last.
     lists: Lists,
-    /// Dials and look-ups of this node now, at the most, and dials of it in all.
-    errands: usize,
+    /// The nodes that this node dials or looks up now, their highest number, and all its dials.
+    errands: Vec<usize>,
     most_errands: usize,
     dials: usize,
     /// When its connections came up, and which of them are those of a guest.
     met: Vec<(Duration, Option<usize>)>,
     /// Whether it dials the nodes that it hears, if it is a BEAM.
     dials_heard: bool,
+}
+
+impl Node {
+    fn errand_ends(&mut self, at: usize) {
+        let errand = self.errands.iter().position(|to| *to == at).unwrap();
+        self.errands.swap_remove(errand);
+    }
 }
 
 struct Sim {
@@ -157,6 +164,8 @@ struct Sim {
     ear: Codec,
     /// How often both sides dialled.
     simultaneous: usize,
+    /// The most guests that have dialled or looked up one node at once.
+    largest_herd: usize,
     /// Nodes from here on and those before it do not reach each other.
     cut: Option<usize>,
     /// Whether guests find the others in a list that they poll, and not by heartbeats.
@@ -179,6 +188,7 @@ impl Sim {
             conns: BTreeMap::new(),
             attempts: HashMap::new(),
             simultaneous: 0,
+            largest_herd: 0,
             ear: Codec::new(&NodeName::new("ear@ear").unwrap(), Some(&secret)),
             cut: None,
             polls: false,
@@ -204,7 +214,7 @@ impl Sim {
                 links: HashMap::new(),
                 wake: None,
                 lists: Lists::default(),
-                errands: 0,
+                errands: Vec::new(),
                 most_errands: 0,
                 dials: 0,
                 met: Vec::new(),
@@ -273,7 +283,8 @@ impl Sim {
         let seed = self.rng.random();
         let (now, guest) = (self.now, of < self.guests);
         let node = &mut self.nodes[of];
-        (node.up, node.born, node.wake, node.errands) = (true, now, None, 0);
+        (node.up, node.born, node.wake) = (true, now, None);
+        node.errands.clear();
         node.lists = Lists::default();
         node.life += 1;
         node.table = table(guest, &node.name);
@@ -393,13 +404,16 @@ impl Sim {
             && let Some(action) = membership.poll(now)
         {
             let node = &mut self.nodes[of];
-            node.errands += 1;
-            node.most_errands = node.most_errands.max(node.errands);
             let (Action::Dial(name) | Action::Look(name)) = &action;
             let (at, life) = (self.by_name[name], node.life);
+            node.errands.push(at);
+            node.most_errands = node.most_errands.max(node.errands.len());
+            let guests = self.nodes.iter().take(self.guests);
+            let herd = guests.filter(|guest| guest.errands.contains(&at)).count();
+            self.largest_herd = self.largest_herd.max(herd);
             match &action {
                 Action::Look(_) => self.after(LATENCY * 2, What::Looked { by: of, life, at }),
-                Action::Dial(_) => match node.table.dial(name) {
+                Action::Dial(_) => match self.nodes[of].table.dial(name) {
                     Some(id) => self.dial(of, at, id),
                     None => self.errand_ends(of, at, Some(RefusalKind::AlreadyConnected)),
                 },
@@ -472,6 +486,13 @@ fn many_guests_that_start_at_once_meet_without_a_herd() {
         &format!("{guests} guests and nobody else start at once"),
         taken,
     );
+}
+
+#[test]
+fn at_most_eight_of_sixty_guests_dial_one_node_at_once() {
+    let mut sim = Sim::new(60, 0, 1);
+    sim.whole(240.0);
+    assert!((1..=8).contains(&sim.largest_herd), "{}", sim.largest_herd);
 }
 
 #[test]
