@@ -97,6 +97,8 @@ pub use nodes::Nodes;
 pub use process::ProcessInfo;
 #[doc(hidden)]
 pub use progress::Progress;
+#[doc(hidden)]
+pub use rank::NOTABLE_COLLECTION;
 pub use rank::rank;
 pub use sample::Memory;
 pub use trace::{Call, Coverage, Cut, Outcome, Trace, TraceBuilder, Value};

@@ -10,7 +10,7 @@ use super::name::ProcessRef;
 
 /// A process serves nobody while its garbage is collected. This many schedulers are a pause of
 /// about 100 ms in an inspection.
-pub(super) const NOTABLE_COLLECTION: f64 = 0.03;
+pub const NOTABLE_COLLECTION: f64 = 0.03;
 
 /// Merges the findings of several nodes, and sorts them with the most serious first.
 ///

@@ -48,16 +48,9 @@ impl Report {
 
     /// Returns the rows that are not settings of `join`, and the others in the order of the table.
     fn rows(&self) -> impl Iterator<Item = &Row> {
-        let is_other = |row: &&Row| {
-            table::ALL
-                .concat()
-                .iter()
-                .all(|setting| setting.key != row.key)
-        };
-        let of_join = table::ALL
-            .concat()
-            .into_iter()
-            .filter_map(|setting| self.0.row(setting));
+        let settings = || table::ALL.iter().copied().flatten();
+        let is_other = move |row: &&Row| settings().all(|setting| setting.key != row.key);
+        let of_join = settings().filter_map(|setting| self.0.row(setting));
         self.0.0.iter().filter(is_other).chain(of_join)
     }
 }

@@ -1,6 +1,6 @@
 //! The words for busy schedulers, and for what fails.
 
-use beamlink::probe::{Problem, Work};
+use beamlink::probe::{NOTABLE_COLLECTION, Problem, Work};
 
 use super::{Here, Parts, with_example, with_stack};
 use crate::cli::inspect::account::{bytes, doing, failing, group, one, percent};
@@ -128,7 +128,7 @@ impl Here<'_> {
                 .iter()
                 .map(|it| format!("it was seen running in {it}")),
         );
-        if *dirty >= 0.03 {
+        if *dirty >= NOTABLE_COLLECTION {
             seen.push(format!(
                 "it has {size}, and the dirty CPU schedulers work, which collect the garbage of \
                  large processes"
