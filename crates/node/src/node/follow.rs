@@ -40,7 +40,7 @@ pub(super) async fn start(node: &NodeHandle, parent: &NodeName) {
     follower.update();
     task::spawn(follower.run(first.unwrap_or_default()));
     if node.runtime.is_hidden() {
-        let listed = node.runtime.listed();
+        let listed = node.runtime.listed_except(&[]);
         let dials = listed
             .iter()
             .map(|(peer, _)| node.runtime.await_expected(peer));

@@ -25,9 +25,11 @@ impl Groups {
     /// Does the same as [`Groups::ready`], and returns the node that did not answer.
     pub(in crate::otp) async fn synchronize(&self) -> Result<(), Atom> {
         let runtime = &self.0.core.runtime;
-        let mut nodes: Vec<Atom> = runtime.listed().into_iter().map(|it| it.0).collect();
-        nodes.retain(|node| runtime.expectation(node).is_some_and(|it| it.is_member));
-        for peer in runtime.peers() {
+        let peers = runtime.peers();
+        let expected = runtime.listed_except(&peers).into_iter();
+        let members = expected.filter(|(_, state)| state.is_member);
+        let mut nodes: Vec<Atom> = members.map(|(node, _)| node).collect();
+        for peer in peers {
             // A C node has no scope, and no monitors that would say so.
             let is_asked = !peer.hidden || runtime.is_hidden();
             if is_asked && peer.flags.contains(Flags::SPAWN) {

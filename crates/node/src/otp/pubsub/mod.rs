@@ -56,7 +56,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::NodeName;
 use crate::dist::Payload;
-use crate::runtime::{Caller as _, Destination, NameError, Runtime, SendError, When, memory};
+use crate::runtime::{
+    Caller as _, Destination, NameError, PeerInfo, Runtime, SendError, When, memory,
+};
 use crate::term::{Atom, Pid, SerializeError, Term, to_term};
 use forward::{CHANNELS, Content, Forward, PLAIN};
 pub(crate) use listener::all_ready;
@@ -335,17 +337,15 @@ impl PubSub {
             message,
             dispatcher,
         };
-        let mut receivers = self.receivers();
+        // One look at the connections, so that no node that comes or goes meanwhile is missed.
+        let peers = self.runtime.peers();
+        let mut receivers = self.receivers(&peers);
         let mut unreachable = None;
-        for (node, state) in self.runtime.listed() {
-            let to = Destination::Remote(self.group.clone(), node.clone());
-            if receivers.contains(&to) {
-                continue;
-            }
+        for (node, state) in self.runtime.listed_except(&peers) {
             if state.is_overdue {
                 unreachable = unreachable.or(state.is_member.then_some(node));
             } else if !self.queue_for(&node, &forward)? {
-                receivers.push(to);
+                receivers.push(Destination::Remote(self.group.clone(), node));
             }
         }
         let sending = receivers.iter().map(async |to| {
@@ -401,8 +401,7 @@ impl PubSub {
 
     /// Returns the first worker of each visible node, by its name: that reaches also a node whose scope has lost its members.
     /// Hidden nodes are receivers only if they are members.
-    fn receivers(&self) -> Vec<Destination> {
-        let peers = self.runtime.peers();
+    fn receivers(&self, peers: &[PeerInfo]) -> Vec<Destination> {
         let mut hidden = Vec::new();
         let mut receivers = Vec::with_capacity(peers.len());
         for peer in peers {

@@ -1,10 +1,10 @@
 //! The nodes that belong to the cluster of a supervised program. Such a node is expected from the
 //! moment when it is not connected: signals to it wait, as they do while a BEAM connects.
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use tokio::sync::watch;
 
-use crate::runtime::{Runtime, memory};
+use crate::runtime::{PeerInfo, Runtime, memory};
 use crate::term::Atom;
 
 /// The state of a node that should be connected.
@@ -59,10 +59,14 @@ impl Runtime {
         }
     }
 
-    /// Returns the nodes that should be connected, whether they are or not.
-    pub(crate) fn listed(&self) -> Vec<(Atom, Expectation)> {
+    /// Returns the nodes that should be connected, and are not among `peers`.
+    pub(crate) fn listed_except(&self, peers: &[PeerInfo]) -> Vec<(Atom, Expectation)> {
         let nodes = self.0.demand.listed.0.borrow();
-        let nodes = nodes.iter();
+        if nodes.is_empty() {
+            return Vec::new();
+        }
+        let peers: HashSet<&Atom> = peers.iter().map(|peer| peer.name.atom()).collect();
+        let nodes = nodes.iter().filter(|(node, _)| !peers.contains(node));
         nodes
             .map(|(node, (state, _))| (node.clone(), *state))
             .collect()
