@@ -121,9 +121,9 @@ fn the_limit_of_a_call_includes_the_reconnection() {
     with_each(|ground| {
         let app = ground.run(connect(ground).reconnect().into_future());
         let (app, short) = (app.unwrap().timeout(LIMIT), Duration::from_millis(100));
-        ground
-            .beam
-            .value("Enum.each(Node.list(:hidden), &Node.disconnect/1)");
+        // A BEAM lists a node only after it has sent the last message of the handshake.
+        let disconnects = format!("Node.disconnect(:{})", app.name());
+        ground.beam.wait_until(&disconnects, "true", LIMIT);
         ground.until(|| app.runtime().peers().len(), 0);
         ground.beam.freeze();
         let calls = async {

@@ -105,7 +105,7 @@ fn ipv6_works_too() {
         ground.tokio.block_on(node.connect(&peer())).unwrap();
         let peers = node.runtime().peers();
         assert!(peers.iter().all(|peer| peer.address.is_ipv6()), "{peers:?}");
-        beam.value(&format!("Node.disconnect(:\"{OWN}\")"));
+        beam.wait_until(&format!("Node.disconnect(:\"{OWN}\")"), "true", LIMIT);
         beam.wait_until(&format!("Node.connect(:\"{OWN}\")"), "true", LIMIT);
         ground.tokio.block_on(node.stop());
         Ok(())
