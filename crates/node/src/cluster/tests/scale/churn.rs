@@ -50,5 +50,7 @@ fn two_guests_among_two_hundred_nodes_that_restart() {
 
 #[test]
 fn the_same_seed_gives_the_same_history() {
-    assert_eq!(two_guests_among_many(7), two_guests_among_many(7));
+    let history = two_guests_among_many(7);
+    assert_eq!(history, two_guests_among_many(7));
+    assert_ne!(history, two_guests_among_many(8));
 }

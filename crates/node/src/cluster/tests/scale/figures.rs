@@ -7,7 +7,7 @@ const FLAP: Duration = Duration::from_secs(10);
 
 impl Sim {
     /// How many ends of the links that should be there are not.
-    fn missing(&self) -> usize {
+    pub(super) fn missing(&self) -> usize {
         let guests = self.nodes.iter().take(self.guests);
         let linked: usize = guests.map(|node| node.links.len()).sum();
         let beams = self.nodes.iter().skip(self.guests);

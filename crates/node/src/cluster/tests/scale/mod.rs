@@ -164,8 +164,6 @@ struct Sim {
     ear: Codec,
     /// How often both sides dialled.
     simultaneous: usize,
-    /// The most guests that have dialled or looked up one node at once.
-    largest_herd: usize,
     /// Nodes from here on and those before it do not reach each other.
     cut: Option<usize>,
     /// Whether guests find the others in a list that they poll, and not by heartbeats.
@@ -188,7 +186,6 @@ impl Sim {
             conns: BTreeMap::new(),
             attempts: HashMap::new(),
             simultaneous: 0,
-            largest_herd: 0,
             ear: Codec::new(&NodeName::new("ear@ear").unwrap(), Some(&secret)),
             cut: None,
             polls: false,
@@ -408,9 +405,6 @@ impl Sim {
             let (at, life) = (self.by_name[name], node.life);
             node.errands.push(at);
             node.most_errands = node.most_errands.max(node.errands.len());
-            let guests = self.nodes.iter().take(self.guests);
-            let herd = guests.filter(|guest| guest.errands.contains(&at)).count();
-            self.largest_herd = self.largest_herd.max(herd);
             match &action {
                 Action::Look(_) => self.after(LATENCY * 2, What::Looked { by: of, life, at }),
                 Action::Dial(_) => match self.nodes[of].table.dial(name) {
@@ -491,8 +485,19 @@ fn many_guests_that_start_at_once_meet_without_a_herd() {
 #[test]
 fn at_most_eight_of_sixty_guests_dial_one_node_at_once() {
     let mut sim = Sim::new(60, 0, 1);
-    sim.whole(240.0);
-    assert!((1..=8).contains(&sim.largest_herd), "{}", sim.largest_herd);
+    let mut largest = 0;
+    while sim.missing() > 0 {
+        assert!(sim.now < seconds(240.0), "they have not all met");
+        // No dial or lookup is shorter than this step.
+        sim.run(sim.now + LATENCY);
+        let dialled = sim.nodes.iter().flat_map(|guest| &guest.errands);
+        let mut herds = [0; 60];
+        for &at in dialled {
+            herds[at] += 1;
+            largest = largest.max(herds[at]);
+        }
+    }
+    assert!((1..=8).contains(&largest), "{largest}");
 }
 
 #[test]
