@@ -21,6 +21,8 @@ fn each_result_is_labelled_and_a_frozen_node_delays_no_other() {
         let mut others = ground.with_two_more();
         let guest = ground.node("zz_guest@localhost", false);
         ground.connect(&guest, "app");
+        let is_listed = ":zz_guest@localhost in Node.list()";
+        ground.beam.wait_until(is_listed, "true", LIMIT);
         let code = "IO.puts(node()); 1";
         let said = ground.command(&["rpc", PEER, "--all", code], "");
         let expected = ["app", "b", "c"]

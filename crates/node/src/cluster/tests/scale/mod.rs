@@ -487,9 +487,9 @@ fn at_most_eight_of_sixty_guests_dial_one_node_at_once() {
     let mut sim = Sim::new(60, 0, 1);
     let mut largest = 0;
     while sim.missing() > 0 {
-        assert!(sim.now < seconds(240.0), "they have not all met");
-        // No dial or lookup is shorter than this step.
-        sim.run(sim.now + LATENCY);
+        let Reverse((next, ..)) = *sim.queue.peek().unwrap();
+        assert!(next < seconds(240.0), "they have not all met");
+        sim.run(next);
         let dialled = sim.nodes.iter().flat_map(|guest| &guest.errands);
         let mut herds = [0; 60];
         for &at in dialled {
@@ -498,6 +498,7 @@ fn at_most_eight_of_sixty_guests_dial_one_node_at_once() {
         }
     }
     assert!((1..=8).contains(&largest), "{largest}");
+    sim.whole(0.0);
 }
 
 #[test]
