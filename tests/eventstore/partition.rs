@@ -79,7 +79,7 @@ fn partition(network: &Network, mut store: EventStore) {
         }
     }
     store.members[0].wait_until("Fixture.EventStore.take_over()", "true", LIMIT);
-    let links = [0, 3].map(|host| network.hosts[host].impair(1).unwrap());
+    let links = Vec::from_iter(network.hosts.iter().map(|host| host.impair(1).unwrap()));
     cut_and_heal(network, &links);
     sleep(Duration::from_secs(15));
     for node in &mut store.members {
@@ -92,9 +92,12 @@ fn partition(network: &Network, mut store: EventStore) {
 }
 
 fn cut_and_heal(network: &Network, links: &[Link]) {
-    let hosts = [1, 2, 4].map(|host| &network.hosts[host]);
-    let holes = [hosts.map(BlackHole::To), hosts.map(BlackHole::From)].concat();
-    links.iter().for_each(|link| link.black_holes(&holes));
+    // Only the receiver can drop multicast. To the doctor, a host whose heartbeats arrive is up.
+    let [small, large] = SIDES.map(|side| [side.own, &[side.host]].concat());
+    for (own, others) in [(&small, &large), (&large, &small)] {
+        let holes = Vec::from_iter(others.iter().map(|at| BlackHole::From(&network.hosts[*at])));
+        own.iter().for_each(|at| links[*at].black_holes(&holes));
+    }
     let begin = Instant::now();
     let wait_until = |moment: Duration| sleep(moment.saturating_sub(begin.elapsed()));
     for (seconds, hearing) in [(10, "no longer heard"), (80, "not connected")] {
