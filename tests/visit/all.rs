@@ -7,6 +7,7 @@ use beamlink::Node;
 use beamlink::epmd::EpmdMode;
 use serde_json::Value;
 
+use crate::harness::lists;
 use crate::visit::ground::{LIMIT, PEER, Said, Target, beamlink, signal, with_each, with_one};
 
 fn sorted(text: &str) -> Vec<&str> {
@@ -21,8 +22,7 @@ fn each_result_is_labelled_and_a_frozen_node_delays_no_other() {
         let mut others = ground.with_two_more();
         let guest = ground.node("zz_guest@localhost", false);
         ground.connect(&guest, "app");
-        let is_listed = ":zz_guest@localhost in Node.list()";
-        ground.beam.wait_until(is_listed, "true", LIMIT);
+        lists(&mut ground.beam, "zz_guest@localhost", LIMIT);
         let code = "IO.puts(node()); 1";
         let said = ground.command(&["rpc", PEER, "--all", code], "");
         let expected = ["app", "b", "c"]
