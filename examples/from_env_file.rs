@@ -4,6 +4,7 @@ use beamlink::{Error, Node, otp::gen_server};
 
 #[tokio::main]
 async fn main() -> Result<(), Error> {
+    tracing_subscriber::fmt().init();
     let node = Node::from_env_file(".env.cluster")?.prepare().await?;
     let double = gen_server::from_fn(|number: i32| Ok(i64::from(number) * 2));
     node.start_server(double).name("double").start().await?;

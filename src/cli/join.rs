@@ -2,31 +2,26 @@
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use beamlink::cluster::{Event, Refusal, RefusalKind};
-use beamlink::dist::HandshakeError;
+use beamlink::Node;
+use beamlink::cluster::Event;
 use beamlink::epmd::{EpmdError, RegisterError};
-use beamlink::gossip::VerdictKind;
-use beamlink::node::StartError;
-use beamlink::{Node, NodeName};
+use beamlink::node::{StartError, Unjoined};
 use beamlink_node::block_on;
+use beamlink_node::cluster::notice::Notice;
 use beamlink_node::settings::own_name;
-use beamlink_wire::shell::quoted;
 use tokio::runtime::Builder;
-use tracing::Level;
 
-use super::console;
 use super::exit::Exit;
 use super::export::Exports;
 use super::log::Scribe;
-use super::output::{self, Notice, Output, start_log_with};
+use super::output::start_log_with;
 use super::reload::Reload;
-use super::service;
 use super::settings::{Flags, Settings};
 use super::signals::{Hangup, Signals};
 use super::visit::{Failure, tell};
+use super::{console, foreign, service};
 use crate::http::{HttpServer, Limits, View};
 
 /// Runs a node as `settings` say, which came of `flags` among others, to its end.
@@ -70,7 +65,7 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
     let mut name = None;
     loop {
         let node = tokio::select! {
-            started = start(&settings, name.take()) => match started {
+            started = prepare(&settings, name.take()) => match started {
                 Ok(node) => node,
                 Err(error) => return not_started(&error, status(&error)),
             },
@@ -85,30 +80,19 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
         // It ends with this node.
         let _http = match serve_http(listener.as_ref(), view) {
             Ok(server) => server,
-            Err(error) => {
-                node.stop().await;
-                return not_started(&error, Exit::NotStarted);
-            }
+            Err(error) => return not_started(&error, Exit::NotStarted),
         };
-        let watch = Watch {
-            node: &node,
-            output: Output {
-                json: settings.json,
-            },
-            wanted: settings.exit_when,
-            cookie_origin: settings.cookie_origin(),
-            command_flags: flags.for_command(),
-            is_name_open: settings.own_hosts.is_some(),
-            is_defect_logged: AtomicBool::new(false),
-        };
+        // From here on, the node's own tasks find the members, connect to them, and write the log.
+        let node = node.join();
         let exit = tokio::select! {
-            told = watch.run() => Some(told.map_or_else(unwritten, |()| Exit::Done)),
+            printed = print_events(&node, &settings) => {
+                Some(printed.map_or_else(unwritten, |()| Exit::Done))
+            }
             name = signals.next() => Some(left_on(name)),
             () = until(deadline) => Some(timed_out()),
-            () = reload.run(&node) => Some(Exit::Done),
-            () = tell_of_silence(&node, &watch.command_flags) => Some(Exit::Done),
+            () = reload.run(&node) => Some(left_on("SIGHUP")),
             () = service::tell(node.observer()) => Some(Exit::Done),
-            corrected = own_name::corrected(&node, &settings, &watch.command_flags) => {
+            corrected = own_name::corrected(&node, &settings) => {
                 tracing::info!("starting again as {corrected}, in the form of the cluster's names");
                 name = Some(corrected);
                 None
@@ -157,39 +141,13 @@ struct HttpNotServed {
     error: io::Error,
 }
 
-/// Starts the node under `name`, or else under the one that suits the nodes that are listed.
-async fn start(settings: &Settings, name: Option<String>) -> Result<Node, StartError> {
-    let name = match name {
-        Some(name) => name,
-        None => own_name::by_lists(settings)
-            .await
-            .unwrap_or(settings.name.to_string()),
+/// Starts the node outside the cluster, under its `corrected` name if it has one.
+async fn prepare(settings: &Settings, corrected: Option<String>) -> Result<Unjoined, StartError> {
+    let builder = match corrected {
+        Some(name) => settings.builder().name(&name),
+        None => own_name::builder(settings).await,
     };
-    settings.builder().name(&name).start().await
-}
-
-/// libcluster's nodes send a heartbeat every 5 s at least, and lists are read as often.
-const SILENCE: Duration = Duration::from_secs(10);
-
-/// Says once that nobody was found, which a person would take for a cluster without other nodes. Never ends.
-async fn tell_of_silence(node: &Node, command_flags: &str) {
-    tokio::time::sleep(SILENCE).await;
-    let observer = node.observer();
-    let heard = observer.datagrams();
-    // The one that the network brings back to us does not count.
-    let is_silent = heard.total() == heard.of(VerdictKind::OwnEcho);
-    let strategies = observer.strategies().await.unwrap_or_default();
-    if is_silent && !strategies.is_empty() && *observer.count().borrow() == 0 {
-        let names: Vec<String> = strategies.into_iter().map(|by| by.name).collect();
-        tracing::warn!(
-            "no node was found by {} in {} s: if the nodes find each other in another way, name \
-             one (--peer NODE) or that way (--discover); otherwise run `beamlink \
-             doctor{command_flags}` to find out why",
-            names.join(", "),
-            SILENCE.as_secs()
-        );
-    }
-    std::future::pending().await
+    builder.prepare().await
 }
 
 fn status(error: &StartError) -> Exit {
@@ -217,166 +175,40 @@ fn timed_out() -> Exit {
     Exit::Timeout
 }
 
-/// Tells what happens, until enough peers are up or nobody listens.
-struct Watch<'a> {
-    node: &'a Node,
-    output: Output,
-    wanted: Option<usize>,
-    /// Where our cookie came from.
-    cookie_origin: String,
-    /// The flags that a printed command needs to reach the same nodes.
-    command_flags: String,
-    /// Whether the form of our name may still change.
-    is_name_open: bool,
-    is_defect_logged: AtomicBool,
+/// Prints the events for `--json`. Returns once the peers of `--exit-when` are up.
+async fn print_events(node: &Node, settings: &Settings) -> io::Result<()> {
+    let (mut events, count) = (node.events(), node.observer().count());
+    let ready = Notice::Ready {
+        node: node.name().to_string(),
+        dist_port: node.dist_port(),
+    };
+    print(&ready, settings).await?;
+    while let Some(event) = events.recv().await {
+        let is_gap = matches!(event, Event::Missed { .. });
+        let notice = settings.wording.notice(event);
+        // The node has logged all other events itself.
+        if is_gap {
+            tracing::warn!("{notice}");
+        }
+        print(&notice, settings).await?;
+        if settings
+            .exit_when
+            .is_some_and(|wanted| *count.borrow() >= wanted)
+        {
+            break;
+        }
+    }
+    Ok(())
 }
 
-impl Watch<'_> {
-    async fn run(&self) -> io::Result<()> {
-        let mut events = self.node.events();
-        let count = self.node.observer().count();
-        let ready = Notice::Ready {
-            node: self.node.name().to_string(),
-            dist_port: self.node.dist_port(),
-        };
-        self.say(ready).await?;
-        loop {
-            match events.recv().await {
-                Some(event) => self.tell(event).await?,
-                None => return Ok(()),
-            }
-            if self.wanted.is_some_and(|wanted| *count.borrow() >= wanted) {
-                return Ok(());
-            }
-        }
+async fn print(notice: &Notice, settings: &Settings) -> io::Result<()> {
+    if !settings.json {
+        return Ok(());
     }
-
-    /// The reader of stdout may stop reading. Signals and everything else must still be handled meanwhile.
-    async fn say(&self, notice: Notice) -> io::Result<()> {
-        let output = self.output;
-        let is_logged = match notice {
-            // The library logs this itself.
-            Notice::Hidden { .. } => true,
-            // One warning has the fix for the whole cluster.
-            Notice::ExesdbDefect { .. } => self.is_defect_logged.swap(true, Ordering::Relaxed),
-            _ => false,
-        };
-        let told = tokio::task::spawn_blocking(move || match is_logged {
-            true => output.print(&notice),
-            false => output.tell(&notice),
-        });
-        told.await.unwrap_or(Ok(()))
-    }
-
-    async fn tell(&self, event: Event) -> io::Result<()> {
-        let message = event.to_string();
-        let notice = match event {
-            Event::Up { node, hidden, .. } => Notice::Nodeup {
-                node: node.to_string(),
-                hidden,
-            },
-            Event::Down {
-                node,
-                hidden,
-                reason,
-            } => Notice::Nodedown {
-                node: node.to_string(),
-                hidden,
-                reason: reason.to_string(),
-            },
-            Event::Refused { node, refusal } => self.refused(&node, &refusal),
-            Event::SortsBefore { node } => Notice::SortsBefore {
-                node: node.to_string(),
-                message,
-            },
-            Event::CountsGuests { node, library } => Notice::CountsGuests {
-                node: node.to_string(),
-                library: library.to_string(),
-                message,
-            },
-            Event::ExEsdbDefect { node } => Notice::ExesdbDefect {
-                node: node.to_string(),
-                // The message ends with a command.
-                message: message + &self.command_flags,
-            },
-            Event::Hidden { guest } => Notice::Hidden {
-                guest: guest.map(|guest| guest.to_string()),
-                message: message + ", and --force-visible ignores it",
-            },
-            Event::HiddenBySplit { .. } => Notice::Hidden {
-                guest: None,
-                message,
-            },
-            Event::Visible => Notice::Visible { message },
-            Event::Missed { count } => Notice::Missed { count },
-            Event::Stranger {
-                address,
-                kind,
-                detail,
-                count,
-            } => Notice::Refused {
-                node: None,
-                address: address.map(|address| address.to_string()),
-                reason: kind.as_str(),
-                message: detail,
-                count,
-            },
-            Event::HeartbeatRejected {
-                address,
-                kind,
-                detail,
-                count,
-            } => Notice::HeartbeatRejected {
-                source: address,
-                reason: kind.as_str(),
-                message: detail.map(|detail| detail + remedy_for_secret(kind)),
-                count,
-            },
-            _ => {
-                output::log(Level::INFO, &message);
-                return Ok(());
-            }
-        };
-        self.say(notice).await
-    }
-
-    fn refused(&self, node: &NodeName, refusal: &Refusal) -> Notice {
-        // Kept as it is: the cookie is not the fault of this node.
-        let is_attack = refusal.detail == HandshakeError::OwnChallenge.to_string();
-        let (peer, flags) = (quoted(node.as_str()), &self.command_flags);
-        let doctor = format!("`beamlink doctor {peer}{flags}`");
-        let message = match refusal.kind {
-            RefusalKind::Cookie if is_attack => refusal.detail.clone(),
-            RefusalKind::Cookie => format!(
-                "cookie mismatch: it does not accept the cookie from {}; {doctor} tries others",
-                self.cookie_origin
-            ),
-            RefusalKind::NameForm => own_name::mismatch(self.node.name(), node, self.is_name_open),
-            kind if refusal.detail.is_empty() => kind.to_string(),
-            // These are about our own name, which the doctor does not use.
-            RefusalKind::AlreadyConnected | RefusalKind::NameTaken => refusal.detail.clone(),
-            _ => format!("{}; see {doctor}", refusal.detail),
-        };
-        Notice::Refused {
-            node: Some(node.to_string()),
-            address: refusal.address.map(|address| address.to_string()),
-            reason: refusal.kind.as_str(),
-            message: Some(message),
-            count: 1,
-        }
-    }
-}
-
-/// Returns the end of the warning about a heartbeat that our gossip secret does not fit.
-fn remedy_for_secret(kind: VerdictKind) -> &'static str {
-    match kind {
-        VerdictKind::PlainButSecret => "; to join that node, add --no-secret",
-        VerdictKind::EncryptedButNoSecret => " (--secret-file, EX_ESDB_CLUSTER_SECRET)",
-        VerdictKind::Undecryptable => {
-            "; to join that node, give its secret (--secret-file, EX_ESDB_CLUSTER_SECRET)"
-        }
-        _ => "",
-    }
+    let line = foreign::json(notice)? + "\n";
+    // The reader of stdout may stop reading. Signals must still be handled meanwhile.
+    let printed = tokio::task::spawn_blocking(move || console::try_print(&line));
+    printed.await.unwrap_or(Ok(()))
 }
 
 async fn until(moment: Option<Instant>) {

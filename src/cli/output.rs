@@ -1,13 +1,11 @@
-//! I/O: what a command says: log lines for people on stderr, one JSON object a line for programs on stdout.
+//! I/O: the log of a command on stderr, as lines for people or as JSON.
 
 use std::fmt;
 use std::io;
-use std::net::IpAddr;
 
-use beamlink::throttle::Throttle;
 use serde::Serialize;
+use tracing::Subscriber;
 use tracing::field::Field;
-use tracing::{Level, Subscriber};
 use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::format::{Writer, debug_fn};
@@ -16,191 +14,8 @@ use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer, Registry};
 
+use super::foreign;
 use super::terminal::is_in_colour;
-use super::{console, foreign};
-
-/// Something worth telling, with the fields of its JSON object.
-#[derive(Debug, Serialize)]
-#[serde(tag = "event", rename_all = "snake_case")]
-pub(crate) enum Notice {
-    /// The node listens, is registered, and tells others of itself.
-    Ready {
-        node: String,
-        dist_port: u16,
-    },
-    Nodeup {
-        node: String,
-        hidden: bool,
-    },
-    Nodedown {
-        node: String,
-        hidden: bool,
-        reason: String,
-    },
-    Refused {
-        /// None: it did not come as far as a name.
-        node: Option<String>,
-        /// None: nowhere, or many.
-        address: Option<String>,
-        reason: &'static str,
-        /// `None` for a repetition of an earlier one.
-        message: Option<String>,
-        count: u64,
-    },
-    HeartbeatRejected {
-        /// None: many.
-        source: Option<IpAddr>,
-        reason: &'static str,
-        /// `None` for a repetition of an earlier one.
-        message: Option<String>,
-        count: u64,
-    },
-    /// Our name sorts before that of `node`.
-    SortsBefore {
-        node: String,
-        message: String,
-    },
-    /// A library on `node` gives work to this node.
-    CountsGuests {
-        node: String,
-        library: String,
-        message: String,
-    },
-    /// ExESDB on `node` has the defect by which guests can erase its store.
-    ExesdbDefect {
-        node: String,
-        message: String,
-    },
-    /// This node works as a hidden node, because `guest` is visible.
-    Hidden {
-        guest: Option<String>,
-        message: String,
-    },
-    /// This node was hidden, and connects again as a visible node.
-    Visible {
-        message: String,
-    },
-    /// The number of notices that were lost.
-    Missed {
-        count: u64,
-    },
-}
-
-impl Notice {
-    fn level(&self) -> Level {
-        match self {
-            Notice::Ready { .. }
-            | Notice::Nodeup { .. }
-            | Notice::Nodedown { .. }
-            | Notice::Visible { .. } => Level::INFO,
-            _ => Level::WARN,
-        }
-    }
-}
-
-impl fmt::Display for Notice {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Notice::Ready { node, dist_port } => {
-                write!(f, "ready: {node} is listening on port {dist_port}")
-            }
-            Notice::Nodeup { node, hidden } => write!(f, "nodeup: {node}{}", hidden_mark(*hidden)),
-            Notice::Nodedown {
-                node,
-                hidden,
-                reason,
-            } => {
-                write!(f, "nodedown: {node}{}: {reason}", hidden_mark(*hidden))
-            }
-            Notice::Refused {
-                node,
-                address,
-                reason,
-                message,
-                count,
-            } => {
-                let node = node.as_deref().unwrap_or("an unknown node");
-                let address = address.as_deref().unwrap_or("an unknown address");
-                write!(
-                    f,
-                    "no connection with {node} at {address}: {}",
-                    told(message, reason, *count)
-                )
-            }
-            Notice::HeartbeatRejected {
-                source,
-                reason,
-                message,
-                count,
-            } => {
-                let source = source.map_or_else(|| "many sources".to_owned(), |ip| ip.to_string());
-                write!(
-                    f,
-                    "heartbeat rejected from {source}: {}",
-                    told(message, reason, *count)
-                )
-            }
-            Notice::SortsBefore { message, .. }
-            | Notice::CountsGuests { message, .. }
-            | Notice::ExesdbDefect { message, .. }
-            | Notice::Hidden { message, .. }
-            | Notice::Visible { message } => f.write_str(message),
-            Notice::Missed { count } => write!(
-                f,
-                "{count} events were dropped, because they arrived too fast"
-            ),
-        }
-    }
-}
-
-fn hidden_mark(hidden: bool) -> &'static str {
-    if hidden { " (hidden)" } else { "" }
-}
-
-fn told(message: &Option<String>, reason: &str, count: u64) -> String {
-    match message {
-        Some(message) => message.clone(),
-        None => format!("{reason}, {count} more"),
-    }
-}
-
-/// A node that comes and goes without a pause must not fill the disk. A thousand nodes may come at once.
-static LOGGED: Throttle = Throttle::with_most(2_000);
-
-/// Writes to the log what happened, unless very much happens.
-pub(crate) fn log(level: Level, event: &dyn fmt::Display) {
-    match (LOGGED.pass(), level) {
-        (Some(withheld), Level::WARN) => tracing::warn!(withheld, "{event}"),
-        (Some(withheld), _) => tracing::info!(withheld, "{event}"),
-        (None, _) => {}
-    }
-}
-
-/// Where notices go.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Output {
-    pub(crate) json: bool,
-}
-
-impl Output {
-    /// Writes `notice` to the log, and with `json` to stdout.
-    ///
-    /// # Errors
-    /// Stdout is closed or full: whoever wanted the events is gone.
-    pub(crate) fn tell(self, notice: &Notice) -> io::Result<()> {
-        log(notice.level(), notice);
-        self.print(notice)
-    }
-
-    /// Does what [`Output::tell`] does, without the log.
-    pub(crate) fn print(self, notice: &Notice) -> io::Result<()> {
-        if !self.json {
-            return Ok(());
-        }
-        let line = foreign::json(notice)? + "\n";
-        console::try_print(&line)
-    }
-}
 
 /// A layer that takes spans.
 pub(crate) type SpanLayer = Box<dyn Layer<Registry> + Send + Sync>;

@@ -26,10 +26,11 @@ impl Secrets {
 }
 
 /// Gives the certificates that were read now to the node.
-fn reload_tls(held: Option<&Tls>, read: Option<&Tls>) {
+fn reload_tls(node: &Node, held: Option<&Tls>, read: Option<&Tls>) {
     match (held, read) {
         (Some(held), Some(read)) => {
             held.replace_by(read);
+            node.runtime().note_new_credentials();
             tracing::info!("SIGHUP: reloaded the certificates; new connections use them");
         }
         (None, None) => {}
@@ -56,7 +57,8 @@ impl<'a> Reload<'a> {
         }
     }
 
-    /// Gives `node` what was read before its start, and then what each hangup brings. Never ends.
+    /// Gives `node` what was read before its start, and then what each hangup brings. Returns only
+    /// if a hangup means that the terminal has closed.
     pub(super) async fn run(&mut self, node: &Node) {
         let Reload {
             settings,
@@ -70,6 +72,9 @@ impl<'a> Reload<'a> {
         }
         loop {
             hangup.next().await;
+            if hangup.has_lost_terminal() {
+                return;
+            }
             let flags = Flags::clone(flags);
             // The node's main loop goes on meanwhile: a file may be a pipe, or on a network drive
             // that does not answer.
@@ -107,7 +112,7 @@ impl<'a> Reload<'a> {
             if read == *held {
                 tracing::info!("SIGHUP: the cookie and the secrets are unchanged");
             }
-            reload_tls(settings.tls.as_ref(), tls.as_ref());
+            reload_tls(node, settings.tls.as_ref(), tls.as_ref());
             *held = read;
         }
     }

@@ -1,6 +1,6 @@
 //! The signals on which a command that keeps running leaves.
 
-use std::io;
+use std::io::{self, IsTerminal as _};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -27,16 +27,31 @@ impl Signals {
 }
 
 /// SIGHUP: read again what may have changed.
-pub(super) struct Hangup(Signal);
+pub(super) struct Hangup {
+    signal: Signal,
+    /// Whether the command was started in the foreground of a terminal, and logs to it.
+    had_terminal: bool,
+}
 
 impl Hangup {
     pub(super) fn new() -> io::Result<Hangup> {
-        Ok(Hangup(signal(SignalKind::hangup())?))
+        // A shell makes the first process of a job the leader of its process group.
+        let foreground = rustix::termios::tcgetpgrp(io::stderr());
+        Ok(Hangup {
+            signal: signal(SignalKind::hangup())?,
+            had_terminal: foreground == Ok(rustix::process::getpid()),
+        })
+    }
+
+    /// Returns whether the terminal has closed. That sends SIGHUP, too, and nobody is left to stop
+    /// the command.
+    pub(super) fn has_lost_terminal(&self) -> bool {
+        self.had_terminal && !io::stderr().is_terminal()
     }
 
     /// Returns when it came; never again once there can be no more.
     pub(super) async fn next(&mut self) {
-        if self.0.recv().await.is_none() {
+        if self.signal.recv().await.is_none() {
             std::future::pending::<()>().await;
         }
     }

@@ -115,6 +115,53 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
     });
 }
 
+/// The guest used to wait for minutes, and then to dial without asking.
+#[test]
+#[ignore = "system"]
+fn a_guest_whose_cookie_is_corrected_comes_at_once_and_still_asks_first() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let (mut nodes, before) = stores(&ground);
+        let _first = guest(&ground, 0);
+        expect(&mut nodes, 1, 0);
+        let cookie = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&cookie, "wrong").unwrap();
+        let options = ["--no-gossip", "--peer", nodes[0].name(), "--name", &name(1)];
+        let options = ground.beamlink(0).args(&options);
+        let second = ready(options.args(&["--cookie-file", cookie.path().to_str().unwrap()]));
+        second.wait_event(LONG_LIMIT, |event| event["reason"] == "cookie_mismatch");
+        std::fs::write(&cookie, COOKIE).unwrap();
+        second.hang_up();
+        // The wait after a wrong cookie is at least 30 s.
+        second.wait_event(Duration::from_secs(25), |event| is_event(event, "hidden"));
+        expect(&mut nodes, 1, 1);
+        expect_no_reset(&mut nodes, &before);
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_guest_asks_under_its_own_name_if_the_nodes_allow_no_other() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let (mut nodes, before) = stores(&ground);
+        let guests = format!("[:{}, :{}]", name(0), name(1));
+        for node in &mut nodes {
+            node.value(&format!(":net_kernel.allow(Node.list() ++ {guests})"));
+        }
+        let _guests = [0, 1].map(|number| {
+            let options = [
+                "--no-gossip",
+                "--peer",
+                nodes[0].name(),
+                "--name",
+                &name(number),
+            ];
+            ready(ground.beamlink(0).args(&options))
+        });
+        expect(&mut nodes, 1, 1);
+        expect_no_reset(&mut nodes, &before);
+    });
+}
+
 #[test]
 #[ignore = "system"]
 fn guests_wait_only_where_a_node_may_get_the_defect() {

@@ -3,12 +3,15 @@
 mod citizen;
 mod exesdb;
 mod guests;
+mod hosts;
 mod join;
 mod libraries;
 mod loopback;
 #[cfg(feature = "jemalloc")]
 mod memory;
+mod name_form;
 mod pg;
+mod program;
 mod refusals;
 mod returns;
 mod terms;

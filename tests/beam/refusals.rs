@@ -153,26 +153,6 @@ fn a_name_that_is_taken() {
 
 #[test]
 #[ignore = "system"]
-fn a_long_name_among_short_ones() {
-    on_ground(Network::new(&["node0"]), |ground| {
-        let mut options = ENCRYPTED.of_beam(ground.beam("ex_esdb", 0));
-        options.name = format!("ex_esdb@{HOST}");
-        let mut node = BeamNode::start(options).unwrap();
-        let mut beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(0)));
-        let event = beamlink.wait_event(LONG_LIMIT, |event| event["reason"] == "name_form");
-        let message = event["message"].as_str().unwrap();
-        assert!(
-            message.contains(HOST) && message.contains("long") && message.contains("short"),
-            "{message}"
-        );
-        let flag = format!("start it with --name zz_maint_beamlink@{HOST}");
-        assert!(message.ends_with(&flag), "{message}");
-        both_stay(&mut beamlink, &mut node);
-    });
-}
-
-#[test]
-#[ignore = "system"]
 fn ports_that_are_closed_silent_or_something_else() {
     on_ground(Network::new(&["node0"]), |ground| {
         let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();

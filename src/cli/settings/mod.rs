@@ -78,12 +78,6 @@ impl Deref for Settings {
 }
 
 impl Settings {
-    /// Returns where the cookie came from, for messages.
-    pub(crate) fn cookie_origin(&self) -> String {
-        let origin = self.report.origin(&table::COOKIE);
-        origin.map_or_else(String::new, |origin| origin.to_string())
-    }
-
     /// Returns the files from which secrets were read, with their modes.
     pub(crate) fn secret_files(&self) -> Vec<(PathBuf, u32)> {
         let origins = [&table::COOKIE, &table::SECRET].map(|setting| self.report.origin(setting));

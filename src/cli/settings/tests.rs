@@ -387,11 +387,21 @@ fn a_name_gets_the_host_in_the_form_of_the_peers() {
         error(with_cookie().join("--long --name a@b"))
             .contains("flag --name: a@b has a short host")
     );
-    let mixed = error(with_cookie().join("--name a@b --peer c@d,e@f.g"));
-    assert!(
-        mixed.contains("a@b (flag --name) is a short name, but e@f.g (flag --peer) is a long name"),
-        "{mixed}"
-    );
+    let mixed = with_cookie().join("--name a@b --peer c@d,e@f.g").unwrap();
+    assert_eq!((mixed.name.as_str(), mixed.peers.len()), ("a@b", 2));
+}
+
+/// As at boot, before the network is up. `join` used to exit, and to blame the host's domain.
+#[test]
+fn a_host_without_address_and_domain_starts_under_a_name_that_can_change() {
+    for flags in ["--discover dns=app.internal", "--peer app@10.0.0.7"] {
+        let mut machine = with_cookie();
+        machine.surroundings.hostname = "node7".into();
+        machine.surroundings.own_address = |_| None;
+        let settings = machine.join(flags).unwrap();
+        assert_eq!(settings.name.as_str(), "zz_maint_beamlink@node7");
+        assert!(settings.own_hosts.is_some(), "{flags}");
+    }
 }
 
 /// The variables of a real node may be shared with it, but not its name: its peers would cut one of the two off.

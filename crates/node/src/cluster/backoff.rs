@@ -48,6 +48,12 @@ impl Backoff {
         rng.random_range(self.first..=ceiling.max(self.first))
     }
 
+    /// Returns a delay like the first one, and counts no attempt.
+    pub(super) fn first_delay(mut self, rng: &mut impl Rng) -> Duration {
+        self.reset();
+        self.next_delay(rng)
+    }
+
     /// Starts again with the shortest delays.
     pub fn reset(&mut self) {
         self.attempts = 0;

@@ -17,7 +17,8 @@ pub struct MembershipConfig {
     /// How long a peer must have shown signs of life before it is dialled. The default is 3 s.
     ///
     /// This gives libcluster nodes time to connect on their own after this node's first heartbeat,
-    /// and gives a booting peer time to start Swarm.
+    /// and gives a booting peer time to start Swarm. It does not apply to a lost peer that is known
+    /// to run neither ExESDB nor Swarm.
     pub grace: Duration,
     /// The maximum random delay that is added to a dial, so that nodes that receive the same
     /// heartbeat do not all dial its sender at once. The default is 1 s. After the grace period,
@@ -38,16 +39,16 @@ pub struct MembershipConfig {
     /// a node of the same name has just stopped, because a restart causes a `nodedown` and a
     /// `nodeup` on every peer. The default is zero.
     pub quiet_start: Duration,
-    /// The delays between attempts after a temporary failure. The default is 1 s to 60 s.
+    /// The delays between attempts after a temporary failure. The default is 1 s to 60 s. They do
+    /// not grow while a configured peer is absent, or a lost one that a strategy still lists.
     pub retry: Backoff,
     /// The delays between attempts after a failure that logs an error each time, such as a wrong
     /// cookie. They also apply to strangers that were not found. The default is 30 s to 10 min.
     pub quiet_retry: Backoff,
     /// The maximum number of concurrent dials and EPMD lookups. The default is 8.
     ///
-    /// Nodes that failed before get at most half of these slots, and strangers fewer than half, so
-    /// that neither delays a healthy node. With a limit below 3, no slot is reserved for healthy
-    /// nodes.
+    /// Some are reserved, so that nodes that do not answer never delay a healthy one. With a limit
+    /// below 5, there are too few for that.
     pub dials: usize,
     /// The maximum number of remembered nodes that are not connected, configured or listed by a
     /// strategy. The default is 1,024.

@@ -37,8 +37,9 @@ pub(crate) struct Demand {
 enum Attempt {
     /// Its sender is dropped when the attempt has ended.
     UnderWay(watch::Receiver<()>),
-    /// It failed, or was not allowed. The next one comes after this moment.
-    Failed(Instant),
+    /// It failed, or was not allowed. The next one comes after this moment, or once our cookie or
+    /// certificate has changed.
+    Failed(Instant, watch::Receiver<()>),
 }
 
 impl Demand {
@@ -70,23 +71,26 @@ impl Demand {
         let mut attempts = self.attempts.lock().unpoisoned();
         attempts.retain(|_, attempt| match attempt {
             Attempt::UnderWay(end) => end.has_changed().is_ok(),
-            Attempt::Failed(until) => *until > now,
+            Attempt::Failed(until, credentials) => {
+                *until > now && !credentials.has_changed().unwrap_or(false)
+            }
         });
         match attempts.get(peer) {
             Some(Attempt::UnderWay(end)) => return Some(end.clone()),
-            Some(Attempt::Failed(_)) => return None,
+            Some(Attempt::Failed(..)) => return None,
             None => {}
         }
         let (sender, end) = watch::channel(());
         attempts.insert(peer.clone(), Attempt::UnderWay(end.clone()));
         let (demand, runtime, peer) = (self.clone(), runtime.clone(), peer.clone());
         task::spawn(async move {
+            let credentials = runtime.credential_changes();
             let pause = demand.dial(&runtime, &peer).await.err();
             let mut attempts = demand.attempts.lock().unpoisoned();
             match pause {
                 Some(pause) => {
                     let until = Instant::now() + pause.min(LONGEST_PAUSE);
-                    attempts.insert(peer, Attempt::Failed(until));
+                    attempts.insert(peer, Attempt::Failed(until, credentials));
                 }
                 None => drop(attempts.remove(&peer)),
             }

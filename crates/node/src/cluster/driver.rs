@@ -3,6 +3,7 @@
 
 mod appearing;
 mod discovering;
+mod reporting;
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
@@ -17,6 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use self::discovering::Discovering;
 use super::libraries::{self, LibrariesInUse, LibrariesOfPeers, Library};
+use super::notice::{Notice, Wording};
 use super::visibility::{Visibility, is_hidden_node};
 use super::{
     Action, Direction, DownReason, Event, Membership, MembershipConfig, Overview, Refusal,
@@ -26,6 +28,7 @@ use crate::NodeName;
 use crate::discovery::Prepared;
 use crate::dist::HandshakeError;
 use crate::epmd::{EpmdError, EpmdState, RegisterError};
+use crate::gossip::Gossip;
 use crate::log;
 use crate::runtime::{PeerAddress, PeerEvent, PeerInfo, Runtime};
 use crate::tally::Tally;
@@ -49,6 +52,10 @@ pub(crate) struct DriverSettings {
     pub(crate) hidden_events: Option<UnboundedReceiver<PeerEvent>>,
     /// Whether the node may meet the cluster.
     pub(crate) joined: watch::Receiver<bool>,
+    pub(crate) dist_port: u16,
+    pub(crate) gossip: Option<Gossip>,
+    pub(crate) wording: Wording,
+    pub(crate) is_supervised: bool,
 }
 
 /// How long a caller waits before it asks again whether it may dial, while another node has our name.
@@ -56,7 +63,12 @@ const DISPLACED: Duration = Duration::from_secs(1);
 
 /// The result of an order.
 enum Outcome {
-    Dialled(NodeName, Result<(), Refusal>),
+    Dialled {
+        node: NodeName,
+        result: Result<(), Refusal>,
+        /// Whether our cookie or certificate has changed since the dial began.
+        is_outdated: bool,
+    },
     Looked(NodeName, Result<(), Refusal>),
     Mesh(NodeName, Vec<NodeName>),
     /// What a peer runs, and what users should hear of it.
@@ -96,6 +108,13 @@ pub(crate) struct Driver {
     displaced: bool,
     /// `None` once the node has joined.
     joined: Option<watch::Receiver<bool>>,
+    dist_port: u16,
+    gossip: Option<Gossip>,
+    wording: Wording,
+    is_supervised: bool,
+    is_defect_logged: bool,
+    /// When to check that discovery has found somebody.
+    silence_ends: Option<Instant>,
 }
 
 impl Driver {
@@ -132,6 +151,12 @@ impl Driver {
             reconnecting: HashSet::new(),
             displaced: false,
             joined: Some(settings.joined),
+            dist_port: settings.dist_port,
+            gossip: settings.gossip,
+            wording: settings.wording,
+            is_supervised: settings.is_supervised,
+            is_defect_logged: false,
+            silence_ends: None,
         }
     }
 
@@ -163,12 +188,10 @@ impl Driver {
 
     async fn drive(&mut self, peers: &mut UnboundedReceiver<PeerEvent>) {
         let mut mesh = tokio::time::interval(mesh::INTERVAL);
+        let mut credentials = self.runtime.credential_changes();
         loop {
             if self.joined.take_if(|joined| *joined.borrow()).is_some() {
-                for node in std::mem::take(&mut self.named) {
-                    self.membership.named(self.now(), &node);
-                }
-                self.start_strategies();
+                self.begin_to_look();
             }
             let visibility_changed = self.visibility.changed();
             self.follow_visibility();
@@ -188,6 +211,11 @@ impl Driver {
                 reports = self.discovering.next() => self.discovered(reports),
                 () = until(wakeup) => {}
                 () = until(counted) => self.tell_counted(),
+                () = until(self.silence_ends) => {
+                    self.silence_ends = None;
+                    self.warn_of_silence();
+                }
+                Ok(()) = credentials.changed() => self.credentials_changed(),
                 _ = mesh.tick() => {
                     self.ask_someone();
                     self.ask_while_hidden();
@@ -205,6 +233,25 @@ impl Driver {
 }
 
 impl Driver {
+    /// Starts the strategies, and dials the configured peers.
+    fn begin_to_look(&mut self) {
+        if !self.is_supervised {
+            let (node, dist_port) = (self.runtime.name().to_string(), self.dist_port);
+            reporting::write(&Notice::Ready { node, dist_port });
+        }
+        for node in std::mem::take(&mut self.named) {
+            self.membership.named(self.now(), &node);
+        }
+        self.start_strategies();
+        self.silence_ends = Some(Instant::now() + reporting::SILENCE);
+    }
+
+    /// Tries the peers again that have refused our former cookie or certificate.
+    fn credentials_changed(&mut self) {
+        self.visibility.credentials_changed();
+        self.membership.credentials_changed();
+    }
+
     /// Carries out the orders of the membership, and reports its events.
     fn carry_out_actions(&mut self) {
         while !self.displaced
@@ -217,12 +264,17 @@ impl Driver {
                     let address = self.address(&node);
                     let peer = node.clone();
                     let visibility = self.visibility.clone();
+                    let credentials = runtime.credential_changes();
                     let dial = task::spawn_in(&mut self.work, async move {
                         let result = match visibility.permit(&peer, address).await {
                             Ok(()) => runtime.dial(&peer, address).await,
                             Err(error) => Err(error),
                         };
-                        Outcome::Dialled(peer, result.map_err(|error| Refusal::from(&error)))
+                        Outcome::Dialled {
+                            node: peer,
+                            result: result.map_err(|error| Refusal::from(&error)),
+                            is_outdated: credentials.has_changed().unwrap_or(false),
+                        }
                     });
                     self.dials.insert(node, dial);
                 }
@@ -239,7 +291,7 @@ impl Driver {
             }
         }
         while let Some(event) = self.membership.next_event() {
-            self.shared.tell(event);
+            self.tell(event);
         }
     }
 
@@ -319,12 +371,19 @@ impl Driver {
     fn outcome(&mut self, outcome: Outcome) {
         let now = self.now();
         match outcome {
-            Outcome::Dialled(node, result) => {
+            Outcome::Dialled {
+                node,
+                result,
+                is_outdated,
+            } => {
                 let awaited = self.dials.remove(&node).is_some();
                 // The membership hears of a success by PeerEvent::Up.
                 if let (true, Err(refusal)) = (awaited, result) {
                     self.shared.count_refused(refusal.kind);
                     self.membership.dial_failed(now, &node, refusal);
+                    if is_outdated {
+                        self.credentials_changed();
+                    }
                 }
             }
             Outcome::Looked(node, Ok(())) => self.membership.found(now, &node),
@@ -338,7 +397,7 @@ impl Driver {
             Outcome::HiddenNode(events) => self.hidden_events = Some(events),
             Outcome::Surveyed(node, survey, news) => {
                 self.surveyed(&node, survey);
-                news.into_iter().for_each(|event| self.shared.tell(event));
+                news.into_iter().for_each(|event| self.tell(event));
             }
         }
     }
@@ -370,21 +429,25 @@ impl Driver {
         // Swarm must not meet a guest while it starts.
         let robust = !survey.restricts_guests && !survey.libraries.contains(&Library::Swarm);
         self.membership.surveyed(self.now(), node, robust);
-        let (own, hidden) = (self.runtime.name(), self.runtime.is_hidden());
+        let (own, hidden) = (self.runtime.name().clone(), self.runtime.is_hidden());
         for library in self.surveys.note(node, survey) {
-            if !library.ignores(own, hidden) {
+            if !library.ignores(&own, hidden) {
                 let node = node.clone();
-                self.shared.tell(Event::CountsGuests { node, library });
+                self.tell(Event::CountsGuests { node, library });
             }
         }
         log!(debug, %node, robust, "surveyed");
+        // Only a BEAM answers a survey.
+        let peers = self.runtime.peers().into_iter().map(|peer| peer.name);
+        let beams = Vec::from_iter(peers.filter(|peer| self.surveys.has_answered(peer)));
+        self.visibility.met(&own, &beams);
     }
 
     /// Reports a connection that anybody can cause: the first one at once, the others by their number.
     fn count(&mut self, from: IpAddr, refusal: Refusal) {
         let now = Instant::now().into_std();
         if self.strangers.note(Some(from), refusal.kind, now) {
-            self.shared.tell(Event::Stranger {
+            self.tell(Event::Stranger {
                 address: Some(from),
                 kind: refusal.kind,
                 detail: Some(refusal.detail),
@@ -395,7 +458,7 @@ impl Driver {
 
     fn tell_counted(&mut self) {
         for counted in self.strangers.due(Instant::now().into_std()) {
-            self.shared.tell(Event::Stranger {
+            self.tell(Event::Stranger {
                 address: counted.source,
                 kind: counted.reason,
                 detail: None,

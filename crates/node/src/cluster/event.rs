@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use super::libraries::{self, Library};
+use super::name_form;
 use crate::NodeName;
 use crate::gossip::VerdictKind;
 
@@ -57,7 +58,8 @@ pub enum Event {
     },
     /// A connection attempt failed. For each node, this is reported when the kind of failure
     /// changes, and otherwise at most once per
-    /// [`repeat_refused`](super::MembershipConfig::repeat_refused) interval.
+    /// [`repeat_refused`](super::MembershipConfig::repeat_refused) interval. The absence of a node
+    /// that has left is reported only if it is a configured peer.
     Refused {
         /// The node.
         node: NodeName,
@@ -72,6 +74,16 @@ pub enum Event {
     SortsBefore {
         /// The node with the higher name.
         node: NodeName,
+    },
+    /// A BEAM with our cookie has a long name, and this node a short one, or the other way round.
+    ///
+    /// Such a BEAM lists this node, but cannot dial it. So this node makes all connections itself,
+    /// and its heartbeats contain no name. This is reported once.
+    OtherNameForm {
+        /// The BEAM.
+        node: NodeName,
+        /// This node.
+        own: NodeName,
     },
     /// A peer runs a library that distributes work to every node of the cluster, including this
     /// one. This is reported once for each library, unless the library ignores this node because of
@@ -152,6 +164,7 @@ impl fmt::Display for Event {
                 "our name sorts before that of {node}: this node would become coordinator where \
                  the lowest name wins, as in ExESDB; choose a name that sorts last"
             ),
+            Event::OtherNameForm { node, own } => name_form::warn(f, own, node),
             Event::CountsGuests { node, library } => libraries::warn(f, *library, node),
             Event::ExEsdbDefect { .. } | Event::Hidden { .. } | Event::HiddenBySplit { .. } => {
                 self.explain(f)
@@ -226,6 +239,13 @@ pub enum DownReason {
     BecomesVisible,
 }
 
+impl DownReason {
+    /// Returns whether this node has closed the connection in order to open a new one.
+    pub(super) fn is_renewal(self) -> bool {
+        matches!(self, DownReason::KeysUsedUp | DownReason::BecomesVisible)
+    }
+}
+
 impl fmt::Display for DownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -293,7 +313,8 @@ pub enum RefusalKind {
     /// The peer accepts only certain nodes: it answered `not_allowed` although this node offered
     /// all required flags.
     NotAllowed,
-    /// One node has a short name and the other a long name.
+    /// One node has a short name and the other a long name. This no longer fails an attempt; see
+    /// [`Event::OtherNameForm`].
     NameForm,
     /// Our own name is in use by another node.
     NameTaken,

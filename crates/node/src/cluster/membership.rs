@@ -12,7 +12,8 @@ use super::config::MembershipConfig;
 use super::event::{Action, Direction, DownReason, Event, Refusal, RefusalKind};
 use super::outage::Outage;
 use super::pace::Pace;
-use super::record::{Attempt, Link, Next, Queue, Record};
+use super::queue::{Attempts, Queue};
+use super::record::{Attempt, Link, Next, Record};
 use super::snapshot::NodeView;
 use crate::{NodeName, is_of_guest};
 
@@ -48,12 +49,13 @@ pub struct Membership {
     rng: SmallRng,
     records: BTreeMap<NodeName, Record>,
     /// For each [`Queue`], the nodes and when something is to be done about them.
-    due: [BTreeSet<(Duration, NodeName)>; 3],
-    /// For each [`Queue`], the attempts under way.
-    attempts: [usize; 3],
+    due: [BTreeSet<(Duration, NodeName)>; Queue::ALL.len()],
+    attempts: Attempts,
     candidates: Candidates,
     stranger_dials: Pace,
     stranger_reports: Pace,
+    /// Limits the strangers whose first heartbeat is followed by look-ups.
+    followed_strangers: Pace,
     quiet_until: Duration,
     events: VecDeque<Event>,
     counters: Counters,
@@ -80,12 +82,18 @@ impl Membership {
             rng: SmallRng::seed_from_u64(seed),
             records: BTreeMap::new(),
             due: Default::default(),
-            attempts: [0; 3],
+            attempts: Attempts::default(),
             candidates: Candidates::new(config.candidates, config.per_source, config.guard),
             stranger_dials: Pace::new(config.stranger_every, config.stranger_burst),
             stranger_reports: Pace::new(
                 config.stranger_every.saturating_mul(8),
                 config.stranger_burst,
+            ),
+            // Each costs about five attempts. A flood must leave some for the strangers that are
+            // heard twice.
+            followed_strangers: Pace::new(
+                config.stranger_every.saturating_mul(8),
+                config.stranger_burst / 2,
             ),
             quiet_until: config.quiet_start,
             events: VecDeque::new(),
@@ -105,7 +113,11 @@ impl Membership {
         record.heard = Some((now, from));
         if !record.is_connected() {
             record.source.get_or_insert(from.ip());
+            let is_first = record.is_unseen();
             record.sight(now, false, &self.config, &mut self.rng);
+            if is_first && (record.is_trusted() || self.followed_strangers.take(now)) {
+                record.follow(&mut self.rng);
+            }
             self.settle(node);
         }
     }
@@ -246,8 +258,12 @@ impl Membership {
         if let Some(record) = self.records.get_mut(node)
             && !record.is_connected()
         {
+            let is_no_news = refusal.kind.nobody_there() && record.has_left_cluster();
             record.fail(now, &attempt, refusal.kind, &self.config, &mut self.rng);
-            self.report(now, node, refusal, Direction::Outbound);
+            match is_no_news {
+                true => record.refusal = Some((now, refusal)),
+                false => self.report(now, node, refusal, Direction::Outbound),
+            }
         }
         self.settle(node);
         self.trim(now);
@@ -283,19 +299,23 @@ impl Membership {
         }
     }
 
+    /// Records that our cookie or certificate has changed, which ends the waits after refusals.
+    pub(crate) fn credentials_changed(&mut self) {
+        for node in Vec::from_iter(self.records.keys().cloned()) {
+            if let Some(record) = self.records.get_mut(&node) {
+                record.forget_refusal(&self.config);
+            }
+            self.settle(&node);
+        }
+    }
+
     /// Returns the next action that is due at `now`. Call this until it returns `None`.
     pub fn poll(&mut self, now: Duration) -> Option<Action> {
         while let Some((queue, node, next)) = self.due_first(now) {
             match next {
                 Next::Lapse => {
-                    // Of a flood there are many: none of them is looked for.
-                    let few = self.due[Queue::Stranger as usize].len() <= self.config.per_source;
                     if let Some(record) = self.records.get_mut(&node) {
-                        if few {
-                            record.fall_silent(now);
-                        } else {
-                            record.lapse();
-                        }
+                        record.lapse();
                     }
                     self.settle(&node);
                 }
@@ -341,10 +361,7 @@ impl Membership {
                 _ => Some(*at),
             }
         };
-        [Queue::Sound, Queue::Failed, Queue::Stranger]
-            .into_iter()
-            .filter_map(wakeup)
-            .min()
+        Queue::ALL.into_iter().filter_map(wakeup).min()
     }
 
     /// Returns the time before which the driver should send no heartbeats.
@@ -489,19 +506,11 @@ impl Membership {
             };
             (!is_attempt || is_free()).then(|| (queue, node.clone(), next))
         };
-        [Queue::Sound, Queue::Failed, Queue::Stranger]
-            .into_iter()
-            .find_map(due)
+        Queue::ALL.into_iter().find_map(due)
     }
 
     fn has_slot(&self, queue: Queue) -> bool {
-        let dials = self.config.dials.max(1);
-        let share = match queue {
-            Queue::Sound => dials,
-            Queue::Failed => (dials / 2).max(1),
-            Queue::Stranger => (dials / 2).saturating_sub(1).max(1),
-        };
-        self.attempts[queue as usize] < share && self.attempts.iter().sum::<usize>() < dials
+        queue.has_slot(&self.attempts, self.config.dials)
     }
 
     fn start_attempt(&mut self, now: Duration, node: &NodeName, is_look_up: bool) {

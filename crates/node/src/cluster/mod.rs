@@ -38,11 +38,11 @@
 //! A node that has detected ExESDB asks again whenever it loses its last visible connection to a
 //! BEAM.
 //!
-//! The node asks configured peers first. If it knows no peer, its heartbeats announce the temporary
-//! hidden node, so that libcluster nodes connect to that node and can be asked. With a fixed port
-//! or without EPMD, the heartbeats contain no name, and the node asks the first peers whose
-//! heartbeats it receives. A node that is alone stays in this state, but other guests can still
-//! find it.
+//! The node asks configured peers and the first peers whose heartbeats it receives. Its own
+//! heartbeats announce the temporary hidden node, so that libcluster nodes connect to that node and
+//! can be asked, too. With a fixed port or without EPMD, the heartbeats contain no name. If a peer
+//! refuses the temporary node, this node asks over a hidden connection under its own name. A node
+//! that is alone stays in this state, but other guests can still find it.
 //!
 //! In the meantime, the node refuses connections from BEAMs if a peer's answer requires it to wait.
 //! It accepts them if it could not ask any peer within 2 s. If BEAMs cannot reach the temporary
@@ -59,18 +59,18 @@
 //! booting peer must not be dialled before it has started Swarm, a library that ExESDB uses. The
 //! latest sign of life must be less than a second old, because the peer may have crashed since.
 //! There are three kinds:
-//! - *Heard*: a heartbeat of the peer arrived. A single heartbeat is easy to forge, so it does not
-//!   cause a dial. The peer is forgotten after 20 s of silence. Before that, it is looked up once
-//!   in its EPMD, unless there are more than 64 such peers.
+//! - *Heard*: a heartbeat of the peer arrived. A single heartbeat is easy to forge, so it only
+//!   causes look-ups, and a flood of them causes few. The peer is forgotten after 20 s of silence.
 //! - *Known*: a connected node lists the peer. Erlang's `global` does not connect a guest to the
 //!   rest of the cluster, so the guest dials every node itself.
 //! - *Found*: the peer is registered with its EPMD. This node looks up peers that are configured,
-//!   that a [strategy](crate::discovery) such as DNS lists, or that it heard once. Because a BEAM
+//!   that a [strategy](crate::discovery) such as DNS lists, or that it has heard. Because a BEAM
 //!   does not reconnect on its own, it also looks up those that were connected within the last
 //!   hour. It stops looking up a peer that all strategies have removed from their lists.
 //!
 //! The first dial of a configured peer is immediate. The grace period starts again after a lost
-//! connection, and after an attempt that did not reach the peer.
+//! connection, and after an attempt that did not reach the peer. A lost peer that runs neither
+//! ExESDB nor Swarm gets none.
 //!
 //! # Guarantees
 //! - The state machine never closes a visible connection. Other parts of the node can, for example
@@ -86,12 +86,11 @@
 //!   connection is lost, or a quick restart of a node that only accepts connections and does not
 //!   look for peers.
 //! - A failed attempt is retried after at least 1 s. The minimum is 30 s for failures that log an
-//!   error on every attempt: a wrong cookie, missing flags, mixed short and long names, a node that
-//!   is not allowed, a name that is taken, a TLS mismatch, or a peer that is not an Erlang node.
+//!   error on every attempt: a wrong cookie, missing flags, a node that is not allowed, a name that
+//!   is taken, a TLS mismatch, or a peer that is not an Erlang node. A new cookie ends that wait.
 //! - At most 8 dials run concurrently. Strangers get fewer than half of these slots, and are
-//!   dialled at most 4 times a second after a burst of 16 dials. At most half of the slots go to
-//!   peers whose earlier attempts failed, and to those that only a strategy lists and that have not
-//!   been found yet.
+//!   dialled at most 4 times a second after a burst of 16 dials. A peer that is configured or shows
+//!   signs of life never waits for the slot of one that is only listed or remembered.
 //! - This node remembers at most 1,024 peers that are not connected, configured or listed by a
 //!   strategy. Of these, at most 64 are strangers from the same address, or from the same /64 in
 //!   IPv6. Forged heartbeats can evict strangers, but never a node that is or was connected, is
@@ -109,9 +108,13 @@ mod failure;
 mod libraries;
 mod membership;
 mod mesh;
+mod name_form;
+#[doc(hidden)]
+pub mod notice;
 mod outage;
 mod overview;
 mod pace;
+mod queue;
 mod record;
 mod shared;
 mod snapshot;
@@ -138,6 +141,7 @@ pub use snapshot::{NodeState, NodeView};
 
 pub(crate) use demand::Demand;
 pub(crate) use driver::{Driver, DriverSettings};
+pub(crate) use name_form::{NameForm, is_beam};
 pub(crate) use overview::Request;
 pub(crate) use shared::Shared;
 pub(crate) use visibility::{Config as VisibilityConfig, ListenAt, Visibility};

@@ -13,6 +13,7 @@ use super::candidates::{Rank, Trustworthiness};
 use super::config::MembershipConfig;
 use super::event::{DownReason, Refusal, RefusalKind};
 use super::outage::Outage;
+use super::queue::Queue;
 pub(super) use state::Link;
 use state::{Signs, State};
 
@@ -32,17 +33,6 @@ pub(super) enum Next {
     /// The node's turn has come, but its last sign of life is too old for a dial: it becomes missed.
     Miss,
     Forget,
-}
-
-/// The queue in which a node waits for its next attempt, the preferred one first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Queue {
-    /// Trusted nodes that did not fail lately.
-    Sound,
-    /// Trusted nodes that failed, and those that only a list names and that were not found yet.
-    Failed,
-    /// All others.
-    Stranger,
 }
 
 /// A dial or a look-up that is under way.
@@ -110,11 +100,16 @@ pub(super) struct Record {
     pub(super) source: Option<IpAddr>,
     /// When there was last a sign of the node.
     touched: Duration,
+    /// The waits after connections that did not last.
+    flaps: Backoff,
+    /// The waits after attempts that failed.
     backoff: Backoff,
     /// Whether `backoff` is that for attempts that cost the peer a line in its log.
     quiet: bool,
     /// No attempt before this time.
     pub(super) not_before: Duration,
+    /// What `not_before` shrinks to if the node shows that it is back.
+    soonest: Duration,
     /// Until then a dial could harm the node, because its connection was lost a moment ago.
     guarded_until: Duration,
     /// The record of an unseen node is not forgotten before this time.
@@ -143,9 +138,11 @@ impl Record {
             heard: None,
             source,
             touched: now,
+            flaps: config.retry,
             backoff: config.retry,
             quiet: false,
             not_before: Duration::ZERO,
+            soonest: Duration::ZERO,
             guarded_until: Duration::ZERO,
             keep_until: Duration::ZERO,
             refusal: None,
@@ -172,17 +169,35 @@ impl Record {
         self.listed && !self.named && self.trust == Trust::None
     }
 
+    pub(super) fn is_unseen(&self) -> bool {
+        matches!(self.state, State::Unseen)
+    }
+
     pub(super) fn queue(&self) -> Queue {
-        // A node that has just returned must be found again within a moment. Otherwise its grace begins anew.
-        let is_back = self.contact != Contact::NoAnswer
-            && self.state.signs().is_some_and(|signs| signs.looked_up);
+        let has_signs = self.state.signs().is_some();
+        let is_expected = match self.contact {
+            Contact::Untried => has_signs || self.named,
+            Contact::Tried => has_signs || self.lost.is_some_and(DownReason::is_renewal),
+            Contact::NotFound | Contact::NoAnswer => false,
+        };
         if !self.is_trusted() {
             Queue::Stranger
-        } else if (self.backoff.attempts() > 0 || self.is_only_listed()) && !is_back {
-            Queue::Failed
-        } else {
+        } else if is_expected {
             Queue::Sound
+        } else if self.named || has_signs {
+            Queue::Failed
+        } else if self.listed {
+            Queue::Listed
+        } else {
+            Queue::Lost
         }
+    }
+
+    /// Returns whether the node was lost, and nothing but our own search says that it should be
+    /// there. Nodes leave clusters all the time, so its absence is not worth a warning.
+    pub(super) fn has_left_cluster(&self) -> bool {
+        let is_only_sought = self.state.signs().is_none_or(|signs| signs.looked_up);
+        self.lost.is_some() && !self.named && is_only_sought
     }
 
     /// Returns what comes next, and when. `None` while the node is connected or an attempt is under way.
@@ -200,9 +215,12 @@ impl Record {
             State::Connected(_) => None,
             State::Due(_, at) => Some((*at, Next::Dial)),
             State::Seen(signs) | State::Missed(signs, _)
-                if is_searched && (signs.looked_up || self.listed) =>
+                if let Some(pause) = signs.followed_every =>
             {
-                let grace_ends = signs.first.saturating_add(config.grace);
+                Some((signs.last.saturating_add(pause).max(free), Next::LookUp))
+            }
+            State::Seen(signs) | State::Missed(signs, _) if is_searched => {
+                let grace_ends = signs.first.saturating_add(self.grace(config));
                 let soon = signs.last.saturating_add(MOMENT);
                 Some((grace_ends.min(soon).max(free), Next::LookUp))
             }
@@ -217,6 +235,15 @@ impl Record {
     /// Whether the node is looked for as long as we run, or as it is listed.
     fn is_wanted_always(&self) -> bool {
         self.named || self.listed
+    }
+
+    /// Returns how long the node must show signs of life before it is dialled. The grace protects
+    /// Swarm and ExESDB while they start, so a node that runs neither needs none.
+    fn grace(&self, config: &MembershipConfig) -> Duration {
+        match self.robust {
+            true => Duration::ZERO,
+            false => config.grace,
+        }
     }
 
     fn free_at(&self, config: &MembershipConfig) -> Duration {
@@ -294,28 +321,37 @@ impl Record {
             config.expiry
         };
         let signs = match self.state.signs() {
-            Some(signs) if found && !signs.looked_up && !self.listed => return,
             Some(signs) if now <= signs.last.saturating_add(gap) => Signs {
                 last: now,
                 looked_up: signs.looked_up && found,
                 ..*signs
             },
-            _ => {
+            earlier => {
+                let followed_every = earlier.and_then(|signs| signs.followed_every);
                 self.state = State::Unseen;
                 Signs {
                     first: now,
                     last: now,
                     looked_up: found,
+                    followed_every,
                 }
             }
         };
         self.touched = now;
-        let grace_ends = signs.first.saturating_add(config.grace);
+        self.not_before = self.soonest;
+        if found && self.contact == Contact::NotFound {
+            self.contact = Contact::Tried;
+        }
+        let grace_ends = signs.first.saturating_add(self.grace(config));
         let is_ready = now >= grace_ends.max(self.free_at(config));
+        // A look-up that came after a random pause needs no further delay to spread the dials.
+        let is_out_of_step =
+            found && (signs.followed_every.is_some() || self.backoff.attempts() > 0);
         self.state = match self.state {
             State::Due(_, at) => State::Due(signs, at),
             State::Missed(_, turn) if is_ready => State::Due(signs, turn),
             State::Missed(_, turn) => State::Missed(signs, turn),
+            _ if is_ready && is_out_of_step => State::Due(signs, now),
             _ if is_ready => {
                 let spread = rng.random_range(Duration::ZERO..=config.spread.min(MOMENT));
                 State::Due(signs, now.saturating_add(spread))
@@ -324,10 +360,29 @@ impl Record {
         };
     }
 
+    /// Lets look-ups follow the heartbeat that has just arrived. A libcluster node sends no other
+    /// while it dials a host that does not answer, such as ours (docs/PROTOCOL.md, 6.3).
+    pub(super) fn follow(&mut self, rng: &mut impl Rng) {
+        if let State::Seen(signs) = &mut self.state {
+            // All guests hear a heartbeat at the same time.
+            signs.followed_every = Some(rng.random_range(MOMENT * 3 / 4..=MOMENT));
+        }
+    }
+
+    /// Ends the long wait that a refusal has caused, because our cookie or certificate is new.
+    pub(super) fn forget_refusal(&mut self, config: &MembershipConfig) {
+        if self.quiet && self.contact == Contact::Tried {
+            self.pace_anew(false, config);
+            (self.not_before, self.soonest) = (self.guarded_until, self.guarded_until);
+            (self.refusal, self.reported) = (None, None);
+        }
+    }
+
     /// A strategy lists the node. It is looked up until it leaves the list.
     pub(super) fn enter_list(&mut self) {
         self.listed = true;
         self.has_left = false;
+        self.not_before = self.soonest;
     }
 
     /// No strategy lists the node any more, so it is not looked for, even if it was connected. Another sign of life, such as a
@@ -381,19 +436,6 @@ impl Record {
         }
     }
 
-    /// As [`Record::lapse`]. If the node was heard, it is looked up once: a libcluster node that dials hosts which
-    /// do not answer may send no second heartbeat for minutes (docs/PROTOCOL.md, 6.3).
-    pub(super) fn fall_silent(&mut self, now: Duration) {
-        let was_heard =
-            self.heard.is_some() && self.state.signs().is_some_and(|signs| !signs.looked_up);
-        self.lapse();
-        if was_heard {
-            self.search = Search::LookUp;
-            self.not_before = self.not_before.max(now);
-            self.keep(self.not_before);
-        }
-    }
-
     /// An attempt begins. Returns the queue that it counts against.
     pub(super) fn start(&mut self, now: Duration, is_look_up: bool) -> Queue {
         let queue = self.queue();
@@ -425,8 +467,17 @@ impl Record {
         if quiet != self.quiet {
             self.pace_anew(quiet, config);
         }
-        let wait = self.backoff.next_delay(rng);
+        // A node that is not there does not notice our attempts, so they need not become rare.
+        let is_unnoticed = is_gone && !quiet && kind != RefusalKind::Closed;
+        let is_awaited = self.named || (self.listed && self.trust != Trust::None);
+        let (short, growing) = (config.retry.first_delay(rng), self.backoff.next_delay(rng));
+        let (wait, wait_after_sign) = match (is_unnoticed, is_awaited) {
+            (true, true) => (short, short),
+            (true, false) => (growing, short.min(growing)),
+            (false, _) => (growing, growing),
+        };
         // An attempt may fail after a link came and went meanwhile: the guard stands.
+        self.soonest = self.not_before.max(now.saturating_add(wait_after_sign));
         self.not_before = self.not_before.max(now.saturating_add(wait));
         if !is_gone {
             self.contact = Contact::Tried;
@@ -447,9 +498,7 @@ impl Record {
     }
 
     pub(super) fn come_up(&mut self, link: Link, config: &MembershipConfig) {
-        if self.quiet {
-            self.pace_anew(false, config);
-        }
+        self.pace_anew(false, config);
         self.state = State::Connected(link);
         self.trust = Trust::Proven;
         self.has_left = false;
@@ -475,7 +524,7 @@ impl Record {
             }
         };
         if now.saturating_sub(link.since) >= config.stable {
-            self.backoff.reset();
+            self.flaps.reset();
         }
         self.lost = Some(reason);
         let spread = rng.random_range(Duration::ZERO..=config.spread);
@@ -487,10 +536,10 @@ impl Record {
         let wait = match reason {
             // No monitor has noticed the hidden connection, and our turn lasts only seconds.
             DownReason::BecomesVisible => Duration::ZERO,
-            _ => wait.max(self.backoff.next_delay(rng)),
+            _ => wait.max(self.flaps.next_delay(rng)),
         };
         self.not_before = now.saturating_add(wait);
-        self.guarded_until = self.not_before;
+        (self.guarded_until, self.soonest) = (self.not_before, self.not_before);
         self.touched = now;
         if reason == DownReason::Disconnect {
             self.named = false;
@@ -499,8 +548,7 @@ impl Record {
         self.search = match reason {
             DownReason::Disconnect => Search::Nothing,
             _ if self.has_left => Search::Nothing,
-            // This node has ended the connection.
-            DownReason::KeysUsedUp | DownReason::BecomesVisible => Search::Dial,
+            _ if reason.is_renewal() => Search::Dial,
             _ if link.hidden => Search::Nothing,
             _ if self.robust => Search::Dial,
             _ => Search::LookUp,
@@ -525,7 +573,7 @@ impl Record {
 
     /// Whether its last link was not the first that died young.
     pub(super) fn has_flapped(&self) -> bool {
-        self.backoff.attempts() > 1
+        self.flaps.attempts() > 1
     }
 
     fn pace_anew(&mut self, quiet: bool, config: &MembershipConfig) {

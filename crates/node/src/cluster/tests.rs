@@ -5,6 +5,7 @@ mod flood;
 mod listed;
 mod properties;
 mod refusals;
+mod returns;
 mod scale;
 
 use std::time::Duration;
@@ -47,6 +48,14 @@ fn there(bench: &mut Bench, action: &Action) {
     }
 }
 
+/// EPMD knows the node, and it has another cookie.
+fn refusing_cookie(bench: &mut Bench, action: &Action) {
+    match action {
+        Action::Dial(_) => fail(RefusalKind::Cookie)(bench, action),
+        Action::Look(_) => there(bench, action),
+    }
+}
+
 fn absent(bench: &mut Bench, action: &Action) {
     fail(RefusalKind::NameUnknown)(bench, action);
 }
@@ -58,33 +67,31 @@ fn a_heard_node_is_left_alone_for_its_grace_and_then_dialled() {
         bench.run(seconds(at), there);
         bench.hear(&node("a"), "10.0.0.1");
     }
-    bench.run(seconds(4.9), there);
-    assert_eq!(dials(&bench), [0.0; 0]);
-    bench.hear(&node("a"), "10.0.0.1");
     bench.run(seconds(9.0), there);
     let dials = dials(&bench);
     assert!(
-        matches!(dials[..], [at] if (4.9..=5.9).contains(&at)),
+        matches!(dials[..], [at] if (3.0..=4.0).contains(&at)),
         "{dials:?}"
     );
     assert_eq!(bench.members(), ["a@h"]);
 }
 
+/// A member that is stuck dialling our host sends no second heartbeat.
 #[test]
 fn a_node_heard_once_is_looked_for_once_and_dialled_only_if_it_is_there() {
     let mut bench = Bench::new();
     bench.hear(&node("a"), "10.0.0.1");
-    bench.run(seconds(19.0), there);
-    assert_eq!((bench.snapshot().len(), bench.actions.len()), (1, 0));
     bench.run(seconds(100.0), absent);
     assert_eq!(bench.snapshot(), []);
-    assert_eq!((looks(&bench), dials(&bench).len()), (vec![20.0], 0));
+    let looks = looks(&bench);
+    assert!(matches!(looks[..], [at] if at <= 1.0), "{looks:?}");
+    assert_eq!(dials(&bench), [0.0; 0]);
 
     bench.hear(&node("b"), "10.0.0.1");
     bench.run(seconds(130.0), there);
     let dials = dials(&bench);
     assert!(
-        matches!(dials[..], [at] if (123.0..=124.0).contains(&at)),
+        matches!(dials[..], [at] if (103.0..=104.0).contains(&at)),
         "{dials:?}"
     );
     assert_eq!(bench.members(), ["b@h"]);
@@ -110,10 +117,10 @@ fn by_hand_is_dialled_at_once_then_looked_for_and_met_after_its_grace() {
     bench.run(seconds(600.0), absent);
     assert_eq!(dials(&bench), [0.0]);
     let looks = looks(&bench);
-    assert!((10..=40).contains(&looks.len()), "{looks:?}");
+    assert!(looks.len() >= 299, "{looks:?}");
     let waits = looks.windows(2).map(|pair| pair[1] - pair[0]);
     assert!(
-        waits.clone().all(|wait| (1.0..=60.0).contains(&wait)),
+        waits.clone().all(|wait| (1.0..=2.0).contains(&wait)),
         "{looks:?}"
     );
 
@@ -382,20 +389,19 @@ fn being_found_now_and_then_is_no_grace() {
     assert_eq!(bench.members(), ["a@h"]);
 }
 
+/// The node may have crashed after its heartbeat, and EPMD knows it from the start of its boot.
 #[test]
-fn who_is_heard_is_dialled_on_a_heartbeat_and_not_on_being_found() {
+fn being_found_long_after_a_heartbeat_begins_the_grace_anew() {
     let mut bench = Bench::new();
-    bench.name(&node("a"));
-    bench.run(seconds(0.0), absent);
-    bench.run(seconds(3.0), |_, _| {});
     bench.hear(&node("a"), "10.0.0.1");
-    bench.run(seconds(7.0), |_, _| {});
+    bench.run(seconds(6.0), |_, _| {});
     bench.membership.found(bench.now, &node("a"));
-    bench.run(seconds(10.0), there);
-    assert_eq!((dials(&bench), looks(&bench).len()), (vec![0.0], 1));
-    bench.hear(&node("a"), "10.0.0.1");
-    bench.run(seconds(12.0), there);
-    assert_eq!(dials(&bench).len(), 2);
+    bench.run(seconds(20.0), there);
+    let dials = dials(&bench);
+    assert!(
+        matches!(dials[..], [at] if (9.0..=10.0).contains(&at)),
+        "{dials:?}"
+    );
 }
 
 #[test]
@@ -413,9 +419,9 @@ fn a_turn_that_comes_late_waits_for_a_sign_of_life() {
     }
     bench.run(seconds(8.0), there);
     fail(RefusalKind::Cookie)(&mut bench, &Action::Dial(node("slow")));
-    bench.run(seconds(9.0), there);
-    assert_eq!(dials(&bench), [0.0]);
-    bench.hear(&node("a"), "10.0.0.1");
+    bench.run(seconds(9.0), |_, _| {});
+    assert_eq!((dials(&bench), looks(&bench)), (vec![0.0], vec![8.0]));
+    bench.membership.found(bench.now, &node("a"));
     bench.run(seconds(9.0), there);
     assert_eq!(dials(&bench), [0.0, 9.0]);
 }

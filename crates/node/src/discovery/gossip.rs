@@ -26,6 +26,10 @@ const AT_ONCE: usize = 64;
 /// The pause after an error of the socket, because the same error may return at once, for example without free files.
 pub(super) const REST: Duration = Duration::from_millis(100);
 
+/// The pause between two heartbeats that name the hidden node, while no BEAM is heard. A libcluster
+/// node that cannot reach this host spends 7 s on each of them, and sends no heartbeat meanwhile.
+const LONGER_THAN_A_DIAL: Duration = Duration::from_secs(8);
+
 /// What is wrong if another host gossips under our name.
 pub(super) const OUR_NAME: &str = "another node gossips under our name; rename one of the two";
 
@@ -108,8 +112,8 @@ impl Strategy for Heartbeats {
             socket: self.socket,
             traffic: self.traffic,
             reporter,
+            hidden_node_named_at: None,
         };
-        exchange.name_in_heartbeats();
         exchange.run(presence).await;
     }
 }
@@ -123,6 +127,8 @@ struct Exchange {
     rejected: Tally<Rejection>,
     presence: Presence,
     reporter: Reporter,
+    /// When a heartbeat last named the hidden node, unless a member has been heard since.
+    hidden_node_named_at: Option<Instant>,
 }
 
 impl Exchange {
@@ -145,7 +151,6 @@ impl Exchange {
                     if let Some(secrets) = &*secrets.borrow_and_update() {
                         self.codec = codec(self.reporter.own_name(), secrets.iter());
                     }
-                    self.name_in_heartbeats();
                 }
             }
         }
@@ -156,7 +161,7 @@ impl Exchange {
         Some(due.max(self.presence.silent_until?))
     }
 
-    /// Announces the node under another name than before, if the name has changed.
+    /// Sends a heartbeat at once if the node may now be announced under its own name.
     fn appear(&mut self, presence: Presence) {
         let is_shown =
             |presence: &Presence| presence.name.as_ref() == Some(self.reporter.own_name());
@@ -164,17 +169,23 @@ impl Exchange {
             self.schedule.hurry(Instant::now().into_std());
         }
         self.presence = presence;
-        self.name_in_heartbeats();
     }
 
-    fn name_in_heartbeats(&mut self) {
+    /// Chooses the name in the next heartbeat.
+    fn choose_name(&mut self) {
+        let is_recent = |named_at: Instant| named_at.elapsed() < LONGER_THAN_A_DIAL;
         match &self.presence.name {
-            Some(name) if name == self.reporter.own_name() => self.codec.show(),
-            name => self.codec.hide(name.as_ref()),
+            Some(own) if own == self.reporter.own_name() => self.codec.show(),
+            Some(hidden_node) if !self.hidden_node_named_at.is_some_and(is_recent) => {
+                self.hidden_node_named_at = Some(Instant::now());
+                self.codec.hide(Some(hidden_node));
+            }
+            _ => self.codec.hide(None),
         }
     }
 
     fn send(&mut self) {
+        self.choose_name();
         // rand's generator for a thread is a secure one (ChaCha, seeded by the system).
         let packets = self.codec.encode_all(rand::random);
         let sent = packets
@@ -207,9 +218,17 @@ impl Exchange {
         let heard = self.traffic.heard.lock();
         heard.unpoisoned().note(from.ip(), &verdict, now);
         match verdict {
-            Verdict::Heartbeat(node) => self.reporter.heard(node, from).await,
+            Verdict::Heartbeat(node) => {
+                if node.is_of_member() {
+                    self.hidden_node_named_at = None;
+                }
+                self.reporter.heard(node, from).await;
+            }
             Verdict::OwnEcho if is_here(from.ip()) => {}
             Verdict::OwnEcho => {
+                if let Some(runtime) = &self.reporter.surroundings().runtime {
+                    runtime.note_namesake();
+                }
                 self.reject(from.ip(), Rejection::OurName, || OUR_NAME.to_owned())
                     .await;
             }

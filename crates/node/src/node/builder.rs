@@ -13,7 +13,7 @@ use futures_util::future::BoxFuture;
 use super::parent::Parent;
 use super::start_error::StartError;
 use super::{Node, Unjoined};
-use crate::cluster::{self, AtGuestLimit};
+use crate::cluster::{self, AtGuestLimit, notice::Wording};
 use crate::discovery::{Strategy, Wanted};
 use crate::epmd::EpmdMode;
 use crate::gossip::Gossip;
@@ -65,6 +65,9 @@ pub struct NodeBuilder {
     pub(crate) state_folders_instead: Option<Vec<PathBuf>>,
     /// Set if the host in `name` is a guess.
     pub(crate) host_finder: Option<HostFinder>,
+    /// Whether the owner starts the node again if its name has the wrong form.
+    pub(crate) is_name_open: bool,
+    pub(crate) wording: Wording,
     cluster: cluster::MembershipConfig,
     pub(crate) tls: Option<Tls>,
     pub(super) parent: Option<Parent>,
@@ -97,6 +100,8 @@ impl NodeBuilder {
             state_folder: None,
             state_folders_instead: None,
             host_finder: None,
+            is_name_open: false,
+            wording: Wording::default(),
             cluster: cluster::MembershipConfig::default(),
             tls: None,
             parent: None,
@@ -116,6 +121,7 @@ impl NodeBuilder {
     /// Sets the cookie that all nodes of the cluster share. A cookie is required.
     pub fn cookie(mut self, cookie: Cookie) -> NodeBuilder {
         self.cookie = Some(cookie);
+        self.wording.cookie_origin = Wording::default().cookie_origin;
         self
     }
 

@@ -52,7 +52,7 @@ pub use unjoined::Unjoined;
 pub use visitor::{VisitBuilder, Visitor};
 pub use visitor_calls::Recipient;
 
-use crate::cluster::Events;
+use crate::cluster::{Events, Visibility};
 use crate::epmd::EpmdKeeper;
 use crate::gossip::Tally;
 use crate::otp::Functions;
@@ -107,6 +107,10 @@ impl Node {
         &self.handle
     }
 
+    pub(crate) fn visibility(&self) -> &Visibility {
+        &self.handle.visibility
+    }
+
     /// Returns a handle for using the node from other parts of the program. The handle does not
     /// keep the node alive.
     pub fn handle(&self) -> NodeHandle {
@@ -139,7 +143,8 @@ impl Node {
         &self.functions
     }
 
-    /// Uses `cookie` for new handshakes. Existing connections stay.
+    /// Uses `cookie` for new handshakes, and dials the peers again that have refused the old one.
+    /// Existing connections stay.
     pub fn set_cookie(&self, cookie: Cookie) {
         self.handle.runtime.set_cookie(cookie);
     }

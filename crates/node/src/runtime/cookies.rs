@@ -1,6 +1,7 @@
 //! The cookies for handshakes: one for all peers, and others for single peers (`erlang:set_cookie/2`).
 
 use foldhash::HashMap;
+use tokio::sync::watch;
 
 use super::Runtime;
 use crate::lock::Lock;
@@ -38,8 +39,9 @@ impl Runtime {
     /// Sets the default cookie for new connections, like `erlang:set_cookie/1`. Existing
     /// connections are not affected.
     pub fn set_cookie(&self, cookie: Cookie) {
-        if !self.refuses("set_cookie") {
+        if !self.refuses("set_cookie") && self.cookie() != cookie {
             self.0.common.cookies.write().unpoisoned().common = cookie;
+            self.note_new_credentials();
         }
     }
 
@@ -49,7 +51,20 @@ impl Runtime {
     pub fn set_peer_cookie(&self, peer: &NodeName, cookie: Cookie) {
         if !self.refuses("set_peer_cookie") {
             let mut cookies = self.0.common.cookies.write().unpoisoned();
-            cookies.peers.insert(peer.clone(), cookie);
+            if cookies.peers.insert(peer.clone(), cookie.clone()) != Some(cookie) {
+                self.note_new_credentials();
+            }
         }
+    }
+
+    /// Ends the waits that follow the refusals of peers, because a cookie or a certificate is new.
+    #[doc(hidden)]
+    pub fn note_new_credentials(&self) {
+        self.0.common.credentials.send_replace(());
+    }
+
+    /// Returns a receiver that sees a change when a cookie or a certificate is replaced.
+    pub(crate) fn credential_changes(&self) -> watch::Receiver<()> {
+        self.0.common.credentials.subscribe()
     }
 }

@@ -31,6 +31,7 @@ use std::time::{Duration, Instant};
 
 use foldhash::HashMap;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::watch;
 
 pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
 #[cfg(test)]
@@ -188,6 +189,10 @@ struct Common {
     challenges: Challenges,
     /// The cookies for new handshakes.
     cookies: RwLock<Cookies>,
+    /// Signals each new cookie or certificate.
+    credentials: watch::Sender<()>,
+    /// Until then, another host is taken to run a node with our name.
+    namesake_until: Mutex<Option<Instant>>,
     /// The hosts of peers that are not at the host in their name.
     hosts: RwLock<HashMap<NodeName, String>>,
     /// See [`Runtime::use_tls`].
@@ -202,6 +207,8 @@ impl Runtime {
         let common = Common {
             challenges: Challenges::default(),
             cookies: RwLock::new(Cookies::new(settings.cookie.clone())),
+            credentials: watch::Sender::new(()),
+            namesake_until: Mutex::default(),
             hosts: RwLock::default(),
             tls: OnceLock::new(),
         };

@@ -59,17 +59,6 @@ pub enum SettingsError {
         nearest: &'static str,
     },
     #[error(
-        "{name} ({name_origin}) is a {} name, but {peer} ({peer_origin}) is a {} name: a BEAM \
-         cannot connect long and short names",
-        form(.name), form(.peer)
-    )]
-    Forms {
-        name: NodeName,
-        name_origin: Origin,
-        peer: NodeName,
-        peer_origin: Origin,
-    },
-    #[error(
         "{origin}: {name} has a short host name, but long names are in use: specify \
          name@host.domain"
     )]
@@ -138,8 +127,4 @@ pub enum Problem {
     Feature(&'static str),
     #[error("a cookie must have 1 to 255 characters, all of them Latin-1")]
     Cookie,
-}
-
-fn form(name: &NodeName) -> &'static str {
-    if name.is_long() { "long" } else { "short" }
 }

@@ -22,8 +22,8 @@ impl Node {
     ///
     /// The node is called `zz_maint_beamlink`, unless `BEAMLINK_NAME` or [`NodeBuilder::name`] says
     /// otherwise. If that name has no host, the start finds out whether the cluster's names are
-    /// short or long. With Gossip, it waits up to 5 s for a heartbeat, and otherwise takes a short
-    /// name.
+    /// short or long. With Gossip, it waits up to 5 s for a member, and otherwise takes a short
+    /// name. The node [joins with either form](crate::cluster::Event::OtherNameForm).
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), beamlink::Error> {
@@ -80,11 +80,11 @@ async fn find_host(variables: NodeSettings, builder: NodeBuilder) -> Option<Stri
         tls: builder.tls,
         ..variables
     };
-    let name = match own_name::by_lists_of(&builder.strategies, &settings).await {
-        Some(name) => name,
-        None => own_name::by_heartbeats(&settings).await?,
-    };
-    Some(name.split_once('@')?.1.to_owned())
+    match own_name::by_lists(&builder.strategies, &settings).await {
+        Some(host) => Some(host),
+        // A program waits for a heartbeat, because its servers cannot move to another node later.
+        None => own_name::by_heartbeats(&settings).await,
+    }
 }
 
 /// Returns the settings, and why they have no cookie.

@@ -51,20 +51,26 @@ impl Resolver<'_> {
             None => (DEFAULT_NAME.to_owned(), Origin::Default),
         };
         let (hostname, etc) = (&self.surroundings.hostname, &self.surroundings.etc);
-        let is_open = peers.is_empty() && wanted_long.is_none() && !text.contains('@');
-        let own_hosts = is_open.then(|| OwnHosts {
+        let own = OwnHosts {
             short: host::short(hostname).to_owned(),
             long: host::long(hostname, etc),
-        });
+        };
+        let is_guess = wanted_long.is_none() && !text.contains('@');
         // An address is a long name, too.
-        let lacks_domain = own_hosts
-            .as_ref()
-            .is_some_and(|own| long && own.long.is_none());
-        let instead = || lacks_domain.then(|| (self.surroundings.own_address)(None))?;
-        let text = match own_address.or_else(instead) {
+        let any_address = || is_guess.then(|| (self.surroundings.own_address)(None))?;
+        let host = match (own_address, long) {
+            (Some(address), _) => Some(address.to_string()),
+            (None, true) => (own.long.clone()).or_else(|| Some(any_address()?.to_string())),
+            (None, false) => Some(own.short.clone()),
+        };
+        // A given peer shows the form, unless this host has no name of that form yet.
+        let is_open = is_guess && (peers.is_empty() || host.is_none());
+        let text = match host {
             _ if text.contains('@') => text,
-            Some(address) => format!("{text}@{address}"),
-            None => format!("{text}@{}", self.host(long)?),
+            Some(host) => format!("{text}@{host}"),
+            // The network may come up later. Until then, any name will do.
+            None if is_guess => format!("{text}@{}", own.short),
+            None => return Err(SettingsError::NoDomain(hostname.clone())),
         };
         let name = NodeName::new(&text);
         let name = name.map_err(|error| SettingsError::Value {
@@ -74,32 +80,11 @@ impl Resolver<'_> {
         if wanted_long == Some(true) && !name.is_long() {
             return Err(SettingsError::NotLong { origin, name });
         }
-        if let Some(peer) = peers
-            .iter()
-            .find(|peer| peer.node.is_long() != name.is_long())
-        {
-            return Err(SettingsError::Forms {
-                name,
-                name_origin: origin,
-                peer: peer.node.clone(),
-                peer_origin: self.origin(&table::PEER),
-            });
-        }
         if wanted_long.is_none() {
             self.report
                 .note(&table::LONG, &name.is_long(), Origin::Default);
         }
         self.report.note(&table::NAME, &name.as_str(), origin);
-        Ok((name, own_hosts))
-    }
-
-    fn host(&self, long: bool) -> Result<String, SettingsError> {
-        let hostname = &self.surroundings.hostname;
-        if long {
-            host::long(hostname, &self.surroundings.etc)
-                .ok_or_else(|| SettingsError::NoDomain(hostname.clone()))
-        } else {
-            Ok(host::short(hostname).to_owned())
-        }
+        Ok((name, is_open.then_some(own)))
     }
 }

@@ -12,6 +12,7 @@ use super::peer::Peer;
 use super::resolve::{self, Resolver};
 use super::table;
 use crate::cluster::AtGuestLimit;
+use crate::cluster::notice::Wording;
 use crate::discovery::{Reckon, Wanted};
 use crate::epmd::EpmdMode;
 use crate::gossip::Gossip;
@@ -53,6 +54,7 @@ pub struct NodeSettings {
     pub state_dir: Option<PathBuf>,
     /// Folders to use if `state_dir` cannot be used. `None` if the user has named it: then that is an error.
     pub state_dir_instead: Option<Vec<PathBuf>>,
+    pub wording: Wording,
 }
 
 impl NodeSettings {
@@ -96,6 +98,11 @@ impl NodeSettings {
                 (Cookie::new(""), Some(error))
             }
         };
+        let cookie_origin = from.report.origin(&table::COOKIE);
+        let wording = Wording {
+            cookie_origin: cookie_origin.map_or_else(String::new, |origin| origin.to_string()),
+            command_flags: from.sources.flags.for_command(),
+        };
         let settings = NodeSettings {
             name,
             cookie,
@@ -117,6 +124,7 @@ impl NodeSettings {
             tls,
             state_dir,
             state_dir_instead,
+            wording,
         };
         Ok((settings, no_cookie))
     }
@@ -169,6 +177,7 @@ impl NodeSettings {
         if let Some(reckon) = &self.reckon {
             builder = builder.discover(reckon.clone());
         }
+        builder.wording = self.wording.clone();
         builder.state_folder = self.state_dir.clone();
         builder.state_folders_instead = self.state_dir_instead.clone();
         builder

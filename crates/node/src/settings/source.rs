@@ -87,7 +87,7 @@ pub type Config = HashMap<&'static str, Vec<Zeroizing<String>>>;
 
 /// All sources, after the files were read.
 pub struct Sources<'a> {
-    flags: &'a Flags,
+    pub(super) flags: &'a Flags,
     pub surroundings: &'a Surroundings,
     env_file: Option<(Arc<Path>, Entries)>,
     /// Only the command reads this file.

@@ -14,8 +14,7 @@ use super::client::{AskError, RegisterError, Registration, TIME_LIMIT, register}
 use super::codec::{NodeEntry, NodeType};
 use super::server::{EpmdServer, ServeError, ServerSettings};
 use super::{DEFAULT_PORT, registry::NameInUse};
-use crate::NodeName;
-use crate::log;
+use crate::{NodeName, is_of_visitor, log};
 
 /// How long after a loss, and after each attempt that failed, we try again. A BEAM does so every 2 s.
 const RETRY: Duration = Duration::from_millis(500);
@@ -204,15 +203,41 @@ impl ActiveRegistration {
         }
     }
 
-    /// Returns when the registration is lost. With our own server that never happens.
-    async fn hold(self) -> AskError {
+    /// Returns when the registration of `own` is lost. With our own server that never happens.
+    async fn hold(self, own: &NodeName) -> AskError {
         match self {
             ActiveRegistration::Client(mut registration) => {
                 registration.lost().await;
                 let epmd = registration.epmd();
                 AskError::Closed { epmd }
             }
-            ActiveRegistration::Server { server, .. } => server.run().await,
+            ActiveRegistration::Server { server, .. } => {
+                let names = server.names();
+                let serving = std::pin::pin!(server.run());
+                // It is dropped before `serving`, while the other nodes are still registered.
+                let _warning = ExitWarning { own, names };
+                serving.await
+            }
+        }
+    }
+}
+
+/// Warns when it is dropped, if other nodes depend on the EPMD of this process.
+struct ExitWarning<'a, F: Fn() -> Vec<String>> {
+    own: &'a NodeName,
+    names: F,
+}
+
+impl<F: Fn() -> Vec<String>> Drop for ExitWarning<'_, F> {
+    fn drop(&mut self) {
+        let mut others = (self.names)();
+        others.retain(|name| name != self.own.name() && !is_of_visitor(name));
+        if !others.is_empty() {
+            log!(
+                warn,
+                "this node was the EPMD of its host, so no node can dial {others:?} until another \
+                 EPMD starts: run `epmd -daemon`"
+            );
         }
     }
 }
@@ -315,7 +340,7 @@ async fn keep(
     states: watch::Sender<EpmdState>,
 ) {
     loop {
-        let loss = RegisterError::Ask(active.hold().await);
+        let loss = RegisterError::Ask(active.hold(&settings.name).await);
         report(&states, loss.into());
         active = regain(&settings, &states).await;
         log!(info, name = settings.name.name(), state = ?active.state(), "registered again");

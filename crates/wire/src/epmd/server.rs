@@ -189,15 +189,29 @@ impl EpmdServer {
             .register(entry, OURSELVES, rand::random())
     }
 
+    /// Returns a function that lists the registered names, also while the server runs.
+    pub(super) fn names(&self) -> impl Fn() -> Vec<String> + use<> {
+        let shared = Arc::clone(&self.shared);
+        move || {
+            let nodes = shared.registry().names(shared.port).nodes;
+            nodes.into_iter().map(|(name, _)| name).collect()
+        }
+    }
+
     /// Serves requests until the returned future is dropped.
     pub async fn run(self) -> ! {
-        let mut open = Open::default();
+        let (mut open, mut is_failing) = (Open::default(), false);
         loop {
             tokio::select! {
                 accepted = accept(&self.listeners) => match accepted {
-                    Ok((stream, peer)) => self.admit(stream, peer, &mut open),
+                    Ok((stream, peer)) => {
+                        is_failing = false;
+                        self.admit(stream, peer, &mut open);
+                    }
                     Err(error) => {
-                        log_throttled!(warn, %error, "EPMD cannot accept a connection");
+                        if !std::mem::replace(&mut is_failing, true) {
+                            log_throttled!(warn, %error, "EPMD cannot accept a connection");
+                        }
                         sleep(ACCEPT_PAUSE).await;
                     }
                 },

@@ -32,11 +32,16 @@ impl Driver {
                 }
                 Action::Explain(reason) => log!(info, "{reason}"),
                 Action::Hide(event) => {
+                    // Its notice goes on to `--force-visible`, which the log should not advertise.
                     log!(warn, "{event}");
                     self.shared.tell(event);
                 }
+                Action::WarnOfForm(node) => {
+                    let own = self.runtime.name().clone();
+                    self.tell(Event::OtherNameForm { node, own });
+                }
                 Action::Reconnect => {
-                    self.shared.tell(Event::Visible);
+                    self.tell(Event::Visible);
                     for peer in self.runtime.peers() {
                         let is_member = peer.hidden && !peer.name.is_visitor();
                         if is_member && self.runtime.disconnect(&peer.name) {
@@ -75,12 +80,11 @@ impl Driver {
         }
     }
 
-    /// Asks a node that was heard, if it cannot dial our hidden node.
+    /// Asks a node that was heard for the first time, while this node may not be seen yet.
     pub(super) fn ask_heard(&mut self, node: NodeName) {
         if self.visibility.heard(&node) {
             let (visibility, address) = (self.visibility.clone(), self.address(&node));
-            // The membership dials it, too, and tells why it cannot be reached.
-            self.spawn(async move { drop(visibility.dial_and_ask(&node, address).await) });
+            self.spawn(async move { visibility.ask_heard(&node, address).await });
         }
     }
 }

@@ -179,7 +179,7 @@ impl Driver {
                     address,
                     detail,
                     count,
-                } => self.shared.tell(Event::HeartbeatRejected {
+                } => self.tell(Event::HeartbeatRejected {
                     address,
                     kind,
                     detail,
@@ -190,7 +190,7 @@ impl Driver {
                     address,
                     detail,
                     count,
-                } => self.shared.tell(Event::Stranger {
+                } => self.tell(Event::Stranger {
                     address,
                     kind: RefusalKind::NameTaken,
                     detail,

@@ -15,11 +15,9 @@ use super::{Action, Gateways, ask_one, call};
 use crate::cluster::Event;
 use crate::cluster::config::AtGuestLimit;
 use crate::cluster::visibility::{self, Admission, Visibility};
-use crate::dist::Flags;
 use crate::lock::Lock;
 use crate::otp::erpc::RpcError;
 use crate::runtime::{PeerInfo, Runtime};
-use crate::term::Term;
 use crate::{NodeName, is_of_guest};
 
 /// After so many seconds, a node has booted and met the others of its cluster even on a busy host.
@@ -59,21 +57,10 @@ impl Admission for ExEsdb {
         over: &'a Runtime,
         peer: &'a NodeName,
     ) -> BoxFuture<'a, Result<visibility::PeerAnswer, RpcError>> {
-        use visibility::PeerAnswer::{Admitted, Hide, NoBeam, Unrestricted, Wait};
+        use visibility::PeerAnswer::{Admitted, Hide, Unrestricted, Wait};
 
         Box::pin(async move {
-            // Every BEAM runs functions for others.
-            if !over.peer_can(peer.atom(), Flags::SPAWN) {
-                return Ok(NoBeam);
-            }
-            let machine = vec![Term::atom("machine")];
-            let (machine, nodes) = tokio::try_join!(
-                call::<Term>(over, peer, ("erlang", "system_info"), machine),
-                cluster(over, peer),
-            )?;
-            if machine == Term::charlist("beamlink") {
-                return Ok(NoBeam);
-            }
+            let nodes = cluster(over, peer).await?;
             let (is_alone, is_steady) = (nodes.len() == 1, self.is_steady(&nodes));
             let Some(gateways) = Gateways::find(over, peer, nodes).await? else {
                 return Ok(Unrestricted);

@@ -5,7 +5,7 @@
 //! | [state](State) | meaning | if nothing happens |
 //! |---|---|---|
 //! | unseen | no sign of life: no heartbeat, no connected peer lists the node, EPMD does not know it | it is looked up if it is [searched for](super::Search), and otherwise forgotten |
-//! | seen | signs of life, but not for the whole `grace`, or a wait is not over | unseen after `expiry`. A node that only look-ups found is looked up again instead |
+//! | seen | signs of life, but not for the whole `grace`, or a wait is not over | looked up each second if it is searched for or followed, and otherwise unseen after `expiry` |
 //! | due | the node is dialled when its turn comes | dialled, or missed if the last sign is older than a second |
 //! | missed | its turn has passed, and it is dialled after the next sign of life | as in seen |
 //! | connected | a connection exists | nothing |
@@ -48,6 +48,8 @@ pub(super) struct Signs {
     pub(super) last: Duration,
     /// Whether all of them are from look-ups.
     pub(super) looked_up: bool,
+    /// The pause between the look-ups that follow a heartbeat, if any do.
+    pub(super) followed_every: Option<Duration>,
 }
 
 #[derive(Debug)]

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use super::bench::{Bench, node, refusal, seconds};
-use super::{absent, dials, fail, looks, there};
+use super::{absent, dials, fail, looks, refusing_cookie, there};
 use crate::cluster::*;
 
 #[test]
 fn a_wrong_cookie_costs_the_peer_few_lines() {
     let mut bench = Bench::new();
     for at in 0..3600 {
-        bench.run(Duration::from_secs(at), fail(RefusalKind::Cookie));
+        bench.run(Duration::from_secs(at), refusing_cookie);
         bench.hear(&node("a"), "10.0.0.1");
         if at == 60 {
             let first_minute = dials(&bench).len();
@@ -123,7 +123,7 @@ fn a_stranger_who_is_not_where_he_said_is_rarely_asked_for() {
         bench.run(Duration::from_secs(at), absent);
         bench.hear(&node("a"), "10.0.0.1");
     }
-    let hour = dials(&bench).len();
+    let hour = bench.actions.len();
     assert!((8..=25).contains(&hour), "{hour}");
 }
 

@@ -58,16 +58,7 @@ impl HiddenNode {
         };
         let number = opened.as_ref().map(|(number, ..)| *number);
         let number = number.unwrap_or_else(|| rand::random_range(NUMBERS));
-        let settings = node.settings();
-        let (runtime, events) = node.start_beside(RuntimeSettings {
-            name: name(number, node.name()),
-            creation: rand::random_range(4..=u32::MAX),
-            hidden: true,
-            ..settings.clone()
-        });
-        if let Err(error) = otp::install(&runtime, &otp::Functions::default()) {
-            unreachable!("a new runtime has no names yet: {error}");
-        }
+        let (runtime, events) = start_runtime(node, name(number, node.name()));
         let opened = opened.map(|(_, listener, registration)| {
             let (alive, ended) = watch::channel(());
             let port = listener.port();
@@ -80,6 +71,13 @@ impl HiddenNode {
             }
         });
         (HiddenNode { runtime, opened }, events)
+    }
+
+    /// Starts a hidden node that has the name of `node` itself, and only dials.
+    pub(super) fn with_own_name(node: &Runtime) -> HiddenNode {
+        let (runtime, _events) = start_runtime(node, node.name().clone());
+        let opened = None;
+        HiddenNode { runtime, opened }
     }
 
     /// Returns its name if EPMD has it, so that BEAMs can dial it.
@@ -116,6 +114,19 @@ impl Drop for HiddenNode {
 pub(crate) fn is_hidden_node(node: &NodeName) -> bool {
     let number = node.name().strip_prefix("remsh");
     number.is_some_and(|number| number.parse().is_ok_and(|number| NUMBERS.contains(&number)))
+}
+
+fn start_runtime(node: &Runtime, name: NodeName) -> (Runtime, UnboundedReceiver<PeerEvent>) {
+    let (runtime, events) = node.start_beside(RuntimeSettings {
+        name,
+        creation: rand::random_range(4..=u32::MAX),
+        hidden: true,
+        ..node.settings().clone()
+    });
+    if let Err(error) = otp::install(&runtime, &otp::Functions::default()) {
+        unreachable!("a new runtime has no names yet: {error}");
+    }
+    (runtime, events)
 }
 
 fn name(number: u32, beside: &NodeName) -> NodeName {

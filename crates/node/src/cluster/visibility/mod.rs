@@ -27,11 +27,14 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use self::hidden_node::HiddenNode;
 pub(crate) use self::hidden_node::{ListenAt, is_hidden_node};
 pub(super) use self::state::Action;
+use self::state::{AskAs, Next, State};
 pub(crate) use self::state::{Config, PeerAnswer};
-use self::state::{Next, Refusal, State};
-use super::Event;
+use super::{Event, Refusal, RefusalKind, is_beam};
+use crate::dist::HandshakeError;
 use crate::otp::erpc::{self, Request, RpcError};
-use crate::runtime::{DialError, PeerAddress, PeerEvent, PeerInfo, Runtime, WeakRuntime};
+use crate::runtime::{
+    DialError, HandshakeFailure, PeerAddress, PeerEvent, PeerInfo, Runtime, WeakRuntime,
+};
 use crate::timer::until;
 use crate::{NodeName, log};
 
@@ -45,7 +48,7 @@ pub(crate) trait Admission: Send + Sync {
     /// Returns whether a node with these applications restricts guests.
     fn restricts(&self, applications: &[&str]) -> bool;
 
-    /// Asks `peer`, which `over` is connected to, and claims the turn of `node` where that is
+    /// Asks the BEAM `peer`, which `over` is connected to, and claims the turn of `node` if that is
     /// needed. It tells `visibility` at once which nodes [restrict](Visibility::restrict) guests.
     fn ask<'a>(
         &'a self,
@@ -66,14 +69,6 @@ pub(crate) trait Admission: Send + Sync {
     ) -> BoxFuture<'a, Option<&'static str>>;
 }
 
-/// Why the hidden node could not ask a peer.
-#[derive(Debug)]
-pub(super) enum Unasked {
-    /// The peer has refused it, and may yet accept this node.
-    Refused,
-    Unreachable(DialError),
-}
-
 /// Whether this node may be seen. Everything that makes it visible asks here first.
 pub(crate) struct Visibility {
     node: WeakRuntime,
@@ -86,8 +81,6 @@ pub(crate) struct Visibility {
     hidden_node: watch::Sender<Option<Arc<HiddenNode>>>,
     /// Held by the one task that claims our turn: another would take it for that of another guest.
     turn: Mutex<()>,
-    /// Held by the one task that dials back. Anybody can dial us under any name.
-    dialling_back: Mutex<()>,
 }
 
 impl Visibility {
@@ -107,7 +100,6 @@ impl Visibility {
             state: watch::Sender::new(State::new(begun, config)),
             hidden_node: watch::Sender::new(None),
             turn: Mutex::default(),
-            dialling_back: Mutex::default(),
         })
     }
 
@@ -133,7 +125,10 @@ impl Visibility {
         }
     }
 
-    /// Waits until this node may dial `peer`, which is at `address`: at once if that is a guest too.
+    /// Waits until this node may dial `peer`, which is at `address`.
+    ///
+    /// There are only two ways to that permission: a BEAM has answered, or `peer` has shown that it
+    /// is not a BEAM. An earlier failure changes the name under which it is asked, and nothing else.
     ///
     /// # Errors
     /// Those of the hidden connection, which this node's own would have as well.
@@ -147,24 +142,26 @@ impl Visibility {
         }
         self.confirm_admission().await;
         let asking = async {
-            match self.dial_and_ask(peer, address).await {
-                Ok(()) => Ok(()),
-                Err(Unasked::Unreachable(error)) => Err(error),
-                Err(Unasked::Refused) => match self.update(|state, _| state.take_refusal(peer)) {
-                    Some(Refusal::Report(error)) => Err(error),
-                    // If the peer accepts this node, that is a nodeup there.
-                    _ => {
-                        sleep_until(self.config.free_at).await;
-                        Ok(())
-                    }
-                },
+            if let Some(error) = self.update(|state, _| state.take_unreported(peer)) {
+                return Err(error);
+            }
+            let name = self.state.borrow().ask_as(peer);
+            let asked = self.dial_and_ask(peer, address, name).await;
+            match (name, asked.as_ref().map_err(kind_of)) {
+                // The peer objects to the name. A wrong cookie is more often just wrong, and a
+                // second attempt would cost the peer a second line in its log.
+                (AskAs::HiddenNode, Err(RefusalKind::NotAllowed)) => {
+                    self.dial_and_ask(peer, address, AskAs::OwnName).await
+                }
+                _ => asked,
             }
         };
         self.unless_decided(asking).await
     }
 
-    /// Returns whether the BEAM `peer`, which dials us, may connect. It waits for the first answer
-    /// of any peer. If there is none, the hidden node tries to ask `peer` itself, at `address`.
+    /// Returns whether the BEAM `peer`, which has dialled us and proven the cookie, may connect. It
+    /// waits for the first answer of any peer. If there is none, the hidden node tries to ask `peer`
+    /// itself, at `address`.
     pub(crate) async fn accepts(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) -> bool {
         if self.config.seeks {
             let _ = timeout_at(self.begun + ANSWER, self.wait_for(State::has_answer)).await;
@@ -174,52 +171,68 @@ impl Visibility {
         if !self.config.seeks || !accepts() {
             return accepts();
         }
-        let mut asked = std::pin::pin!(self.unless_decided(async {
-            let _one = self.dialling_back.lock().await;
-            self.dial_and_ask(peer, address).await
-        }));
+        // A dial under our own name would collide with the one that is waiting for this decision.
+        let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode);
+        let mut asked = std::pin::pin!(self.unless_decided(asked));
         // A question that is under way counts in the decision, so it is dropped only afterwards.
         let _ = timeout(ANSWER, &mut asked).await;
         accepts()
     }
 
-    /// Lets the hidden node connect to `peer` and ask it, unless that has refused it before.
-    pub(super) async fn dial_and_ask(
+    /// Asks `peer`, whose first heartbeat has just arrived.
+    pub(super) async fn ask_heard(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) {
+        let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode).await;
+        // The membership dials the peer, too, and reports why that fails.
+        if let Err(error) = asked
+            && kind_of(&error).wants_quiet()
+            && kind_of(&error) != RefusalKind::NotAllowed
+        {
+            self.update(|state, _| state.keep_unreported(peer, error));
+        }
+    }
+
+    /// Opens a hidden connection to `peer`, and asks it.
+    async fn dial_and_ask(
         self: &Arc<Self>,
         peer: &NodeName,
         address: PeerAddress,
-    ) -> Result<(), Unasked> {
-        if self.state.borrow().has_refused(peer) {
-            return Err(Unasked::Refused);
-        }
+        name: AskAs,
+    ) -> Result<(), DialError> {
+        let stopped = Err(DialError::Stopped { peer: peer.clone() });
         // The caller may stop polling this future while it has our turn. So a task does the work,
         // which ends with the future.
-        let (mut task, this, peer) = (JoinSet::new(), self.clone(), peer.clone());
-        task.spawn(async move { this.unless_decided(this.dial(&peer, address)).await });
+        let (mut task, this, asked) = (JoinSet::new(), self.clone(), peer.clone());
+        task.spawn(async move { this.unless_decided(this.dial(&asked, address, name)).await });
         // It has a result unless tokio shuts down.
-        task.join_next()
-            .await
-            .and_then(Result::ok)
-            .unwrap_or(Ok(()))
+        let result = task.join_next().await.and_then(Result::ok);
+        result.unwrap_or(stopped).inspect_err(|error| {
+            self.update(|state, _| {
+                state.dial_failed(error);
+                if matches!(
+                    kind_of(error),
+                    RefusalKind::Cookie | RefusalKind::NotAllowed
+                ) {
+                    state.refused(peer);
+                }
+            });
+        })
     }
 
-    async fn dial(&self, peer: &NodeName, address: PeerAddress) -> Result<(), Unasked> {
-        // After a lost admission, there is no hidden node for a moment.
-        let mut hidden = self.hidden_node.subscribe();
-        let Ok(Some(hidden)) = hidden.wait_for(Option::is_some).await.map(|it| it.clone()) else {
-            return Ok(());
-        };
-        let mut asking = None;
-        for _ in 0..ATTEMPTS {
-            if let Err(error) = hidden.runtime().connect(peer, address).await {
-                return Err(
-                    match self.update(|state, _| state.dial_failed(peer, &error)) {
-                        true => Unasked::Refused,
-                        false => Unasked::Unreachable(error),
-                    },
-                );
-            }
+    async fn dial(
+        &self,
+        peer: &NodeName,
+        address: PeerAddress,
+        name: AskAs,
+    ) -> Result<(), DialError> {
+        let hidden = self.hidden_node_for(peer, name).await?;
+        let (mut asking, mut connections) = (None, 0);
+        loop {
+            hidden.runtime().connect(peer, address).await?;
             asking.get_or_insert_with(|| Asking::begin(self));
+            let mut peers = hidden.runtime().peers().into_iter();
+            let connected_at = peers
+                .find(|info| info.name == *peer)
+                .map(|info| info.address);
             if self.ask(hidden.runtime(), peer).await.is_ok() {
                 if !self.state.borrow().is_decided() {
                     // A guest is asked once.
@@ -228,10 +241,42 @@ impl Visibility {
                 return Ok(());
             }
             // The connection was lost. That says nothing of the peer's memory, nor of our turn.
+            connections += 1;
+            if connections >= ATTEMPTS {
+                // The application closes the connections of nodes that it does not know.
+                return Err(DialError::Handshake(HandshakeFailure {
+                    address: connected_at.unwrap_or(([0, 0, 0, 0], 0).into()),
+                    peer: Some(peer.clone()),
+                    error: HandshakeError::NotAllowed,
+                }));
+            }
             pause().await;
         }
-        sleep_until(self.config.free_at).await;
-        Ok(())
+    }
+
+    /// Returns the hidden node that asks `peer` under `name`.
+    async fn hidden_node_for(
+        &self,
+        peer: &NodeName,
+        name: AskAs,
+    ) -> Result<Arc<HiddenNode>, DialError> {
+        let stopped = || DialError::Stopped { peer: peer.clone() };
+        let node = self.node.upgrade().ok_or_else(stopped)?;
+        match name {
+            // A second connection under our own name would make the peer drop the first.
+            AskAs::OwnName if node.is_connected(peer) => {
+                Err(DialError::AlreadyConnected { peer: peer.clone() })
+            }
+            AskAs::OwnName => Ok(Arc::new(HiddenNode::with_own_name(&node))),
+            AskAs::HiddenNode => {
+                // After a lost admission, there is no hidden node for a moment.
+                let mut hidden = self.hidden_node.subscribe();
+                let started = hidden.wait_for(Option::is_some).await.ok();
+                started
+                    .and_then(|hidden| hidden.clone())
+                    .ok_or_else(stopped)
+            }
+        }
     }
 
     /// Asks `peer`, which has dialled the hidden node.
@@ -268,7 +313,7 @@ impl Visibility {
         };
         loop {
             let turn = self.turn.lock().await;
-            let answer = self.admission.ask(self, &node, over, peer).await;
+            let answer = self.answer_of(&node, over, peer).await;
             log!(debug, %peer, ?answer, "asked whether this node may become visible");
             match note(match answer {
                 Ok(answer) => answer,
@@ -288,6 +333,38 @@ impl Visibility {
                 _ => return Ok(()),
             }
         }
+    }
+
+    /// Asks `peer` once.
+    async fn answer_of(
+        &self,
+        node: &Runtime,
+        over: &Runtime,
+        peer: &NodeName,
+    ) -> Result<PeerAnswer, RpcError> {
+        if !is_beam(over, peer).await? {
+            return Ok(PeerAnswer::NoBeam);
+        }
+        self.met(node.name(), std::slice::from_ref(peer));
+        // A node that is about to change its name must not be admitted under the old one.
+        self.wait_for(|state| state.renames_like().is_none()).await;
+        self.admission.ask(self, node, over, peer).await
+    }
+
+    /// Notes the connected `beams`, which have proven the cookie.
+    pub(super) fn met(&self, own: &NodeName, beams: &[NodeName]) {
+        self.update(|state, _| state.met(own, beams));
+    }
+
+    /// Waits until this node should take the form of another node's name, and returns that name.
+    /// Until [`Visibility::keep_name`] is called, it does not become visible.
+    pub(crate) async fn wanted_form(&self) -> Option<NodeName> {
+        self.wait_for(|state| state.renames_like().is_some()).await;
+        self.state.borrow().renames_like().cloned()
+    }
+
+    pub(crate) fn keep_name(&self) {
+        self.update(|state, _| state.keep_name());
     }
 
     /// Returns why this node has not joined yet, if it has tried to.
@@ -402,9 +479,13 @@ impl Visibility {
         self.state.borrow().why_hidden().is_some()
     }
 
-    /// Returns whether the sender of a heartbeat must be [asked](Visibility::dial_and_ask).
+    /// Returns whether the sender of a heartbeat must be [asked](Visibility::ask_heard).
     pub(super) fn heard(&self, node: &NodeName) -> bool {
         self.update(|state, _| state.heard(node))
+    }
+
+    pub(super) fn credentials_changed(&self) {
+        self.update(|state, _| state.credentials_changed());
     }
 
     /// Starts the hidden node, if one is needed. Returns what happens to its connections.
@@ -454,6 +535,10 @@ impl Drop for Asking<'_> {
     fn drop(&mut self) {
         self.0.update(|state, _| state.end_asking());
     }
+}
+
+fn kind_of(error: &DialError) -> RefusalKind {
+    Refusal::from(error).kind
 }
 
 /// Waits between two questions or connections, so that guests do not stay in step.

@@ -7,8 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::NodeName;
-use crate::cluster::Event;
-use crate::dist::HandshakeError;
+use crate::cluster::{Event, NameForm};
 use crate::runtime::DialError;
 
 /// How long a node that BEAMs cannot reach waits for a heartbeat of one. By then it has missed a
@@ -22,7 +21,7 @@ const ARRIVAL: Duration = Duration::from_secs(7);
 const LATE_DIALS: Duration = Duration::from_secs(3);
 /// How many senders of heartbeats are asked. Heartbeats are easily forged.
 const MOST_HEARD: usize = 8;
-/// How many refusals are remembered. The hidden node dials the other peers again.
+/// How many peers are remembered that have refused the name of the hidden node.
 const MOST_REFUSALS: usize = 256;
 /// With more restricting nodes than this, those that are not connected are forgotten.
 const MOST_RESTRICTING: usize = 4096;
@@ -37,6 +36,8 @@ pub(crate) struct Config {
     pub(crate) seeks: bool,
     /// Whether this node becomes visible when it may, after it has had to hide.
     pub(crate) reappears: bool,
+    /// Whether the owner of this node starts it again if its name has the wrong form.
+    pub(crate) is_name_open: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,16 +90,17 @@ pub(in crate::cluster) enum Action {
     Hide(Event),
     /// Replace the hidden connections with visible ones.
     Reconnect,
+    /// Tell the user that this BEAM cannot dial us, because its name has the other form.
+    WarnOfForm(NodeName),
 }
 
-/// What follows if a peer refuses the hidden node. It may yet accept this node:
-/// `net_kernel:allow/1` and `erlang:set_cookie/2` can make an exception for its name.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Refusal {
-    /// Report that the cookies differ. Each attempt costs the peer a line in its log.
-    Report(DialError),
-    /// This node dials the peer itself.
-    DialDirectly,
+/// The name under which a peer is asked. The connection is hidden in both cases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum AskAs {
+    HiddenNode,
+    /// For a peer that has refused the hidden node. `net_kernel:allow/1` and `erlang:set_cookie/2`
+    /// can make an exception for our own name.
+    OwnName,
 }
 
 #[derive(Debug)]
@@ -121,7 +123,14 @@ pub(super) struct State {
     /// The nodes that restrict guests. Once there is one, no time replaces an answer.
     restricting: HashSet<NodeName>,
     heard: HashSet<NodeName>,
-    refusals: HashMap<NodeName, Refusal>,
+    /// The peers that have refused the hidden node.
+    refusing: HashSet<NodeName>,
+    /// The refusals of heard peers. The first dial of such a peer reports its refusal instead of
+    /// repeating it, because each one costs the peer a line in its log.
+    unreported: HashMap<NodeName, DialError>,
+    /// `None` until a BEAM has proven the cookie.
+    form: Option<NameForm>,
+    is_form_reported: bool,
     actions: VecDeque<Action>,
 }
 
@@ -159,8 +168,19 @@ impl State {
         self.restricting.contains(node)
     }
 
-    pub(super) fn has_refused(&self, peer: &NodeName) -> bool {
-        self.refusals.contains_key(peer)
+    pub(super) fn ask_as(&self, peer: &NodeName) -> AskAs {
+        match self.refusing.contains(peer) {
+            true => AskAs::OwnName,
+            false => AskAs::HiddenNode,
+        }
+    }
+
+    /// Returns the BEAM whose form of name this node is about to take.
+    pub(super) fn renames_like(&self) -> Option<&NodeName> {
+        match &self.form {
+            Some(NameForm::Rename(beam)) => Some(beam),
+            _ => None,
+        }
     }
 
     /// Returns whether a BEAM that dials this node may connect.
@@ -181,6 +201,8 @@ impl State {
     /// Returns the name that our heartbeats may contain.
     pub(super) fn announced<'a>(&'a self, own: &'a NodeName) -> Option<&'a NodeName> {
         match (&self.phase, &self.registered) {
+            // A BEAM would log an error at each heartbeat that names a node of the other form.
+            _ if matches!(self.form, Some(NameForm::Rename(_) | NameForm::DialOnly(_))) => None,
             (Phase::Visible | Phase::Hidden(_), _) | (Phase::Unasked, Err(_)) => Some(own),
             (_, registered) => registered.as_ref().ok(),
         }
@@ -233,7 +255,10 @@ impl State {
             is_leaving: false,
             restricting: HashSet::new(),
             heard: HashSet::new(),
-            refusals: HashMap::new(),
+            refusing: HashSet::new(),
+            unreported: HashMap::new(),
+            form: None,
+            is_form_reported: false,
             actions: VecDeque::new(),
         }
     }
@@ -257,10 +282,37 @@ impl State {
         self.registered = name.ok_or(since.unwrap_or(now));
     }
 
-    /// Notes a heartbeat. Returns whether its sender must be asked, because it cannot dial us.
+    /// Notes a heartbeat. Returns whether its sender must be asked. Nobody knows yet whether it can
+    /// dial us.
     pub(super) fn heard(&mut self, node: &NodeName) -> bool {
-        let is_wanted = !self.is_decided() && self.registered.is_err();
+        let is_wanted = !self.is_decided() && node.is_of_member();
         is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
+    }
+
+    /// Notes the connected `beams`, which have proven the cookie.
+    pub(super) fn met(&mut self, own: &NodeName, beams: &[NodeName]) {
+        let is_open = self.config.is_name_open && self.form.is_none();
+        if self.renames_like().is_none()
+            && let Some(form) = NameForm::decide(own, is_open, beams)
+        {
+            self.set_form(form);
+        }
+    }
+
+    /// Notes that this host has no name of the form that this node was about to take.
+    pub(super) fn keep_name(&mut self) {
+        if let Some(beam) = self.renames_like() {
+            self.set_form(NameForm::DialOnly(beam.clone()));
+        }
+    }
+
+    fn set_form(&mut self, form: NameForm) {
+        if let NameForm::DialOnly(beam) = &form
+            && !std::mem::replace(&mut self.is_form_reported, true)
+        {
+            self.actions.push_back(Action::WarnOfForm(beam.clone()));
+        }
+        self.form = Some(form);
     }
 
     pub(super) fn begin_asking(&mut self) {
@@ -271,35 +323,37 @@ impl State {
         self.asking = self.asking.saturating_sub(1);
     }
 
-    /// Notes that the hidden node could not connect to `peer`. Returns whether this node might.
-    pub(super) fn dial_failed(&mut self, peer: &NodeName, error: &DialError) -> bool {
+    /// Notes that a peer could not be asked.
+    pub(super) fn dial_failed(&mut self, error: &DialError) {
         self.has_failed = true;
         if self.phase != Phase::Waiting {
             self.obstacle = Some(error.to_string());
         }
-        let DialError::Handshake(failure) = error else {
-            return false;
-        };
-        let refusal = match failure.error {
-            HandshakeError::NotAllowed => Refusal::DialDirectly,
-            HandshakeError::CookieDiffers | HandshakeError::CookieRefused => {
-                Refusal::Report(error.clone())
-            }
-            _ => return false,
-        };
-        if self.refusals.len() < MOST_REFUSALS {
-            self.refusals.insert(peer.clone(), refusal);
-        }
-        true
     }
 
-    /// Returns what the next attempt to dial `peer` does, if that has refused the hidden node.
-    pub(super) fn take_refusal(&mut self, peer: &NodeName) -> Option<Refusal> {
-        let refusal = self.refusals.remove(peer)?;
-        if let Refusal::Report(_) = refusal {
-            self.refusals.insert(peer.clone(), Refusal::DialDirectly);
+    /// Notes that `peer` has refused the hidden node.
+    pub(super) fn refused(&mut self, peer: &NodeName) {
+        if self.refusing.len() < MOST_REFUSALS {
+            self.refusing.insert(peer.clone());
         }
-        Some(refusal)
+    }
+
+    /// Keeps the refusal of a heard `peer` for its first dial.
+    pub(super) fn keep_unreported(&mut self, peer: &NodeName, error: DialError) {
+        if self.unreported.len() < MOST_REFUSALS {
+            self.unreported.insert(peer.clone(), error);
+        }
+    }
+
+    pub(super) fn take_unreported(&mut self, peer: &NodeName) -> Option<DialError> {
+        self.unreported.remove(peer)
+    }
+
+    /// Notes that our cookie or certificate has changed, so that earlier refusals say nothing.
+    pub(super) fn credentials_changed(&mut self) {
+        self.refusing.clear();
+        self.unreported.clear();
+        self.heard.clear();
     }
 
     /// Notes nodes that restrict guests.

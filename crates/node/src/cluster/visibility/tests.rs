@@ -110,6 +110,7 @@ fn config() -> Config {
         is_exempt: false,
         seeks: true,
         reappears: false,
+        is_name_open: false,
     }
 }
 
@@ -185,27 +186,63 @@ async fn the_hidden_node_knows_what_its_node_learns_later() {
     assert!(ground.visibility.state.borrow().is_decided());
 }
 
-/// The refusal is reported once, whether the hidden node was sent or came for a heartbeat. Then the
-/// node tries itself.
-#[tokio::test]
-async fn a_peer_that_refuses_the_hidden_node_for_its_cookie_may_take_the_node() {
-    let ground = Ground::new("other", 1).await;
-    for was_heard in [false, true] {
-        if was_heard {
-            let heard = ground
-                .visibility
-                .dial_and_ask(ground.beam.name(), ground.at);
-            heard.await.unwrap_err();
-        }
-        match ground.permit().await {
+impl Ground {
+    async fn expect_cookie_refused(&self) {
+        match self.permit().await {
             Err(DialError::Handshake(failure)) => {
                 assert_eq!(failure.error, HandshakeError::CookieRefused);
             }
             other => panic!("{other:?}"),
         }
-        ground.permit().await.unwrap();
-        assert!(!ground.visibility.state.borrow().is_decided());
     }
+
+    /// Checks that the node gets its permission, and that it has claimed its turn for that.
+    async fn expect_admission(&self) {
+        self.permit().await.unwrap();
+        assert!(self.visibility.state.borrow().is_decided());
+        assert_eq!(self.answers.turns.load(Ordering::SeqCst), 1);
+    }
+}
+
+/// After one refusal, the node used to dial without asking, and so four guests became visible.
+#[tokio::test]
+async fn a_peer_that_has_refused_the_cookie_is_still_asked_when_it_has_ours() {
+    for refusals in 1..4 {
+        let ground = Ground::new("other", 1).await;
+        let heard = ground.visibility.ask_heard(ground.beam.name(), ground.at);
+        heard.await;
+        for _ in 0..refusals {
+            ground.expect_cookie_refused().await;
+        }
+        ground.beam.set_cookie(Cookie::new(COOKIE));
+        ground.expect_admission().await;
+    }
+}
+
+#[tokio::test]
+async fn a_peer_with_a_cookie_for_our_name_alone_is_asked_under_that_name() {
+    let ground = Ground::new("other", 1).await;
+    let cookie = Cookie::new(COOKIE);
+    ground.beam.set_peer_cookie(ground.own.name(), cookie);
+    ground.expect_cookie_refused().await;
+    ground.expect_admission().await;
+}
+
+#[tokio::test]
+async fn a_peer_that_closes_each_connection_of_the_hidden_node_is_asked_under_our_name() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.answers.ends.store(super::ATTEMPTS, Ordering::SeqCst);
+    ground.expect_admission().await;
+}
+
+#[tokio::test]
+async fn a_beam_that_has_refused_the_cookie_is_still_asked_when_it_dials() {
+    let ground = Ground::new("other", 1).await;
+    ground.expect_cookie_refused().await;
+    ground.beam.set_cookie(Cookie::new(COOKIE));
+    ground.answers.is_taken.store(true, Ordering::SeqCst);
+    let accepted = ground.visibility.accepts(ground.beam.name(), ground.at);
+    assert!(!accepted.await);
 }
 
 type Start = fn(&str, &str, u16) -> Result<ForeignNode, Missing>;

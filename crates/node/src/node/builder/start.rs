@@ -94,6 +94,7 @@ impl NodeBuilder {
             // A node that is only dialled accepts BEAMs at once, unless it has just restarted.
             seeks: looks || dials || restart.is_some(),
             reappears: self.at_guest_limit != AtGuestLimit::Hide,
+            is_name_open: self.is_name_open,
         };
         // Where the port is fixed, a firewall may keep BEAMs from any other, and each dial of the
         // hidden node would hold them up for seconds.
@@ -187,7 +188,7 @@ impl NodeBuilder {
         let hidden_events = visibility.start_hidden_node(&runtime).await;
         let (shared, requests) = Shared::new(self.hidden);
         let heartbeats = gossip
-            .zip(self.gossip)
+            .zip(self.gossip.clone())
             .map(|(socket, settings)| Heartbeats {
                 socket,
                 settings,
@@ -210,6 +211,10 @@ impl NodeBuilder {
             visibility: visibility.clone(),
             hidden_events,
             joined: joined.subscribe(),
+            dist_port,
+            gossip: self.gossip,
+            wording: self.wording,
+            is_supervised: self.parent.is_some(),
         });
         if let Some(last_life) = last_life {
             task::spawn(keep_noted(last_life, shared.count(), ended.clone()));

@@ -96,10 +96,12 @@ fn open(address: SocketAddr) -> std::io::Result<Listener> {
 }
 
 async fn accept_all(socket: TcpListener, runtime: Runtime) {
-    let mut under_way = VecDeque::new();
+    let (mut under_way, mut was_failing) = (VecDeque::new(), false);
     loop {
         make_room(&mut under_way).await;
-        match socket.accept().await {
+        let accepted = socket.accept().await;
+        let is_repeated = std::mem::replace(&mut was_failing, accepted.is_err());
+        match accepted {
             Ok((stream, address)) => {
                 let runtime = runtime.clone();
                 let task = task::spawn(async move {
@@ -110,7 +112,9 @@ async fn accept_all(socket: TcpListener, runtime: Runtime) {
                 under_way.push_back((Instant::now(), task.abort_handle()));
             }
             Err(error) => {
-                log_throttled!(warn, %error, "cannot accept a connection");
+                if !is_repeated {
+                    log_throttled!(warn, %error, "cannot accept a connection");
+                }
                 tokio::time::sleep(PAUSE).await;
             }
         }
@@ -217,6 +221,7 @@ async fn accept<'a>(
     machine: &mut Acceptor,
     attempt: &mut Option<Attempt<'a>>,
 ) -> Result<Connected, HandshakeError> {
+    let mut peer_flags = Flags::default();
     loop {
         let failed = |error| match error {
             WireError::Closed => HandshakeError::Closed(machine.stage()),
@@ -227,10 +232,7 @@ async fn accept<'a>(
         let message = wire.receive().await.map_err(failed)?;
         let replies = match machine.receive(&message)? {
             AcceptProgress::Decide(hello) => {
-                // This node may become hidden or visible while the peer waits.
-                if !runtime.admits(&hello.name, hello.flags).await || offered != runtime.flags() {
-                    return Err(HandshakeError::NotAllowed);
-                }
+                peer_flags = hello.flags;
                 machine.set_cookie(runtime.cookie_for(&hello.name));
                 let verdict = runtime.table().accept(&hello.name);
                 let (decision, id) = match verdict {
@@ -244,6 +246,12 @@ async fn accept<'a>(
             }
             AcceptProgress::Send(reply) => vec![reply],
             AcceptProgress::Done(ack, connected) => {
+                // The peer has proven the cookie, and lists this node once it has the last message.
+                // This node may become hidden or visible while the peer waits for that.
+                if !runtime.admits(&connected.peer, peer_flags).await || offered != runtime.flags()
+                {
+                    return Err(HandshakeError::NotAllowed);
+                }
                 let stands = attempt.as_ref().is_some_and(Attempt::is_authenticated);
                 if !stands {
                     return Err(HandshakeError::Nok);

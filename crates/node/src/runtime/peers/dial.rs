@@ -20,6 +20,8 @@ use crate::tls::Tls;
 
 /// How long our attempt waits while the peer dials us.
 const COURTESY: Duration = Duration::from_millis(250);
+/// How long a heartbeat under our name shows that its sender runs: four of its longest pauses.
+const NAMESAKE: Duration = Duration::from_secs(20);
 
 /// How the port of a peer is found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,7 +39,8 @@ pub enum PeerAddress {
 #[non_exhaustive]
 pub enum DialError {
     /// One node has a short name (`app@db1`) and the other a long name, with a dot in its host
-    /// (`app@10.0.0.7`). Such nodes cannot connect.
+    /// (`app@10.0.0.7`). This error is no longer returned: a BEAM accepts a node of the other form,
+    /// although it never dials one.
     #[error("{peer} has a {} name and we ({own}) have a {} one: all nodes of a cluster need the same form", form(.peer), form(.own))]
     NameForm {
         /// The node that was dialled.
@@ -117,7 +120,6 @@ impl Runtime {
     /// # Errors
     /// See [`DialError`].
     pub async fn dial(&self, peer: &NodeName, address: PeerAddress) -> Result<(), DialError> {
-        self.check_name_form(peer)?;
         let verdict = self.table().dial(peer);
         let DialVerdict::Go(id) = verdict else {
             let peer = peer.clone();
@@ -195,16 +197,14 @@ impl Runtime {
         timeout(self.settings().setup_time, up).await.is_ok()
     }
 
-    /// Checks that both nodes have a short name, or both a long one. Otherwise a BEAM would never dial us
-    /// (`net_kernel:select_mod/…`), and only we could restore the connection.
-    fn check_name_form(&self, peer: &NodeName) -> Result<(), DialError> {
-        if peer.is_long() == self.name().is_long() {
-            return Ok(());
-        }
-        Err(DialError::NameForm {
-            peer: peer.clone(),
-            own: self.name().clone(),
-        })
+    /// Notes that another host has sent a heartbeat under our name.
+    pub(crate) fn note_namesake(&self) {
+        *self.0.common.namesake_until.lock().unpoisoned() = Some(Instant::now() + NAMESAKE);
+    }
+
+    fn has_namesake(&self) -> bool {
+        let until = *self.0.common.namesake_until.lock().unpoisoned();
+        until.is_some_and(|until| Instant::now() < until)
     }
 
     /// Resolves the host of `peer`, and returns the socket addresses at which to dial it. With
@@ -259,9 +259,9 @@ impl Runtime {
             ..self.local()
         };
         let (mut machine, first) = Initiator::new(local, peer.clone(), challenge.number());
-        // A peer that says that it is connected to us refers to a connection that we have lost: we dial only nodes to which we
-        // are not connected, and no other node has our name.
-        let dead = || !self.table().is_up(peer);
+        // If the peer says that it is connected to us, it means a connection that we have lost. But
+        // if another node has our name, the connection may be that node's, and must stay.
+        let dead = || !self.table().is_up(peer) && !self.has_namesake();
         let is_ours = |challenge| self.0.common.challenges.contains(challenge);
         let Some(connected) = shake(&mut machine, &first, &mut wire, dead, is_ours).await? else {
             return Ok(false);

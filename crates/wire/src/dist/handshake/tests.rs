@@ -95,6 +95,48 @@ fn a_wrong_cookie_is_noticed_by_the_acceptor_and_understood_by_the_initiator() {
     assert!(!HandshakeError::CookieDiffers.to_string().contains("one"));
 }
 
+/// Returns digests for the challenge 3 that a peer without the cookie `c` could send.
+fn forged_digests() -> [[u8; 16]; 4] {
+    let mut almost = digest(&Cookie::new("c"), 3);
+    almost[15] ^= 1;
+    let of_other_challenge = digest(&Cookie::new("c"), 4);
+    let of_other_cookie = digest(&Cookie::new("d"), 3);
+    [almost, of_other_challenge, of_other_cookie, [0; 16]]
+}
+
+/// An honest peer with another cookie hangs up earlier, so only a forged message gets this far.
+#[test]
+fn a_dialled_node_must_prove_the_cookie() {
+    let acknowledged = |digest| {
+        let (mut initiator, _) = Initiator::new(local("a@x", "c"), "b@x".parse().unwrap(), 3);
+        initiator.receive(b"sok").unwrap();
+        let challenge = message::send_challenge("b@x", Flags::OFFERED, 4, 1);
+        initiator.receive(&challenge).unwrap();
+        initiator.receive(&message::challenge_ack(digest))
+    };
+    let right = acknowledged(digest(&Cookie::new("c"), 3));
+    assert!(matches!(right, Ok(InitiateProgress::Done(_))));
+    for forged in forged_digests() {
+        assert_eq!(acknowledged(forged), Err(HandshakeError::CookieDiffers));
+    }
+}
+
+#[test]
+fn a_dialling_node_must_prove_the_cookie() {
+    let replied = |digest| {
+        let mut acceptor = Acceptor::new(local("b@x", "c"), 3);
+        let name = message::send_name("a@x", Flags::OFFERED, 1);
+        acceptor.receive(&name).unwrap();
+        acceptor.decide(Decision::Ok).unwrap();
+        acceptor.receive(&message::challenge_reply(4, digest))
+    };
+    let right = replied(digest(&Cookie::new("c"), 3));
+    assert!(matches!(right, Ok(AcceptProgress::Done(..))));
+    for forged in forged_digests() {
+        assert_eq!(replied(forged), Err(HandshakeError::CookieDiffers));
+    }
+}
+
 #[test]
 fn who_must_give_way_gives_way() {
     let shaken = |decision, dead| shake(local("a@x", "c"), local("b@x", "c"), decision, dead);

@@ -21,6 +21,7 @@ fn restarted() -> (State, Instant) {
         is_exempt: false,
         seeks: true,
         reappears: true,
+        is_name_open: false,
     };
     (State::new(now, config), now)
 }
@@ -73,7 +74,7 @@ fn run(inputs: &[Input], mut check: impl FnMut(&Input, &State, Instant, &[Action
             Input::BeginAsking => state.begin_asking(),
             Input::EndAsking => state.end_asking(),
             Input::DialFailed => {
-                state.dial_failed(&name("p"), &DialError::Stopped { peer: name("p") });
+                state.dial_failed(&DialError::Stopped { peer: name("p") });
             }
             Input::Restrict => state.restrict(&[name("store")], |_| true),
             Input::Answered(answer) => drop(state.answered(now, begun, answer)),
@@ -126,7 +127,7 @@ proptest! {
                         assert!(reason.replace(event.clone()).as_ref() != Some(event));
                     }
                     Action::Reconnect => assert!(reason.take().is_some()),
-                    Action::Explain(_) => {}
+                    Action::Explain(_) | Action::WarnOfForm(_) => {}
                 }
             }
             assert_eq!(state.why_hidden(), reason.as_ref());
@@ -167,7 +168,7 @@ fn a_beam_is_refused_until_a_quick_restart_is_ruled_out() {
 fn a_node_that_can_ask_nobody_is_announced_in_time() {
     let ((mut state, now), own) = (restarted(), name("own"));
     assert_eq!(state.next_wakeup(), Some(now + UNHEARD));
-    state.dial_failed(&name("p"), &DialError::Stopped { peer: name("p") });
+    state.dial_failed(&DialError::Stopped { peer: name("p") });
     assert_eq!(state.next_wakeup(), Some(now + GUARD));
     assert_eq!(state.announced(&own), None);
     state.poll(now + GUARD);
@@ -198,4 +199,39 @@ fn a_doubt_about_an_earlier_admission_does_not_count() {
     state.answered(later, later, PeerAnswer::Admitted);
     state.unlisted(later, doubt);
     assert!(state.is_decided());
+}
+
+#[test]
+fn no_name_is_announced_while_a_beam_of_the_other_form_is_connected() {
+    let ((mut state, now), own) = (restarted(), name("own"));
+    let (short, long) = (name("a"), "b@host.lan".parse::<NodeName>().unwrap());
+    state.answered(now, now, PeerAnswer::Unrestricted);
+    for (beams, announced) in [
+        (vec![long.clone()], None),
+        (vec![], None),
+        (vec![short.clone(), long.clone()], None),
+        (vec![short], Some(&own)),
+        (vec![long.clone()], None),
+    ] {
+        state.met(&own, &beams);
+        assert_eq!(state.announced(&own), announced, "{beams:?}");
+    }
+    let actions: Vec<Action> = std::iter::from_fn(|| state.poll(now)).collect();
+    assert_eq!(actions, [Action::WarnOfForm(long)]);
+}
+
+#[test]
+fn only_the_first_beam_can_change_an_open_name() {
+    let (own, short) = (name("own"), name("a"));
+    let long: NodeName = "b@host.lan".parse().unwrap();
+    for (beams, expected) in [([&long, &short], Some(&long)), ([&short, &long], None)] {
+        let (mut state, _) = restarted();
+        state.config.is_name_open = true;
+        for beam in beams {
+            state.met(&own, std::slice::from_ref(beam));
+        }
+        assert_eq!(state.renames_like(), expected);
+        state.keep_name();
+        assert_eq!(state.form, Some(NameForm::DialOnly(long.clone())));
+    }
 }

@@ -1,0 +1,69 @@
+//! The queues in which nodes wait for their next attempt, and the share of the slots that each gets.
+//!
+//! An attempt on a host that does not answer holds its slot for seconds. So the nodes are sorted by
+//! how likely they are to answer, and no queue can take the last slot of a queue before it.
+
+/// The queue in which a node waits for its next attempt, the preferred one first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Queue {
+    /// Trusted nodes that are expected to answer.
+    Sound,
+    /// Nodes that did not answer, although they were given or show signs of life.
+    Failed,
+    /// Nodes that are known only from their own heartbeats.
+    Stranger,
+    /// Nodes that a strategy lists, and that have not been found yet.
+    Listed,
+    /// Nodes that were connected once. Nothing says that they still exist.
+    Lost,
+}
+
+/// The number of attempts that are under way, for each [`Queue`].
+pub(super) type Attempts = [usize; Queue::ALL.len()];
+
+impl Queue {
+    pub(super) const ALL: [Queue; 5] = [
+        Queue::Sound,
+        Queue::Failed,
+        Queue::Stranger,
+        Queue::Listed,
+        Queue::Lost,
+    ];
+
+    /// Returns whether a node of this queue may begin an attempt, if there are `slots` in all.
+    pub(super) fn has_slot(self, attempts: &Attempts, slots: usize) -> bool {
+        let share = match self {
+            Queue::Sound => slots,
+            Queue::Failed | Queue::Listed | Queue::Lost => slots / 2,
+            Queue::Stranger => (slots / 2).saturating_sub(1),
+        };
+        // Each queue, together with those after it, leaves one slot for each queue before it.
+        let leaves_enough =
+            |at: usize| attempts[at..].iter().sum::<usize>() < slots.saturating_sub(at).max(1);
+        attempts[self as usize] < share.max(1) && (0..=self as usize).all(leaves_enough)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_queues_after_a_queue_never_take_its_last_slot() {
+        let mut attempts = Attempts::default();
+        for queue in Queue::ALL.into_iter().rev() {
+            while queue.has_slot(&attempts, 8) {
+                attempts[queue as usize] += 1;
+            }
+        }
+        assert_eq!(attempts, [1, 1, 1, 1, 4]);
+    }
+
+    #[test]
+    fn a_single_slot_serves_each_queue() {
+        for queue in Queue::ALL {
+            assert!(queue.has_slot(&Attempts::default(), 1));
+            assert!(!queue.has_slot(&[1, 0, 0, 0, 0], 1));
+        }
+    }
+}
