@@ -65,6 +65,6 @@ fn a_node_that_has_not_proven_the_cookie_does_not_decide_the_form() {
         lists(&mut node, &name, LONG_LIMIT);
         let events = "for {_, _, node, _} <- Fixture.Nodes.events(), do: to_string(node)";
         let events = node.value(events);
-        assert!(!events.contains(&format!("{GUEST}@rust0")), "{events}");
+        assert_eq!(events.matches(GUEST).count(), 1, "{events}");
     });
 }

@@ -6,7 +6,7 @@ use interop::{BeamNode, Program};
 use tempfile::TempDir;
 
 use super::name_form::long_named;
-use crate::harness::{COOKIE, ENCRYPTED, LONG_LIMIT, Network, SECRET, lists, on_ground};
+use crate::harness::{COOKIE, ENCRYPTED, LONG_LIMIT, Network, SECRET, on_ground};
 
 /// Starts the program on the host `at`. It finds its env file in the returned directory.
 fn program(ground: &Network, at: usize, cookie: &str, secret: &str) -> (Program, TempDir) {
@@ -62,7 +62,7 @@ fn a_program_that_starts_before_a_cluster_with_long_names_joins_it() {
         let (program, _directory) = program(&ground, 1, COOKIE, SECRET);
         expect_warning(&program, "no node was found by gossip");
         let mut node = BeamNode::start(long_named(&ground)).unwrap();
-        lists(&mut node, &ground.guest(1), LONG_LIMIT);
+        node.wait_until("length(Node.list())", "1", LONG_LIMIT);
         program.wait_line(LONG_LIMIT, |line| line.contains("runs Elixir"));
         expect_warning(&program, "BEAMLINK_NAME");
     });

@@ -179,8 +179,9 @@ fn the_name_takes_the_form_of_the_nodes_that_have_our_cookie() {
         let health = ["health", "http://127.0.0.1:4000/health"];
         let health = ground.exesdb_command(1, &health).output().unwrap();
         assert!(health.status.success(), "{health:?}");
-        let warning = stranger.wait_stderr(LIMIT, |line| line.contains("cookie mismatch"));
-        assert!(warning.contains(node.name()), "{warning}");
+        stranger.wait_stderr(LIMIT, |line| {
+            line.contains(node.name()) && line.contains("cookie mismatch")
+        });
         assert_eq!(names(&stranger).len(), 1);
 
         let with_secret = unnamed(&ground, 3, COOKIE, &[]);
