@@ -27,3 +27,17 @@ tests:
       - expr: count by (instance) (ALERTS{alertname="BeamlinkDown", alertstate="firing"})
         eval_time: 60m
         exp_samples: [{labels: '{instance="dead"}', value: 1}]
+  - name: a node that no member lists fires although it is ready, but not for a short gap
+    interval: 1m
+    input_series:
+      - {series: 'beamlink_listed{instance="lost"}', values: '1x4 0x10'}
+      - {series: 'beamlink_ready{instance="lost"}', values: '1x15'}
+      - {series: 'beamlink_listed{instance="never"}', values: '0x15'}
+      - {series: 'beamlink_listed{instance="gap"}', values: '1x4 0 0 1x8'}
+      - {series: 'beamlink_listed{instance="listed"}', values: '1x15'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (last_over_time(ALERTS{alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="BeamlinkNotListed", instance="lost"}', value: 1}
+          - {labels: '{alertname="BeamlinkNotListed", instance="never"}', value: 1}

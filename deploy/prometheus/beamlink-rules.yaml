@@ -15,6 +15,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has fewer peers than it should, or lost its EPMD"
+      - alert: BeamlinkNotListed
+        # A restart of the whole cluster, and the waits beside ExESDB, should not fire it.
+        expr: beamlink_listed == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "No member of the cluster lists {{ $labels.instance }}: its /readyz says why"
       - alert: BeamlinkCookieMismatch
         expr: increase(dist_handshake_failures_total{reason="cookie_mismatch"}[10m]) > 0
         labels: {severity: warning}

@@ -14,6 +14,39 @@ use super::View;
 /// about to disconnect it.
 const STUCK: Duration = Duration::from_secs(5);
 
+/// Whether a member of the cluster lists this node. Other guests and remote shells do not count.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Listing {
+    /// A member has it in `Node.list()`, or in `Node.list(:hidden)` if it was started as hidden.
+    Listed,
+    /// It was started as a visible node, and is hidden for this reason.
+    Hidden(String),
+    /// It has not joined, for this reason.
+    Waiting(String),
+    /// It has found no member, or has lost all of them.
+    Alone,
+}
+
+impl Listing {
+    fn of(has_member: bool, why_hidden: Option<String>, why_waiting: Option<String>) -> Listing {
+        match (has_member, why_hidden, why_waiting) {
+            (true, None, _) => Listing::Listed,
+            (true, Some(why), _) => Listing::Hidden(why),
+            (false, _, Some(why)) => Listing::Waiting(why),
+            (false, _, None) => Listing::Alone,
+        }
+    }
+
+    fn warning(&self) -> Option<String> {
+        match self {
+            Listing::Listed => None,
+            Listing::Hidden(why) => Some(format!("not in Node.list() since {why}")),
+            Listing::Waiting(why) => Some(format!("not in Node.list() yet: {why}")),
+            Listing::Alone => Some("not in Node.list(): no member is connected".to_owned()),
+        }
+    }
+}
+
 /// The health of the node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Health {
@@ -27,6 +60,9 @@ pub(crate) struct Health {
     pub(crate) wanted: usize,
     /// Whether EPMD lists the node.
     registered: bool,
+    /// Whether a member lists the node. If none does, `warnings` says why.
+    #[serde(skip)]
+    pub(crate) listed: bool,
     /// Why it is not ready.
     pub(crate) reasons: Vec<String>,
     /// What is not as it was configured, although it does not affect readiness.
@@ -56,10 +92,11 @@ impl Health {
         if peers < view.wanted {
             reasons.push(format!("{peers} of {} peers are up", view.wanted));
         }
-        let warning = observer.runtime().why_hidden();
-        let warning = warning.map(|why| format!("not in Node.list() since {why}"));
-        let waiting = observer.why_waiting();
-        let warning = warning.or(waiting.map(|why| format!("not in Node.list() yet: {why}")));
+        let listing = Listing::of(
+            !observer.members().is_empty(),
+            observer.runtime().why_hidden(),
+            observer.why_waiting(),
+        );
         let ready = reasons.is_empty();
         Health {
             status: if ready { "ok" } else { "not ready" },
@@ -69,8 +106,9 @@ impl Health {
             peers,
             wanted: view.wanted,
             registered,
+            listed: listing == Listing::Listed,
             reasons,
-            warnings: Vec::from_iter(warning),
+            warnings: Vec::from_iter(listing.warning()),
         }
     }
 
@@ -96,4 +134,29 @@ pub(super) async fn livez(State(view): State<View>) -> Response {
 pub(super) async fn readyz(State(view): State<View>) -> Response {
     let health = Health::of(&view);
     health.answer(health.ready)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_connected_member_makes_a_node_listed() {
+        let (guest, frozen) = ("another guest", "a frozen node");
+        for (has_member, why_hidden, why_waiting, expected) in [
+            (true, None, None, Listing::Listed),
+            // A member has connected after a failed attempt.
+            (true, None, Some(frozen), Listing::Listed),
+            (true, Some(guest), None, Listing::Hidden(guest.into())),
+            (false, None, Some(frozen), Listing::Waiting(frozen.into())),
+            (false, None, None, Listing::Alone),
+            // The other guest is no longer what keeps this node out.
+            (false, Some(guest), None, Listing::Alone),
+        ] {
+            let [why_hidden, why_waiting] =
+                [why_hidden, why_waiting].map(|why| why.map(str::to_owned));
+            assert_eq!(Listing::of(has_member, why_hidden, why_waiting), expected);
+            assert_eq!(expected.warning().is_none(), expected == Listing::Listed);
+        }
+    }
 }

@@ -76,6 +76,8 @@ fn health(page: &mut Exposition, health: &Health) {
     let help =
         "Whether the node is ready: it is registered, and the required number of peers is up.";
     page.single("beamlink_ready", Kind::Gauge, help, &[], health.ready);
+    let help = "Whether a member of the cluster lists the node. If none does, /readyz says why.";
+    page.single("beamlink_listed", Kind::Gauge, help, &[], health.listed);
     let help = "Visible nodes that are connected.";
     page.single("beamlink_peers", Kind::Gauge, help, &[], health.peers);
     let help = "Visible nodes that must be connected for the node to be ready.";
