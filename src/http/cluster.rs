@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use beamlink::NodeName;
 use beamlink::cluster::{Direction, NodeState, NodeView, Overview};
-use beamlink::doctor::{Facts, Limits, Survey, findings, judgements};
+use beamlink::doctor::{Code, Facts, Finding, Limits, Subject, Survey, findings, judgements};
 use beamlink::gossip::VerdictKind;
 use beamlink::node::Observer;
 use beamlink::runtime::PeerUsage;
@@ -210,7 +210,7 @@ impl Sources<'_> {
             reasons: health.reasons,
             warnings: health.warnings,
             nodes: self.nodes(),
-            edges: self.edges(),
+            edges: self.edges(&findings),
             stores,
             gossip: Gossip {
                 received: received.into_iter().collect(),
@@ -332,7 +332,7 @@ impl Sources<'_> {
     }
 
     /// Returns the connections between visible nodes that are connected to us, and between us and every node that should be.
-    fn edges(&self) -> Vec<Edge> {
+    fn edges(&self, findings: &[Finding]) -> Vec<Edge> {
         let mut up: BTreeSet<&NodeName> = self.up().collect();
         if self.observer.runtime().is_hidden() {
             // All our connections are hidden, so the answers of the peers say who is visible.
@@ -368,10 +368,13 @@ impl Sources<'_> {
                 continue;
             }
             edges.push(Edge::new(own, &view.node, Some(false), None));
-            let listing = up
-                .iter()
-                .filter(|from| lists(from, &view.node) == Some(true));
-            edges.extend(listing.map(|from| Edge::new(from, &view.node, Some(true), None)));
+            // The peers rightly drop a node that has stopped, but they miss one that is cut off.
+            let is_cut_off = is_partitioned(&view.node, findings);
+            edges.extend(up.iter().filter_map(|from| {
+                let is_listed = lists(from, &view.node)?;
+                (is_listed || is_cut_off)
+                    .then(|| Edge::new(from, &view.node, Some(is_listed), None))
+            }));
         }
         edges
     }
@@ -394,6 +397,15 @@ impl Sources<'_> {
         });
         stores.collect()
     }
+}
+
+fn is_partitioned(node: &NodeName, findings: &[Finding]) -> bool {
+    let names_node = |finding: &Finding| match &finding.subject {
+        Subject::Node(subject) => subject == node,
+        Subject::Nodes(subjects) => subjects.contains(node),
+        Subject::Host(_) => false,
+    };
+    (findings.iter()).any(|finding| finding.code == Code::Partitioned && names_node(finding))
 }
 
 /// Returns the OTP release of a BEAM, or the name of another runtime, such as `beamlink`.

@@ -13,6 +13,7 @@ const SCRIPT: &str = concat!(
     include_str!("page/layout.js"),
     include_str!("page/picture.js"),
     include_str!("page/history.js"),
+    include_str!("page/findings.js"),
     include_str!("page/page.js"),
 );
 

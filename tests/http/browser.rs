@@ -111,6 +111,12 @@ impl<'a> Browser<'a> {
         }
     }
 
+    /// Shows the page on a screen as small as a phone's.
+    pub(crate) fn emulate_phone(&self) {
+        let phone = json!({"width": 390, "height": 844, "deviceScaleFactor": 1, "mobile": true});
+        self.devtools("Emulation.setDeviceMetricsOverride", &phone);
+    }
+
     /// Presses a key so many times.
     pub(crate) fn press(&self, key: char, times: usize) {
         let stroke = ["keyDown", "keyUp"].map(|kind| json!({"type": kind, "value": key}));

@@ -1,7 +1,9 @@
 //! What a node shows of itself over HTTP, and what operates it, asserted with real nodes and a real browser.
 
+mod alone;
 mod browser;
 pub(crate) mod client;
+mod findings;
 mod health;
 mod page;
 mod past;

@@ -125,8 +125,7 @@ fn an_edge_is_cut_and_the_page_shows_it() {
         nodes.pop().unwrap().kill9();
         browser.wait("document.querySelectorAll('g.dot.down, g.dot.connecting').length === 1");
         browser.wait("document.getElementById('ready').textContent === 'not ready'");
-        let phone = json!({"width": 390, "height": 844, "deviceScaleFactor": 1, "mobile": true});
-        browser.devtools("Emulation.setDeviceMetricsOverride", &phone);
+        browser.emulate_phone();
         browser.wait("document.documentElement.scrollWidth <= 390");
         assert_eq!(browser.complaints(), Vec::<String>::new());
     });

@@ -3,9 +3,11 @@ const lanes = [["joined", "joined"], ["lost", "lost"], ["leader", "new leader"],
 const minute = new Intl.DateTimeFormat("en-GB", {hour: "2-digit", minute: "2-digit"});
 const clock = at => minute.format(at);
 
+const someOf = names => names.length <= 3 ? names.join(", ")
+  : `${names.slice(0, 2).join(", ")} and ${names.length - 2} more`;
+
 const told = ({kind, nodes, detail}) => {
-  const sorted = [...nodes].sort(), most = nodes.length > 3 ? 2 : 3;
-  const names = sorted.slice(0, most).join(", ") + (nodes.length > most ? " and " + (nodes.length - most) + " more" : "");
+  const names = someOf([...nodes].sort());
   return {
     joined: names + " joined",
     lost: names + " lost" + (detail ? ": " + detail : ""),
@@ -54,7 +56,7 @@ function strip(view, events) {
   });
   const y = lanes.length * high + 17;
   for (const minutes of [60, 45, 30, 15]) parts.push(write(clock(view.at - minutes * 6e4), "soft", x(minutes * 60), y, "middle"));
-  parts.push(write("now", "soft", width - 2, y, "end"));
+  parts.push(write(isStale ? clock(view.at) : "now", "soft", width - 2, y, "end"));
   $("strip").setAttribute("height", y + 6);
   $("strip").replaceChildren(...parts);
 }

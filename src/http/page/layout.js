@@ -23,8 +23,13 @@ function partsOf(nodes, edges) {
     for (const one of part) for (const other of near.get(one)) part.add(other);
     parts.push(part);
   }
-  // A node that is gone is not a part.
-  return parts.filter(part => [...part].some(name => isUp.has(name))).sort((one, other) => other.size - one.size);
+  const isReached = part => [...part].some(name => isUp.has(name));
+  // A node that has stopped is not a part. The nodes that the members miss are one, the last.
+  const missed = new Set(edges.filter(edge => !edge.up && near.has(edge.from)).map(({to}) => to));
+  const cutOff = parts.filter(part => !isReached(part)).flatMap(part => [...part])
+    .filter(name => missed.has(name));
+  const reached = parts.filter(isReached).sort((one, other) => other.size - one.size);
+  return cutOff.length ? [...reached, new Set(cutOff)] : reached;
 }
 
 // Returns the name without the number or the hash of a deployment, as `src/http/members.rs` does.

@@ -33,6 +33,7 @@ const words = {heartbeat: "heartbeats from peers", own_echo: "our own, echoed", 
   encrypted_but_no_secret: "encrypted, we have no secret", plain_but_secret: "plain, we have a secret", malformed: "not a heartbeat"};
 const kept = new Map(); // The elements of the page by kind and key. They are changed in place, so that focus stays where it is.
 let chosen = null, before = null, latest = null, whole = null;
+let isStale = false; // Whether beamlink has stopped answering, so that the page shows the past.
 
 const keep = (kind, key, parent, create) => {
   const id = kind + "\n" + key;
@@ -52,6 +53,10 @@ const sweep = kind => {
       kept.delete(id);
     }
 };
+// Puts the children into this order. Those that are already at their place are not moved.
+const arrange = (parent, children) => children.forEach((child, at) => {
+  if (child !== parent.children[at]) parent.insertBefore(child, parent.children[at]);
+});
 const rate = (node, field) => {
   const old = before && before.nodes.find(other => other.name === node.name);
   const span = before ? (latest.at - before.at) / 1000 : 0;
@@ -72,7 +77,8 @@ const choosing = (element, name) => {
   element.addEventListener("blur", () => choose(null));
 };
 
-function table(nodes, leaders) {
+function table(nodes, leaders, findings) {
+  const ago = seconds => seconds == null || isStale ? "–" : time(seconds) + " ago";
   for (const node of nodes) {
     const row = keep("row", node.name, $("rows"), () => {
       const row = make("tr");
@@ -89,19 +95,21 @@ function table(nodes, leaders) {
       const now = rate(node, field);
       return !isConnected(node) ? "–" : now == null ? amount(node[field]) : amount(now) + "/s";
     };
-    const limit = node.nearest_limit;
+    const limit = node.nearest_limit, reason = whyNotConnected(node, findings);
     const percent = limit && Math.round(100 * limit.count / limit.limit);
     const values = [(leaders.has(node.name) ? "★ " : "") + node.name, null, node.otp || "–", time(node.uptime),
       amount(node.memory), node.run_queue ?? "–", limit ? `${limit.resource} ${percent}%` : "–",
-      node.own ? "–" : time(node.connected), node.heartbeat == null ? "–" : time(node.heartbeat) + " ago",
-      node.silent == null ? "–" : time(node.silent) + " ago", flow("received"), flow("sent"), amount(node.outbox),
-      node.lists ? node.lists.length + (node.lists.length === 1 ? " node" : " nodes") : node.refused || "–"];
+      node.own ? "–" : time(node.connected), ago(node.heartbeat),
+      ago(node.silent), flow("received"), flow("sent"), amount(node.outbox),
+      node.lists ? node.lists.length + (node.lists.length === 1 ? " node" : " nodes") : reason || "–"];
     values.forEach((value, at) => {
-      if (value !== null) row.cells[at].textContent = value;
+      if (value === null) return;
+      row.cells[at].textContent = value;
+      row.cells[at].toggleAttribute("data-empty", value === "–");
     });
     row.cells[6].className = percent >= 80 ? "bad" : "";
     // An error takes the place of the last five figures, which only a connection has.
-    const hasError = !node.lists && !!node.refused;
+    const hasError = !node.lists && !!reason;
     for (const cell of [...row.cells].slice(-5, -1)) cell.hidden = hasError;
     row.lastChild.colSpan = hasError ? 5 : 1;
     row.lastChild.className = hasError ? "error" : "";
@@ -118,29 +126,7 @@ function table(nodes, leaders) {
     }
   }
   sweep("row");
-  // Rows that are already at their place are not moved.
-  nodes.forEach((node, at) => {
-    const row = kept.get("row\n" + node.name), there = $("rows").children[at];
-    if (row !== there) $("rows").insertBefore(row, there);
-  });
-}
-
-function findings(all) {
-  $("count").textContent = all.length;
-  $("count").className = "count" + (all.some(finding => finding.severity === "fault") ? " bad" : "");
-  const box = $("findings");
-  const key = JSON.stringify(all.map(finding => [finding.code, finding.subject, finding.seen]));
-  if (box.key === key) return;
-  box.key = key;
-  if (!all.length) return box.replaceChildren(make("p", "✓ This node sees no problems.", "fine"));
-  box.replaceChildren(...all.map(finding => {
-    const item = make("article", undefined, "finding" + (finding.severity === "hint" ? " hint" : ""));
-    const subject = Object.values(finding.subject)[0];
-    const head = make("div");
-    head.append(make("b", [].concat(subject).join(" – ")), " ", make("code", finding.code));
-    item.append(head, make("p", finding.seen + "."), make("p", "It means: " + finding.means + "."), make("p", "To do: " + finding.remedy + ".", "todo"));
-    return item;
-  }));
+  arrange($("rows"), nodes.map(node => kept.get("row\n" + node.name)));
 }
 
 // For a hidden node all others are hidden, and only the visible ones have edges.
@@ -208,7 +194,7 @@ function withoutDismissed(view) {
   const withState = node => node.unresponsive ? {...node, state: "silent"} : node;
   return {...view, nodes: view.nodes.filter(node => isShown(node.name)).map(withState),
     edges: view.edges.filter(edge => isShown(edge.from) && isShown(edge.to)),
-    findings: view.findings.filter(finding => [].concat(...Object.values(finding.subject)).some(isShown))};
+    findings: view.findings.filter(finding => subjectsOf(finding).some(isShown))};
 }
 
 function show(all) {
@@ -216,46 +202,68 @@ function show(all) {
   whole = all;
   const view = latest = withoutDismissed(all);
   const leaders = new Set(view.stores.flatMap(store => store.leaders)), members = new Set(view.stores.flatMap(store => store.members));
-  document.title = (view.findings.length ? "(" + view.findings.length + ") " : "") + view.node + " · beamlink";
+  const groups = equalFindings(view.findings);
+  const warnings = [...view.warnings || []];
+  if (!view.ready) warnings.unshift("not ready: " + view.reasons.join("; "));
+  const mark = isStale ? "disconnected" : groups.length + warnings.length;
+  document.title = (mark ? `(${mark}) ` : "") + view.node + " · beamlink";
   $("own").textContent = view.node;
   $("version").textContent = "beamlink " + view.version;
-  $("ready").textContent = view.ready ? "ready" : "not ready";
-  $("ready").className = "pill " + (view.ready ? "good" : "bad");
-  $("ready").title = view.reasons.join("; ");
-  $("warnings").textContent = (view.warnings || []).join("; ");
-  $("warnings").hidden = !$("warnings").textContent;
+  const [readiness, colour] = isStale ? ["unknown", ""] : !view.ready ? ["not ready", "bad"]
+    : ["ready", warnings.length ? "warn" : "good"];
+  $("ready").textContent = readiness;
+  $("ready").className = "pill " + colour;
+  $("warnings").textContent = warnings.map(warning => `This node is ${warning}.`).join(" ");
+  $("warnings").hidden = !warnings.length;
   figures(view);
   picture(view.nodes.filter(node => counts(view, node)), view.edges, leaders, members);
   lastHour(view);
-  table([...view.nodes].sort(byName), leaders);
-  findings(view.findings);
+  table([...view.nodes].sort(byName), leaders, view.findings);
+  cards(groups, !warnings.length && !isStale);
   stores(view.stores);
   gossip(view);
   light();
 }
 
-const live = (text, cls) => {
+// The times of the last event or attempt to connect, and of the last event. Both are by the
+// browser's clock, because that of beamlink's host may differ.
+let source, heard, received;
+const setStale = stale => {
+  const text = stale ? "disconnected, retrying" : "live";
   if ($("live").textContent !== text) $("live").textContent = text;
-  $("live").className = "pill " + cls;
+  $("live").className = "pill " + (stale ? "bad" : "good");
+  document.body.classList.toggle("stale", stale);
+  $("stale").hidden = !stale;
+  isStale = stale;
 };
-let source, heard;
+const showAge = () => {
+  const age = whole ? ` These figures are ${time((Date.now() - received) / 1000)} old.` : "";
+  $("stale").textContent = "beamlink does not answer." + age;
+};
+const disconnected = () => {
+  if (isStale) return;
+  setStale(true);
+  showAge();
+  if (whole) show(whole);
+};
 const connect = () => {
   if (source) source.close();
   heard = Date.now();
   source = new EventSource("/api/events");
   source.addEventListener("cluster", event => {
-    heard = Date.now();
-    live("live", "good");
+    heard = received = Date.now();
+    setStale(false);
     show(JSON.parse(event.data));
   });
-  source.onerror = () => live("disconnected, retrying", "bad");
+  source.onerror = disconnected;
 };
 $("dismissed").lastChild.addEventListener("click", () => dismiss([]));
 $("back").addEventListener("click", () => openGroup(null));
 connect();
 // An event comes every two seconds. A machine that is off says nothing, and after an error page a browser does not try again.
 setInterval(() => {
+  if (isStale) showAge();
   if (Date.now() - heard < 8000) return;
-  live("disconnected, retrying", "bad");
+  disconnected();
   connect();
 }, 1000);
