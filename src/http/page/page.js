@@ -101,7 +101,7 @@ function table(nodes, leaders, findings) {
       amount(node.memory), node.run_queue ?? "–", limit ? `${limit.resource} ${percent}%` : "–",
       node.own ? "–" : time(node.connected), ago(node.heartbeat),
       ago(node.silent), flow("received"), flow("sent"), amount(node.outbox),
-      node.lists ? node.lists.length + (node.lists.length === 1 ? " node" : " nodes") : reason || "–"];
+      node.lists ? plural(node.lists.length, "node") : reason || "–"];
     values.forEach((value, at) => {
       if (value === null) return;
       row.cells[at].textContent = value;
