@@ -190,8 +190,9 @@ fn findings_of(frame: &mut Frame<'_>, top: &Top, area: Rect) {
         [head, remedy].map(|line| Line::styled(cut(line.to_string(), area.width), line.style))
     });
     let mut lines: Vec<Line<'_>> = lines.collect();
+    let is_well = findings.is_empty() && top.view.ready && top.view.warnings.is_empty();
     match findings.len() - shown {
-        0 if findings.is_empty() => lines.push(Line::styled(
+        0 if is_well => lines.push(Line::styled(
             "Nothing is wrong, as far as this node can see.",
             Style::new().fg(Color::Green),
         )),
@@ -284,6 +285,15 @@ mod tests {
 
     fn press(top: &mut Top, code: KeyCode) -> Step {
         top.key(KeyEvent::from(code))
+    }
+
+    #[test]
+    fn a_node_with_a_warning_does_not_say_that_nothing_is_wrong() {
+        let mut top = Top::new(view(1000, 0));
+        (top.view.ready, top.view.findings) = (true, Vec::new());
+        assert!(shown(&top).contains("Nothing is wrong"));
+        top.view.warnings.push("not in Node.list()".to_owned());
+        assert!(!shown(&top).contains("Nothing is wrong"));
     }
 
     #[test]
