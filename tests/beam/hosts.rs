@@ -64,7 +64,7 @@ fn the_warning_names_the_flag_that_leads_to_a_cluster_on_the_second_network() {
         let deaf = ready(options());
         let warning = deaf.wait_stderr(LONG_LIMIT, |line| line.contains("no node was found"));
         deaf.terminate();
-        let (_, advice) = warning.split_once("add --multicast-if ").unwrap();
+        let (_, advice) = warning.split_once("BEAMLINK_MULTICAST_IF to ").unwrap();
         let address = advice.split(';').next().unwrap();
         let _beamlink = ready(options().args(&["--multicast-if", address]));
         lists(&mut nodes[0], &ground.guest(1), LONG_LIMIT);

@@ -36,7 +36,7 @@
 //!   [state directory](crate::node::NodeBuilder::state_folder) has recorded that.
 //!
 //! A node that has detected ExESDB asks again whenever it loses its last visible connection to a
-//! BEAM.
+//! BEAM. BEAMs with short and with long names never connect, so it asks one of each form.
 //!
 //! The node asks configured peers and the first peers whose heartbeats it receives. Its own
 //! heartbeats announce the temporary hidden node, so that libcluster nodes connect to that node and
@@ -59,8 +59,9 @@
 //! booting peer must not be dialled before it has started Swarm, a library that ExESDB uses. The
 //! latest sign of life must be less than a second old, because the peer may have crashed since.
 //! There are three kinds:
-//! - *Heard*: a heartbeat of the peer arrived. A single heartbeat is easy to forge, so it only
-//!   causes look-ups, and a flood of them causes few. The peer is forgotten after 20 s of silence.
+//! - *Heard*: a heartbeat of the peer arrived. Look-ups follow it, because a peer that is stuck in
+//!   a dial sends no second one. A heartbeat is easy to forge, so it causes at most one dial, and a
+//!   flood causes few. The peer is forgotten after 20 s without a sign of life.
 //! - *Known*: a connected node lists the peer. Erlang's `global` does not connect a guest to the
 //!   rest of the cluster, so the guest dials every node itself.
 //! - *Found*: the peer is registered with its EPMD. This node looks up peers that are configured,

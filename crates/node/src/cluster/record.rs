@@ -482,6 +482,10 @@ impl Record {
         if !is_gone {
             self.contact = Contact::Tried;
             self.state.give_up_turn();
+            // Otherwise one forged heartbeat would make us dial a node for as long as it runs.
+            if let State::Seen(signs) = &mut self.state {
+                signs.followed_every = None;
+            }
             return;
         }
         self.contact = if attempt.is_look_up {

@@ -84,7 +84,7 @@ use crate::{Cookie, GossipSecret, NodeName};
 pub struct Node {
     handle: NodeHandle,
     functions: Functions,
-    epmd: EpmdKeeper,
+    pub(crate) epmd: EpmdKeeper,
     dist_port: u16,
     parent: Option<parent::Parent>,
     /// Dropping it ends all tasks of the node.

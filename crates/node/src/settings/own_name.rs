@@ -48,6 +48,7 @@ pub async fn corrected(node: &Node, settings: &NodeSettings) -> String {
         && let Some(beam) = node.visibility().wanted_form().await
         && let Some(host) = host_like(own, &beam).await
     {
+        node.epmd.expect_restart();
         return format!("{}@{host}", node.name().name());
     }
     node.visibility().keep_name();

@@ -4,6 +4,8 @@ use std::fmt;
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::str::FromStr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -204,7 +206,7 @@ impl ActiveRegistration {
     }
 
     /// Returns when the registration of `own` is lost. With our own server that never happens.
-    async fn hold(self, own: &NodeName) -> AskError {
+    async fn hold(self, own: &NodeName, is_restarting: &AtomicBool) -> AskError {
         match self {
             ActiveRegistration::Client(mut registration) => {
                 registration.lost().await;
@@ -215,7 +217,11 @@ impl ActiveRegistration {
                 let names = server.names();
                 let serving = std::pin::pin!(server.run());
                 // It is dropped before `serving`, while the other nodes are still registered.
-                let _warning = ExitWarning { own, names };
+                let _warning = ExitWarning {
+                    own,
+                    names,
+                    is_restarting,
+                };
                 serving.await
             }
         }
@@ -226,17 +232,18 @@ impl ActiveRegistration {
 struct ExitWarning<'a, F: Fn() -> Vec<String>> {
     own: &'a NodeName,
     names: F,
+    is_restarting: &'a AtomicBool,
 }
 
 impl<F: Fn() -> Vec<String>> Drop for ExitWarning<'_, F> {
     fn drop(&mut self) {
         let mut others = (self.names)();
         others.retain(|name| name != self.own.name() && !is_of_visitor(name));
-        if !others.is_empty() {
+        if !others.is_empty() && !self.is_restarting.load(Ordering::Relaxed) {
             log!(
                 warn,
                 "this node was the EPMD of its host, so no node can dial {others:?} until another \
-                 EPMD starts: run `epmd -daemon`"
+                 EPMD runs; `epmd -daemon` starts one"
             );
         }
     }
@@ -263,6 +270,7 @@ pub struct EpmdKeeper {
     creation: Option<u32>,
     state: watch::Receiver<EpmdState>,
     task: Option<JoinHandle<()>>,
+    is_restarting: Arc<AtomicBool>,
 }
 
 impl EpmdKeeper {
@@ -273,17 +281,25 @@ impl EpmdKeeper {
                 creation: None,
                 state: watch::Sender::new(EpmdState::Off).subscribe(),
                 task: None,
+                is_restarting: Arc::default(),
             });
         }
         let active = first_registration(&settings).await?;
         let creation = Some(active.creation());
         let (states, state) = watch::channel(active.state());
         log!(debug, name = settings.name.name(), state = ?active.state(), "registered");
-        let task = Some(tokio::spawn(keep(settings, active, states)));
+        let is_restarting = Arc::<AtomicBool>::default();
+        let task = Some(tokio::spawn(keep(
+            settings,
+            active,
+            states,
+            is_restarting.clone(),
+        )));
         Ok(EpmdKeeper {
             creation,
             state,
             task,
+            is_restarting,
         })
     }
 
@@ -296,6 +312,12 @@ impl EpmdKeeper {
     /// Returns a receiver that tracks the state of the registration.
     pub fn state(&self) -> watch::Receiver<EpmdState> {
         self.state.clone()
+    }
+
+    /// Notes that another keeper follows this one at once, so that its stop needs no warning.
+    #[doc(hidden)]
+    pub fn expect_restart(&self) {
+        self.is_restarting.store(true, Ordering::Relaxed);
     }
 
     /// Begins to unregister, without waiting.
@@ -338,9 +360,10 @@ async fn keep(
     settings: EpmdSettings,
     mut active: ActiveRegistration,
     states: watch::Sender<EpmdState>,
+    is_restarting: Arc<AtomicBool>,
 ) {
     loop {
-        let loss = RegisterError::Ask(active.hold(&settings.name).await);
+        let loss = RegisterError::Ask(active.hold(&settings.name, &is_restarting).await);
         report(&states, loss.into());
         active = regain(&settings, &states).await;
         log!(info, name = settings.name.name(), state = ?active.state(), "registered again");

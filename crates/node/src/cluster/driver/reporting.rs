@@ -50,7 +50,12 @@ impl Driver {
         let names = Vec::from_iter(strategies.into_iter().map(|strategy| strategy.name));
         let others = self.gossip.as_ref().map(unheard_networks);
         let networks: String = (others.iter().flatten())
-            .map(|own| format!("if they are on the network of {own}, add --multicast-if {own}; "))
+            .map(|own| {
+                format!(
+                    "if they are on the network of {own}, set --multicast-if or \
+                     BEAMLINK_MULTICAST_IF to {own}; "
+                )
+            })
             .collect();
         log!(
             warn,

@@ -24,6 +24,14 @@ fn a_wrong_cookie_costs_the_peer_few_lines() {
 }
 
 #[test]
+fn one_heartbeat_of_a_node_with_another_cookie_costs_it_one_line() {
+    let mut bench = Bench::new();
+    bench.hear(&node("a"), "10.6.6.6");
+    bench.run(seconds(3600.0), refusing_cookie);
+    assert_eq!((dials(&bench).len(), bench.snapshot()), (1, Vec::new()));
+}
+
+#[test]
 fn even_a_caller_in_a_hurry_waits_after_a_loss_and_after_a_wrong_cookie() {
     let guarded = |bench: &Bench, node| {
         let guarded = bench.membership.guarded_for(bench.now, node);

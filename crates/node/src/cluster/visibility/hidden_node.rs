@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
 
+use super::state::AskAs;
 use crate::NodeName;
 use crate::epmd::{NodeEntry, NodeType, RegisterError, Registration, register};
 use crate::lock::Lock;
@@ -73,9 +74,13 @@ impl HiddenNode {
         (HiddenNode { runtime, opened }, events)
     }
 
-    /// Starts a hidden node that has the name of `node` itself, and only dials.
-    pub(super) fn with_own_name(node: &Runtime) -> HiddenNode {
-        let (runtime, _events) = start_runtime(node, node.name().clone());
+    /// Starts a hidden node of `node` that only dials.
+    pub(super) fn dialling(node: &Runtime, ask_as: AskAs) -> HiddenNode {
+        let name = match ask_as {
+            AskAs::HiddenNode => name(rand::random_range(NUMBERS), node.name()),
+            AskAs::OwnName => node.name().clone(),
+        };
+        let (runtime, _events) = start_runtime(node, name);
         let opened = None;
         HiddenNode { runtime, opened }
     }

@@ -36,7 +36,7 @@ use crate::runtime::{
     DialError, HandshakeFailure, PeerAddress, PeerEvent, PeerInfo, Runtime, WeakRuntime,
 };
 use crate::timer::until;
-use crate::{NodeName, log};
+use crate::{NodeName, log, task};
 
 /// How long a peer may take to answer. Usually that takes milliseconds.
 const ANSWER: Duration = Duration::from_secs(2);
@@ -81,6 +81,8 @@ pub(crate) struct Visibility {
     hidden_node: watch::Sender<Option<Arc<HiddenNode>>>,
     /// Held by the one task that claims our turn: another would take it for that of another guest.
     turn: Mutex<()>,
+    /// Held by the one task that asks under our own name. A peer would drop it for a second one.
+    own_name: Mutex<()>,
 }
 
 impl Visibility {
@@ -100,6 +102,7 @@ impl Visibility {
             state: watch::Sender::new(State::new(begun, config)),
             hidden_node: watch::Sender::new(None),
             turn: Mutex::default(),
+            own_name: Mutex::default(),
         })
     }
 
@@ -116,19 +119,23 @@ impl Visibility {
         let _ = self.state.subscribe().wait_for(holds).await;
     }
 
-    /// Runs `work`, unless it is decided before how this node connects.
-    async fn unless_decided<E>(&self, work: impl Future<Output = Result<(), E>>) -> Result<(), E> {
+    /// Runs `work`, unless this node may connect to `peer` before that has finished.
+    async fn unless_permitted<E>(
+        &self,
+        peer: &NodeName,
+        work: impl Future<Output = Result<(), E>>,
+    ) -> Result<(), E> {
         tokio::select! {
             biased;
-            () = self.wait_for(State::is_decided) => Ok(()),
+            () = self.wait_for(|state| state.permits(peer)) => Ok(()),
             result = work => result,
         }
     }
 
     /// Waits until this node may dial `peer`, which is at `address`.
     ///
-    /// There are only two ways to that permission: a BEAM has answered, or `peer` has shown that it
-    /// is not a BEAM. An earlier failure changes the name under which it is asked, and nothing else.
+    /// There are only two ways to that permission: a BEAM with its form of name has answered, or
+    /// `peer` has shown that it is not a BEAM. An earlier failure changes only the name that asks.
     ///
     /// # Errors
     /// Those of the hidden connection, which this node's own would have as well.
@@ -156,7 +163,7 @@ impl Visibility {
                 _ => asked,
             }
         };
-        self.unless_decided(asking).await
+        self.unless_permitted(peer, asking).await
     }
 
     /// Returns whether the BEAM `peer`, which has dialled us and proven the cookie, may connect. It
@@ -167,16 +174,36 @@ impl Visibility {
             let _ = timeout_at(self.begun + ANSWER, self.wait_for(State::has_answer)).await;
         }
         self.confirm_admission().await;
-        let accepts = || self.state.borrow().accepts(Instant::now());
+        let accepts = || self.state.borrow().accepts(Instant::now(), peer);
         if !self.config.seeks || !accepts() {
             return accepts();
         }
         // A dial under our own name would collide with the one that is waiting for this decision.
         let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode);
-        let mut asked = std::pin::pin!(self.unless_decided(asked));
+        let mut asked = std::pin::pin!(self.unless_permitted(peer, asked));
         // A question that is under way counts in the decision, so it is dropped only afterwards.
-        let _ = timeout(ANSWER, &mut asked).await;
-        accepts()
+        match timeout(ANSWER, &mut asked).await {
+            // The peer can be asked under our own name, but only once its dial has ended.
+            Ok(Err(error)) if is_refusal(&error) => {
+                task::spawn(self.clone().call_back(peer.clone(), address));
+                false
+            }
+            _ => accepts(),
+        }
+    }
+
+    /// Connects to `peer`, whose dial was refused because it had not been asked. It may not dial
+    /// again.
+    async fn call_back(self: Arc<Self>, peer: NodeName, address: PeerAddress) {
+        pause().await;
+        let connected = async {
+            self.permit(&peer, address).await?;
+            self.running_node(&peer)?.connect(&peer, address).await
+        };
+        tokio::select! {
+            () = self.wait_for(State::is_leaving) => {}
+            connected = connected => log!(debug, %peer, ?connected, "called back"),
+        }
     }
 
     /// Asks `peer`, whose first heartbeat has just arrived.
@@ -202,16 +229,16 @@ impl Visibility {
         // The caller may stop polling this future while it has our turn. So a task does the work,
         // which ends with the future.
         let (mut task, this, asked) = (JoinSet::new(), self.clone(), peer.clone());
-        task.spawn(async move { this.unless_decided(this.dial(&asked, address, name)).await });
+        task.spawn(async move {
+            this.unless_permitted(&asked, this.dial(&asked, address, name))
+                .await
+        });
         // It has a result unless tokio shuts down.
         let result = task.join_next().await.and_then(Result::ok);
         result.unwrap_or(stopped).inspect_err(|error| {
             self.update(|state, _| {
                 state.dial_failed(error);
-                if matches!(
-                    kind_of(error),
-                    RefusalKind::Cookie | RefusalKind::NotAllowed
-                ) {
+                if is_refusal(error) {
                     state.refused(peer);
                 }
             });
@@ -224,7 +251,11 @@ impl Visibility {
         address: PeerAddress,
         name: AskAs,
     ) -> Result<(), DialError> {
-        let hidden = self.hidden_node_for(peer, name).await?;
+        let _only_one = match name {
+            AskAs::OwnName => Some(self.own_name.lock().await),
+            AskAs::HiddenNode => None,
+        };
+        let hidden = self.hidden_node_for(peer, name)?;
         let (mut asking, mut connections) = (None, 0);
         loop {
             hidden.runtime().connect(peer, address).await?;
@@ -234,7 +265,7 @@ impl Visibility {
                 .find(|info| info.name == *peer)
                 .map(|info| info.address);
             if self.ask(hidden.runtime(), peer).await.is_ok() {
-                if !self.state.borrow().is_decided() {
+                if !self.state.borrow().permits(peer) {
                     // A guest is asked once.
                     hidden.runtime().disconnect(peer);
                 }
@@ -255,28 +286,22 @@ impl Visibility {
     }
 
     /// Returns the hidden node that asks `peer` under `name`.
-    async fn hidden_node_for(
-        &self,
-        peer: &NodeName,
-        name: AskAs,
-    ) -> Result<Arc<HiddenNode>, DialError> {
-        let stopped = || DialError::Stopped { peer: peer.clone() };
-        let node = self.node.upgrade().ok_or_else(stopped)?;
-        match name {
+    fn hidden_node_for(&self, peer: &NodeName, name: AskAs) -> Result<Arc<HiddenNode>, DialError> {
+        let node = self.running_node(peer)?;
+        match (name, self.hidden_node.borrow().clone()) {
+            (AskAs::HiddenNode, Some(standing)) => Ok(standing),
             // A second connection under our own name would make the peer drop the first.
-            AskAs::OwnName if node.is_connected(peer) => {
+            (AskAs::OwnName, _) if node.is_connected(peer) => {
                 Err(DialError::AlreadyConnected { peer: peer.clone() })
             }
-            AskAs::OwnName => Ok(Arc::new(HiddenNode::with_own_name(&node))),
-            AskAs::HiddenNode => {
-                // After a lost admission, there is no hidden node for a moment.
-                let mut hidden = self.hidden_node.subscribe();
-                let started = hidden.wait_for(Option::is_some).await.ok();
-                started
-                    .and_then(|hidden| hidden.clone())
-                    .ok_or_else(stopped)
-            }
+            _ => Ok(Arc::new(HiddenNode::dialling(&node, name))),
         }
+    }
+
+    /// Returns this node, or the error for a dial of `peer` after its stop.
+    fn running_node(&self, peer: &NodeName) -> Result<Runtime, DialError> {
+        let stopped = || DialError::Stopped { peer: peer.clone() };
+        self.node.upgrade().ok_or_else(stopped)
     }
 
     /// Asks `peer`, which has dialled the hidden node.
@@ -285,7 +310,9 @@ impl Visibility {
         if let Some(hidden) = hidden {
             let _asking = Asking::begin(self);
             // If it is lost, it comes again with our next heartbeat.
-            let _ = self.unless_decided(self.ask(hidden.runtime(), peer)).await;
+            let _ = self
+                .unless_permitted(peer, self.ask(hidden.runtime(), peer))
+                .await;
         }
     }
 
@@ -304,7 +331,7 @@ impl Visibility {
         let node = node.ok_or_else(|| RpcError::NoConnection(peer.clone()))?;
         let note = |answer| {
             self.update(|state, now| {
-                let next = state.answered(now, begun, answer);
+                let next = state.answered(now, begun, peer, answer);
                 // Before any task can dial.
                 let reason = state.why_hidden().map(Event::to_string);
                 node.set_hidden(reason);
@@ -535,6 +562,14 @@ impl Drop for Asking<'_> {
     fn drop(&mut self) {
         self.0.update(|state, _| state.end_asking());
     }
+}
+
+/// Returns whether the peer was reached, and did not accept the name that dialled.
+fn is_refusal(error: &DialError) -> bool {
+    matches!(
+        kind_of(error),
+        RefusalKind::Cookie | RefusalKind::NotAllowed
+    )
 }
 
 fn kind_of(error: &DialError) -> RefusalKind {

@@ -107,6 +107,9 @@ pub(super) enum AskAs {
 pub(super) struct State {
     config: Config,
     phase: Phase,
+    /// For short and for long names, whether a BEAM of that form has let this node be visible.
+    /// BEAMs of different forms never connect, so the answer of one says nothing about the other.
+    is_allowed_by_form: [bool; 2],
     /// When the phase began.
     since: Instant,
     /// The name under which BEAMs can dial the hidden node, or since when they cannot.
@@ -139,6 +142,15 @@ impl State {
     /// Returns whether this node may connect to BEAMs, as a visible or as a hidden node.
     pub(super) fn is_decided(&self) -> bool {
         matches!(self.phase, Phase::Visible | Phase::Hidden(_))
+    }
+
+    /// Returns whether this node may connect to the BEAM `peer` without asking it.
+    pub(super) fn permits(&self, peer: &NodeName) -> bool {
+        match self.phase {
+            Phase::Visible => self.is_allowed_by_form[usize::from(peer.is_long())],
+            Phase::Hidden(_) => true,
+            Phase::Undecided | Phase::Waiting | Phase::Unasked => false,
+        }
     }
 
     pub(super) fn has_answer(&self) -> bool {
@@ -183,18 +195,18 @@ impl State {
         }
     }
 
-    /// Returns whether a BEAM that dials this node may connect.
-    pub(super) fn accepts(&self, now: Instant) -> bool {
+    /// Returns whether the BEAM `peer`, which dials this node, may connect.
+    pub(super) fn accepts(&self, now: Instant, peer: &NodeName) -> bool {
         let (is_free, is_idle) = (now >= self.config.free_at, self.asking == 0);
         !self.is_leaving
             && match self.phase {
-                Phase::Visible | Phase::Hidden(_) => true,
+                _ if self.permits(peer) => true,
                 _ if !self.restricting.is_empty() => false,
                 // A BEAM that remembers us would have dialled the hidden node by now, if it can.
                 Phase::Undecided => {
                     is_free || self.registered.is_ok() && is_idle || !self.config.seeks
                 }
-                Phase::Waiting | Phase::Unasked => is_free && is_idle,
+                _ => is_free && is_idle,
             }
     }
 
@@ -245,6 +257,7 @@ impl State {
             } else {
                 Phase::Undecided
             },
+            is_allowed_by_form: [config.is_exempt; 2],
             since: now,
             registered: Err(now),
             stop_hidden_node_at: None,
@@ -285,7 +298,7 @@ impl State {
     /// Notes a heartbeat. Returns whether its sender must be asked. Nobody knows yet whether it can
     /// dial us.
     pub(super) fn heard(&mut self, node: &NodeName) -> bool {
-        let is_wanted = !self.is_decided() && node.is_of_member();
+        let is_wanted = !self.permits(node) && node.is_of_member();
         is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
     }
 
@@ -370,15 +383,21 @@ impl State {
         }
     }
 
-    /// Notes the answer of a peer that was first asked at `begun`.
-    pub(super) fn answered(&mut self, now: Instant, begun: Instant, answer: PeerAnswer) -> Next {
+    /// Notes the answer of `peer`, which was first asked at `begun`.
+    pub(super) fn answered(
+        &mut self,
+        now: Instant,
+        begun: Instant,
+        peer: &NodeName,
+        answer: PeerAnswer,
+    ) -> Next {
         let is_restricted = !self.restricting.is_empty();
-        if self.is_decided() {
+        if self.permits(peer) {
             match answer {
                 _ if !self.wants_to_reappear() => {}
-                PeerAnswer::Admitted => self.enter(now, Phase::Visible),
+                PeerAnswer::Admitted => self.allow(now, peer),
                 // A peer may only have lost the nodes that restrict guests.
-                PeerAnswer::Unrestricted if !is_restricted => self.enter(now, Phase::Visible),
+                PeerAnswer::Unrestricted if !is_restricted => self.allow(now, peer),
                 PeerAnswer::Hide(reason) => self.enter(now, Phase::Hidden(reason)),
                 _ => {}
             }
@@ -386,7 +405,10 @@ impl State {
         }
         let (phase, next) = match answer {
             PeerAnswer::NoBeam => return Next::Finish,
-            PeerAnswer::Unrestricted | PeerAnswer::Admitted => (Phase::Visible, Next::Finish),
+            PeerAnswer::Unrestricted | PeerAnswer::Admitted => {
+                self.allow(now, peer);
+                return Next::Finish;
+            }
             PeerAnswer::Hide(reason) => (Phase::Hidden(reason), Next::Finish),
             PeerAnswer::Refused if !is_restricted => (
                 Phase::Waiting,
@@ -415,7 +437,6 @@ impl State {
             (self.is_explained, self.obstacle) = (false, None);
             self.heard.clear();
             self.enter(now, Phase::Undecided);
-            self.actions.push_back(Action::StartHiddenNode);
         }
     }
 
@@ -424,12 +445,24 @@ impl State {
         self.is_leaving = true;
     }
 
+    /// Makes this node visible to the BEAMs with the form of `peer`. Nothing else does.
+    fn allow(&mut self, now: Instant, peer: &NodeName) {
+        self.enter(now, Phase::Visible);
+        self.is_allowed_by_form[usize::from(peer.is_long())] = true;
+        // An admission counts from now, also if BEAMs of the other form have listed us for long.
+        self.since = now;
+    }
+
     fn enter(&mut self, now: Instant, phase: Phase) {
         match (&self.phase, &phase) {
             (before, next) if before == next => return,
             (_, Phase::Hidden(reason)) => self.actions.push_back(Action::Hide(reason.clone())),
             (Phase::Hidden(_), _) => self.actions.push_back(Action::Reconnect),
+            (Phase::Visible, _) => self.actions.push_back(Action::StartHiddenNode),
             _ => {}
+        }
+        if phase != Phase::Visible {
+            self.is_allowed_by_form = [false; 2];
         }
         (self.phase, self.since) = (phase, now);
         self.stop_hidden_node_at = self.is_decided().then(|| now + LATE_DIALS);

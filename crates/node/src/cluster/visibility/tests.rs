@@ -245,6 +245,21 @@ async fn a_beam_that_has_refused_the_cookie_is_still_asked_when_it_dials() {
     assert!(!accepted.await);
 }
 
+#[tokio::test]
+async fn a_beam_that_dials_and_refuses_the_hidden_node_is_asked_and_called_back() {
+    let ground = Ground::new("other", 1).await;
+    let (beam, cookie) = (ground.beam.name(), Cookie::new(COOKIE));
+    ground.beam.set_peer_cookie(ground.own.name(), cookie);
+    assert!(!ground.visibility.accepts(beam, ground.at).await);
+    let connected = async {
+        while !ground.own.is_connected(beam) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(LIMIT, connected).await.expect("it is called back");
+    assert_eq!(ground.answers.turns.load(Ordering::SeqCst), 1);
+}
+
 type Start = fn(&str, &str, u16) -> Result<ForeignNode, Missing>;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -77,7 +77,7 @@ fn run(inputs: &[Input], mut check: impl FnMut(&Input, &State, Instant, &[Action
                 state.dial_failed(&DialError::Stopped { peer: name("p") });
             }
             Input::Restrict => state.restrict(&[name("store")], |_| true),
-            Input::Answered(answer) => drop(state.answered(now, begun, answer)),
+            Input::Answered(answer) => drop(state.answered(now, begun, &name("p"), answer)),
             Input::Unlisted => state.unlisted(now, None),
             Input::Leave => state.leave(),
         }
@@ -101,7 +101,7 @@ proptest! {
             }
             if !is_allowed && state.why_hidden().is_none() {
                 assert!(!state.is_decided(), "{state:?}");
-                assert!(!is_restricted || !state.accepts(now), "{state:?}");
+                assert!(!is_restricted || !state.accepts(now, &name("p")), "{state:?}");
             }
         });
     }
@@ -143,7 +143,7 @@ proptest! {
         let mut is_leaving = false;
         run(&inputs, |input, state, now, _| {
             is_leaving |= matches!(input, Input::Leave);
-            assert!(!is_leaving || !state.accepts(now));
+            assert!(!is_leaving || !state.accepts(now, &name("p")));
         });
     }
 }
@@ -151,17 +151,17 @@ proptest! {
 #[test]
 fn a_beam_is_refused_until_a_quick_restart_is_ruled_out() {
     let (mut state, now) = restarted();
-    assert!(!state.accepts(now) && state.accepts(now + GUARD));
+    assert!(!state.accepts(now, &name("p")) && state.accepts(now + GUARD, &name("p")));
     state.registered(now, Some(name("remsh16")));
-    assert!(state.accepts(now));
+    assert!(state.accepts(now, &name("p")));
     state.begin_asking();
-    assert!(!state.accepts(now));
+    assert!(!state.accepts(now, &name("p")));
     let silent = PeerAnswer::Wait("silent".to_owned());
-    assert_eq!(state.answered(now, now, silent), Next::Repeat);
+    assert_eq!(state.answered(now, now, &name("p"), silent), Next::Repeat);
     assert_eq!(state.why_waiting(), Some("silent"));
-    assert!(!state.accepts(now + GUARD));
+    assert!(!state.accepts(now + GUARD, &name("p")));
     state.end_asking();
-    assert!(state.accepts(now + GUARD));
+    assert!(state.accepts(now + GUARD, &name("p")));
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn a_node_that_can_ask_nobody_is_announced_in_time() {
 fn a_hidden_node_reports_each_new_reason() {
     let (mut state, now) = restarted();
     for guest in ["a", "a", "b"] {
-        state.answered(now, now, PeerAnswer::Hide(hidden_by(guest)));
+        state.answered(now, now, &name("p"), PeerAnswer::Hide(hidden_by(guest)));
     }
     let actions: Vec<Action> = std::iter::from_fn(|| state.poll(now)).collect();
     assert_eq!(actions, ["a", "b"].map(|it| Action::Hide(hidden_by(it))));
@@ -191,12 +191,12 @@ fn a_hidden_node_reports_each_new_reason() {
 fn a_doubt_about_an_earlier_admission_does_not_count() {
     let (mut state, now) = restarted();
     state.restrict(&[name("store")], |_| true);
-    state.answered(now, now, PeerAnswer::Admitted);
+    state.answered(now, now, &name("p"), PeerAnswer::Admitted);
     assert_eq!(state.doubtful_admission(now + ARRIVAL), None);
     let (later, doubt) = (now + GUARD, state.doubtful_admission(now + GUARD));
     state.unlisted(later, doubt);
     assert!(!state.is_decided());
-    state.answered(later, later, PeerAnswer::Admitted);
+    state.answered(later, later, &name("p"), PeerAnswer::Admitted);
     state.unlisted(later, doubt);
     assert!(state.is_decided());
 }
@@ -205,7 +205,7 @@ fn a_doubt_about_an_earlier_admission_does_not_count() {
 fn no_name_is_announced_while_a_beam_of_the_other_form_is_connected() {
     let ((mut state, now), own) = (restarted(), name("own"));
     let (short, long) = (name("a"), "b@host.lan".parse::<NodeName>().unwrap());
-    state.answered(now, now, PeerAnswer::Unrestricted);
+    state.answered(now, now, &name("p"), PeerAnswer::Unrestricted);
     for (beams, announced) in [
         (vec![long.clone()], None),
         (vec![], None),
@@ -234,4 +234,21 @@ fn only_the_first_beam_can_change_an_open_name() {
         state.keep_name();
         assert_eq!(state.form, Some(NameForm::DialOnly(long.clone())));
     }
+}
+
+/// A laptop with the cookie and a short name cannot join an ExESDB with long names, so it knows
+/// nothing of it.
+#[test]
+fn an_answer_covers_only_the_beams_of_its_own_form() {
+    let (mut state, now) = restarted();
+    let (laptop, store) = (name("toy"), "store@host.lan".parse::<NodeName>().unwrap());
+    state.answered(now, now, &laptop, PeerAnswer::Unrestricted);
+    assert!(state.permits(&laptop) && !state.permits(&store) && !state.accepts(now, &store));
+    state.restrict(std::slice::from_ref(&store), |_| true);
+    let busy = PeerAnswer::Wait("busy".to_owned());
+    assert_eq!(state.answered(now, now, &store, busy), Next::Repeat);
+    state.answered(now, now, &laptop, PeerAnswer::Unrestricted);
+    assert!(!state.permits(&store) && !state.accepts(now + GUARD, &store));
+    state.answered(now, now, &store, PeerAnswer::Admitted);
+    assert!(state.permits(&laptop) && state.permits(&store));
 }
