@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use interop::{BeamNode, Beamlink, BeamlinkOptions, Namespace};
 
+use crate::harness::lists;
 use crate::listen::ground::{COOKIE, GROUP, LIMIT, Network, SECRET, on, text};
 
 /// libcluster's own group.
@@ -161,27 +162,29 @@ fn the_name_takes_the_form_of_the_nodes_that_have_our_cookie() {
         let mut options = ground.gossiping("app", 0, Some(GROUP), None);
         options.name = format!("app@{}", ground.address(0));
         let mut node = BeamNode::start(options).unwrap();
-        // The guests hear each other, and must not take that for the cluster.
-        let other = ["--no-secret", "--name", "zz_maint_other"];
-        let guests = [
-            unnamed(&ground, 1, COOKIE, &["--no-secret", "--http", "4000"]),
-            unnamed(&ground, 2, COOKIE, &other),
-        ];
+        // The guests hear this one under its short name, and must not take that for the cluster.
         let stranger = ["--no-secret", "--name", "zz_maint_stranger"];
         let stranger = unnamed(&ground, 3, "another_cookie", &stranger);
-        let expected = [(1, "beamlink"), (2, "other")]
-            .map(|(at, name)| format!("zz_maint_{name}@{}", ground.address(at)));
-        let listed = format!("[:{:?}, :{:?}]", expected[0], expected[1]);
-        node.wait_until("Enum.sort(Node.list())", &listed, LIMIT);
-        for (guest, name) in guests.iter().zip(expected) {
-            assert_eq!(names(guest)[1..], [name]);
-        }
-        let health = ["health", "http://127.0.0.1:4000/health"];
-        let health = ground.exesdb_command(1, &health).output().unwrap();
-        assert!(health.status.success(), "{health:?}");
         stranger.wait_stderr(LIMIT, |line| {
             line.contains(node.name()) && line.contains("cookie mismatch")
         });
+        // They start in turn, because these hosts share one host name.
+        let flags = [
+            (1, "beamlink", ["--no-secret", "--http", "4000"]),
+            (2, "other", ["--no-secret", "--name", "zz_maint_other"]),
+        ];
+        let _guests = flags.map(|(at, name, flags)| {
+            let guest = unnamed(&ground, at, COOKIE, &flags);
+            let name = format!("zz_maint_{name}@{}", ground.address(at));
+            lists(&mut node, &name, LIMIT);
+            guest.wait_event(LIMIT, |event| event["node"] == node.name());
+            assert_eq!(names(&guest)[1..], [name]);
+            guest
+        });
+        assert_eq!(node.value("length(Node.list())"), "2");
+        let health = ["health", "http://127.0.0.1:4000/health"];
+        let health = ground.exesdb_command(1, &health).output().unwrap();
+        assert!(health.status.success(), "{health:?}");
         assert_eq!(names(&stranger).len(), 1);
 
         let with_secret = unnamed(&ground, 3, COOKIE, &[]);

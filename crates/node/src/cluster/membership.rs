@@ -89,11 +89,11 @@ impl Membership {
                 config.stranger_every.saturating_mul(8),
                 config.stranger_burst,
             ),
-            // Each costs about five attempts. A flood must leave some for the strangers that are
-            // heard twice.
+            // Each costs about five attempts. They must not use up the burst: a flood would then
+            // delay the strangers that are heard twice, and all guests would fall into step.
             followed_strangers: Pace::new(
                 config.stranger_every.saturating_mul(8),
-                config.stranger_burst / 2,
+                config.stranger_burst / 4,
             ),
             quiet_until: config.quiet_start,
             events: VecDeque::new(),

@@ -307,7 +307,7 @@ impl Record {
 
     /// Notes a sign of life. It makes the node due if it comes after the node's grace and backoff, and only for a
     /// moment: a node that was seen a while ago may have crashed since, and be booting again. EPMD knows
-    /// a node from the start of its boot, so being `found` counts only after being found shortly before.
+    /// a node from the start of its boot, so being `found` continues only a sign that came shortly before.
     pub(super) fn sight(
         &mut self,
         now: Duration,
@@ -315,10 +315,10 @@ impl Record {
         config: &MembershipConfig,
         rng: &mut impl Rng,
     ) {
-        let gap = if found {
-            config.grace.saturating_add(MOMENT).min(config.expiry)
-        } else {
-            config.expiry
+        let gap = match (found, self.state.signs()) {
+            (false, _) => config.expiry,
+            (true, Some(signs)) if !signs.looked_up => MOMENT + MOMENT / 4,
+            (true, _) => config.grace.saturating_add(MOMENT).min(config.expiry),
         };
         let signs = match self.state.signs() {
             Some(signs) if now <= signs.last.saturating_add(gap) => Signs {
