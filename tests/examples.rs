@@ -75,7 +75,7 @@ impl Example {
 }
 
 /// `cargo test` builds the examples before it runs anything; `cargo test --tests` does not.
-fn built(example: &str) -> PathBuf {
+pub(crate) fn built(example: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_BIN_EXE_beamlink"));
     let path = path.with_file_name("examples").join(example);
     assert!(

@@ -59,6 +59,22 @@ impl Program {
         lines.concat().join("\n")
     }
 
+    /// Writes a line to its stdin.
+    ///
+    /// # Panics
+    /// Panics if it has exited.
+    #[track_caller]
+    pub fn write_line(&self, line: &str) {
+        if let Err(error) = self.running.write_line(line) {
+            panic!("{error}: {}", self.output());
+        }
+    }
+
+    /// Sends SIGHUP.
+    pub fn hang_up(&self) {
+        self.running.signal("HUP");
+    }
+
     /// Ends it by SIGINT, as Ctrl+C does, and returns its status, or `None` if it still runs after `limit`.
     pub fn interrupt(mut self, limit: Duration) -> Option<ExitStatus> {
         self.running.signal("INT");

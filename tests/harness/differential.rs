@@ -57,14 +57,15 @@ pub(crate) fn restart(node: &mut BeamNode, name: &str) {
     );
 }
 
-/// The output of `beamlink doctor --json`.
-pub(crate) struct Report(pub(crate) Value);
+/// The output of `beamlink doctor --json`, and its exit status.
+pub(crate) struct Report(pub(crate) Value, Option<i32>);
 
 impl Report {
     /// Runs `doctor`, which has all its arguments but `--json`.
     pub(crate) fn of(doctor: &mut Command) -> Report {
         let output = doctor.arg("--json").output().unwrap();
-        Report(serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}")))
+        let json = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        Report(json, output.status.code())
     }
 
     pub(crate) fn first(&self) -> &Value {
@@ -76,7 +77,7 @@ impl Report {
         let nodes = self.0["nodes"].as_array().into_iter().flatten();
         let answered = nodes.filter(|node| !node["facts"].is_null()).count();
         if self.0["verdict"] == "healthy" && answered >= 2 {
-            return Ok(());
+            return self.concludes("healthy", 0);
         }
         Err(format!(
             "{answered} answered, and the doctor finds {:#}",
@@ -84,14 +85,25 @@ impl Report {
         ))
     }
 
-    /// Checks that the first finding is a fault with one of these codes.
+    /// Checks that the first finding is a fault with one of these codes, and that the verdict and
+    /// the status report it.
     pub(crate) fn blames(&self, codes: &[&str]) -> Result<(), String> {
         let first = self.first();
         if first["severity"] == "fault" && codes.iter().any(|code| first["code"] == *code) {
-            return Ok(());
+            return self.concludes("faults", 1);
         }
         Err(format!(
             "the cause is among {codes:?}, but the doctor finds {first:#}"
+        ))
+    }
+
+    fn concludes(&self, verdict: &str, status: i32) -> Result<(), String> {
+        if self.0["verdict"] == verdict && self.1 == Some(status) {
+            return Ok(());
+        }
+        Err(format!(
+            "the verdict is {} with status {:?}, not {verdict:?} with {status}",
+            self.0["verdict"], self.1
         ))
     }
 }

@@ -1,7 +1,5 @@
 //! The dimensions of a generated cluster, and the choice of their combinations.
 
-use std::collections::BTreeSet;
-
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 
@@ -37,9 +35,39 @@ pub(super) enum Fault {
     /// Each member's host drops connections to the node's port.
     ClosedPort,
     Multicast,
-    /// Nothing passes between the last two members.
+    /// Nothing passes between the last two members. `global` then disconnects the first from them
+    /// again and again.
     CutLink,
+    /// The same without `prevent_overlapping_partitions`, so that the other connections stay.
+    MissingEdge,
 }
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Guest {
+    /// `beamlink join --env-file`.
+    Command,
+    /// A Rust program with `Node::from_env_file`.
+    Program,
+}
+
+/// What happens to the guest and to the control once the cluster works.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Event {
+    /// The members start after both.
+    LateStart,
+    /// All members are killed, and start again.
+    Restart,
+    /// The members restart with another cookie, which both get later.
+    NewCookie,
+    /// Sixty nodes come and go for good, and then a member restarts.
+    LostPods,
+    /// Nothing reaches or leaves the hosts of both for two minutes.
+    CutOff,
+}
+
+/// No dimension has more values.
+const VALUES: usize = 9;
+const DIMENSIONS: usize = 9;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Case {
@@ -52,6 +80,8 @@ pub(super) struct Case {
     /// Whether another application runs on the first host.
     pub(super) has_stranger: bool,
     pub(super) fault: Option<Fault>,
+    pub(super) guest: Guest,
+    pub(super) event: Event,
 }
 
 impl Case {
@@ -59,20 +89,46 @@ impl Case {
     pub(super) fn choose(count: usize, random: &mut StdRng) -> Vec<Case> {
         let mut left = Case::all();
         left.shuffle(random);
-        let mut left: Vec<_> = left.into_iter().map(|it| (it, it.pairs())).collect();
-        let (mut chosen, mut covered) = (Vec::new(), BTreeSet::new());
+        let mut left = Vec::from_iter(left.into_iter().map(|case| (case, case.pairs())));
+        let mut is_covered = vec![false; (DIMENSIONS * VALUES).pow(2)];
+        let mut chosen = Vec::new();
         for _ in 0..count {
-            let new = |at: &usize| left[*at].1.difference(&covered).count();
+            let new = |at: &usize| {
+                left[*at]
+                    .1
+                    .iter()
+                    .filter(|pair| !is_covered[**pair])
+                    .count()
+            };
             let (case, pairs) = left.remove((0..left.len()).max_by_key(new).unwrap());
-            covered.extend(pairs);
+            pairs.into_iter().for_each(|pair| is_covered[pair] = true);
             chosen.push(case);
         }
         chosen
     }
 
+    /// Returns three cases that take little time. Whatever the seed, they have Gossip, both kinds
+    /// of guest, and a cluster in which only one connection is missing.
+    pub(super) fn sample(random: &mut StdRng) -> Vec<Case> {
+        use {Event::*, Guest::*, Strategy::*};
+        let mut all = Case::all();
+        all.shuffle(random);
+        let wanted = [
+            (Gossip, Some(Fault::Secret), Command, Restart),
+            (Gossip, None, Program, LateStart),
+            (KubernetesSrv, Some(Fault::MissingEdge), Program, NewCookie),
+        ];
+        let find = |wanted| {
+            let is_wanted =
+                |case: &&Case| (case.strategy, case.fault, case.guest, case.event) == wanted;
+            *all.iter().find(is_wanted).unwrap()
+        };
+        wanted.map(find).into()
+    }
+
     /// Returns the combinations that work without their fault, and that the fault can break.
     pub(super) fn all() -> Vec<Case> {
-        use {Fault::*, Strategy::*};
+        use {Event::*, Fault::*, Strategy::*};
         let strategies = [
             Gossip,
             Epmd,
@@ -83,13 +139,21 @@ impl Case {
             DnsCluster,
         ];
         let faults = [
-            Cookie, Secret, Basename, Resolver, ClosedPort, Multicast, CutLink,
+            Cookie,
+            Secret,
+            Basename,
+            Resolver,
+            ClosedPort,
+            Multicast,
+            CutLink,
+            MissingEdge,
         ];
+        let events = [LateStart, Restart, NewCookie, LostPods, CutOff];
         let mut all = Vec::new();
         for strategy in strategies {
             for names in [Names::Short, Names::Long, Names::Address] {
                 for fault in faults.map(Some).into_iter().chain([None]) {
-                    all.extend((0..16).map(|bits| Case {
+                    all.extend((0..32 * events.len()).map(|bits| Case {
                         strategy,
                         names,
                         is_ipv6: bits & 1 != 0,
@@ -97,6 +161,8 @@ impl Case {
                         has_two_networks: bits & 4 != 0,
                         has_stranger: bits & 8 != 0,
                         fault,
+                        guest: [Guest::Command, Guest::Program][bits / 16 % 2],
+                        event: events[bits / 32],
                     }));
                 }
             }
@@ -127,30 +193,42 @@ impl Case {
         !matches!(self.strategy, Gossip | Epmd | ErlangHosts)
     }
 
-    pub(super) fn pairs(&self) -> BTreeSet<(String, String)> {
-        let text = format!("{self:?}");
-        let values: Vec<&str> = text.split(", ").collect();
-        let pairs = values.iter().enumerate().flat_map(|(at, one)| {
-            let others = values[..at].iter();
-            others.map(|other| ((*one).to_owned(), (*other).to_owned()))
-        });
+    /// Returns a number for each pair of its values.
+    pub(super) fn pairs(&self) -> Vec<usize> {
+        let values: [usize; DIMENSIONS] = [
+            self.strategy as usize,
+            self.names as usize,
+            self.is_ipv6.into(),
+            self.has_epmd.into(),
+            self.has_two_networks.into(),
+            self.has_stranger.into(),
+            self.fault.map_or(0, |fault| fault as usize + 1),
+            self.guest as usize,
+            self.event as usize,
+        ];
+        let value = |at: usize| at * VALUES + values[at];
+        let pair = |one, other| value(one) * DIMENSIONS * VALUES + value(other);
+        let pairs = (0..DIMENSIONS).flat_map(|one| (0..one).map(move |other| pair(one, other)));
         pairs.collect()
     }
 
-    /// Returns the codes that name the fault, and the words of the remedy that the test follows.
+    /// Returns the codes that name the fault, and the thing that the remedy must name because the
+    /// test changes it.
     pub(super) fn cause(&self, fault: Fault) -> (&'static [&'static str], &'static str) {
         match fault {
-            Fault::Cookie => (&["cookie-mismatch"], "the other nodes' cookie"),
-            Fault::Secret => (&["secret-differs"], "the other nodes' secret"),
+            Fault::Cookie => (&["cookie-mismatch"], "cookie"),
+            Fault::Secret => (&["secret-differs"], "secret"),
             Fault::Basename if self.strategy == Strategy::DnsCluster => {
                 (&["node-unknown", "strategy-wrong-names"], "RELEASE_NODE")
             }
-            Fault::Basename => (&["strategy-wrong-names"], "write app in place of shop"),
+            Fault::Basename => (&["strategy-wrong-names"], "shop"),
             Fault::Resolver if self.uses_dns() => (&["strategy-lists-nobody"], "/etc/resolv.conf"),
             Fault::Resolver => (&["host-unresolved"], "/etc/hosts"),
-            Fault::ClosedPort => (&["dist-port-dropped"], "open the port"),
-            Fault::Multicast => (&["node-alone"], "multicast_addr: \"255.255.255.255\""),
-            Fault::CutLink => (&["epmd-silent", "dist-port-dropped"], "firewall between"),
+            Fault::ClosedPort => (&["dist-port-dropped"], "port"),
+            Fault::Multicast => (&["node-alone"], "255.255.255.255"),
+            Fault::CutLink | Fault::MissingEdge => {
+                (&["epmd-silent", "dist-port-dropped"], "firewall")
+            }
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Builds the cluster of a case, with or without its fault.
 
+use std::ops::Range;
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
 use interop::{BeamNode, BeamOptions, Bridge, Missing, Otp, Program};
 
@@ -8,9 +10,13 @@ use super::case::{Case, Fault, Names, Strategy};
 use crate::discovery::ground::{LIMIT, NameServer};
 use crate::harness::{COOKIE, Network, SECRET};
 
-/// Three members, and a host for the name server and for those who join.
-const HOSTS: [&str; 4] = ["a", "b", "c", "ops"];
+/// The hosts of three members, the guest, the control, and the name server and the pods.
+pub(super) const HOSTS: [&str; 6] = ["a", "b", "c", "ops", "control", "services"];
 pub(super) const MEMBERS: usize = 3;
+pub(super) const GUEST: usize = 3;
+pub(super) const CONTROL: usize = 4;
+const SERVICES: usize = 5;
+const PODS: usize = 60;
 const PORT: &str = "9100";
 pub(super) const STARTED: &str = "Fixture.Discovery.started?()";
 const SERVICE: &str = "app.default.svc.internal";
@@ -20,6 +26,8 @@ pub(super) struct Cluster {
     /// The fault that the cluster has now.
     fault: Option<Fault>,
     uses_broadcast: bool,
+    /// The cookie of the nodes that start from now on.
+    pub(super) cookie: &'static str,
     pub(super) nodes: Vec<BeamNode>,
     _stranger: Option<Program>,
     _name_server: NameServer,
@@ -63,16 +71,37 @@ impl Cluster {
             case,
             fault: case.fault,
             uses_broadcast: false,
+            cookie: COOKIE,
             nodes: Vec::new(),
             _stranger: stranger,
-            _name_server: NameServer::start(&network.hosts[MEMBERS], &records)?,
+            _name_server: NameServer::start(&network.hosts[SERVICES], &records)?,
             network,
         };
         cluster.set_up_network();
-        let options = (0..MEMBERS).map(|at| cluster.options(at));
-        cluster.nodes = BeamNode::start_all(options.collect())?;
+        cluster.separate_guest_and_control();
+        cluster.nodes = boot((0..MEMBERS).map(|at| cluster.options(at)).collect());
         cluster.start_strategies();
         Ok(cluster)
+    }
+
+    /// Stops the strategy and the distribution of these members. To other nodes that is the same
+    /// as an exit, but the return takes much less processor time than a boot, whose duration would
+    /// also hide how long the guest takes.
+    pub(super) fn stop_members(&mut self, members: Range<usize>) {
+        for stop in ["Fixture.Discovery.stop()", "Fixture.Distribution.stop()"] {
+            for node in &mut self.nodes[members.clone()] {
+                node.value(stop);
+            }
+        }
+    }
+
+    /// Starts what [`Cluster::stop_members`] has stopped.
+    pub(super) fn start_members(&mut self, members: Range<usize>) {
+        for at in members {
+            let (name, cookie, strategy) = (self.name(at), self.cookie, self.strategy(at));
+            let restart = format!("Fixture.Distribution.restart({name:?}, :{cookie})");
+            self.nodes[at].value(&format!("{restart}; {strategy}"));
+        }
     }
 
     /// Does what the remedy for the fault says.
@@ -84,7 +113,8 @@ impl Cluster {
         match fault {
             _ if is_renamed || matches!(fault, Some(Fault::Cookie | Fault::Secret)) => {
                 self.nodes.pop().unwrap().stop();
-                let node = self.boot(MEMBERS - 1);
+                let mut node = self.boot(MEMBERS - 1);
+                node.value(&self.strategy(MEMBERS - 1));
                 self.nodes.push(node);
             }
             Some(Fault::Basename | Fault::Multicast) => self.start_strategies(),
@@ -92,24 +122,60 @@ impl Cluster {
         }
     }
 
-    /// Starts a node with the settings of the members on the host `at`.
+    /// Starts a node with the settings of the members on the host `at`, without their strategy.
     pub(super) fn boot(&self, at: usize) -> BeamNode {
-        let mut node = BeamNode::start(self.options(at)).unwrap();
-        node.value(&self.strategy(at));
-        node
+        boot(vec![self.options(at)]).remove(0)
     }
 
-    /// Lets the members resolve the host name of `join`, as they resolve that of a new BEAM. The
-    /// namespaces all have the host name of this machine.
-    pub(super) fn resolve_guest(&self) {
-        let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
-        let (short, guest) = (
-            name.split(['.', '\n']).next().unwrap(),
-            self.address(MEMBERS),
-        );
-        let all = String::from_iter((0..HOSTS.len()).map(|at| self.line_of_hosts(at)));
-        for host in &self.network.hosts[..MEMBERS] {
-            host.set_hosts(&format!("127.0.0.1 localhost\n{all}{guest} {short}\n"));
+    /// Lets sixty nodes connect to `peers` one after the other, and leave for good. Their addresses
+    /// then drop every packet, as those of deleted pods do.
+    pub(super) fn lose_pods(&self, peers: &[String]) -> Result<(), String> {
+        // That host is no router, so it drops what it should forward.
+        let pods = if self.case.is_ipv6 {
+            "fd00:21::/64"
+        } else {
+            "172.21.0.0/24"
+        };
+        let route = format!("ip route add {pods} via {}", self.address(SERVICES));
+        for at in 0..SERVICES {
+            run(&self.network, at, &route);
+        }
+        let names = Vec::from_iter((0..PODS).map(|at| match self.case.names {
+            Names::Short => format!("app@pod{at}"),
+            Names::Long => format!("app@pod{at}.internal"),
+            Names::Address => format!("app@{}", self.address_of_pod(at)),
+        }));
+        // Otherwise the `global` of a pod that stops would make the members disconnect each other.
+        let options = self.options(SERVICES).erl("-connect_all false");
+        let mut pod = boot(vec![options]).remove(0);
+        let failed = pod.value(&format!(
+            "Fixture.Distribution.come_and_go({names:?}, {peers:?})"
+        ));
+        match &*failed {
+            "[]" => Ok(()),
+            _ => Err(format!("these pods could not connect: {failed}")),
+        }
+    }
+
+    fn address_of_pod(&self, at: usize) -> String {
+        let network = if self.case.is_ipv6 {
+            "fd00:21::"
+        } else {
+            "172.21.0."
+        };
+        format!("{network}{}", at + 1)
+    }
+
+    /// Makes the guest and the control refuse each other. Otherwise their connection would outlast
+    /// each event, and the control would lead the guest back to the members.
+    fn separate_guest_and_control(&self) {
+        for (at, other) in [(GUEST, CONTROL), (CONTROL, GUEST)] {
+            for address in addresses(&self.case, other) {
+                let rule = format!("{} -A INPUT -s {address}", firewall(&address));
+                for action in ["-p tcp -j REJECT --reject-with tcp-reset", "-p udp -j DROP"] {
+                    run(&self.network, at, &format!("{rule} {action}"));
+                }
+            }
         }
     }
 
@@ -144,15 +210,17 @@ impl Cluster {
     }
 
     fn set_up_network(&self) {
+        let pod = |at| format!("{} pod{at}.internal pod{at}\n", self.address_of_pod(at));
+        let pods = String::from_iter((0..PODS).map(pod));
         for (at, host) in self.network.hosts.iter().enumerate() {
-            let resolves = at == MEMBERS || !self.has(Fault::Resolver);
+            let resolves = at >= MEMBERS || !self.has(Fault::Resolver);
             let known = (0..HOSTS.len()).filter(|other| resolves || *other == at);
             host.set_hosts(&format!(
-                "127.0.0.1 localhost\n{}",
+                "127.0.0.1 localhost\n{}{pods}",
                 String::from_iter(known.map(|at| self.line_of_hosts(at)))
             ));
             let server = if resolves {
-                self.network.address(MEMBERS)
+                self.network.address(SERVICES)
             } else {
                 "127.0.0.1"
             };
@@ -174,14 +242,10 @@ impl Cluster {
                     "iptables -A INPUT ! -s {own} -d 224.0.0.0/4 -j DROP"
                 ));
             }
-            if self.has(Fault::CutLink) && matches!(at, 1 | 2) {
+            let is_cut = self.has(Fault::CutLink) || self.has(Fault::MissingEdge);
+            if is_cut && matches!(at, 1 | 2) {
                 for other in addresses(&self.case, 3 - at) {
-                    let program = if other.contains(':') {
-                        "ip6tables"
-                    } else {
-                        "iptables"
-                    };
-                    rules.push(format!("{program} -A INPUT -s {other} -j DROP"));
+                    rules.push(format!("{} -A INPUT -s {other} -j DROP", firewall(&other)));
                 }
             }
             rules.iter().for_each(|rule| run(&self.network, at, rule));
@@ -199,10 +263,12 @@ impl Cluster {
             false => format!("-erl_epmd_port {PORT}"),
         };
         let mut options = self.network.named(&self.name(at), at);
-        if self.has(Fault::Cookie) && at == MEMBERS - 1 {
-            options.cookie = "odd".to_owned();
+        let is_odd = self.has(Fault::Cookie) && at == MEMBERS - 1;
+        options.cookie = if is_odd { "odd" } else { self.cookie }.to_owned();
+        if self.case.fault == Some(Fault::MissingEdge) {
+            options = options.erl("-kernel prevent_overlapping_partitions false");
         }
-        let flags = format!("+S 1 -proto_dist {protocol} -start_epmd false {port}");
+        let flags = format!("+S 1 +SDio 1 -proto_dist {protocol} -start_epmd false {port}");
         options.erl(&flags).env("CLUSTER_DOMAIN", "internal")
     }
 
@@ -216,7 +282,7 @@ impl Cluster {
     }
 
     /// Returns the code that starts the strategy of the node on the host `at`.
-    fn strategy(&self, at: usize) -> String {
+    pub(super) fn strategy(&self, at: usize) -> String {
         let base = if self.has(Fault::Basename) {
             "shop"
         } else {
@@ -266,7 +332,7 @@ impl Cluster {
 
     /// Returns the variables that the members share.
     pub(super) fn variables(&self) -> Vec<(&'static str, &'static str)> {
-        let mut variables = vec![("RELEASE_COOKIE", COOKIE)];
+        let mut variables = vec![("RELEASE_COOKIE", self.cookie)];
         if self.case.strategy == Strategy::Gossip {
             variables.push(("BEAMLINK_SECRET", SECRET));
         }
@@ -279,17 +345,27 @@ impl Cluster {
         variables
     }
 
-    /// Returns the flags that give `join` the strategy of the members.
-    pub(super) fn discovery(&self) -> Vec<String> {
-        let hosts: Vec<String> = (0..MEMBERS).map(|at| self.host(at)).collect();
-        match self.case.strategy {
-            Strategy::Gossip => Vec::new(),
-            Strategy::Epmd => hosts.iter().map(|it| format!("--peer=app@{it}")).collect(),
-            Strategy::ErlangHosts => vec![format!("--discover=hosts={}", hosts.join(","))],
-            Strategy::KubernetesSrv => vec![format!("--discover=srv={SERVICE}")],
-            _ => vec![format!("--discover=dns={SERVICE}")],
-        }
+    /// Returns the env file that gives the guest the settings and the strategy of the members.
+    pub(super) fn env_file(&self) -> String {
+        let hosts = Vec::from_iter((0..MEMBERS).map(|at| self.host(at)));
+        let discover = |source: String| format!("BEAMLINK_DISCOVER={source},every=1s\n");
+        let strategy = match self.case.strategy {
+            Strategy::Gossip => String::new(),
+            Strategy::Epmd => format!("BEAMLINK_PEER=app@{}\n", hosts.join(",app@")),
+            Strategy::ErlangHosts => discover(format!("hosts={}", hosts.join(","))),
+            Strategy::KubernetesSrv => discover(format!("srv={SERVICE}")),
+            _ => discover(format!("dns={SERVICE}")),
+        };
+        let lines = self.variables().into_iter();
+        String::from_iter(lines.map(|(name, value)| format!("{name}={value}\n"))) + &strategy
     }
+}
+
+/// Boots the nodes of one cluster at a time. More would starve those whose times are measured.
+fn boot(options: Vec<BeamOptions<'_>>) -> Vec<BeamNode> {
+    static BOOTING: Mutex<()> = Mutex::new(());
+    let _booting = BOOTING.lock().unwrap_or_else(PoisonError::into_inner);
+    BeamNode::start_all(options).unwrap()
 }
 
 /// Returns the IPv4 and the IPv6 address of the host `at`, for each of its networks.
@@ -300,6 +376,14 @@ fn addresses(case: &Case, at: usize) -> Vec<String> {
         .iter()
         .map(|it| format!("{it}{}", at + 2))
         .collect()
+}
+
+fn firewall(address: &str) -> &'static str {
+    if address.contains(':') {
+        "ip6tables"
+    } else {
+        "iptables"
+    }
 }
 
 fn run(network: &Network, at: usize, line: &str) {

@@ -1,0 +1,72 @@
+//! Compares the doctor's report with what the members say, before and after the fault is cured.
+
+use serde_json::json;
+
+use super::case::Fault;
+use super::cluster::{Cluster, MEMBERS, STARTED};
+use crate::discovery::ground::LIMIT;
+use crate::harness::Report;
+
+/// Leaves a cluster whose members list each other.
+pub(super) fn judge(cluster: &mut Cluster) -> Result<(), String> {
+    let (count, others) = ("length(Node.list())", (MEMBERS - 1).to_string());
+    if let Some(fault) = cluster.case.fault {
+        if fault == Fault::MissingEdge {
+            cluster.nodes[0].wait_until(count, &others, LIMIT);
+        }
+        let mut report = doctor(cluster, &[]);
+        // libcluster sends no heartbeat while it dials a closed port. The remedy then says to name
+        // the nodes.
+        if fault == Fault::ClosedPort && report.blames(&["node-alone"]).is_ok() {
+            report = doctor(cluster, &[&cluster.name(0), &cluster.name(1)]);
+        }
+        if cluster
+            .nodes
+            .iter_mut()
+            .all(|node| node.value(count) == others)
+        {
+            return Err("the fault does not keep the members apart".to_owned());
+        }
+        let (codes, remedy) = cluster.case.cause(fault);
+        report.blames(codes)?;
+        if !report.first()["remedy"].as_str().unwrap().contains(remedy) {
+            return Err(format!("the remedy lacks {remedy:?}: {}", report.first()));
+        }
+        if fault == Fault::MissingEdge {
+            names_missing_edge(cluster, &report)?;
+        }
+        cluster.cure();
+    }
+    for node in &mut cluster.nodes {
+        node.wait_until(STARTED, "true", LIMIT);
+        // `global` disconnects nodes for as long as it sees an overlapping partition.
+        node.wait_until(count, &others, LIMIT);
+        // After such disconnections, OTP 25.2 may never return from this.
+        node.value("Task.yield(Task.async(&:global.sync/0), 10_000)");
+    }
+    for node in &mut cluster.nodes {
+        node.wait_until(count, &others, LIMIT);
+    }
+    doctor(cluster, &[]).is_healthy()
+}
+
+/// Checks that the report names the last two members as not connected.
+fn names_missing_edge(cluster: &Cluster, report: &Report) -> Result<(), String> {
+    let pair = json!({"nodes": [cluster.name(1), cluster.name(2)]});
+    let findings = report.0["findings"].as_array().unwrap();
+    if findings
+        .iter()
+        .any(|found| found["code"] == "missing-edge" && found["subject"] == pair)
+    {
+        return Ok(());
+    }
+    Err(format!(
+        "no missing-edge for {pair}: {:#}",
+        report.0["findings"]
+    ))
+}
+
+fn doctor(cluster: &Cluster, nodes: &[&str]) -> Report {
+    let mut command = cluster.network.command(0, &["doctor"]);
+    Report::of(command.args(nodes).envs(cluster.variables()))
+}
