@@ -421,6 +421,7 @@ fn a_turn_that_comes_late_waits_for_a_sign_of_life() {
     fail(RefusalKind::Cookie)(&mut bench, &Action::Dial(node("slow")));
     bench.run(seconds(9.0), |_, _| {});
     assert_eq!((dials(&bench), looks(&bench)), (vec![0.0], vec![8.0]));
+    bench.hear(&node("a"), "10.0.0.1");
     bench.membership.found(bench.now, &node("a"));
     bench.run(seconds(9.0), there);
     assert_eq!(dials(&bench), [0.0, 9.0]);
