@@ -113,7 +113,8 @@ impl Membership {
         record.heard = Some((now, from));
         if !record.is_connected() {
             record.source.get_or_insert(from.ip());
-            let is_first = record.is_unseen();
+            // A guest is never stuck in a dial, so its next heartbeat will come.
+            let is_first = record.is_unseen() && node.is_of_member();
             record.sight(now, false, &self.config, &mut self.rng);
             if is_first && (record.is_trusted() || self.followed_strangers.take(now)) {
                 record.follow(&mut self.rng);
