@@ -470,12 +470,12 @@ impl Record {
         // A node that is not there does not notice our attempts, so they need not become rare.
         let is_unnoticed = is_gone && !quiet && kind != RefusalKind::Closed;
         let is_awaited = self.named || (self.listed && self.trust != Trust::None);
-        let (short, growing) = (config.retry.first_delay(rng), self.backoff.next_delay(rng));
-        let (wait, wait_after_sign) = match (is_unnoticed, is_awaited) {
-            (true, true) => (short, short),
-            (true, false) => (growing, short.min(growing)),
-            (false, _) => (growing, growing),
+        let growing = self.backoff.next_delay(rng);
+        let wait_after_sign = match is_unnoticed {
+            true => growing.min(config.retry.first_delay(rng)),
+            false => growing,
         };
+        let wait = if is_awaited { wait_after_sign } else { growing };
         // An attempt may fail after a link came and went meanwhile: the guard stands.
         self.soonest = self.not_before.max(now.saturating_add(wait_after_sign));
         self.not_before = self.not_before.max(now.saturating_add(wait));
