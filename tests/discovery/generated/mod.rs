@@ -26,7 +26,9 @@ use case::{Case, Event};
 use cluster::Cluster;
 
 /// Most of a cluster's time is waiting.
-const AT_ONCE: usize = 10;
+const AT_ONCE: usize = 16;
+/// So many clusters have each possible pair of values.
+const MANY: usize = 64;
 
 #[test]
 #[ignore = "system, alone"]
@@ -38,16 +40,16 @@ fn a_sample_of_clusters() {
 
 #[test]
 #[ignore = "long, alone"]
-fn sixty_clusters() {
+fn many_clusters() {
     with_seeds(&[Otp::chosen()], |otp, mut random| {
-        differences(otp, &Case::choose(60, &mut random))
+        differences(otp, &Case::choose(MANY, &mut random))
     });
 }
 
 #[test]
-fn sixty_cases_have_each_possible_pair_of_values() {
+fn the_many_cases_have_each_possible_pair_of_values() {
     let pairs = |cases: Vec<Case>| BTreeSet::from_iter(cases.iter().flat_map(Case::pairs));
-    let chosen = Case::choose(60, &mut StdRng::seed_from_u64(1));
+    let chosen = Case::choose(MANY, &mut StdRng::seed_from_u64(1));
     assert_eq!(pairs(chosen), pairs(Case::all()));
 }
 

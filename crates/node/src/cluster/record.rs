@@ -344,14 +344,12 @@ impl Record {
         }
         let grace_ends = signs.first.saturating_add(self.grace(config));
         let is_ready = now >= grace_ends.max(self.free_at(config));
-        // A look-up that came after a random pause needs no further delay to spread the dials.
-        let is_out_of_step =
-            found && (signs.followed_every.is_some() || self.backoff.attempts() > 0);
         self.state = match self.state {
             State::Due(_, at) => State::Due(signs, at),
             State::Missed(_, turn) if is_ready => State::Due(signs, turn),
             State::Missed(_, turn) => State::Missed(signs, turn),
-            _ if is_ready && is_out_of_step => State::Due(signs, now),
+            // All guests get a heartbeat at the same time, but each has its own look-ups.
+            _ if is_ready && found => State::Due(signs, now),
             _ if is_ready => {
                 let spread = rng.random_range(Duration::ZERO..=config.spread.min(MOMENT));
                 State::Due(signs, now.saturating_add(spread))
