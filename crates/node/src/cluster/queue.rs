@@ -1,4 +1,4 @@
-//! The queues in which nodes wait for their next attempt, and the share of the slots that each gets.
+//! The queues in which nodes wait for their next attempt, and each queue's share of slots.
 //!
 //! An attempt on a host that does not answer holds its slot for seconds. So the nodes are sorted by
 //! how likely they are to answer, and no queue can take the last slot of a queue before it.

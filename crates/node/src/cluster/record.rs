@@ -307,7 +307,8 @@ impl Record {
 
     /// Notes a sign of life. It makes the node due if it comes after the node's grace and backoff, and only for a
     /// moment: a node that was seen a while ago may have crashed since, and be booting again. EPMD knows
-    /// a node from the start of its boot, so being `found` continues only a sign that came shortly before.
+    /// a node from the start of its boot, so being `found` continues only a sign that came
+    /// shortly before.
     pub(super) fn sight(
         &mut self,
         now: Duration,

@@ -1,6 +1,6 @@
 //! Chooses the host in the name of our node, so that the nodes of the cluster can dial it.
 //!
-//! [`NameForm::decide`] has the rule. This file gathers its evidence before the start, and finds a
+//! `NameForm::decide` has the rule. This file gathers its evidence before the start, and finds a
 //! name of this host in the form that it asks for.
 
 use std::collections::HashSet;

@@ -167,8 +167,8 @@ impl Visibility {
     }
 
     /// Returns whether the BEAM `peer`, which has dialled us and proven the cookie, may connect. It
-    /// waits for the first answer of any peer. If there is none, the hidden node tries to ask `peer`
-    /// itself, at `address`.
+    /// waits for the first answer of any peer. If there is none, the hidden node tries to ask
+    /// `peer` itself, at `address`.
     pub(crate) async fn accepts(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) -> bool {
         if self.config.seeks {
             let _ = timeout_at(self.begun + ANSWER, self.wait_for(State::has_answer)).await;
