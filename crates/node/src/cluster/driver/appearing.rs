@@ -80,7 +80,7 @@ impl Driver {
         }
     }
 
-    /// Asks a node that was heard for the first time, while this node may not be seen yet.
+    /// Asks a node that discovery has just found, unless this node may already connect to it.
     pub(super) fn ask_heard(&mut self, node: NodeName) {
         if self.visibility.heard(&node) {
             let (visibility, address) = (self.visibility.clone(), self.address(&node));

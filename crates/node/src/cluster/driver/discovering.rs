@@ -208,6 +208,10 @@ impl Driver {
         }
         for node in change.added {
             self.membership.listed(now, &node);
+            // Its answer may start this node again under another name, and the grace with it.
+            if node.is_long() != self.runtime.name().is_long() {
+                self.ask_heard(node);
+            }
         }
     }
 }

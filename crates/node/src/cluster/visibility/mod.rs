@@ -206,9 +206,9 @@ impl Visibility {
         }
     }
 
-    /// Asks `peer`, whose first heartbeat has just arrived.
+    /// Asks `peer`, which discovery has just found.
     pub(super) async fn ask_heard(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) {
-        // All guests have heard it at the same time.
+        // All guests get a heartbeat at the same time.
         sleep(Duration::from_millis(rand::random_range(0..250))).await;
         let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode).await;
         // The membership dials the peer, too, and reports why that fails.
