@@ -5,19 +5,19 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 
 use beamlink::NodeName;
-use beamlink::term::is_hidden;
+use beamlink::term::{escape_if, is_hidden};
 use serde::Serialize;
 
 /// Returns `text` with every character escaped that is not shown as itself. Line ends and tabs stay.
 pub(crate) fn lines(text: &str) -> Cow<'_, str> {
-    escaped(text, |letter| {
+    escape_if(text, |letter| {
         !matches!(letter, '\n' | '\t') && is_hidden(letter)
     })
 }
 
 /// Like [`lines`], for a place that has room for one line only: a log entry or a cell of a table.
 pub(crate) fn line(text: &str) -> Cow<'_, str> {
-    escaped(text, is_hidden)
+    escape_if(text, is_hidden)
 }
 
 /// Begins each line of `text` with the name of `node`, if there is one.
@@ -47,22 +47,6 @@ pub(crate) fn without_passwords(text: &str) -> String {
         rest = behind;
     }
     shown + rest
-}
-
-fn escaped(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
-    let Some(first) = text.find(&is_escaped) else {
-        return Cow::Borrowed(text);
-    };
-    let (plain, rest) = text.split_at(first);
-    let mut shown = plain.to_owned();
-    for letter in rest.chars() {
-        if is_escaped(letter) {
-            shown.extend(letter.escape_default());
-        } else {
-            shown.push(letter);
-        }
-    }
-    Cow::Owned(shown)
 }
 
 /// Returns `value` as JSON in one line. What [`line`] would escape stands there as `\u….`: programs read the same value.

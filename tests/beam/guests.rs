@@ -164,6 +164,19 @@ fn a_guest_asks_under_its_own_name_if_the_nodes_allow_no_other() {
 
 #[test]
 #[ignore = "system"]
+fn a_beam_that_allows_only_the_guest_and_dials_it_once_is_called_back() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let mut node = BeamNode::start(ground.beam("strict", 0)).unwrap();
+        node.value(&format!(":net_kernel.allow([:{}])", name(0)));
+        let options = ["--no-gossip", "--peer", "absent@node0", "--name", &name(0)];
+        let _guest = ready(ground.beamlink(0).args(&options));
+        assert_eq!(node.value(&format!("Node.connect(:{})", name(0))), "false");
+        lists(&mut node, &name(0), LONG_LIMIT);
+    });
+}
+
+#[test]
+#[ignore = "system"]
 fn guests_wait_only_where_a_node_may_get_the_defect() {
     on_ground(Network::new(&["node0"]), |ground| {
         let mut nodes = ground.cluster(2, ENCRYPTED);

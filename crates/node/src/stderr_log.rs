@@ -9,6 +9,8 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::NoSubscriber;
 use tracing::{Event, Level, Metadata, Subscriber};
 
+use crate::term::escape_if;
+
 /// Returns whether events of `tracing` go nowhere.
 pub(crate) fn is_needed() -> bool {
     tracing::dispatcher::get_default(|current| current.is::<NoSubscriber>())
@@ -28,14 +30,7 @@ pub(crate) fn write(text: &str) {
 }
 
 fn line(text: &str) -> String {
-    let mut line = String::with_capacity(text.len() + 1);
-    for letter in text.trim_end().chars() {
-        match letter.is_control() {
-            true => line.extend(letter.escape_default()),
-            false => line.push(letter),
-        }
-    }
-    line + "\n"
+    format!("{}\n", escape_if(text.trim_end(), char::is_control))
 }
 
 struct Stderr;

@@ -140,7 +140,7 @@ pub use number::Float;
 pub use skip::count;
 pub use skip::skip;
 pub use text::{Exception, ExitReason, StructTexts};
-pub use text::{ParseError, Text, is_hidden};
+pub use text::{ParseError, Text, escape_if, is_hidden};
 pub use typed::{
     DeserializeError, DeserializeFault, Typed, as_atom, as_binary, as_integer, atom_keys, charlist,
     deserialize, deserialize_borrowed, from_term, keyword, serialize, to_term, undefined,

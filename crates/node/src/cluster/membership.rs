@@ -300,6 +300,19 @@ impl Membership {
         }
     }
 
+    /// Records that `node` has proven the cookie, and that its dial was refused nevertheless. That
+    /// is a sign of life like a heartbeat.
+    pub(crate) fn turned_away(&mut self, now: Duration, node: &NodeName) {
+        if self.admit(now, node, Trustworthiness::Trusted, None)
+            && let Some(record) = self.records.get_mut(node)
+            && !record.is_connected()
+        {
+            record.sight(now, false, &self.config, &mut self.rng);
+            record.follow(&mut self.rng);
+            self.settle(node);
+        }
+    }
+
     /// Records that our cookie or certificate has changed, which ends the waits after refusals.
     pub(crate) fn credentials_changed(&mut self) {
         for node in Vec::from_iter(self.records.keys().cloned()) {

@@ -1,5 +1,7 @@
 //! Characters that are not seen where they are written.
 
+use std::borrow::Cow;
+
 use unicode_properties::{GeneralCategory, UnicodeGeneralCategory as _};
 
 /// Returns whether `letter` is a control character or is invisible in a terminal.
@@ -24,4 +26,20 @@ pub fn is_hidden(letter: char) -> bool {
             Control | Format | LineSeparator | ParagraphSeparator
         ),
     }
+}
+
+/// Returns `text` with each character escaped for which `is_escaped` returns true.
+#[doc(hidden)]
+pub fn escape_if(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
+    if !text.contains(&is_escaped) {
+        return Cow::Borrowed(text);
+    }
+    let mut shown = String::with_capacity(text.len());
+    for letter in text.chars() {
+        match is_escaped(letter) {
+            true => shown.extend(letter.escape_default()),
+            false => shown.push(letter),
+        }
+    }
+    Cow::Owned(shown)
 }

@@ -14,7 +14,7 @@ mod special;
 mod structs;
 
 pub use exception::{Exception, ExitReason};
-pub use hidden::is_hidden;
+pub use hidden::{escape_if, is_hidden};
 pub use parse::ParseError;
 pub use structs::StructTexts;
 

@@ -40,6 +40,7 @@ impl Driver {
                     let own = self.runtime.name().clone();
                     self.tell(Event::OtherNameForm { node, own });
                 }
+                Action::CallBack(node) => self.membership.turned_away(self.now(), &node),
                 Action::Reconnect => {
                     self.tell(Event::Visible);
                     for peer in self.runtime.peers() {
@@ -81,10 +82,10 @@ impl Driver {
     }
 
     /// Asks a node that discovery has just found, unless this node may already connect to it.
-    pub(super) fn ask_heard(&mut self, node: NodeName) {
+    pub(super) fn ask_discovered(&mut self, node: NodeName) {
         if self.visibility.heard(&node) {
             let (visibility, address) = (self.visibility.clone(), self.address(&node));
-            self.spawn(async move { visibility.ask_heard(&node, address).await });
+            self.spawn(async move { visibility.ask_discovered(&node, address).await });
         }
     }
 }

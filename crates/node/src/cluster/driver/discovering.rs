@@ -170,7 +170,7 @@ impl Driver {
                 Report::Heard(node, _) if is_hidden_node(&node) => {}
                 Report::Heard(node, from) => {
                     self.membership.heard(self.now(), &node, from);
-                    self.ask_heard(node);
+                    self.ask_discovered(node);
                 }
                 Report::Listed(nodes) => self.listed(strategy, nodes),
                 Report::Failed(problem) => self.discovering.failed(strategy, problem),
@@ -210,7 +210,7 @@ impl Driver {
             self.membership.listed(now, &node);
             // Its answer may start this node again under another name, and the grace with it.
             if node.is_long() != self.runtime.name().is_long() {
-                self.ask_heard(node);
+                self.ask_discovered(node);
             }
         }
     }

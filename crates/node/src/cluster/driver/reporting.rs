@@ -9,7 +9,7 @@ use crate::cluster::notice::Notice;
 use crate::gossip::{Gossip, VerdictKind};
 use crate::log;
 use crate::resolve::own_address;
-use crate::term::is_hidden;
+use crate::term::{escape_if, is_hidden};
 use crate::throttle::Throttle;
 
 /// How long discovery may find nobody before that is reported. libcluster's nodes send a heartbeat
@@ -75,11 +75,8 @@ pub(super) fn write(notice: &Notice) {
         return;
     };
     // The line has text from peers, and the subscriber of a program may print it as it is.
-    let escape = |letter: char| match is_hidden(letter) {
-        true => letter.escape_default().to_string(),
-        false => letter.to_string(),
-    };
-    let line: String = notice.to_string().chars().map(escape).collect();
+    let line = notice.to_string();
+    let line = escape_if(&line, is_hidden);
     match notice {
         Notice::Ready { .. }
         | Notice::Nodeup { .. }

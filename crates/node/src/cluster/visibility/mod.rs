@@ -36,7 +36,7 @@ use crate::runtime::{
     DialError, HandshakeFailure, PeerAddress, PeerEvent, PeerInfo, Runtime, WeakRuntime,
 };
 use crate::timer::until;
-use crate::{NodeName, log, task};
+use crate::{NodeName, log};
 
 /// How long a peer may take to answer. Usually that takes milliseconds.
 const ANSWER: Duration = Duration::from_secs(2);
@@ -185,29 +185,15 @@ impl Visibility {
         match timeout(ANSWER, &mut asked).await {
             // The peer can be asked under our own name, but only once its dial has ended.
             Ok(Err(error)) if is_refusal(&error) => {
-                task::spawn(self.clone().call_back(peer.clone(), address));
+                self.update(|state, _| state.call_back(peer));
                 false
             }
             _ => accepts(),
         }
     }
 
-    /// Connects to `peer`, whose dial was refused because it had not been asked. It may not dial
-    /// again.
-    async fn call_back(self: Arc<Self>, peer: NodeName, address: PeerAddress) {
-        pause().await;
-        let connected = async {
-            self.permit(&peer, address).await?;
-            self.running_node(&peer)?.connect(&peer, address).await
-        };
-        tokio::select! {
-            () = self.wait_for(State::is_leaving) => {}
-            connected = connected => log!(debug, %peer, ?connected, "called back"),
-        }
-    }
-
     /// Asks `peer`, which discovery has just found.
-    pub(super) async fn ask_heard(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) {
+    pub(super) async fn ask_discovered(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) {
         // All guests get a heartbeat at the same time.
         sleep(Duration::from_millis(rand::random_range(0..250))).await;
         let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode).await;
@@ -374,7 +360,7 @@ impl Visibility {
         if !is_beam(over, peer).await? {
             return Ok(PeerAnswer::NoBeam);
         }
-        self.met(node.name(), std::slice::from_ref(peer));
+        self.update(|state, _| state.asks(node.name(), peer));
         // A node that is about to change its name must not be admitted under the old one.
         self.wait_for(|state| state.renames_like().is_none()).await;
         self.admission.ask(self, node, over, peer).await
@@ -407,7 +393,7 @@ impl Visibility {
 
     /// Notes that `nodes` restrict guests.
     pub(super) fn restrict(&self, node: &Runtime, nodes: &[NodeName]) {
-        self.update(|state, _| state.restrict(nodes, |it| node.is_connected(it)));
+        self.update(|state, _| state.restrict(nodes, |peer| node.is_connected(peer)));
     }
 
     /// Notes that the connected `peer` restricts guests. Returns what users should hear of it.
@@ -508,7 +494,7 @@ impl Visibility {
         self.state.borrow().why_hidden().is_some()
     }
 
-    /// Returns whether the sender of a heartbeat must be [asked](Visibility::ask_heard).
+    /// Returns whether the sender of a heartbeat must be [asked](Visibility::ask_discovered).
     pub(super) fn heard(&self, node: &NodeName) -> bool {
         self.update(|state, _| state.heard(node))
     }

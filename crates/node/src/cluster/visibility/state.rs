@@ -92,6 +92,8 @@ pub(in crate::cluster) enum Action {
     Reconnect,
     /// Tell the user that this BEAM cannot dial us, because its name has the other form.
     WarnOfForm(NodeName),
+    /// Dial this BEAM. Its own dial was refused because it had not been asked, and may be its last.
+    CallBack(NodeName),
 }
 
 /// The name under which a peer is asked. The connection is hidden in both cases.
@@ -302,6 +304,14 @@ impl State {
         is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
     }
 
+    /// Notes that `beam` has proven the cookie, and is about to be asked. Only the first one decides
+    /// the form of our name: later, it must suit all that are [connected](State::met).
+    pub(super) fn asks(&mut self, own: &NodeName, beam: &NodeName) {
+        if self.form.is_none() {
+            self.met(own, std::slice::from_ref(beam));
+        }
+    }
+
     /// Notes the connected `beams`, which have proven the cookie.
     pub(super) fn met(&mut self, own: &NodeName, beams: &[NodeName]) {
         let is_open = self.config.is_name_open && self.form.is_none();
@@ -349,6 +359,11 @@ impl State {
         if self.refusing.len() < MOST_REFUSALS {
             self.refusing.insert(peer.clone());
         }
+    }
+
+    /// Notes that the dial of `peer` is refused only because it has refused the hidden node.
+    pub(super) fn call_back(&mut self, peer: &NodeName) {
+        self.actions.push_back(Action::CallBack(peer.clone()));
     }
 
     /// Keeps the refusal of a heard `peer` for its first dial.

@@ -209,7 +209,9 @@ impl Ground {
 async fn a_peer_that_has_refused_the_cookie_is_still_asked_when_it_has_ours() {
     for refusals in 1..4 {
         let ground = Ground::new("other", 1).await;
-        let heard = ground.visibility.ask_heard(ground.beam.name(), ground.at);
+        let heard = ground
+            .visibility
+            .ask_discovered(ground.beam.name(), ground.at);
         heard.await;
         for _ in 0..refusals {
             ground.expect_cookie_refused().await;
@@ -251,12 +253,9 @@ async fn a_beam_that_dials_and_refuses_the_hidden_node_is_asked_and_called_back(
     let (beam, cookie) = (ground.beam.name(), Cookie::new(COOKIE));
     ground.beam.set_peer_cookie(ground.own.name(), cookie);
     assert!(!ground.visibility.accepts(beam, ground.at).await);
-    let connected = async {
-        while !ground.own.is_connected(beam) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    timeout(LIMIT, connected).await.expect("it is called back");
+    let order = super::Action::CallBack(beam.clone());
+    assert_eq!(ground.visibility.poll(), Some(order));
+    ground.visibility.permit(beam, ground.at).await.unwrap();
     assert_eq!(ground.answers.turns.load(Ordering::SeqCst), 1);
 }
 

@@ -127,7 +127,7 @@ proptest! {
                         assert!(reason.replace(event.clone()).as_ref() != Some(event));
                     }
                     Action::Reconnect => assert!(reason.take().is_some()),
-                    Action::Explain(_) | Action::WarnOfForm(_) => {}
+                    Action::Explain(_) | Action::WarnOfForm(_) | Action::CallBack(_) => {}
                 }
             }
             assert_eq!(state.why_hidden(), reason.as_ref());
@@ -214,6 +214,7 @@ fn no_name_is_announced_while_a_beam_of_the_other_form_is_connected() {
         (vec![long.clone()], None),
     ] {
         state.met(&own, &beams);
+        state.asks(&own, &name("another"));
         assert_eq!(state.announced(&own), announced, "{beams:?}");
     }
     let actions: Vec<Action> = std::iter::from_fn(|| state.poll(now)).collect();
