@@ -63,7 +63,8 @@ impl Probe {
 
     async fn observe_and_judge(&mut self, interval: Duration) -> Result<Inspection, ProbeError> {
         let mut seen = self.observe(interval).await?;
-        if seen.after.vitals.memory.is_some_and(memory::has_much_other) {
+        let totals = seen.after.vitals.memory;
+        if totals.is_some_and(|totals| memory::is_much(totals.other(), totals)) {
             seen.largest_origin = self.ask(Term::atom("largest_origin")).await?;
         }
         let load = Load::between(self.node.as_str(), &seen.before, &seen.after);

@@ -21,6 +21,39 @@ pub enum ProbeError {
     /// Native code holds the node's schedulers, so that the probe cannot run.
     #[error("native code holds the schedulers of {0}: inspect the whole node to see which")]
     Stalled(NodeName),
+    /// The probe needs a module that the node has not loaded yet, and has waited for it for over
+    /// six seconds.
+    #[error(
+        "the probe waits for {server} on {node} to load a module, as each process does that needs \
+         a new one. {server} is {status} in {function}; unread messages: {messages}"
+    )]
+    #[non_exhaustive]
+    Loading {
+        /// The node.
+        node: NodeName,
+        /// The name of the process that was asked for the module.
+        server: String,
+        /// The status of that process, such as `waiting` or `suspended`.
+        status: String,
+        /// The function in which it is.
+        function: String,
+        /// The number of messages in its mailbox.
+        messages: u64,
+    },
+    /// The probe's own atoms could fill the node's atom table, which would crash the node.
+    #[error(
+        "{node} has {count} of at most {limit} atoms, and crashes when they run out. The probe \
+         would add more, so it was not started: restart the node with a higher +t"
+    )]
+    #[non_exhaustive]
+    AtomLimit {
+        /// The node.
+        node: NodeName,
+        /// The number of its atoms.
+        count: u64,
+        /// The most that it can have.
+        limit: u64,
+    },
     /// The process runs on this other node, and only a probe on that node can answer.
     #[error("the process runs on {}: inspect that node instead", .0.as_str())]
     Elsewhere(Atom),

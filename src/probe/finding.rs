@@ -307,6 +307,10 @@ pub enum Problem {
     Busy {
         /// The number of schedulers that this work would fill.
         schedulers: f64,
+        /// The number of cores that the operating system has given the node meanwhile. It is known
+        /// only on Linux.
+        #[serde(default)]
+        cores: Option<f64>,
         /// The kind with most reductions. It is `None` if that does under 20% of the work.
         processes: Option<Kind>,
         /// The share of the work that this kind does, from 0 to 1.
@@ -345,12 +349,23 @@ pub enum Problem {
         /// Their share of the node's memory, from 0 to 1.
         share: f64,
     },
-    /// An observation: much of the node's memory belongs to no process, table, binary or module.
-    /// That part is at least 100 MB and at least a third of the total.
+    /// An observation: much of the node's memory belongs to no process, table or module that the
+    /// probe has read. That part is at least 100 MB and at least a third of the total.
     #[non_exhaustive]
     OtherMemory {
-        /// See [`Memory::other`](super::Memory::other).
+        /// The sum of [`Memory::other`](super::Memory::other), `binaries` and `processes`.
         bytes: u64,
+        /// The bytes of the binaries without a known holder, such as the buffers of sockets.
+        #[serde(default)]
+        binaries: u64,
+        /// The bytes that the node counts for its processes, but that none of them has, such as
+        /// timers.
+        #[serde(default)]
+        processes: u64,
+        /// The kind of process that owns most ports, if the node has over 50. Here
+        /// [`Group::count`] is the number of ports.
+        #[serde(default)]
+        port_owner: Option<Group>,
         /// The bytes of the persistent terms among them.
         persistent_terms: u64,
         /// The limit of ports. The node allocates about 16 bytes for each when it starts.

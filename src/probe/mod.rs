@@ -3,7 +3,8 @@
 //! This module is what the commands `beamlink inspect`, `top` and `trace` are built on. The node
 //! needs OTP 25 or later, and nothing has to be installed on it. A [`Probe`] sends it Erlang code,
 //! which it evaluates as a [job](crate::otp::job). The node stops that code when the probe is
-//! dropped, or when your program is killed.
+//! dropped, or when your program is killed. Only one small module stays loaded, with the functions
+//! that other processes of the node run for the probe.
 //!
 //! | to find out | use |
 //! |---|---|
@@ -62,6 +63,7 @@ mod finding;
 mod group;
 mod inventory;
 mod load;
+mod loading;
 mod measurements;
 mod name;
 mod nodes;
@@ -134,7 +136,8 @@ fn script(files: &[(&'static str, &'static [u8])], main: &'static [u8]) -> JobBu
 /// dropped.
 ///
 /// Each method fails with [`ProbeError::Rpc`] if the node is gone or takes more than 60 s for an
-/// answer, and with [`ProbeError::Stalled`] if native code holds its schedulers.
+/// answer, with [`ProbeError::Stalled`] if native code holds its schedulers, and with
+/// [`ProbeError::Loading`] if the node does not load a module that the probe needs.
 #[derive(Debug)]
 pub struct Probe {
     runtime: Runtime,
@@ -156,12 +159,13 @@ impl Probe {
     /// Starts a probe on `node`, to which `runtime` must be connected.
     ///
     /// # Errors
-    /// Fails if the node is not a BEAM or is not connected, or if its process table has fewer than
-    /// nine free slots.
+    /// Fails if the node is not a BEAM or is not connected, if its process table has fewer than
+    /// nine free slots, or if it has room for fewer than 3,000 atoms.
     pub async fn start(runtime: &Runtime, node: &NodeName) -> Result<Probe, ProbeError> {
         let (job, stall) = tokio::select! {
             job = start_job(runtime, node) => (Some(job?), None),
             stall = stall::watch(runtime, node) => (None, Some(stall)),
+            error = loading::watch(runtime, node, None) => return Err(error),
         };
         Ok(Probe {
             runtime: runtime.clone(),
@@ -238,9 +242,11 @@ impl Probe {
         }
         if self.stall.is_none() {
             let (runtime, node) = (self.runtime.clone(), self.node.clone());
+            let worker = self.job.as_ref().map(|job| job.worker().clone());
             self.stall = Some(tokio::select! {
                 answer = self.exchange(request) => return error::read(&answer?),
                 stall = stall::watch(&runtime, &node) => stall,
+                error = loading::watch(&runtime, &node, worker) => return Err(error),
             });
         }
         Err(ProbeError::Stalled(self.node.clone()))
@@ -301,8 +307,10 @@ impl Probe {
     }
 }
 
-async fn start_job(runtime: &Runtime, node: &NodeName) -> Result<Job, RpcError> {
-    let files: [(_, &[u8]); 15] = [
+async fn start_job(runtime: &Runtime, node: &NodeName) -> Result<Job, ProbeError> {
+    loading::check_atoms(runtime, node).await?;
+    let files: [(_, &[u8]); 16] = [
+        ("CallbacksFile", include_bytes!("script/callbacks.etf")),
         ("CommonFile", include_bytes!("script/common.etf")),
         ("StacksFile", include_bytes!("script/stacks.etf")),
         ("VitalsFile", include_bytes!("script/vitals.etf")),
@@ -323,7 +331,7 @@ async fn start_job(runtime: &Runtime, node: &NodeName) -> Result<Job, RpcError> 
         .bind("Most", MOST)
         .bind("LargestProcess", 8_000_000)
         .bind("LargestValue", 1_000_000);
-    job.start(runtime, node).await
+    Ok(job.start(runtime, node).await?)
 }
 
 fn request(name: &'static str, argument: Term) -> Term {

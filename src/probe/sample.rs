@@ -29,6 +29,10 @@ pub(super) struct Sample {
     pub(super) kinds: Vec<Kind>,
     /// For the kinds, one process in this many was read.
     pub(super) step: u64,
+    /// The bytes of the heaps of all processes.
+    pub(super) heaps: u64,
+    /// The bytes of the binaries that they refer to. A shared binary counts for each.
+    pub(super) binaries_of_heaps: u64,
     /// In bytes.
     pub(super) persistent_terms: u64,
     pub(super) running: Vec<Group>,
@@ -71,6 +75,21 @@ impl Sample {
     pub(super) fn binaries_outside_tables(&self) -> Option<u64> {
         let in_tables = self.tables.iter().filter_map(|it| it.binaries);
         Some(in_tables.fold(self.vitals.memory?.binary, u64::saturating_sub))
+    }
+
+    /// Returns the bytes that the node counts for its processes, but that none of them has.
+    pub(super) fn outside_processes(&self) -> u64 {
+        // The kinds may be estimates, but include what large processes have outside of their heaps.
+        let in_kinds = self.kinds.iter().map(|kind| kind.memory);
+        let explained = in_kinds.fold(0, u64::saturating_add).max(self.heaps);
+        let all = self.vitals.memory.map_or(0, |memory| memory.processes);
+        all.saturating_sub(explained)
+    }
+
+    /// Returns the bytes of the binaries that no process and no table is known to keep alive.
+    pub(super) fn binaries_without_holder(&self) -> u64 {
+        let outside_tables = self.binaries_outside_tables().unwrap_or(0);
+        outside_tables.saturating_sub(self.binaries_of_heaps)
     }
 
     /// Returns the share of the time in which each scheduler worked, for each of the three pools.
@@ -136,6 +155,8 @@ pub(super) struct Vitals {
 #[derive(Debug, Deserialize)]
 pub(super) struct System {
     pub(super) descriptors: (u64, u64),
+    /// In milliseconds.
+    pub(super) cpu_time: Option<u64>,
     pub(super) resident: Option<u64>,
     pub(super) container_memory: Option<(u64, u64)>,
     pub(super) machine_memory: Option<(u64, u64)>,

@@ -213,6 +213,16 @@ const OBSERVED: &[(&str, &str, Values)] = &[
         "memory",
         &[("/processes/name", "Fixture.Incident.hold/0")],
     ),
+    (
+        ":socket_buffers",
+        "other_memory",
+        &[("/port_owner/name", "client_pool"), ("/remedy", "lower")],
+    ),
+    (
+        ":timers",
+        "other_memory",
+        &[("/remedy", "cancel the timers")],
+    ),
     (":long_poll", "queue", &[("/queue/server/name", "news")]),
     (":long_call", "blocked", &[("/process/name", "importer")]),
     (

@@ -193,7 +193,7 @@ fn five_commands_cost_a_caller_what_one_does() {
         ground.beam.wait_until(watchers, "5", LIMIT);
         let five = cost(ground);
         assert!(
-            one < alone + 320 && five < one + 25,
+            one < alone + 40 && five < one + 25,
             "{alone}, {one}, {five}"
         );
         ground.beam.value(":logger.error(\"for all\")");

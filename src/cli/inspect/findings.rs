@@ -100,7 +100,7 @@ pub(super) fn describe(
         paragraphs.push(foreign::line(&see_doctor(&load.node, targets)).into_owned());
     }
     if let ([], [first, others @ ..]) = (&findings[..], &observations[..]) {
-        let which = if others.is_empty() { "" } else { ", the first" };
+        let which = if others.is_empty() { "" } else { ", chiefly" };
         verdict += &format!("{which}: {}", foreign::line(&briefly(first, targets)));
     }
     // A terminal shows the end, so the gravest comes last.

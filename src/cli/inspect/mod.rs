@@ -163,8 +163,8 @@ pub(crate) async fn noting_silence<T>(visitor: &Visitor, work: impl Future<Outpu
         }
         console::note(format_args!(
             "{} has accepted our connection, but has run no code for {} s: it is overloaded, \
-             frozen, or stuck in native code. `top -H` on its host shows whether its threads are \
-             busy. Still waiting",
+             frozen, or stuck in native code, or its code_server is blocked. `top -H` on its host \
+             shows whether its threads are busy. Still waiting",
             visitor.peer(),
             SILENCE.as_secs()
         ));

@@ -27,8 +27,8 @@ pub(super) async fn note_progress(
             (sent, progress.answers)
         };
         console::note(format_args!(
-            "{node} is slow: after {} s it has sent {sent}, and answered {answers} of about 17 \
-             requests. Still waiting",
+            "{node} is slow: after {} s it has sent {sent}, and answered {answers} requests. \
+             Still waiting",
             begin.elapsed().as_secs()
         ));
     }

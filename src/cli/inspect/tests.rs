@@ -70,7 +70,7 @@ fn a_printed_command_has_the_address_and_the_flags() {
 fn names_stay_text_and_the_last_line_names_the_first_observation() {
     let (text, _, status) = describe(vec![inspection(9, json!([]))], None);
     assert!(!text.contains('\x1b') && status == Exit::Done);
-    let last = "No findings, 9 observations, the first: Crashes (name\\u{1b}[2J0). Inspected: a@h";
+    let last = "No findings, 9 observations, chiefly: Crashes (name\\u{1b}[2J0). Inspected: a@h";
     assert!(text.ends_with(last), "{text}");
 }
 

@@ -82,7 +82,9 @@ impl Command for LogsArgs {
         let wanted = Level::ALL
             .into_iter()
             .filter(|level| Some(*level) >= self.level);
-        let job = JobBuilder::from(Script::new(include_bytes!("watch.etf")))
+        let script = Script::new(include_bytes!("watch.etf"));
+        let callbacks = Script::new(include_bytes!("callbacks.etf"));
+        let job = JobBuilder::from(script.import("CallbacksFile", callbacks))
             .bind("TextCode", logger::text_script())
             .bind(
                 "Wanted",

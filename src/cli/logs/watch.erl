@@ -1,6 +1,6 @@
 % Sends `ready`, and then {Level, Microseconds, Pid, Metadata, Text} for each log event of the
 % Wanted levels. Returns a warning if it must be started again. TextCode is logger/text.erl of the
-% library.
+% library, and CallbacksFile what callbacks.erl exports.
 %
 % All commands that watch this node share one primary filter, so a log call costs the same however
 % many watch. It sends each event to the hub, which passes it on to those that keep up. A handler
@@ -9,20 +9,8 @@
 %
 % It is a job, so it gets Send, Sender, Receive, Dropped and OnExit (see beamlink::otp::job).
 
-% This runs in the process that logs. Each variable and each call would cost it 40 reductions.
-% It admits 256 KiB until the hub has emptied its mailbox, and counts further events by level.
-Filter = fun(Event, _) ->
-    catch case ets:update_counter(beamlink_logs_v1, bytes, erlang:external_size(Event)) < 262144 of
-        true ->
-            beamlink_logs_v1 ! Event;
-        false ->
-            case erlang:external_size(Event) < 65536 of
-                true -> ets:update_counter(beamlink_logs_v1, map_get(level, Event), 1);
-                false -> (ets:lookup_element(beamlink_logs_v1, shorten, 2))(Event)
-            end
-    end,
-    ignore
-end,
+#{admit_large := AdmitLarge, change_filters := ChangeFilters, filter := Filter} = CallbacksFile,
+
 Text = fun(Event) -> erl_eval:expr(TextCode, #{'Event' => Event}, none, none, value) end,
 % Other values could be of any size, or have fields that Inspect hides.
 Metadata = fun(Meta) ->
@@ -32,29 +20,21 @@ Metadata = fun(Meta) ->
              is_atom(Value) orelse is_number(Value) orelse is_binary(Value), Value =/= nil,
              erlang:external_size(Pair) < 300]
 end,
-% The process that logs formats an event which is too large to copy, as it does for any handler.
-Shorten = fun(#{level := Level, meta := Meta} = Event) ->
+Format = fun(#{meta := Meta} = Event) ->
     Kept = maps:merge(maps:with([time, pid], Meta), maps:from_list(Metadata(Meta))),
-    Refund = {2, 16384 - erlang:external_size(Event), 0, 0},
-    case ets:update_counter(beamlink_logs_v1, bytes, Refund) < 262144 of
-        true -> beamlink_logs_v1 ! Event#{msg := {string, Text(Event)}, meta := Kept};
-        false -> ets:update_counter(beamlink_logs_v1, Level, 1)
-    end
+    Event#{msg := {string, Text(Event)}, meta := Kept}
+end,
+% The hub formats large events, so that they fill nobody's window. That runs the node's own code.
+Shorten = fun(Events) ->
+    process_flag(priority, normal),
+    Short = [try true = erlang:external_size(Event) >= 65536, Format(Event) catch _:_ -> Event end
+             || Event <- Events],
+    process_flag(priority, high),
+    Short
 end,
 
-% add_primary_filter/2 would put ours before the node's own filters, which may hide secrets.
-% Inside the logger process, no other change can come between reading and writing. The filter is
-% added only while there is a hub, and removed only if there is none.
 SetFilter = fun(Ours, Leaving) ->
-    Change = fun(State) ->
-        whereis(beamlink_logs_v1) =:= Leaving andalso unregister(beamlink_logs_v1),
-        {ok, #{filters := Filters} = Config} = logger_config:get(logger, primary),
-        Changed = lists:keydelete(beamlink_logs, 1, Filters) ++ Ours,
-        is_pid(whereis(beamlink_logs_v1)) =:= (Ours =/= []) andalso Changed =/= Filters
-            andalso logger_config:set(logger, primary, Config#{filters := Changed}),
-        State
-    end,
-    sys:replace_state(logger, Change, infinity)
+    sys:replace_state(logger, ChangeFilters(Ours, Leaving), infinity)
 end,
 
 Levels = [debug, info, notice, warning, error, critical, alert, emergency],
@@ -70,7 +50,11 @@ Serve = fun
     Serve(Before) ->
         garbage_collect(),
         timer:sleep(1),
-        {Events, Others} = lists:partition(fun erlang:is_map/1, Receive(1000000)),
+        {Admitted, Others} = lists:partition(fun erlang:is_map/1, Receive(1000000)),
+        Events = case erlang:external_size(Admitted) < 262144 of
+            true -> Admitted;
+            false -> Shorten(Admitted)
+        end,
         Watchers = lists:foldl(Update, Before, Others),
         [Pass(Selected) || {_, Selection, Pass, _} <- maps:values(Watchers),
                            [_ | _] = Selected <- [ets:match_spec_run(Events, Selection)]],
@@ -88,7 +72,8 @@ end,
 Hub = fun(First) ->
     process_flag(priority, high),
     ets:new(beamlink_logs_v1, [named_table, public, {write_concurrency, true}]),
-    ets:insert(beamlink_logs_v1, [{shorten, Shorten} | [{Key, 0} || Key <- [bytes | Levels]]]),
+    Shared = [{shorten, AdmitLarge}, {format, Format}],
+    ets:insert(beamlink_logs_v1, Shared ++ [{Key, 0} || Key <- [bytes | Levels]]),
     Serve(Update(First, #{})),
     ets:delete(beamlink_logs_v1),
     SetFilter([], self())

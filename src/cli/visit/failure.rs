@@ -219,7 +219,9 @@ impl From<ProbeError> for Failure {
                 Failure::remote("the node cannot evaluate code, because it is not a BEAM")
             }
             ProbeError::Rpc(error) => error.into(),
-            ProbeError::Silent(_) | ProbeError::Stalled(_) => Failure::new(Exit::Timeout, error),
+            ProbeError::Silent(_) | ProbeError::Stalled(_) | ProbeError::Loading { .. } => {
+                Failure::new(Exit::Timeout, error)
+            }
             error => Failure::remote(error),
         }
     }

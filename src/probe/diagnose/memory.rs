@@ -7,7 +7,7 @@ use crate::probe::group::Group;
 use crate::probe::load::{Load, Table};
 use crate::probe::measurements::{Measurements, Reading};
 use crate::probe::name::{ProcessRef, function, process_ref};
-use crate::probe::sample;
+use crate::probe::sample::{self, Sample};
 use crate::term::Term;
 
 /// A holder is large only with this share of the node's memory, so at most five are.
@@ -160,18 +160,28 @@ fn table(seen: &Measurements, read: &sample::Table, binaries: Option<f64>) -> Op
     })
 }
 
-pub(super) fn has_much_other(memory: sample::Memory) -> bool {
-    memory.other() >= (memory.total / 3).max(MUCH_OTHER_MEMORY)
+/// Returns whether so many bytes are too many to leave unexplained.
+pub(super) fn is_much(bytes: u64, memory: sample::Memory) -> bool {
+    bytes >= (memory.total / 3).max(MUCH_OTHER_MEMORY)
 }
 
 fn other(seen: &Measurements, load: &Load) -> Option<Problem> {
     let memory = load.memory?;
+    // The totals are read before the processes, so one sample misses a holder that exits meanwhile.
+    let in_both = |part: fn(&Sample) -> u64| part(&seen.before).min(part(&seen.after));
+    let binaries = in_both(Sample::binaries_without_holder);
+    let processes = in_both(Sample::outside_processes);
+    let bytes = [binaries, processes].into_iter();
+    let bytes = bytes.fold(memory.other(), u64::saturating_add);
     let origin = seen.largest_origin.as_ref();
     let origin = origin.filter(|(_, bytes)| is_large(seen, *bytes));
-    has_much_other(memory).then(|| Problem::OtherMemory {
+    is_much(bytes, memory).then(|| Problem::OtherMemory {
         origin: origin.map(|(name, _)| name.as_str().to_owned()),
         origin_bytes: origin.map_or(0, |it| it.1),
-        bytes: memory.other(),
+        bytes,
+        binaries,
+        processes,
+        port_owner: load.account.port_owners.first().cloned(),
         persistent_terms: load.account.persistent_terms,
         port_limit: load.port_table.limit,
     })

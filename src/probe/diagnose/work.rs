@@ -84,7 +84,7 @@ pub(super) fn judge(seen: &Measurements, load: &Load) -> Vec<Judged> {
         .filter(|share| *share >= OFTEN_THROTTLED);
     let throttled = throttled.map(|share| Problem::Throttled { share });
     let waits = load.account.work.iter().filter_map(long_wait);
-    let busy = busy(load).or_else(|| busy_process(seen, load));
+    let busy = busy(seen, load).or_else(|| busy_process(seen, load));
     let observations = busy.into_iter().chain(throttled).chain(waits);
     let failing = load.account.errors.iter().filter_map(|it| errors(load, it));
     let judged = findings.chain(observations.map(|it| (it, false)));
@@ -285,7 +285,7 @@ pub(super) fn schedulers(load: &Load, pool: &str, is_stuck: bool) -> Problem {
 }
 
 /// A process that never waits fills one scheduler, but may move between several.
-fn busy(load: &Load) -> Option<Problem> {
+fn busy(seen: &Measurements, load: &Load) -> Option<Problem> {
     let schedulers: f64 = load.schedulers.iter().sum();
     let (account, kind) = (&load.account, busiest(load).into_iter().next());
     let mut shares = load
@@ -297,8 +297,12 @@ fn busy(load: &Load) -> Option<Problem> {
         || account
             .exited_share
             .is_some_and(|it| it * schedulers >= SPINNING);
+    let cpu_times = [&seen.before, &seen.after].map(|sample| sample.system.value()?.cpu_time);
+    let cpu_millis = cpu_times[1].zip(cpu_times[0]);
+    let cpu_millis = cpu_millis.and_then(|(after, before)| after.checked_sub(before));
     (schedulers >= SPINNING && (is_full(load) || spins)).then(|| Problem::Busy {
         schedulers,
+        cores: cpu_millis.map(|millis| millis as f64 / 1000.0 / load.interval_seconds),
         share: account.share_of_work(kind.as_ref().map_or(0, |it| it.reductions_per_second)),
         processes: kind,
         exited_share: account.exited_share,

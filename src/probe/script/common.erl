@@ -335,17 +335,6 @@ KindOf = fun(Pid) ->
         {Call, _} -> Call
     end
 end,
-% Adds the names in a label to a kind: its atoms, and strings such as "MyApp.Worker". Its other
-% parts usually identify one process.
-WithLabel = fun(Kind, Label) ->
-    IsName = fun
-        (Part) when is_binary(Part), byte_size(Part) =< 100 ->
-            re:run(Part, "^[A-Z]\\w*(\\.[A-Z]\\w*)+$") =/= nomatch;
-        (Part) -> is_atom(Part) andalso Part =/= undefined andalso Part =/= nil
-    end,
-    Parts = if tuple_size(Label) =< 8 -> tuple_to_list(Label); true -> [Label] end,
-    case lists:filter(IsName, Parts) of [] -> Kind; Names -> {labelled, Kind, Names} end
-end,
 % Returns whether a process is the worker of a probe, which may be that of another command.
 IsProbe = fun(Pid) ->
     process_info(Pid, [priority, initial_call])
@@ -390,13 +379,6 @@ Resolve = fun(Node, Name) ->
     Pid
 end,
 
-% Returns a system message that makes a behaviour run Read(State), and leaves the state as it is.
-% A copy of the state would lose its sharing, and could be any multiple of the process's memory.
-StateRequest = fun(Tag, Read) ->
-    {system, {self(), Tag}, {replace_state, fun(State) -> throw({read, Read(State)}) end}}
-end,
-ReadReply = fun({error, {callback_failed, _, {throw, {read, Value}}}}) -> Value end,
-
 % Returns the bytes of the binaries that a process refers to. The estimate of the garbage collector
 % counts a binary once for each reference, and the exact list is as long as the heap allows.
 EstimateBinaries = fun(Pid) ->
@@ -423,8 +405,6 @@ end,
   greatest => Greatest, has_keys => HasKeys, identify => Identify, in_batches => InBatches,
   initial_call => InitialCall, is_probe => IsProbe, is_supervisor => IsSupervisor,
   kind_of => KindOf, local_pids => LocalPids, look_up_each => LookUpEach, millis => Millis,
-  name_of => NameOf, read_reply => ReadReply, resolve => Resolve, select => Select,
-  sizes_of => SizesOf, skip => Skip, spawners => Spawners, spread => Spread,
-  state_request => StateRequest, subset => Subset, take_skipped => TakeSkipped, thin => Thin,
-  'try' => Try, with_few_links => WithFewLinks, with_label => WithLabel, within => Within,
-  yield => Yield}.
+  name_of => NameOf, resolve => Resolve, select => Select, sizes_of => SizesOf, skip => Skip,
+  spawners => Spawners, spread => Spread, subset => Subset, take_skipped => TakeSkipped,
+  thin => Thin, 'try' => Try, with_few_links => WithFewLinks, within => Within, yield => Yield}.

@@ -1,13 +1,14 @@
 % Sums up processes by their kind: their initial call and their label. account.rs has the types.
 %
 % It is given these variables:
-%   CommonFile  what common.erl exports
-%   StacksFile  what stacks.erl exports
+%   CommonFile     what common.erl exports
+%   CallbacksFile  what callbacks.erl exports
+%   StacksFile     what stacks.erl exports
 
 #{ask_each := AskEach, ask_sizes := AskSizes, by_key := ByKey, collect := Collect, column := Column,
   each := Each, fold_parts := FoldParts, greatest := Greatest, has_keys := HasKeys,
-  kind_of := KindOf, select := Select, spawners := Spawners, spread := Spread,
-  with_label := WithLabel} = CommonFile,
+  kind_of := KindOf, select := Select, spawners := Spawners, spread := Spread} = CommonFile,
+#{with_label := WithLabel} = CallbacksFile,
 #{group := DescribeGroup, innermost := Innermost, largest_groups := LargestGroups,
   origin_of := OriginOf} = StacksFile,
 

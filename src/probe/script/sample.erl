@@ -71,17 +71,17 @@ KeepGreatest = fun(Rows, {Position, Zero, Top}) ->
     {Position, Zero, if Great =:= [] -> Top; true -> Greatest(Most, Position, Great ++ Top) end}
 end,
 % Returns the rows of the processes that are among the Most greatest in some column, those of one
-% process in Step, and the words of all heaps.
+% process in Step, and the words of all heaps and of the binaries that they refer to.
 Scan = fun(Pids, Number, Step) ->
-    Add = fun(Part, {Tops, Picked, Words}) ->
+    Add = fun(Part, {Tops, Picked, Words, Binaries}) ->
         Rows = MeasurePart(Part, Number),
         {[KeepGreatest(Rows, Top) || Top <- Tops], Thin(Column(1, Rows), Rows, Step) ++ Picked,
-         Words + lists:sum(Column(2, Rows))}
+         Words + lists:sum(Column(2, Rows)), Binaries + lists:sum(Column(5, Rows))}
     end,
     Empty = [{2, 0, []}, {3, 0, []}, {4, 0, []}, {5, 0, []}, {6, false, []}],
-    {AllTops, AllPicked, AllWords} = FoldParts(Add, {Empty, [], 0}, Pids),
+    {AllTops, AllPicked, AllWords, AllBinaries} = FoldParts(Add, {Empty, [], 0, 0}, Pids),
     ets:select_delete(Known, ets:fun2ms(fun({_, _, Seen, _}) -> Seen < Number end)),
-    {lists:append(Column(3, AllTops)), AllPicked, AllWords}
+    {lists:append(Column(3, AllTops)), AllPicked, AllWords, AllBinaries}
 end,
 % Monitors, links and messages can lie outside of the heap. Only `memory` counts them, and it wakes
 % each process. Returns the five largest processes.
@@ -248,9 +248,9 @@ TakeSample = fun({Counts, Waited}) ->
     Dirty = lists:sum(lists:sublist(lists:reverse(RunQueues), 2)),
     Pids = processes() -- [self(), Guard, get(watcher)],
     Step = 1 + length(Pids) div 4000,
-    {Leading, Picked, Words} = Scan(Pids, Number, Step),
-    Unexplained = AllProcesses - 2 * (Words * WordSize + 800 * length(Pids)),
-    Largest = if Unexplained > 100000000 -> ScanMemory(Pids); true -> [] end,
+    {Leading, Picked, Words, BinaryWords} = Scan(Pids, Number, Step),
+    Heaps = Words * WordSize + 800 * length(Pids),
+    Largest = if AllProcesses - 2 * Heaps > 100000000 -> ScanMemory(Pids); true -> [] end,
     Others = [{Pid, 0, 0, 0, 0, false} || Pid <- maps:keys(Waited) ++ Largest],
     Processes = Collect(fun(Row) -> DescribeProcess(Row, Waited) end,
                         lists:ukeysort(1, Leading ++ Others)),
@@ -273,6 +273,8 @@ TakeSample = fun({Counts, Waited}) ->
         processes => Processes,
         kinds => ReadKinds(Processes, Picked, Step),
         step => Step,
+        heaps => Heaps,
+        binaries_of_heaps => BinaryWords * WordSize,
         persistent_terms => map_get(memory, persistent_term:info()),
         running => if Dirty > 0 -> FindRunning(Pids); true -> [] end,
         port_owners => case erlang:system_info(port_count) of

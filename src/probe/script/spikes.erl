@@ -3,13 +3,15 @@
 % the worker may be busy for longer than the spike lasts.
 %
 % It is given these variables:
-%   CommonFile  what common.erl exports
-%   StacksFile  what stacks.erl exports
-%   SampleFile  what sample.erl exports
-%   Send        sends a list of terms to the client
+%   CommonFile     what common.erl exports
+%   CallbacksFile  what callbacks.erl exports
+%   StacksFile     what stacks.erl exports
+%   SampleFile     what sample.erl exports
+%   Send           sends a list of terms to the client
 
 #{ask := Ask, at_exit := AtExit, frames := Frames, is_probe := IsProbe, kind_of := KindOf,
-  millis := Millis, 'try' := Try, with_label := WithLabel, has_keys := HasKeys} = CommonFile,
+  millis := Millis, 'try' := Try, has_keys := HasKeys} = CommonFile,
+#{with_label := WithLabel} = CallbacksFile,
 #{innermost := Innermost} = StacksFile,
 #{find_holder := FindHolder} = SampleFile,
 
@@ -98,8 +100,10 @@ ReportRise = fun ReportRise(Rise, Usual, Attempts) ->
             Send([{spike, #{event => binaries, amount => Rise, group => Nobody}}])
     end
 end,
-% The VM has no event for binaries, so this reads their total ten times a second, and pauses after a
-% spike. Usual follows a rise of Least within ten seconds, and a fall at once.
+% The VM has no event for binaries, so this reads their total again and again, and pauses after a
+% spike. Each reading wakes each scheduler, so a node with many is read less often. Usual follows a
+% rise of Least within ten seconds, and a fall at once.
+Period = max(100, 50 * erlang:system_info(schedulers)),
 PollBinaries = fun(Least, Usual) ->
     Now = erlang:memory(binary),
     case Now - Usual of
@@ -107,7 +111,9 @@ PollBinaries = fun(Least, Usual) ->
             erlang:send_after(2000, self(), {poll, Least, Now}),
             Search = fun() -> put(yielded, Millis()), ReportRise(Rise, Usual, 4) end,
             spawn_link(fun() -> Try(Search) end);
-        _ -> erlang:send_after(100, self(), {poll, Least, min(Now, Usual + Least div 100)})
+        _ ->
+            Followed = min(Now, Usual + Least * Period div 10000),
+            erlang:send_after(Period, self(), {poll, Least, Followed})
     end
 end,
 % Counts something in the current second, and returns its count.

@@ -1,20 +1,19 @@
 % Finds supervision trees and crash loops. tree.rs and measurements.rs have the types.
 %
 % It is given these variables:
-%   CommonFile    what common.erl exports
-%   KindsFile     what kinds.erl exports
-%   FailuresFile  what failures.erl exports
-%   WaitsFile     what waits.erl exports
-%   SampleFile    what sample.erl exports
+%   CommonFile     what common.erl exports
+%   KindsFile      what kinds.erl exports
+%   CallbacksFile  what callbacks.erl exports
+%   WaitsFile      what waits.erl exports
+%   SampleFile     what sample.erl exports
 
 #{ask := Ask, ask_each := AskEach, collect := Collect, column := Column, fold_parts := FoldParts,
   greatest := Greatest, identify := Identify, is_supervisor := IsSupervisor, millis := Millis,
-  read_reply := ReadReply, select := Select, state_request := StateRequest, 'try' := Try,
-  initial_call := InitialCall, skip := Skip, take_skipped := TakeSkipped,
-  in_batches := InBatches, local_pids := LocalPids, subset := Subset, ask_memory := AskMemory,
-  look_up_each := LookUpEach, yield := Yield} = CommonFile,
+  select := Select, 'try' := Try, initial_call := InitialCall, skip := Skip,
+  take_skipped := TakeSkipped, in_batches := InBatches, local_pids := LocalPids, subset := Subset,
+  ask_memory := AskMemory, look_up_each := LookUpEach, yield := Yield} = CommonFile,
 #{kinds_of := KindsOf} = KindsFile,
-#{callee_of := CalleeOf} = FailuresFile,
+#{ask_restarts := AskRestarts, callee_of := CalleeOf, read_reply := ReadReply} = CallbacksFile,
 #{describe_activity := DescribeActivity} = WaitsFile,
 #{active := Active, known := Known} = SampleFile,
 
@@ -78,62 +77,17 @@ FindRoots = fun() ->
     lists:sort(FoldParts(Add, [], processes()))
 end,
 
-% Returns {Id, Pid} of the children that a supervisor with this state may restart.
-RestartedChildren = fun
-    (#{children := Children}) ->
-        Select(maps:to_list(Children), ets:fun2ms(fun
-            ({Pid, {{Module, _, _}, Restart, _, _, _}}) when Restart =/= temporary -> {Module, Pid};
-            ({Pid, {restarting, {{Module, _, _}, Restart, _, _, _}}}) when Restart =/= temporary ->
-                {Module, Pid}
-        end));
-    (State) when element(3, State) =:= simple_one_for_one ->
-        [{Id, restarting} || Id <- element(1, element(4, State))];
-    (State) ->
-        % The record of a child begins with its pid, id, start function and restart type.
-        Select(maps:values(element(2, element(4, State))), ets:fun2ms(
-            fun(Child) when element(5, Child) =/= temporary, element(2, Child) =/= undefined ->
-                {element(3, Child), element(2, Child)}
-            end))
-end,
-% Only its state tells a restart from a start that somebody has asked for. This runs in the
-% supervisor. It returns nil unless there was a restart after Since, and two within a minute and
-% within the supervisor's own period. OTP 28 remembers older ones.
-ReadRestarts = fun(Whole, Since) ->
-    % A ConsumerSupervisor is a GenStage.
-    State = case Whole of #{'__struct__' := 'Elixir.GenStage', state := Own} -> Own; _ -> Whole end,
-    {Times, Period} = case State of
-        #{restarts := List, max_seconds := Seconds} -> {List, Seconds};
-        _ -> {element(8, State), element(7, State)}
-    end,
-    Now = erlang:monotonic_time(second),
-    case Times of
-        [Last, Previous | _] when Last >= Since, Previous >= Now - 60,
-                                  Previous >= Last - Period ->
-            Recent = Select(Times, ets:fun2ms(fun(Time) when Time >= Now - 60 -> Time end)),
-            {length(Recent), Now - lists:min(Recent) + 1, RestartedChildren(State)};
-        _ when is_list(Times) -> nil
-    end
-end,
-% The evaluation leaves about 100 kB of garbage in a supervisor, which may not collect for hours. A
-% large one does not notice that much, and collecting it would copy its whole heap.
-CleanUp = fun(Pid) ->
-    Try(fun() ->
-        map_get(total_heap_size, Ask(Pid, [total_heap_size])) < 250000
-            andalso garbage_collect(Pid, [{async, ignored}])
-    end)
-end,
 % Asks 20 supervisors at a time, because one in a child's `init` answers only after that, and asks
 % no further one after six seconds. Returns {Pid, Restarts} of those in a crash loop, {Pid,
 % unreadable} of those with an unknown kind of state, and those that have not answered within six
 % seconds.
 AskSupervisors = fun(Supervisors, Since) ->
     {Tag, Deadline} = {make_ref(), Millis() + 6000},
-    Read = fun(State) -> ReadRestarts(State, Since) end,
     (fun
         Await(Loops, Open, [Pid | Rest], Timer) when map_size(Open) < 20 ->
             case Millis() < Deadline of
                 true ->
-                    Pid ! StateRequest({Tag, Pid}, Read),
+                    AskRestarts(Pid, {Tag, Pid}, Since),
                     erlang:cancel_timer(Timer),
                     Await(Loops, Open#{Pid => monitor(process, Pid)}, Rest,
                           erlang:start_timer(6000, self(), Tag));
@@ -145,12 +99,10 @@ AskSupervisors = fun(Supervisors, Since) ->
             receive
                 {{Tag, Pid}, Reply} when is_map_key(Pid, Open) ->
                     demonitor(map_get(Pid, Open), [flush]),
-                    CleanUp(Pid),
                     Restarts = try ReadReply(Reply) catch error:_ -> unreadable end,
                     Found = [{Pid, Restarts} || Restarts =/= nil],
                     Await(Found ++ Loops, maps:remove(Pid, Open), Rest, Timer);
                 {'DOWN', _, _, Pid, _} -> Await(Loops, maps:remove(Pid, Open), Rest, Timer);
-                {garbage_collect, _, _} -> Await(Loops, Open, Rest, Timer);
                 {timeout, Timer, _} ->
                     Rest =/= [] andalso Skip(many_supervisors),
                     lists:foreach(fun erlang:demonitor/1, maps:values(Open)),

@@ -20,6 +20,13 @@ Capture = fun(Path, Pattern) ->
 end,
 Number = fun(Path, Key) -> binary_to_integer(Capture(Path, ["^", Key, "\\s*(\\d+)"])) end,
 
+% Returns the ms of CPU time that the node has had. statistics(runtime) would reset the count "since
+% the last call", which other tools may read.
+CpuTime = fun() ->
+    Ticks = Capture("/proc/self/stat", ".*\\)(?: \\S+){11} (\\d+ \\d+)"),
+    10 * lists:sum(lists:map(fun erlang:binary_to_integer/1, binary:split(Ticks, <<" ">>)))
+end,
+
 % Since Linux 6.2, the size of the directory is the number of its entries.
 CountDescriptors = fun() ->
     Limit = proplists:get_value(max_fds, lists:flatten(erlang:system_info(check_io))),
@@ -99,6 +106,7 @@ end,
 ReadSystem = fun() ->
     Within(2000, [], fun() ->
         #{descriptors => CountDescriptors(),
+          cpu_time => Try(CpuTime),
           backlogs => ReadBacklogs(),
           resident => Try(fun() -> 1024 * Number("/proc/self/status", "VmRSS:") end),
           container_memory => Tightest(ContainerMemory, Cgroups("memory")),

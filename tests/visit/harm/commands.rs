@@ -6,6 +6,8 @@ use std::ops::Add;
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Budget {
     pub(super) cpu_millis: i64,
+    /// The CPU time for each log event.
+    pub(super) event_micros: i64,
     pub(super) peak_bytes: i64,
     pub(super) hold_millis: i64,
 }
@@ -17,6 +19,7 @@ impl Add for Budget {
     fn add(self, other: Budget) -> Budget {
         Budget {
             cpu_millis: self.cpu_millis + other.cpu_millis,
+            event_micros: self.event_micros + other.event_micros,
             peak_bytes: self.peak_bytes + other.peak_bytes,
             hold_millis: self.hold_millis.max(other.hold_millis),
         }
@@ -29,6 +32,8 @@ struct Cost {
     name: &'static str,
     /// In milliseconds and microseconds.
     cpu: (i64, i64),
+    /// The CPU time for each log event.
+    event_micros: i64,
     /// In megabytes and bytes.
     peak: (i64, i64),
     hold_millis: i64,
@@ -37,24 +42,42 @@ struct Cost {
 const INSPECT: Cost = Cost {
     name: "`inspect`, and each inspection of `--watch`",
     cpu: (1500, 40),
+    event_micros: 50,
     peak: (60, 300),
     hold_millis: 300,
 };
 const TOP: Cost = Cost {
     name: "`top`, for two samples",
     cpu: (600, 30),
+    event_micros: 50,
     peak: (60, 300),
     hold_millis: 300,
 };
 const TRACE: Cost = Cost {
     name: "`trace`, of a rare call",
     cpu: (300, 10),
+    event_micros: 0,
     peak: (20, 200),
     hold_millis: 100,
 };
-const OTHERS: Cost = Cost {
-    name: "`logs` of a quiet node, and `doctor`",
+const LOGS: Cost = Cost {
+    name: "`logs`",
     cpu: (300, 0),
+    event_micros: 300,
+    peak: (20, 0),
+    hold_millis: 100,
+};
+const RPC: Cost = Cost {
+    name: "`rpc` that prints, besides your code",
+    cpu: (600, 10),
+    event_micros: 50,
+    peak: (20, 200),
+    hold_millis: 100,
+};
+const DOCTOR: Cost = Cost {
+    name: "`doctor`",
+    cpu: (300, 0),
+    event_micros: 0,
     peak: (20, 0),
     hold_millis: 100,
 };
@@ -81,13 +104,23 @@ const fn command(words: &'static str, proof: &'static str, cost: Cost, times: i6
 
 /// The cheap ones come first, because the node may still clean up when the next one begins.
 pub(super) const COMMANDS: [Command; 6] = [
-    command("logs NODE --level info --count 10", "at work", OTHERS, 1),
-    command("doctor NODE --only nodes", "app@localhost", OTHERS, 1),
+    command("logs NODE --level info --count 10", "] ", LOGS, 1),
+    command("doctor NODE --only nodes", "app@localhost", DOCTOR, 1),
     command("top NODE --delay 1s", "Schedulers", TOP, 1),
     command("trace NODE Fixture.Extreme.work", "work/1", TRACE, 1),
     command("inspect NODE --interval 1s", "Account of", INSPECT, 1),
     command("inspect NODE --watch --interval 1s", "watching", INSPECT, 2),
 ];
+
+/// The commands that have a logger filter, for long enough to meet many processes that log.
+pub(super) const FOLLOWERS: [Command; 5] = [
+    command("logs NODE --count 3000", "upstream", LOGS, 1),
+    command(PRINTS, "30", RPC, 1),
+    COMMANDS[2],
+    COMMANDS[4],
+    COMMANDS[5],
+];
+const PRINTS: &str = "rpc NODE Enum.each(1..30,&{IO.puts(&1),Process.sleep(100)})";
 
 impl Command {
     /// Returns its budget on a node with this many processes and tables, of whose dictionaries the
@@ -97,6 +130,7 @@ impl Command {
         let is_probe = self.words.starts_with("inspect") || self.words.starts_with("top");
         Budget {
             cpu_millis: self.times * (cpu.0 + cpu.1 * size / 1000),
+            event_micros: self.cost.event_micros,
             peak_bytes: peak.0 * 1_000_000 + peak.1 * size + i64::from(is_probe) * copied_bytes,
             hold_millis: self.cost.hold_millis,
         }
@@ -110,14 +144,14 @@ fn the_manual_states_these_costs() {
         0 => format!("{fixed} {large}"),
         _ => format!("{fixed} {large} + {each} {small} × N"),
     };
-    for cost in [INSPECT, TOP, TRACE, OTHERS] {
+    for cost in [INSPECT, TOP, TRACE, LOGS, RPC, DOCTOR] {
         let (cpu, peak) = (
             cell(cost.cpu, ("ms", "µs")),
             cell(cost.peak, ("MB", "bytes")),
         );
         let row = format!(
-            "| {} | {cpu} | {peak} | {} ms |",
-            cost.name, cost.hold_millis
+            "| {} | {cpu} | {} µs | {peak} | {} ms |",
+            cost.name, cost.event_micros, cost.hold_millis
         );
         assert!(manual.contains(&row), "docs/PROBING.md lacks {row}");
     }

@@ -4,6 +4,7 @@
 
 mod commands;
 mod growth;
+mod otp_servers;
 mod quota;
 mod starved;
 mod twins;
@@ -15,7 +16,7 @@ use interop::{AskError, Otp};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use self::commands::{Budget, COMMANDS, Command};
+use self::commands::{Budget, COMMANDS, Command, FOLLOWERS};
 use self::twins::Twins;
 use crate::harness::{on_ground, pick};
 use crate::visit::ground::{LIMIT, PEER, Said, Target, signal, with_each};
@@ -51,9 +52,41 @@ harm_runs!(
 );
 
 #[test]
+#[ignore = "long"]
+fn errors_and_heap_limits() {
+    for extreme in ["errors", "heap_limits"] {
+        harm_run(extreme, &FOLLOWERS, ROUNDS);
+    }
+}
+
+#[test]
 #[ignore = "system"]
 fn inspections_do_not_enlarge_supervisors() {
     harm_run("supervisors", &[COMMANDS[4]; 2], 0);
+}
+
+#[test]
+#[ignore = "system"]
+fn following_the_log_does_not_enlarge_processes_that_log() {
+    harm_run("errors", &FOLLOWERS, 0);
+}
+
+#[test]
+#[ignore = "system"]
+fn following_the_log_kills_no_process_with_a_heap_limit() {
+    harm_run("heap_limits", &FOLLOWERS, 0);
+}
+
+#[test]
+#[ignore = "system"]
+fn an_inspection_does_not_copy_very_many_links() {
+    harm_run("links", &[COMMANDS[4]], 0);
+}
+
+#[test]
+#[ignore = "system"]
+fn an_inspection_does_not_measure_a_huge_mailbox() {
+    harm_run("mailbox", &[COMMANDS[4]], 0);
 }
 
 #[test]

@@ -18,7 +18,14 @@ struct Reading {
     peak_bytes: i64,
     cpu_millis: i64,
     hold_millis: i64,
+    events: i64,
 }
+
+/// An initial call, the number of its processes, the words of their heaps and of the largest.
+type Heaps = (String, i64, i64, i64);
+
+/// A heap may have so many words more than its twin, which is one step of a small heap's growth.
+const HEAP_STEP: i64 = 4000;
 
 pub(super) struct Twins {
     _quotas: Vec<Quota>,
@@ -43,13 +50,34 @@ fn settings(options: BeamOptions<'static>) -> BeamOptions<'static> {
 
 fn read(node: &mut BeamNode) -> Result<Reading, AskError> {
     let figures = node.ask("Fixture.Meter.read()")?;
-    let [bytes, peak_bytes, cpu_millis, hold_millis] = serde_json::from_str(&figures).unwrap();
+    let [bytes, peak_bytes, cpu_millis, hold_millis, events] =
+        serde_json::from_str(&figures).unwrap();
     Ok(Reading {
         bytes,
         peak_bytes,
         cpu_millis,
         hold_millis,
+        events,
     })
+}
+
+fn heaps(node: &mut BeamNode) -> Result<Vec<Heaps>, AskError> {
+    Ok(serde_json::from_str(&node.ask("Fixture.Extreme.heaps()")?).unwrap())
+}
+
+/// Describes the kinds of process that have lost members, or are larger than on the twin. Equal
+/// processes can differ by an old heap, because they collect their garbage at other moments.
+fn changed_kinds(own: &[Heaps], twin: &[Heaps]) -> Vec<String> {
+    let compare = |expected @ (kind, count, sum, largest): &Heaps| {
+        let found = own.iter().find(|heaps| heaps.0 == *kind);
+        let is_same = found.is_some_and(|(_, own_count, own_sum, own_largest)| {
+            let is_as_small = *own_largest <= 2 * largest + HEAP_STEP
+                && *own_sum <= sum + sum / 4 + largest + HEAP_STEP;
+            own_count >= count && is_as_small
+        });
+        (!is_same).then(|| format!("{found:?}, but the twin has {expected:?}"))
+    };
+    twin.iter().filter_map(compare).collect()
 }
 
 impl Twins {
@@ -108,20 +136,23 @@ impl Twins {
             own.peak_bytes - twin.peak_bytes,
             own.hold_millis - twin.hold_millis,
         );
+        let events = own.events - own_before.events;
         self.peak_budget = self.peak_budget.max(budget.peak_bytes);
         // The same work does not take two nodes the same time.
-        let cpu_budget = budget.cpu_millis + twin_cpu / 2;
+        let cpu_budget = budget.cpu_millis + events * budget.event_micros / 1000 + twin_cpu / 2;
         let (peak_mb, budget_mb) = (peak / 1_000_000, self.peak_budget / 1_000_000);
         let text = format!(
-            "CPU {cpu} of {cpu_budget} ms, peak {peak_mb} of {budget_mb} MB, hold {hold} of {} ms",
+            "CPU {cpu} of {cpu_budget} ms, peak {peak_mb} of {budget_mb} MB, hold {hold} of {} ms, \
+             {events} log events",
             budget.hold_millis
         );
         let is_within = cpu <= cpu_budget && peak <= self.peak_budget && hold <= budget.hold_millis;
         Ok((text, is_within))
     }
 
-    /// Returns the memory of both nodes, and whether the visited one has at most 10 MB or 5% more.
-    /// After a trace session, the VM's own cleaner keeps its heap for a minute.
+    /// Returns the memory of both nodes, and whether the visited one has at most 10 MB or 5% more,
+    /// and the same processes with the same heaps. After a trace session, the VM's own cleaner
+    /// keeps its heap for a minute.
     pub(super) fn compare_memory(&mut self) -> Result<(String, bool), AskError> {
         let begin = Instant::now();
         loop {
@@ -129,10 +160,12 @@ impl Twins {
                 read(&mut self.visited.beam)?.bytes,
                 read(&mut self.twin)?.bytes,
             );
-            let is_within = own - twin <= (twin / 20).max(10_000_000);
+            let (own_heaps, twin_heaps) = (heaps(&mut self.visited.beam)?, heaps(&mut self.twin)?);
+            let changed = changed_kinds(&own_heaps, &twin_heaps);
+            let is_within = own - twin <= (twin / 20).max(10_000_000) && changed.is_empty();
             if is_within || begin.elapsed() > Duration::from_secs(70) {
                 let text = format!("{} MB, the twin {} MB", own / 1_000_000, twin / 1_000_000);
-                return Ok((text, is_within));
+                return Ok(([vec![text], changed].concat().join("; "), is_within));
             }
             std::thread::sleep(Duration::from_millis(500));
         }

@@ -1,6 +1,6 @@
 //! Runs Erlang code on a peer with time and memory limits, and cleans up afterwards.
 //!
-//! The peer needs OTP 25 or later. It interprets the code, so no beamlink module is loaded there. A
+//! The peer needs OTP 25 or later. It interprets the code, so the job loads no module there. A
 //! job uses two processes on the peer: a *worker* that runs the code, and a *guard* that never
 //! waits for this node. The guard kills the worker and cleans up when the [`Job`] is stopped or
 //! dropped, when it times out, or when the connection is lost.
@@ -268,6 +268,12 @@ impl Job {
     /// the job if items cannot be decoded.
     pub async fn next(&mut self) -> Result<Report, RpcError> {
         self.reports.recv().await.unwrap_or_else(|| Err(gone()))
+    }
+
+    /// Returns the process that runs the code.
+    #[doc(hidden)]
+    pub fn worker(&self) -> &Pid {
+        &self.remote.worker
     }
 
     /// Sends a message to the worker, without waiting.

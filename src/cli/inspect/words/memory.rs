@@ -94,7 +94,10 @@ impl Here<'_> {
 
     pub(super) fn other_memory(&self, problem: &Problem) -> Option<Parts> {
         let Problem::OtherMemory {
-            bytes: other,
+            bytes: all,
+            binaries,
+            processes,
+            port_owner,
             persistent_terms,
             port_limit,
             origin,
@@ -104,7 +107,28 @@ impl Here<'_> {
         else {
             return None;
         };
-        let (cause, remedy) = if *persistent_terms > other / 2 {
+        let other = all.saturating_sub(*binaries).saturating_sub(*processes);
+        let (cause, remedy) = if *binaries > other.max(*processes) {
+            let cause = format!(
+                "{} are binaries, which the buffers of sockets, unread messages, persistent terms \
+                 or tables that were not read may hold",
+                bytes(*binaries)
+            );
+            let remedy = match port_owner {
+                Some(_) => "lower the option `buffer` of the sockets, or close idle ones",
+                None => {
+                    "look for large persistent terms, long mailboxes, private tables and \
+                         sockets with a large `buffer`"
+                }
+            };
+            (cause, remedy)
+        } else if *processes > other {
+            let cause = format!(
+                "{} count as memory of processes, as timers, monitors and the process table do",
+                bytes(*processes)
+            );
+            (cause, "cancel the timers and monitors that are not needed")
+        } else if *persistent_terms > other / 2 {
             let cause = format!("{} are persistent terms", bytes(*persistent_terms));
             (cause, "erase those that are no longer needed")
         } else if let Some(origin) = origin {
@@ -118,11 +142,14 @@ impl Here<'_> {
             let cause = format!("most is the table for up to {port_limit} ports");
             (cause, "restart with a lower limit, such as +Q 65536")
         } else {
-            let cause = "NIFs, drivers or the buffers of ports may hold it".to_owned();
+            let cause = "NIFs, drivers, the buffers of ports or monitors may hold it".to_owned();
             (cause, COMPARE)
         };
-        let seen = format!("{} belong to no process or table: {cause}", bytes(*other));
-        Some(("Much memory", vec![seen], remedy.to_owned()))
+        let head = format!("{} belong to no process or table: {cause}", bytes(*all));
+        let owner = port_owner.as_ref().filter(|_| *binaries > all / 3);
+        let owner = owner.map(|owner| format!("{} ports belong to {}", owner.count, owner.name));
+        let seen = [head].into_iter().chain(owner).collect();
+        Some(("Much memory", seen, remedy.to_owned()))
     }
 
     pub(super) fn unused_memory(&self, problem: &Problem) -> Option<Parts> {

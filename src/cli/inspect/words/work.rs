@@ -73,6 +73,7 @@ impl Here<'_> {
     pub(super) fn busy(&self, problem: &Problem) -> Option<Parts> {
         let Problem::Busy {
             schedulers,
+            cores,
             processes,
             share,
             exited_share,
@@ -88,6 +89,13 @@ impl Here<'_> {
             head += &format!("; {} of the work is by {}", percent(*share), group(most));
         }
         let mut seen = vec![head];
+        // A scheduler also counts as busy while the operating system does not run its thread.
+        if let Some(cores) = cores.filter(|cores| *cores < schedulers / 2.0) {
+            seen.push(format!(
+                "it got only {} of a core: check the load of its host, and its CPU quota",
+                percent(cores)
+            ));
+        }
         seen.extend(hot_functions(work));
         match exited_share.filter(|it| *it >= 0.1) {
             Some(share) => seen.push(format!(

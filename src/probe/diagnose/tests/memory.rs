@@ -33,6 +33,33 @@ fn memory_outside_of_processes_and_tables_is_observed() {
     assert_eq!(judged(grow), ["", "other_memory"]);
 }
 
+/// The buffers of sockets count as binaries, and timers as processes.
+#[test]
+fn binaries_and_memory_of_processes_need_a_holder() {
+    // Megabytes of the node's processes and binaries, of all heaps and of their binaries.
+    let quiet = [90, 0, 90, 0];
+    let cases = [
+        ([90, 400, 90, 0], [90, 400, 90, 0], "other_memory"),
+        ([400, 0, 90, 0], [400, 0, 90, 0], "other_memory"),
+        ([150, 60, 90, 0], [150, 60, 90, 0], "other_memory"),
+        ([90, 400, 90, 390], [90, 400, 90, 390], ""),
+        ([400, 0, 390, 0], [400, 0, 390, 0], ""),
+        (quiet, [400, 400, 90, 0], ""),
+    ];
+    for (before, after, expected) in cases {
+        let verdict = judged(|seen| {
+            for (sample, figures) in [(&mut seen.before, before), (&mut seen.after, after)] {
+                let [processes, binary, heaps, held] = figures.map(|mb: u64| mb * 1_000_000);
+                let memory = sample.vitals.memory.as_mut().unwrap();
+                (memory.processes, memory.binary) = (processes, binary);
+                memory.total = processes + binary + 10_000_000;
+                (sample.heaps, sample.binaries_of_heaps) = (heaps, held);
+            }
+        });
+        assert_eq!(verdict, ["", expected], "{before:?}, {after:?}");
+    }
+}
+
 #[test]
 fn growth_predicts_nothing_far_below_a_limit() {
     let growing = |count: u64| {

@@ -1,5 +1,5 @@
 //! Code that a peer runs beside a guard, which kills it and cleans up if we go away or its time is
-//! over. Nothing is installed on the peer: it evaluates `guarded/worker.erl` and `guard.erl`.
+//! over. The peer evaluates `guarded/worker.erl` and `guard.erl`.
 
 use std::time::{Duration, Instant};
 
@@ -84,7 +84,10 @@ pub(in crate::otp) async fn run(
     work: Term,
 ) -> Result<Term, RpcError> {
     let millis = i64::try_from(limit.min(LONGEST).as_millis()).unwrap_or(0);
-    let output = leader.map(|_| Script::new(include_bytes!("guarded/output.etf")));
+    let output = leader.map(|_| {
+        let filter = Script::new(include_bytes!("guarded/callbacks.etf"));
+        Script::new(include_bytes!("guarded/output.etf")).import("Filter", filter)
+    });
     let mut request = Script::new(include_bytes!("guarded/worker.etf"))
         .bind(
             "GuardCode",

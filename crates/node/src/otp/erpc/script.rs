@@ -5,6 +5,9 @@
 //! lies its parsed form, a `.etf` file that `scripts/parse-erlang.escript` generates, so a call
 //! takes one round trip. A brief script [runs](Script::run) as one call. One that may take long or
 //! must clean up becomes a [job](crate::otp::job::JobBuilder), by `From`.
+//!
+//! Evaluated code must not run in a process of the application, whose heap it would enlarge. Such
+//! funs are in a file `callbacks.erl`, whose `.etf` file loads them as a small compiled module.
 
 use bytes::Bytes;
 

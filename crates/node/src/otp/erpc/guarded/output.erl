@@ -3,31 +3,14 @@
 %
 % `{stream, Pid}' moves Pid from Leader to this process, until output stops for a few seconds.
 % `stop' or the exit of Guard stops it. guard.erl defines Counters, FilterId, RemoveFilter and Find.
+% Filter is what callbacks.erl returns.
 begin
     Self = self(),
     monitor(process, Guard),
     Send = fun(Message) -> erlang:send(Leader, Message, [noconnect]) end,
 
-    % The logger sends an event to the node of its group leader, and a filter keeps that up. Each
-    % log call of the node copies and interprets the filter, so its rare part is a shared binary.
-    Forward = term_to_binary(fun(#{meta := Old, level := Level, msg := Msg} = Event) ->
-        Meta = Old#{gl := Leader},
-        Request = case Msg of
-            {string, Said} -> {log, Level, Said, Meta};
-            {report, Said} -> {log, Level, Said, Meta};
-            {Format, Arguments} -> {log, Level, Format, Arguments, Meta}
-        end,
-        erlang:send({logger_proxy, node(Leader)}, Request, [noconnect]),
-        Event#{meta := Meta}
-    end),
-    Filter = fun(E, _) ->
-        case Self == erlang:map_get(gl, erlang:map_get(meta, E)) of
-            false -> ignore;
-            true -> (binary_to_term(Forward))(E)
-        end
-    end,
     AddFilter = fun AddFilter(Number) ->
-        case logger:add_primary_filter(FilterId(Number), {Filter, none}) of
+        case logger:add_primary_filter(FilterId(Number), {Filter, {Self, Leader}}) of
             ok -> atomics:put(Counters, 3, Number);
             {error, {already_exist, _}} -> AddFilter(Number + 1)
         end

@@ -1,0 +1,46 @@
+% The code of watch.erl that runs in other processes than its own. This file is compiled, because
+% evaluated code would enlarge their heaps. The table and the hub are named beamlink_logs_v1.
+
+% This runs in the process that logs. It admits 256 KiB until the hub has emptied its mailbox, and
+% counts further events by level. The hub may be that of another version, so its table says what
+% becomes of a large event.
+Filter = fun(#{level := Level} = Event, _) ->
+    Size = (catch erlang:external_size(Event)),
+    catch case ets:update_counter(beamlink_logs_v1, bytes, Size) < 262144 of
+        true -> beamlink_logs_v1 ! Event;
+        false when Size < 65536 -> ets:update_counter(beamlink_logs_v1, Level, 1);
+        false -> (ets:lookup_element(beamlink_logs_v1, shorten, 2))(Event)
+    end,
+    ignore
+end,
+% A large event counts as 16 KiB, because it is shortened. If its copy would be large too, the
+% process that logs formats it, as it does for any handler. That evaluates code, so a process with a
+% heap limit only counts it.
+AdmitLarge = fun(#{level := Level} = Event) ->
+    Refund = {2, 16384 - erlang:external_size(Event), 0, 0},
+    HasRoom = ets:update_counter(beamlink_logs_v1, bytes, Refund) < 262144,
+    case {HasRoom andalso erts_debug:flat_size(Event), process_info(self(), max_heap_size)} of
+        {Words, _} when HasRoom, Words < 65536 -> beamlink_logs_v1 ! Event;
+        {_, {_, #{size := 0}}} when HasRoom ->
+            beamlink_logs_v1 ! (ets:lookup_element(beamlink_logs_v1, format, 2))(Event);
+        _ -> ets:update_counter(beamlink_logs_v1, Level, 1)
+    end
+end,
+
+% Returns a fun for sys:replace_state/2. Inside the logger process, no other change can come between
+% reading and writing. Ours are added only while there is a hub, and removed only if there is none.
+% add_primary_filter/2 would put them before the node's own filters, which may hide secrets, and
+% logger_config:set/3 would copy the keys of all persistent terms to the logger's heap.
+ChangeFilters = fun(Ours, Leaving) ->
+    fun(State) ->
+        whereis(beamlink_logs_v1) =:= Leaving andalso unregister(beamlink_logs_v1),
+        {ok, #{filters := Filters} = Config} = logger_config:get(logger, primary),
+        Changed = Config#{filters := lists:keydelete(beamlink_logs, 1, Filters) ++ Ours},
+        is_pid(whereis(beamlink_logs_v1)) =:= (Ours =/= [])
+            andalso (ets:update_element(logger, '$primary_config$', {2, Changed})
+                     orelse logger_config:set(logger, primary, Changed)),
+        State
+    end
+end,
+
+#{admit_large => AdmitLarge, change_filters => ChangeFilters, filter => Filter}.

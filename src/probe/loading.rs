@@ -1,0 +1,137 @@
+//! What the probe needs to load its code: free atoms, and a code server that answers.
+//!
+//! A script may need both itself, so these checks call only built-in functions.
+
+use std::time::Duration;
+
+use serde::de::DeserializeOwned;
+
+use super::name::name;
+use super::{ProbeError, error};
+use crate::NodeName;
+use crate::otp::erpc::{self, Request, RpcError};
+use crate::runtime::Runtime;
+use crate::term::{Atom, Pid, Term};
+
+/// The first visit creates up to about 2,000 atoms, and a node without a free one crashes.
+const NEEDED_ATOMS: u64 = 3000;
+
+/// How long the node may take for one call. A job may take as long to start.
+const CALL_LIMIT: Duration = Duration::from_secs(30);
+
+/// The time between two looks.
+const PERIOD: Duration = Duration::from_secs(3);
+
+/// The probe gives up after so many looks at the same wait.
+const LOOKS: u32 = 3;
+
+/// Our own looks cost a waiting process fewer reductions than this.
+const REDUCTIONS_OF_LOOKS: u64 = 20;
+
+/// The servers that load modules. Their clients wait in the module of the same name.
+const SERVERS: [&str; 2] = ["code_server", "erl_prim_loader"];
+
+async fn call<T: DeserializeOwned>(
+    runtime: &Runtime,
+    node: &NodeName,
+    function: &'static str,
+    arguments: Vec<Term>,
+) -> Result<T, ProbeError> {
+    let request = Request::of(node, ("erlang", function), arguments);
+    error::read(&erpc::call(runtime, request.timeout(CALL_LIMIT)).await?)
+}
+
+/// Fails if the atoms of the probe could fill the node's table.
+pub(super) async fn check_atoms(runtime: &Runtime, node: &NodeName) -> Result<(), ProbeError> {
+    let ask = |item| call::<u64>(runtime, node, "system_info", vec![Term::atom(item)]);
+    match tokio::try_join!(ask("atom_limit"), ask("atom_count")) {
+        Ok((limit, count)) if limit.saturating_sub(count) < NEEDED_ATOMS => {
+            Err(ProbeError::AtomLimit {
+                node: node.clone(),
+                count,
+                limit,
+            })
+        }
+        Err(error @ ProbeError::Rpc(RpcError::Timeout(_))) => Err(error),
+        // The start of the job explains any other failure better.
+        _ => Ok(()),
+    }
+}
+
+/// One look at a process.
+struct Look {
+    function: (Atom, Atom, u8),
+    status: Atom,
+    messages: u64,
+    reductions: u64,
+}
+
+async fn look(runtime: &Runtime, node: &NodeName, pid: Pid) -> Option<Look> {
+    let items = [
+        "current_function",
+        "status",
+        "message_queue_len",
+        "reductions",
+    ];
+    let arguments = vec![pid.into(), Term::list(items.map(Term::atom))];
+    let answer: Term = call(runtime, node, "process_info", arguments).await.ok()?;
+    let value = |index: usize| answer.as_list()?.get(index)?.as_tuple()?.get(1);
+    Some(Look {
+        function: error::read(value(0)?).ok()?,
+        status: error::read(value(1)?).ok()?,
+        messages: error::read(value(2)?).ok()?,
+        reductions: error::read(value(3)?).ok()?,
+    })
+}
+
+async fn look_at_server(runtime: &Runtime, node: &NodeName, server: &'static str) -> Option<Look> {
+    let pid = call(runtime, node, "whereis", vec![Term::atom(server)]).await;
+    look(runtime, node, pid.ok()?).await
+}
+
+/// Returns the server that the probe waits for, and reductions that rise if the probe gets on.
+async fn find_wait(
+    runtime: &Runtime,
+    node: &NodeName,
+    worker: Option<&Pid>,
+) -> Option<(&'static str, u64)> {
+    if let Some(worker) = worker {
+        let own = look(runtime, node, worker.clone()).await?;
+        let is_called = |server: &&str| *server == own.function.0.as_str();
+        return Some((SERVERS.into_iter().find(is_called)?, own.reductions));
+    }
+    // A job that has not started has no pid yet, so the code server stands for it.
+    let server = look_at_server(runtime, node, SERVERS[0]).await?;
+    let is_idle = server.messages == 0 && server.function.0.as_str() == SERVERS[0];
+    let is_ready = matches!(server.status.as_str(), "running" | "runnable");
+    (!is_idle && !is_ready).then_some((SERVERS[0], server.reductions))
+}
+
+/// Waits until the probe has waited for one module for some seconds. `worker` is its process.
+pub(super) async fn watch(runtime: &Runtime, node: &NodeName, worker: Option<Pid>) -> ProbeError {
+    let (mut looks, mut first_reductions) = (0, 0);
+    loop {
+        tokio::time::sleep(PERIOD).await;
+        let Some((server, reductions)) = find_wait(runtime, node, worker.as_ref()).await else {
+            looks = 0;
+            continue;
+        };
+        if looks == 0 || reductions.abs_diff(first_reductions) >= REDUCTIONS_OF_LOOKS {
+            (looks, first_reductions) = (0, reductions);
+        }
+        looks += 1;
+        if looks >= LOOKS
+            && let Some(seen) = look_at_server(runtime, node, server).await
+        {
+            let (module, function, arity) = seen.function;
+            let function = Term::tuple([module.into(), function.into(), i64::from(arity).into()]);
+            return ProbeError::Loading {
+                node: node.clone(),
+                server: server.to_owned(),
+                status: seen.status.as_str().to_owned(),
+                function: name(&function),
+                messages: seen.messages,
+            };
+        }
+    }
+}
