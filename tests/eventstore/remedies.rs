@@ -27,7 +27,9 @@ fn each_remedy_works_without_a_restart() {
 
 /// Returns the commands of a finding, in the order of their steps.
 pub(crate) fn commands(finding: &Value) -> Vec<&str> {
-    let steps = ["command", "export", "delete", "join", "wait", "import"];
+    let steps = [
+        "command", "export", "delete", "join", "wait", "import", "compare",
+    ];
     let values = steps
         .iter()
         .flat_map(|step| match &finding["evidence"][step] {
@@ -41,10 +43,6 @@ pub(crate) fn commands(finding: &Value) -> Vec<&str> {
 #[track_caller]
 fn follow(ground: &mut OpenStore, codes: &[&str]) {
     let directory = tempfile::tempdir().unwrap();
-    for member in &ground.cluster.members {
-        let left_over = format!("split-reg_gh-{}.events", member.name());
-        std::fs::write(directory.path().join(left_over), "of an earlier repair").unwrap();
-    }
     let node = ground.cluster.members[0].name().to_owned();
     for code in codes {
         let doctor = format!("beamlink doctor {node} --only exesdb --json");

@@ -109,8 +109,21 @@ fn two_and_one(ground: &mut OpenStore) {
     }
     follow(ground, &directory, &finding, "export");
     ground.cluster.members.pop().unwrap().kill9();
+    // A second attempt at the rescue renames a file in this way, and no import names it then.
+    let file = directory
+        .path()
+        .join("split-reg_gh-ex_esdb2@localhost.events");
+    let kept = file.with_added_extension("kept-1");
+    std::fs::rename(&file, &kept).unwrap();
+    let compare = finding["evidence"]["compare"].as_str().unwrap();
+    for _ in 0..2 {
+        let said = run(ground, &directory, compare, 17);
+        assert!(said.contains("lacks 3 records of split-"), "{said}");
+    }
+    std::fs::copy(&kept, &file).unwrap();
     for _ in 0..2 {
         follow(ground, &directory, &finding, "import");
+        run(ground, &directory, compare, 0);
     }
     let streams = ground.run(ground.store.streams()).unwrap();
     let streams = Vec::from_iter(streams.keys().map(|stream| ground.ids(stream)));

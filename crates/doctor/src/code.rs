@@ -751,16 +751,16 @@ codes! {
     }
     SplitBrain = "split-brain", ExEsdb, Fault {
         title: "A store is split",
-        means: "each side accepts its own writes, and a node deletes its replica when it stops",
-        remedy: "start and stop no node for now, because a node that is alone on its side also \
-            deletes its replica when any visible node arrives. Stop the applications that write, \
-            and run the commands that the doctor prints, in their order, each only if the last one \
-            has succeeded. If nodes are not connected, repair the network before the join \
-            commands. Keep the exported files: until the import, they are the only copy of the \
-            deleted replicas",
+        means: "each side accepts its own writes. A node deletes its replica when it stops, and a \
+            node that is alone on its side also does so when any visible node arrives",
+        remedy: "stop the applications that write, start and stop no node, and run the commands \
+            that the doctor prints in their order, each only if the last one has succeeded. If one \
+            fails, run the doctor again in the same directory, and keep the exported files until \
+            `compare` has succeeded",
         more: "Nodes that name each other as members are one side. The largest side with a leader \
-            stays, and of equal ones a side with events. If two sides have different events in one \
-            stream, the import keeps both: see docs/BACKUP.md.",
+            stays, and of equal ones a side with events. If the sides are not connected, repair \
+            the network after the exports. If two sides have different events in one stream, the \
+            import keeps both: see docs/BACKUP.md.",
     }
     DiskFull = "disk-full", ExEsdb, Fault {
         title: "The disk of a store is full",
@@ -837,13 +837,14 @@ codes! {
     }
     StoreStarting = "store-starting", ExEsdb, Hint {
         title: "A node is still joining its store",
-        means: "the store is one replica short, and stopping a node now loses another",
+        means: "the store is one replica short, or soon will be, and stopping a node now loses \
+            another",
         remedy: "stop no other node until `beamlink validate NODE --replicas N --wait 120` \
             succeeds, where N is the number of nodes with the store",
-        more: "ExESDB joins after EX_ESDB_TIMEOUT (10 s), and then copies the store, which takes \
-            longer the larger it is. A node that has not joined the others after 30 s, or has \
-            events of its own, is a fault. A copy has no time limit: if it does not end, read what \
-            ra has logged on that node.",
+        more: "ExESDB joins after EX_ESDB_TIMEOUT (10 s), even if it kept its replica through a \
+            crash, and then copies the store, which takes longer the larger it is. A node that has \
+            not joined the others after 30 s, or has events of its own, is a fault. A copy has no \
+            time limit: if it does not end, read what ra has logged on that node.",
     }
     ClusterMonitorCrashes = "cluster-monitor-crashes", ExEsdb, Hint {
         title: "Nodes that come and go can erase ExESDB's store",

@@ -1,4 +1,4 @@
-//! `beamlink events export` and `beamlink events import`.
+//! `beamlink events export`, `import` and `compare`.
 
 use std::cell::Cell;
 use std::fs::File;
@@ -222,6 +222,41 @@ impl Import {
             _ => "",
         };
         Failure::usage(format!("{}: {error}{stored}{advice}", self.name()))
+    }
+}
+
+#[derive(clap::Args)]
+pub(super) struct Compare {
+    /// Files of `events export`
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+}
+
+impl Action for Compare {
+    async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
+        let mut lacking = Vec::new();
+        for path in &self.files {
+            let name = path.display();
+            let file = File::open(path)
+                .map_err(|error| Failure::usage(format!("cannot open {name}: {error}")))?;
+            match store.backup().count_missing(file).await {
+                Ok(0) => {}
+                Ok(count) => lacking.push(format!("{} of {name}", of(count, "record"))),
+                Err(BackupError::Format(error)) => {
+                    return Err(Failure::usage(format!("{name}: {error}")));
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        let (name, files) = (store.name(), self.files.len());
+        if !lacking.is_empty() {
+            return Err(Failure::remote(format!(
+                "{name} lacks {}; `beamlink events import FILE --keep-both` stores them",
+                lacking.join(", and ")
+            )));
+        }
+        let text = format!("{name} has all that is in {}", of(files as u64, "file"));
+        Ok(Answer::new(text, json!({"store": name, "files": files})))
     }
 }
 

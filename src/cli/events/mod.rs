@@ -54,6 +54,10 @@ enum Subcommand {
     /// The import skips records that the store has already, and never overwrites one. Run it again
     /// to continue after an interruption.
     Import(With<backup::Import>),
+    /// Check that the store has all events and snapshots of these exports
+    ///
+    /// It changes nothing, and exits with 17 if one is missing.
+    Compare(With<backup::Compare>),
 }
 
 // The arguments of one command, and those that all have. clap would show a doc comment as help.
@@ -85,6 +89,7 @@ pub(crate) fn run(args: EventsArgs) -> Exit {
         Subcommand::Health(args) => run_action(args),
         Subcommand::Export(args) => run_action(args),
         Subcommand::Import(args) => run_action(args),
+        Subcommand::Compare(args) => run_action(args),
     }
 }
 

@@ -73,7 +73,8 @@ pub enum StoreError {
     /// store that it is going to join.
     #[error(
         "{node} is the only member of its store, and may delete it to join {}, where no store runs \
-         or nobody answers; run `beamlink doctor`, and stop no node",
+         or nobody answers; run `beamlink doctor`, and stop no node. If those nodes are gone for \
+         good, open the store again",
         listed(.others)
     )]
     Alone {

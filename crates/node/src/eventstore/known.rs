@@ -36,6 +36,8 @@ pub(super) struct Known {
     pub(super) members: BTreeSet<NodeName>,
     /// The servers that ran the store when it last had a leader.
     trusted: Vec<Term>,
+    /// Whether the store had only one member then, and no larger one has been seen since.
+    had_one_member: bool,
     last: Survey,
 }
 
@@ -48,7 +50,9 @@ impl Known {
             let servers = side.nodes.iter().filter_map(|node| self.server(node));
             self.trusted = servers.collect();
             self.members.clear();
+            self.had_one_member = true;
         }
+        self.had_one_member &= health.members.len() <= 1;
         (self.members).extend(health.members.iter().map(|it| it.node.clone()));
         health
     }
@@ -70,7 +74,11 @@ impl Known {
         // a frozen application node must not stop a store that has events.
         let is_empty = !views.values().any(|view| view.has_events);
         let suspects = (suspects.iter()).filter(|node| is_empty || views.contains_key(node));
-        let others = BTreeSet::from_iter(suspects.chain(&self.members));
+        // The only node of a store is replaced when its container is. Its successor is trusted once
+        // it has events, because a member that restarts behind a partition has none.
+        let is_replaced = self.had_one_member && !is_empty;
+        let is_missed = |node: &&NodeName| !is_replaced || self.last.suspects.contains(node);
+        let others = BTreeSet::from_iter(suspects.chain(self.members.iter().filter(is_missed)));
         let others = Vec::from_iter(others.into_iter().filter(|it| !is_member(it)).cloned());
         let is_doubtful = |node: &mut NodeName| {
             let is_trusted = (self.server(node)).is_some_and(|it| self.trusted.contains(&it));
@@ -145,6 +153,11 @@ mod tests {
             // The other member has left for good, and then the only one restarts.
             (&["a1ab b1ab", "a1a"], Ok('a')),
             (&["a1ab b1ab", "a1a", "a2a"], Ok('a')),
+            // The only node is replaced by one with another name, which then gets the events.
+            (&["a1a!", "", "b1b"], Err("a")),
+            (&["a1a!", "", "b1b", "b1b!"], Ok('b')),
+            (&["a1a!", "a b1b!"], Err("a")),
+            (&["a1a!", "a1abc", "c2c!"], Err("ab")),
             // A member restarts behind a partition.
             (&["a1abc b1abc c1abc", "c2c", "c2c!"], Err("ab")),
             (&["a1abc b1abc c1abc", "c2c", "a1ab b1ab c2c"], Ok('a')),

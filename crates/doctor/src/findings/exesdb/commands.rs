@@ -68,11 +68,14 @@ pub(super) fn remove(store: &str, node: &NodeName, gone: &NodeName) -> String {
     rpc(node, &code)
 }
 
-/// Deletes the replica on `node`, but only after it has been exported a moment before.
-/// `khepri_cluster:reset/1` would wait forever without a leader.
-pub(super) fn delete(store: &str, node: &NodeName) -> String {
-    let (export, store) = (export(store, node), atom(store));
-    let code = format!(":ok = :ra.force_delete_server(:khepri, {{{store}, node()}})");
+/// Deletes the replica on `node`, but only after it has been exported a moment before, and only if
+/// `node` can join `kept` afterwards. `khepri_cluster:reset/1` would wait forever without a leader.
+pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName) -> String {
+    let (export, store, kept) = (export(store, node), atom(store), atom(kept.as_str()));
+    let code = format!(
+        "{kept} in Node.list() || raise(\"connect the sides first\"); \
+         :ok = :ra.force_delete_server(:khepri, {{{store}, node()}})"
+    );
     format!("{export} && {}", rpc(node, &code))
 }
 
@@ -96,6 +99,14 @@ pub(super) fn replace(store: &str, node: &NodeName, kept: &NodeName) -> String {
          :ok = :khepri_cluster.join({store}, {kept})"
     );
     rpc(node, &code)
+}
+
+/// Waits until `node` has copied the store. `validate` would also wait for unrelated faults to end,
+/// while the exported files are the only copy of some events.
+pub(super) fn wait_for_copy(store: &str, node: &NodeName) -> String {
+    let code = format!(":ok = :khepri.fence({}, :infinity)", atom(store));
+    let (node, code) = (quoted(node.as_str()), quoted(&code));
+    format!("beamlink rpc {node} --timeout 600 {code}")
 }
 
 pub(super) fn wait(node: &NodeName, replicas: usize) -> String {
@@ -126,6 +137,13 @@ pub(super) fn export(store: &str, source: &NodeName) -> String {
 pub(super) fn import(store: &str, source: &NodeName, kept: &NodeName) -> String {
     let arguments = file_and_flags(store, source, kept);
     format!("beamlink events import {arguments} --keep-both")
+}
+
+/// The pattern includes the files of a rescue that was interrupted, and those that `--force` kept.
+pub(super) fn compare(store: &str, kept: &NodeName) -> String {
+    let prefix = quoted(&format!("split-{store}-"));
+    let (store, kept) = (quoted(store), quoted(kept.as_str()));
+    format!("beamlink events compare {prefix}*.events* --store {store} --node {kept}")
 }
 
 #[cfg(test)]

@@ -154,12 +154,15 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     };
     add(
         Code::StoreStarting,
-        "the store does not run there yet, has no other member there, or is still being copied",
+        "the store does not run there yet, has no other member there, or is still being copied or \
+         replaced",
         &|node, facts| {
             let has_none = node.stores.as_ref().is_some_and(|it| it.stores.is_empty());
             let needs_one = facts.is_starting() && facts.runs("khepri") && facts.runs("ex_esdb");
             let mut stores = judgements.values();
-            needs_one && has_none || stores.any(|store| store.starting.contains(&node.node))
+            needs_one && has_none
+                || stores.any(|store| store.starting.contains(&node.node))
+                || will_replace_replica(&node.node, &judgements, services)
         },
     );
     add(
@@ -187,6 +190,20 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         }
     }
     found
+}
+
+/// Returns whether `node` has come back from a crash as a member, and has not joined anew yet. In
+/// a store with faults, ExESDB is often too busy to tell.
+fn will_replace_replica(
+    node: &NodeName,
+    judgements: &BTreeMap<&str, Judgement>,
+    services: &BTreeMap<NodeName, Services>,
+) -> bool {
+    let gateways = services.get(node).into_iter();
+    let gateways = gateways.flat_map(|services| services.gateway.iter().flatten());
+    let joining = gateways.flat_map(|gateway| &gateway.joining);
+    let mut stores = joining.filter_map(|id| judgements.get(id.as_str()));
+    stores.any(|store| store.faults.is_empty() && store.members().len() > 1)
 }
 
 /// Returns a node that runs a store, and the number of members that it should have. That is unknown
@@ -255,10 +272,20 @@ fn finding(
             )
         }
         StoreFault::Outside(nodes) => {
-            let mut sides = judgement.sides.clone();
-            let first = sides.first()?.clone();
-            sides.retain(|side| *side == first || side.nodes == *nodes);
-            let finding = new(Code::MembersDiffer, nodes)
+            let is_outside = |side: &&Side| {
+                let fault = StoreFault::Outside(side.nodes.clone());
+                judgement.faults.contains(&fault)
+            };
+            let (first, others) = judgement.sides.split_first()?;
+            let outside = Vec::from_iter(others.iter().filter(is_outside).cloned());
+            // One plan covers all sides, because a side that is left can block the others' joins.
+            if outside.first()?.nodes != *nodes {
+                return None;
+            }
+            let nodes = Vec::from_iter(outside.iter().flat_map(|side| side.nodes.clone()));
+            let seen = format!("{store}: {}", StoreFault::Outside(nodes.clone()));
+            let sides = [vec![first.clone()], outside].concat();
+            let finding = Finding::new(Code::MembersDiffer, subject(nodes), seen)
                 .means(
                     "it was removed from the store, or the others were reset. Writes through it \
                      are not stored, and it may have events that the others lack",
@@ -341,21 +368,17 @@ fn with_rescue(mut finding: Finding, store: &str, sides: &[Side]) -> Finding {
     let Some(kept) = sides.first().and_then(|side| side.nodes.first()) else {
         return finding;
     };
-    // Without a leader, nobody knows which replica of a side is the most complete.
-    let sources = sides.iter().flat_map(|side| match &side.leader {
-        Some(leader) => std::slice::from_ref(leader),
-        None => &side.nodes,
-    });
+    let all = sides.iter().flat_map(|side| &side.nodes);
     let others = sides[1..].iter().flat_map(|side| &side.nodes);
     let mut steps = Vec::new();
-    steps.extend((sources.clone()).map(|node| ("export", commands::export(store, node))));
+    steps.extend((all.clone()).map(|node| ("export", commands::export(store, node))));
     // All replicas go first, because a leader that is left would send its log to a new one.
-    steps.extend((others.clone()).map(|node| ("delete", commands::delete(store, node))));
+    steps.extend((others.clone()).map(|node| ("delete", commands::delete(store, node, kept))));
     steps.extend((others.clone()).map(|node| ("join", commands::join(store, node, kept))));
-    let count = sides[0].nodes.len() + others.count();
-    steps.push(("wait", commands::wait(kept, count)));
+    steps.extend(others.map(|node| ("wait", commands::wait_for_copy(store, node))));
     // The first side is imported too, because a lone node can give up its store at any time.
-    steps.extend(sources.map(|node| ("import", commands::import(store, node, kept))));
+    steps.extend(all.map(|node| ("import", commands::import(store, node, kept))));
+    steps.push(("compare", commands::compare(store, kept)));
     let steps = steps.into_iter().map(|(step, it)| (step.to_owned(), it));
     finding.evidence.extend(steps);
     finding

@@ -20,6 +20,8 @@ pub(crate) struct Gateway {
     pub(crate) hidden_guests: Vec<NodeName>,
     /// The directory of its stores and the KiB that are free there, if it can tell.
     pub(crate) disk: Option<(String, u64)>,
+    /// The stores that it may still join. If it is a member already, that replaces its replica.
+    pub(crate) joining: Vec<String>,
 }
 
 impl Gateway {
@@ -31,15 +33,16 @@ impl Gateway {
         let (runtime, node) = (peer.runtime(), peer.node());
         let script = Script::new(include_bytes!("gateway_workers.etf"));
         let (workers, has_defect) = tokio::join!(
-            peer.run::<(Option<String>, Vec<Atom>, Option<_>)>(script),
+            peer.run::<(Option<String>, Vec<Atom>, Option<_>, Vec<Atom>)>(script),
             exesdb::has_defect(runtime, node),
         );
-        let ((version, workers, disk), has_defect) = (workers.ok()?, has_defect.ok()?);
+        let ((version, workers, disk, joining), has_defect) = (workers.ok()?, has_defect.ok()?);
         Some(Gateway {
             version,
             workers: workers.iter().map(|id| id.as_str().to_owned()).collect(),
             has_defect,
             disk,
+            joining: joining.iter().map(|id| id.as_str().to_owned()).collect(),
             hidden_guests: match has_defect {
                 true => exesdb::hidden_guests(runtime, node).await.ok()?,
                 false => Vec::new(),

@@ -6,6 +6,7 @@ use std::io::{Seek as _, SeekFrom};
 use super::error::BackupError;
 use super::format::{FormatError, Key, Record};
 use super::import::{self, Conflicts, Imported};
+use super::requests::Missing;
 use crate::eventstore::store::Store;
 use crate::term::Term;
 
@@ -17,6 +18,7 @@ const MOST_COPIES: u32 = 100;
 pub(super) async fn import(
     store: &Store,
     mut file: File,
+    missing: Missing,
     progress: impl Fn(u64),
 ) -> Result<Imported, BackupError> {
     let start = file.stream_position().map_err(FormatError::Read)?;
@@ -24,14 +26,14 @@ pub(super) async fn import(
         let input = file.seek(SeekFrom::Start(start)).and(file.try_clone());
         input.map_err(FormatError::Read)
     };
-    let (mut all, mut conflicts) = import::import(store, input()?, Some, progress).await?;
+    let (mut all, mut conflicts) = import::import(store, input()?, Some, missing, progress).await?;
     all.renamed = conflicts.count();
     for number in 1..=MOST_COPIES {
         if conflicts.count() == 0 {
             break;
         }
         let select = move |record| copy(record, number, &conflicts);
-        let (copied, left) = import::import(store, input()?, select, |_| {}).await?;
+        let (copied, left) = import::import(store, input()?, select, missing, |_| {}).await?;
         all.stored_events += copied.stored_events;
         all.stored_snapshots += copied.stored_snapshots;
         all.stored_is_lower_bound |= copied.stored_is_lower_bound;

@@ -11,7 +11,7 @@ use tokio::task::spawn_blocking;
 
 use super::error::BackupError;
 use super::format::{Counts, FormatError, Key, Reader, Record};
-use super::requests::{self, Restored};
+use super::requests::{self, Missing, Restored};
 use crate::eventstore::fetch::Limit;
 use crate::eventstore::store::Store;
 use crate::term::Term;
@@ -59,6 +59,7 @@ pub(super) async fn import(
     store: &Store,
     input: impl Read + Send + 'static,
     select: impl Fn(Record) -> Option<Record> + Send + 'static,
+    missing: Missing,
     progress: impl Fn(u64),
 ) -> Result<(Imported, Conflicts), BackupError> {
     let locator = &store.shared.locator;
@@ -79,7 +80,7 @@ pub(super) async fn import(
             if conflicts.streams.contains(&run[0].key.stream) {
                 advance(run.len());
             } else {
-                runs.push(restore(store, run, &advance));
+                runs.push(restore(store, run, missing, &advance));
             }
         }
         let mut runs = stream::iter(runs).buffer_unordered(CONCURRENT_STREAMS);
@@ -97,7 +98,7 @@ pub(super) async fn import(
                 None => imported.stored_events += created,
                 Some(_) => imported.stored_snapshots += created,
             }
-            if differs.as_ref() != Some(&head.key) {
+            if missing == Missing::Create && differs.as_ref() != Some(&head.key) {
                 first.get_or_insert_with(|| head.clone());
             }
             if let Some(key) = differs {
@@ -152,12 +153,13 @@ impl Conflicts {
 async fn restore<'a>(
     store: &Store,
     run: &'a [Record],
+    missing: Missing,
     advance: &impl Fn(usize),
 ) -> Result<(&'a Record, Restored), BackupError> {
     let mut all = Restored::default();
     for records in run.chunks(REQUEST) {
         if all.differs.is_none() {
-            let restored = requests::restore(store, records).await?;
+            let restored = requests::restore(store, records, missing).await?;
             all.created += restored.created;
             all.is_lower_bound |= restored.is_lower_bound;
             all.differs = restored.differs;

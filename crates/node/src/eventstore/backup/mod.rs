@@ -27,6 +27,7 @@ use super::error::StoreError;
 use super::fetch::Limit;
 use super::store::Store;
 use crate::NodeName;
+use requests::Missing;
 use target::Target;
 
 impl Store {
@@ -215,7 +216,8 @@ impl<'a> Backup<'a> {
     /// during the import.
     pub async fn import(self, input: impl Read + Send + 'static) -> Result<Imported, BackupError> {
         let progress = |done| (self.progress)(done, None);
-        let (imported, conflicts) = import::import(self.store, input, Some, progress).await?;
+        let (imported, conflicts) =
+            import::import(self.store, input, Some, Missing::Create, progress).await?;
         conflicts.check().map(|()| imported)
     }
 
@@ -231,10 +233,23 @@ impl<'a> Backup<'a> {
         let total = counts.map(|counts| counts.records());
         let progress = |done| (self.progress)(done, total);
         if self.keep_both && total.is_some() {
-            return copies::import(self.store, file, progress).await;
+            return copies::import(self.store, file, Missing::Create, progress).await;
         }
-        let (imported, conflicts) = import::import(self.store, file, Some, progress).await?;
+        let (imported, conflicts) =
+            import::import(self.store, file, Some, Missing::Create, progress).await?;
         conflicts.check().map(|()| imported)
+    }
+
+    /// Returns how many events and snapshots of the export in a regular file the store lacks. It
+    /// changes nothing. A record counts as present if it is in its own stream, or in a
+    /// [copy](Backup::keep_both) of that stream.
+    ///
+    /// # Errors
+    /// Fails if the file is not a complete export, or if no leader answers in time.
+    pub async fn count_missing(self, file: File) -> Result<u64, BackupError> {
+        let progress = |done| (self.progress)(done, None);
+        let missing = copies::import(self.store, file, Missing::Count, progress).await?;
+        Ok(missing.stored_events + missing.stored_snapshots)
     }
 }
 

@@ -20,6 +20,14 @@ pub(super) struct Listing {
     pub(super) snapshots: Vec<Key>,
 }
 
+/// What happens to a record that the store lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Missing {
+    Create,
+    /// It counts as created, and nothing is written.
+    Count,
+}
+
 /// The result of [`restore`].
 #[derive(Default)]
 pub(super) struct Restored {
@@ -90,12 +98,17 @@ pub(super) async fn confirm(store: &Store, record: &Record) -> Result<(), Backup
 }
 
 /// Creates the records that do not exist, in their order. Repeating the request does no harm.
-pub(super) async fn restore(store: &Store, records: &[Record]) -> Result<Restored, BackupError> {
+pub(super) async fn restore(
+    store: &Store,
+    records: &[Record],
+    missing: Missing,
+) -> Result<Restored, BackupError> {
     let entries = records.iter().map(|Record { key, value }| {
         let plain = path(key, key.stream.clone());
         Term::tuple([plain, path(key, without_gap(key)), value.clone()])
     });
     let script = Script::new(include_bytes!("restore.etf")).bind("Records", Term::list(entries));
+    let script = script.bind("Writes", missing == Missing::Create);
     let (script, is_sent) = (&script, &AtomicBool::new(false));
     let request = store.on_leader(|leader| async move {
         let is_repeated = is_sent.swap(true, Ordering::Relaxed);

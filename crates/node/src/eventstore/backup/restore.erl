@@ -4,7 +4,8 @@
 % stored: differs if it exists with another value, refused if its condition does not hold. Raced
 % says whether a record appeared while it was being created.
 %
-% `Store` is the id of the store, and `Timeout` is in milliseconds.
+% `Store` is the id of the store, and `Timeout` is in milliseconds. Unless `Writes` is true, a
+% missing record only counts as created.
 Options = #{timeout => Timeout},
 Compare = fun(Path, Value) ->
     case khepri:get(Store, Path, Options) of
@@ -15,7 +16,8 @@ Compare = fun(Path, Value) ->
     end
 end,
 Create = fun(Path, Pattern, Value) ->
-    case khepri:create(Store, Pattern, Value, Options) of
+    case Writes andalso khepri:create(Store, Pattern, Value, Options) of
+        false -> created;
         ok -> created;
         % Another import was faster, or khepri has repeated the command after a change of leader.
         {error, {khepri, _, _}} -> case Compare(Path, Value) of same -> raced; Found -> Found end;

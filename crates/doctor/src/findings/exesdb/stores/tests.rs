@@ -234,35 +234,50 @@ fn a_question_without_an_answer_is_a_finding() {
     assert_eq!(found(&survey), ["store-unexamined a@h, c@h"]);
 }
 
-#[test]
-fn the_remedy_of_a_split_exports_every_side_before_it_deletes_one() {
-    let found = crate::findings(&cluster("a:abc:a b:b:b c:c:c"));
-    let steps = found[0].evidence.iter().skip(2);
-    let steps = Vec::from_iter(steps.map(|(step, what)| format!("{step}: {what}")));
-    let export = |node: &str| {
-        let file = format!("split-s-{node}@h.events");
-        format!("export: beamlink events export {file} --store s --node {node}@h --replica --force")
+/// Returns each step of the rescue with the nodes of its commands.
+fn steps(finding: &Finding) -> String {
+    let commands = finding.evidence.iter();
+    let commands = commands.filter(|(_, text)| text.starts_with("beamlink "));
+    let shown = |(step, command): &(String, String)| {
+        let nodes = command.split(['-', ' ']).find(|word| word.contains("@h"));
+        format!("{step} {}", &nodes.unwrap()[..1])
     };
-    assert_eq!(steps[..3], ["b", "c", "a"].map(export));
-    let changes = [
-        ("delete", 'c'),
-        ("delete", 'a'),
-        ("join", 'c'),
-        ("join", 'a'),
-    ];
-    for (step, (kind, node)) in steps[3..7].iter().zip(changes) {
-        let first = match kind {
-            "delete" => export(&node.to_string()).replacen("export: ", "", 1) + " && ",
-            _ => String::new(),
-        };
-        assert!(step.starts_with(&format!("{kind}: {first}beamlink rpc {node}@h ")));
+    Vec::from_iter(commands.map(shown)).join(", ")
+}
+
+#[test]
+fn one_plan_saves_every_replica_before_it_deletes_any() {
+    for (views, expected) in [
+        (
+            "a:ab:a b:ab:a c:c:c",
+            "export a, export b, export c, delete c, join c, wait c, \
+             import a, import b, import c, compare a",
+        ),
+        // Two separate plans for b and c once ended with an empty store.
+        (
+            "a:a:a b:abc: c:ac:",
+            "export a, export b, export c, delete b, delete c, join b, join c, wait b, wait c, \
+             import a, import b, import c, compare a",
+        ),
+    ] {
+        let found = crate::findings(&cluster(views));
+        assert_eq!(Vec::from_iter(found.iter().map(steps)), [expected]);
+        // `validate` fails for any finding, also one that has nothing to do with the rescue.
+        assert!(!found[0].to_string().contains("validate"), "{}", found[0]);
     }
-    assert_eq!(
-        steps[7],
-        "wait: beamlink validate b@h --replicas 3 --wait 120"
-    );
-    assert_eq!(steps[8..].len(), 3);
-    assert!(steps[8..].iter().all(|it| it.ends_with("b@h --keep-both")));
+}
+
+#[test]
+fn a_member_that_will_join_anew_is_still_starting() {
+    for (views, expected) in [
+        ("a:ab:a b:ab:a", &["store-starting a@h"][..]),
+        ("a:a:a", &[]),
+    ] {
+        let mut survey = cluster(views);
+        let services = survey.services.get_mut(&name('a')).unwrap();
+        services.gateway.as_mut().unwrap().as_mut().unwrap().joining = vec!["s".to_owned()];
+        assert_eq!(found(&survey), expected, "{views}");
+    }
 }
 
 #[test]
