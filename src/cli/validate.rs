@@ -32,10 +32,10 @@ const HEALTH: &str = "4000/health";
 ///
 /// The checks, in this order: the expected number of members, and all named or listed nodes
 /// reachable; every list complete, and its nodes answering each other; the gossip port open on each
-/// node, if any node gossips; a successful answer of the health endpoint, if there is one; one
-/// leader for each store, and no other fault of a store; Swarm working, if it runs; Mnesia running
-/// and whole on all its members, if nodes share one; no more visible guests than ExESDB's defect
-/// allows.
+/// node that needs it, if any node gossips; a successful answer of the health endpoint, if there is
+/// one; one leader for each store, and no other fault of a store; Swarm working, if it runs; Mnesia
+/// running and whole on all its members, if nodes share one; no more visible guests than ExESDB's
+/// defect allows.
 ///
 /// Guests such as beamlink do not count as members. Without NODE it begins with the nodes whose
 /// heartbeats arrive and those that the EPMD of this host lists, which takes five seconds. It is a

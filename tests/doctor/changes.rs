@@ -37,6 +37,12 @@ fn a_lost_connection_and_a_lost_node_are_reported() {
         assert!(!watch.output().contains("sha256"), "{}", watch.output());
         nodes[0].value("Process.exit(Process.whereis(:flapping), :kill)");
         nodes.pop().unwrap().kill9();
+        // Nobody needs the node, so the cluster may have been scaled down.
+        watch.wait_line(LONG_LIMIT, |line| {
+            line.starts_with("HINT connection-lost: app@n1: left")
+        });
+        watch.wait_line(LONG_LIMIT, |line| line.starts_with("alone, 1 hint"));
+        nodes[0].value("Fixture.Discovery.start(Cluster.Strategy.Epmd, hosts: [:app@n1])");
         watch.wait_line(LONG_LIMIT, |line| {
             line.starts_with("FAULT node-unknown: app@n1")
         });

@@ -1,7 +1,9 @@
 //! The doctor before clusters of real nodes: nothing to find in a sound one, and in each that has one fault, this fault first.
 
+pub(crate) mod catalogue;
 mod causes;
 mod changes;
+mod first_remedies;
 mod ground;
 mod healthy;
 mod members;

@@ -118,20 +118,16 @@ fn guests_that_come(cluster: &mut Cluster) {
 
 fn guests(cluster: &mut Cluster) {
     guests_that_come(cluster);
-    let nodes: Vec<String> = (0..5).map(Cluster::name).collect();
-    for (name, is_first) in [("zz_maint_guest", false), ("aa_guest", true)] {
+    // Only versions of ExESDB before 0.11 care which name sorts first.
+    for name in ["zz_maint_guest", "aa_guest"] {
         let full = format!("{name}@rust0");
         let guest = guest(cluster, &full);
         for node in &mut cluster.nodes {
             node.wait_until(&format!(":{full} in Node.list()"), "true", LIMIT);
         }
-        if is_first {
-            drop(cluster.finds("guest-sorts-first", &full))
-        } else {
-            let told = cluster.ask(&[]);
-            assert_eq!(told.findings(), Vec::<String>::new(), "{nodes:?}");
-            assert_eq!(told.json["nodes"].as_array().unwrap().len(), 6);
-        }
+        let told = cluster.ask(&[]);
+        assert_eq!(told.findings(), Vec::<String>::new(), "{name}");
+        assert_eq!(told.json["nodes"].as_array().unwrap().len(), 6);
         guest.terminate();
         for node in &mut cluster.nodes {
             node.wait_until("length(Node.list())", "4", LIMIT);

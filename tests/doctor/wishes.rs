@@ -6,6 +6,7 @@ use std::process::Command;
 use interop::{BeamNode, BeamOptions, Epmd, Otp};
 use serde_json::Value;
 
+use crate::doctor::catalogue::codes;
 use crate::harness::{COOKIE, LIMIT, Report, on_ground};
 
 /// Runs `test` with two nodes that are not connected. `second` is the name and cookie of one.
@@ -23,21 +24,23 @@ fn with_two(second: (&str, &str), test: impl FnOnce(&Doctor, Vec<BeamNode>)) {
 struct Doctor(Epmd);
 
 impl Doctor {
-    fn report(&self, words: &[&str]) -> Value {
+    fn command(&self, words: &[&str]) -> Command {
         let mut doctor = Command::new(env!("CARGO_BIN_EXE_beamlink"));
         doctor.env_clear().env("RELEASE_COOKIE", COOKIE);
         doctor.env("PATH", std::env::var_os("PATH").unwrap_or_default());
         doctor.env("ERL_EPMD_PORT", self.0.port().to_string());
         doctor.args(["doctor", "--only=nodes", "--only=whole"]);
-        Report::of(doctor.args(words)).0
+        doctor.args(words);
+        doctor
+    }
+
+    fn report(&self, words: &[&str]) -> Value {
+        Report::of(&mut self.command(words)).0
     }
 
     /// Returns the severity and the code of each finding.
     fn finds(&self, words: &[&str]) -> Vec<String> {
-        let report = self.report(words);
-        let findings = report["findings"].as_array().unwrap().iter();
-        let shown = |it: &Value| format!("{} {}", it["severity"], it["code"]).replace('"', "");
-        findings.map(shown).collect()
+        codes(&self.report(words))
     }
 }
 
@@ -109,6 +112,49 @@ fn each_way_in_which_a_strategy_fails_is_found() {
 
         nodes[0].value(":sys.suspend(elem(hd(Supervisor.which_children(:discovery)), 1))");
         assert_eq!(doctor.finds(&app), ["fault node-unexamined"]);
+    });
+}
+
+#[test]
+fn discovery_that_does_not_run_is_the_first_fault_of_nodes_that_are_apart() {
+    with_two(("two@localhost", COOKIE), |doctor, mut nodes| {
+        let both = ["app@localhost", "two@localhost"];
+        let advises = |code: &str, words: &str| {
+            let report = doctor.report(&both);
+            assert_eq!(codes(&report)[0], code, "{report:#}");
+            let remedy = report["findings"][0]["remedy"].as_str().unwrap();
+            assert!(remedy.starts_with(words), "{remedy}");
+        };
+        const NOT_RUNNING: &str = "fault strategy-not-running";
+        nodes[0].value("Application.stop(:libcluster); Application.unload(:libcluster)");
+        nodes[0].value("Fixture.IgnoredDnsCluster.start()");
+        advises(NOT_RUNNING, "set DNS_CLUSTER_QUERY");
+        let alone = doctor.command(&both[..1]).output().unwrap();
+        let said = String::from_utf8_lossy(&alone.stdout);
+        assert!(alone.status.success(), "{said}");
+        assert!(said.contains("and it looks for nobody; if"), "{said}");
+
+        nodes[0].value(":application.load({:application, :libcluster, []})");
+        advises(NOT_RUNNING, "configure a topology");
+        for strategy in ["Cluster.Strategy.Gossip", "Other.Strategy"] {
+            configure(&mut nodes[0], strategy, "[]");
+            advises(NOT_RUNNING, "add {Cluster.Supervisor");
+        }
+        configure(&mut nodes[0], "Cluster.Strategy.Epmd", "[hosts: []]");
+        advises("fault strategy-lists-nobody", "add the other nodes");
+
+        nodes[0].value("Fixture.KubernetesApi.answer(403, [])");
+        nodes[0].value(
+            "Fixture.Discovery.start(Cluster.Strategy.Kubernetes, kubernetes_selector: \"a=b\", \
+             kubernetes_node_basename: \"app\")",
+        );
+        nodes[0].wait_until("Fixture.Discovery.started?()", "true", LIMIT);
+        advises("fault strategy-lists-nobody", "bind a Role");
+        nodes[0].value(r#"Fixture.KubernetesApi.endpoints([], ["127.0.0.2"])"#);
+        advises(
+            "fault strategy-lists-nobody",
+            "set publishNotReadyAddresses",
+        );
     });
 }
 

@@ -4,6 +4,7 @@
 
 mod backup;
 mod booting;
+mod catalogue;
 mod client;
 mod commands;
 mod copies;

@@ -128,15 +128,17 @@ codes! {
         means: "libcluster dials nobody, and may log nothing about it",
         remedy: "correct the topology, as in [strategy: Cluster.Strategy.Epmd, config: [hosts: \
             [:\"app@host\"]]], for the next start of the node",
-        more: "The doctor reads the topologies that `Cluster.Supervisor` was started with. This \
-            and the next two findings are hints if the node has peers all the same.",
+        more: "The doctor reads the topologies that `Cluster.Supervisor` was started with. This is \
+            a hint if the node has peers all the same.",
     }
     StrategyNotRunning = "strategy-not-running", Whole, Fault {
-        title: "A topology does not run",
-        means: "the node dials nobody, because libcluster does not start by itself",
+        title: "Discovery does not run",
+        means: "the node looks for nobody",
         remedy: "add {Cluster.Supervisor, [topologies]} to the application's children. If it is \
             there, read the node's log for why the strategy stopped",
-        more: "The topology is in `config :libcluster, topologies:`, or it was stopped.",
+        more: "libcluster does not start by itself, and dns_cluster does nothing with `query: \
+            :ignore`, which Phoenix passes unless DNS_CLUSTER_QUERY is set. This is a hint unless \
+            the node is alone, and another member is known.",
     }
     StrategyListsNobody = "strategy-lists-nobody", Whole, Fault {
         title: "A strategy lists nobody",
@@ -144,9 +146,8 @@ codes! {
         remedy: "correct the strategy's query, selector or file. If that is right, correct the \
             name servers of the node's host (/etc/resolv.conf), or its access to the source",
         more: "The node itself asks DNS, Kubernetes or EPMD, as its strategy does. `nxdomain` \
-            means that a name has no address. Kubernetes answers with status 403 if the service \
-            account may not list `endpoints` or `pods`. A list that has only the node itself is a \
-            hint.",
+            means that a name has no address. A list that has only the node itself is a hint, \
+            unless another member is known.",
     }
     StrategyWrongNames = "strategy-wrong-names", Whole, Fault {
         title: "A strategy dials names that the nodes do not have",
@@ -168,7 +169,8 @@ codes! {
         means: "peers that dial the node reach another machine, or none",
         remedy: "correct /etc/hosts, DNS or the container's network alias",
         more: "Peers dial the host in a node's name, not the source of its heartbeats. In \
-            containers, use the host name or an alias on the shared network.",
+            containers, use the host name or an alias on the shared network. Behind NAT, the outer \
+            address must forward EPMD's port and the node's.",
     }
     HostUnresolved = "host-unresolved", Nodes, Fault {
         title: "A host name has no address",
@@ -199,10 +201,9 @@ codes! {
     EpmdSilent = "epmd-silent", Nodes, Fault {
         title: "EPMD's port does not answer",
         means: "the host is down or cut off, a firewall drops TCP 4369, or EPMD hangs",
-        remedy: "check that the host is up. If it is, allow TCP 4369 between the nodes, or expose \
-            it from the container",
-        more: "The distribution ports must be open, too. `inet_dist_listen_min` and `_max` limit \
-            their range.",
+        remedy: "check that the host is up, and then allow TCP 4369 between the nodes",
+        more: "A container must publish the port. The distribution ports must be open, too. \
+            `inet_dist_listen_min` and `_max` limit their range.",
     }
     NodeUnknown = "node-unknown", Nodes, Fault {
         title: "EPMD does not know the node",
@@ -216,10 +217,10 @@ codes! {
         title: "EPMD returns a wrong port",
         means: "the registration is older than the node, or the port is unreachable from here",
         remedy: "check where the node listens (ss -ltnp). If only on 127.0.0.1, change \
-            inet_dist_use_interface; if a firewall refuses the port, open it; if the port is \
-            outdated, stop the program that keeps the old registration, or restart EPMD",
-        more: "A forked child, a proxy or a forwarded container port can keep a dead node's \
-            registration open. Running nodes register again within seconds.",
+            inet_dist_use_interface",
+        more: "Otherwise a firewall refuses the port, or the registration is outdated: a forked \
+            child, a proxy or a forwarded container port can keep that of a dead node open. Stop \
+            that program, or restart EPMD. Running nodes register again within seconds.",
     }
     NodeFrozen = "node-frozen", Nodes, Fault {
         title: "A node is frozen",
@@ -327,17 +328,18 @@ codes! {
     PortClosed = "dist-port-closed", Nodes, Fault {
         title: "The distribution port is closed",
         means: "nothing listens at the port that was given or that EPMD returned",
-        remedy: "check that the node runs, to which interface its port is bound \
-            (inet_dist_use_interface), and that it has -proto_dist inet6_tcp for an IPv6 address",
-        more: "A node bound to 127.0.0.1 still registers with EPMD.",
+        remedy: "check that the node runs, and where it listens (ss -ltnp)",
+        more: "A node that `inet_dist_use_interface` binds to 127.0.0.1 still registers with EPMD. \
+            An IPv6 address needs `-proto_dist inet6_tcp`.",
     }
     CookieMismatch = "cookie-mismatch", Nodes, Fault {
         title: "A node's cookie differs",
         means: "it cannot connect to nodes with our cookie",
         remedy: "give it the other nodes' cookie: RELEASE_COOKIE, --cookie, or ~/.erlang.cookie; \
             check files for a trailing newline",
-        more: "Only the accepting node logs it: \"Invalid challenge reply\". If most nodes refuse \
-            us, our own cookie is wrong.",
+        more: "Only the accepting node logs it: \"Invalid challenge reply\". If all nodes refuse \
+            us, our own cookie is wrong. If several refuse it and one lone node accepts it, that \
+            node is suspected.",
     }
     FlagsRejected = "flags-rejected", Nodes, Fault {
         title: "A required distribution feature is missing",
@@ -401,9 +403,9 @@ codes! {
         title: "An address in DNS has no node",
         means: "the record is outdated, the node has not started, or its EPMD is unreachable. The \
             others dial it every 5 s",
-        remedy: "check that the node runs there, is distributed (RELEASE_DISTRIBUTION=name), has \
-            -proto_dist inet6_tcp if the address is IPv6, and has open ports",
-        more: "Remote shells and guests do not count.",
+        remedy: "run `beamlink doctor` on the host with that address",
+        more: "The node may be down, may lack RELEASE_DISTRIBUTION=name or, for IPv6, `-proto_dist \
+            inet6_tcp`, or its ports may be closed. Remote shells and guests do not count.",
     }
     DnsBasename = "dns-basename-differs", Discovery, Fault {
         title: "A node in DNS has another basename",
@@ -626,11 +628,12 @@ codes! {
         means: "the settings agree, but something drops UDP to or from this host",
         remedy: "allow UDP 45892 (iptables, nft, security groups). If it is allowed, the network \
             drops multicast: set broadcast_only: true and multicast_addr: \"255.255.255.255\" on \
-            all nodes. If it drops broadcast too, as in clouds, use DNSPoll or Epmd",
-        more: "Broadcast and multicast stay within a subnet. Switches with IGMP snooping but no \
-            querier forget groups after minutes. The doctor compares datagram counts, so it \
-            overlooks a node that misses only one other; run `beamlink gossip listen` on that \
-            host. While only a few heartbeats are missing, the doctor listens for up to 12 s.",
+            all nodes",
+        more: "Clouds drop broadcast, too: use DNSPoll or Epmd there. Broadcast and multicast stay \
+            within a subnet. Switches with IGMP snooping but no querier forget groups after \
+            minutes. The doctor compares datagram counts, so it overlooks a node that misses only \
+            one other; run `beamlink gossip listen` on that host. While only a few heartbeats are \
+            missing, the doctor listens for up to 12 s.",
     }
     GossipOutOfReach = "gossip-out-of-reach", Discovery, Hint {
         title: "Heartbeats cannot be observed from this host",
@@ -666,11 +669,11 @@ codes! {
     NodeAlone = "node-alone", Whole, Fault {
         title: "A node wants peers, and has none",
         means: "no other node runs, or their heartbeats do not reach it",
-        remedy: "start another node. If one runs, name both: beamlink doctor NODE NODE. Many \
-            networks drop multicast: then set broadcast_only: true and multicast_addr: \
-            \"255.255.255.255\" on all nodes. Those of clouds drop broadcast, too: use DNSPoll or \
-            Epmd there",
-        more: "A node without a strategy is no fault, and the verdict then says that it is alone.",
+        remedy: "if another node runs, name both: beamlink doctor NODE NODE. If the network drops \
+            multicast, as many do, set broadcast_only: true and multicast_addr: \
+            \"255.255.255.255\" on all nodes",
+        more: "Clouds drop broadcast, too: use DNSPoll or Epmd there. A node without a strategy is \
+            no fault, and neither is a `single` node of ExESDB.",
     }
     Partitioned = "partitioned", Whole, Fault {
         title: "The cluster is partitioned",
@@ -767,23 +770,24 @@ codes! {
         means: "appends wait or fail, the store soon stops on this node, and its replica can lose \
             events without notice",
         remedy: "make room there, but delete no file of the store, and stop no node. Then run the \
-            command `replace` that the doctor prints, which copies the store from another member. \
-            If it prints none, run the doctor again, and export the store as soon as it runs",
-        more: "A replica can be replaced only if a majority of the members runs without it, and \
-            has room. Replicas grow alike, so look at the other disks, too. The doctor can examine \
-            the disk only on nodes of OTP 26 or later.",
+            command `replace` that the doctor prints or, if there is none, run the doctor again \
+            and export the store as soon as it runs",
+        more: "`replace` copies the store from another member. That is possible only if a majority \
+            of the members runs without this one, and has room. Replicas grow alike, so look at \
+            the other disks, too. The doctor can examine the disk only on nodes of OTP 26 or \
+            later.",
     }
     NoQuorum = "no-quorum", ExEsdb, Fault {
         title: "No majority of a store's members can be reached",
         means: "appends through these nodes wait. Members that do not answer may be down, or may \
             run behind a partition",
-        remedy: "stop no node: it would delete its replica. Start the members that are down, 3 s \
-            apart, and repair the way to those that run. Where the store has stopped, run the \
-            command that the doctor prints. Then wait until \
-            `beamlink validate NODE --replicas N --wait 120` succeeds, where N is the number of \
-            nodes with the store",
-        more: "An append that timed out may be stored once the majority is back. Do not pause \
-            longer between the starts: see docs/EXESDB.md, section 6.",
+        remedy: "stop no node, but bring the members back: start those that are down, 3 s apart, \
+            repair the way to those that run, and run the doctor's command where the store has \
+            stopped. Then wait until `beamlink validate NODE --replicas N --wait 120` succeeds, \
+            where N is the number of nodes with the store",
+        more: "A node that stops deletes its replica. An append that timed out may be stored once \
+            the majority is back. Do not pause longer between the starts: see docs/EXESDB.md, \
+            section 6.",
     }
     MemberDown = "member-down", ExEsdb, Fault {
         title: "A store member does not answer",
@@ -797,13 +801,13 @@ codes! {
     StoreStopped = "store-stopped", ExEsdb, Fault {
         title: "A store is stopped on a node",
         means: "the node is up, but counts as a member that is down",
-        remedy: "remove the cause, such as a full disk, which the node's log names. Start the \
-            store with the command that the doctor prints. Then run the doctor again: if the node \
-            had left the store, it must still join. If its disk was full, or the store stops \
-            again, run the command `replace` instead, because its replica may be damaged",
-        more: "If the node still has a gateway worker, this is a fault even after it has left the \
-            store, because the worker tells clients that streams are empty. In a node's first 30 \
-            s, this is `store-starting`.",
+        remedy: "remove the cause that the node's log names, start the store with the command that \
+            the doctor prints, and run the doctor again. If its disk was full, or the store stops \
+            again, run the command `replace` instead",
+        more: "A node that had left the store must still join it, and a full disk can damage a \
+            replica. If the node still has a gateway worker, this is a fault even after it has \
+            left the store, because the worker tells clients that streams are empty. In a node's \
+            first 30 s, this is `store-starting`.",
     }
     MembersDiffer = "members-differ", ExEsdb, Fault {
         title: "Nodes disagree about a store's members",
@@ -817,7 +821,7 @@ codes! {
         title: "A store has no leader",
         means: "nothing can be written until an election has finished",
         remedy: "run the doctor again, because an election takes some seconds. If the finding \
-            stays, fix the other findings, and read what ra has logged. Stop no node",
+            stays, stop no node, fix the other findings, and read what ra has logged",
         more: "A majority of the members is up, but `ra_leaderboard:lookup_leader/1` names no \
             leader that a majority follows.",
     }
@@ -916,9 +920,11 @@ codes! {
     }
     SortsFirst = "guest-sorts-first", Whole, Fault {
         title: "A guest's name sorts first",
-        means: "ExESDB makes the lowest name its coordinator, which a guest cannot be",
+        means: "early versions of ExESDB make the lowest name their coordinator, which a node \
+            without a store cannot be",
         remedy: "give the guest a name that sorts last, such as zz_maint_NAME",
-        more: "Swarm ignores nodes whose names match `.+_maint_.+`.",
+        more: "ExESDB 0.11 does not, so the doctor reports this only for other versions. Swarm \
+            ignores nodes whose names match `.+_maint_.+`.",
     }
     GuestCounted = "guest-counted", Whole, Fault {
         title: "A library gives work to a guest",
@@ -949,9 +955,10 @@ codes! {
         means: "these nodes are taken for strangers, and were not compared with the members",
         remedy: "nothing, unless they belong to this cluster: then `beamlink doctor NODE NODE`, \
             with a member and one of them, reports what it lacks",
-        more: "A stranger is in no member's list or configuration. It has another cookie and \
-            another gossip secret, or it has another basename and either another cookie or no \
-            strategy. Different gossip ports (`port:`, EX_ESDB_CLUSTER_PORT) keep clusters apart.",
+        more: "A stranger is in no member's list or configuration, and has never been seen \
+            connected. It has another cookie and another gossip secret, or it has another basename \
+            and either another cookie or no strategy. Different gossip ports (`port:`, \
+            EX_ESDB_CLUSTER_PORT) keep clusters apart.",
     }
     NotGossip = "not-gossip", Discovery, Hint {
         title: "Another program sends to the gossip port",

@@ -210,7 +210,7 @@ impl Doctor {
         let findings = of_sections(&survey, |section| self.wants(section));
         let matrix = Matrix::of(&survey.nodes).with_topology(&survey.nodes, &survey.services);
         let mut nodes = survey.nodes;
-        nodes.extend(survey.other_clusters);
+        nodes.extend(survey.other_clusters.into_iter().map(|(node, _)| node));
         nodes.sort_by(|one, other| one.node.cmp(&other.node));
         Report {
             host: None,

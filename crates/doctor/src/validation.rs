@@ -142,7 +142,8 @@ pub fn connections_check(members: &[&Examined], services: &BTreeMap<NodeName, Se
 }
 
 /// Checks that each member has a gossip socket open on the port `wanted`, which defaults to the one
-/// that most members use. The outcome is [`Outcome::Absent`] if no member uses gossip.
+/// that most members use. The outcome is [`Outcome::Absent`] if no member uses gossip. A
+/// member without a store or gossip settings is exempt if it is connected to one that gossips.
 pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
     let mut ports: BTreeMap<u16, usize> = BTreeMap::new();
     for node in members {
@@ -158,9 +159,12 @@ pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
     let port = wanted.unwrap_or(port);
     let has_told = |node: &&&Examined| node.facts.as_ref().is_some_and(|it| it.gossips.is_some());
     let fault = |node: &&Examined| {
-        let gossip = node.facts.as_ref()?.gossip.as_ref();
+        let facts = node.facts.as_ref()?;
+        let is_peer = |other: &&Examined| other.gossips() && node.lists(&other.node);
+        let is_exempt = !facts.runs_a_store() && members.iter().any(is_peer);
         let node = &node.node;
-        match gossip {
+        match &facts.gossip {
+            None if is_exempt => None,
             None => Some(format!("{node} does not gossip")),
             Some(gossip) if gossip.socket.is_none() => Some(format!(
                 "{node} is configured to gossip, but has no gossip socket open"
@@ -172,13 +176,15 @@ pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
         }
     };
     let faults: Vec<String> = members.iter().filter(has_told).filter_map(fault).collect();
+    let is_open = |node: &&&Examined| node.facts.iter().any(|facts| facts.gossip.is_some());
+    let open = members.iter().filter(has_told).filter(is_open).count();
     let (told, count) = (members.iter().filter(has_told).count(), members.len());
     let rest = if told < count {
         "; the others did not say"
     } else {
         ""
     };
-    let passed = format!("UDP {port} is open on {told} of {count}{rest}");
+    let passed = format!("UDP {port} is open on {open} of {count}{rest}");
     Check::new("gossip", &faults, passed)
 }
 

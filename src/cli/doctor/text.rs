@@ -8,7 +8,7 @@ use beamlink::Cookie;
 use beamlink::doctor::discovery::{HeardNode, interface_towards};
 use beamlink::doctor::host::Epmd;
 use beamlink::doctor::validation::unsupported_version;
-use beamlink::doctor::{Examined, Finding, Report, Section, Severity, Stage, judgements};
+use beamlink::doctor::{Code, Examined, Finding, Report, Section, Severity, Stage, judgements};
 use beamlink_wire::shell::quoted;
 
 use super::Conclusion;
@@ -368,7 +368,13 @@ fn conclusion(report: &Report, conclusion: Conclusion) -> String {
         Conclusion::Alone => {
             let node = report.lone_node().map_or("NODE", |node| node.as_str());
             let command = format!("beamlink doctor {} OTHER_NODE", quoted(node));
-            let line = format!("alone{hints}: {looked}; if it should have a peer, run {command}");
+            let mut findings = report.findings.iter();
+            let idle = match findings.any(|finding| finding.code == Code::StrategyNotRunning) {
+                true => ", and it looks for nobody",
+                false => "",
+            };
+            let line =
+                format!("alone{hints}: {looked}{idle}; if it should have a peer, run {command}");
             format!("{}\n", foreign::line(&line))
         }
         Conclusion::Incomplete => {

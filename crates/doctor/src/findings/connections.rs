@@ -45,6 +45,16 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
         (Some(first), Some(lost)) => first.evidence.extend(lost.evidence),
         (_, lost) => found.extend(lost),
     }
+    if !survey.departed.is_empty() {
+        let seen = "left since an earlier round; no member lists, dials or needs it";
+        let finding = Finding::new(Code::ConnectionLost, subject(survey.departed.clone()), seen);
+        found.push(
+            finding
+                .means("the cluster was scaled down, or a node has crashed")
+                .remedy("nothing, if it was stopped on purpose. Otherwise read its log")
+                .hint(),
+        );
+    }
     found
 }
 
@@ -290,6 +300,16 @@ mod tests {
         assert_eq!(shown(&survey), [""; 0], "its own finding says why");
         survey.on_silent_hosts.push(name("c"));
         assert_eq!(shown(&survey), ["partitioned c@h, d@h"]);
+    }
+
+    /// The page once advised giving such nodes another cookie, which makes the split permanent.
+    #[test]
+    fn a_part_that_is_cut_off_is_not_taken_for_another_cluster() {
+        let mut survey = survey("abG", "a-b a-G b-G");
+        survey.is_from_inside = true;
+        survey.on_silent_hosts = vec![name("c"), name("d")];
+        let remedy = &crate::findings(&survey)[0].remedy;
+        assert!(remedy.starts_with("check that their hosts"), "{remedy}");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::{CookieSource, Examined};
+use crate::survey::{Belonging, CookieSource, Examined, Survey, judge};
 
 pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
     let mut found = between_nodes(all);
@@ -40,6 +40,34 @@ pub(super) fn blame_own(found: Vec<Finding>) -> Vec<Finding> {
         );
     found.push(finding.evidence("nodes", nodes.join(" ")));
     found
+}
+
+/// Replaces the refusals of several members by one finding about the only node that accepts our
+/// cookie, if that node has no peer. The cookie has then most likely come from that node.
+pub(super) fn blame_odd_node(survey: &Survey, found: &mut Vec<Finding>) {
+    let accepting = survey.nodes.iter();
+    let accepting = accepting.filter(|node| node.is_connected() && node.node.is_of_member());
+    let [odd] = Vec::from_iter(accepting)[..] else {
+        return;
+    };
+    let judge = judge(survey);
+    let refuser = |finding: &Finding| match (finding.code, &finding.subject) {
+        (Code::CookieMismatch, Subject::Node(node)) => {
+            matches!(judge(node), Belonging::Member(_)).then(|| node.to_string())
+        }
+        _ => None,
+    };
+    let refusing = Vec::from_iter(found.iter().filter_map(refuser));
+    if !odd.is_alone() || refusing.len() < 2 {
+        return;
+    }
+    found.retain(|finding| refuser(finding).is_none());
+    let seen = format!(
+        "no other node accepts its cookie; {} refuse it",
+        refusing.len()
+    );
+    let finding = refused(&odd.node, seen).means("it cannot connect to the other nodes");
+    found.push(finding.evidence("refused by", refusing.join(" ")));
 }
 
 /// Compares cookies pair by pair: two nodes connect if each uses for the other the cookie that the other uses for it.

@@ -1,9 +1,9 @@
 //! Puts separation first in remedies that would merge two clusters.
 
-use super::consequences::nodes;
+use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Survey, certain_members};
+use crate::survey::{Belonging, Survey, judge};
 
 /// The findings whose remedy makes a node join.
 const JOINING: &[Code] = &[
@@ -19,21 +19,33 @@ const JOINING: &[Code] = &[
 
 /// Adds the other reading to the findings about nodes that may belong to another cluster.
 pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
-    let members = certain_members(survey);
-    let is_certain = |name: &String| members.iter().any(|it| it.as_str() == name);
-    let mut answered = survey.nodes.iter().filter(|it| it.facts.is_some());
-    let has_uncertain = answered.any(|it| it.node.is_of_member() && !members.contains(&it.node));
-    for finding in found.iter_mut().filter(|it| JOINING.contains(&it.code)) {
-        let is_in_doubt = match &finding.subject {
+    let judge = judge(survey);
+    let doubt = |node: &NodeName| match judge(node) {
+        Belonging::Doubtful(why) | Belonging::Stranger(why) => Some(format!("{node} {why}")),
+        Belonging::Member(_) | Belonging::Departed => None,
+    };
+    let answered = survey.nodes.iter().filter(|node| node.facts.is_some());
+    let answered = answered
+        .map(|node| &node.node)
+        .filter(|node| node.is_of_member());
+    for finding in found
+        .iter_mut()
+        .filter(|finding| JOINING.contains(&finding.code))
+    {
+        let reason = match &finding.subject {
             // It is about the settings of this command, unless it is the sender of heartbeats.
-            Subject::Host(_) => finding.remedy == Code::SecretDiffers.remedy(),
+            Subject::Host(host) => {
+                let is_sender = finding.remedy == Code::SecretDiffers.remedy();
+                (is_sender && answered.clone().next().is_some())
+                    .then(|| format!("no known node is at {host}"))
+            }
             // The part that is in doubt need not be the one that the finding is about.
-            _ if finding.code == Code::Partitioned && has_uncertain => true,
-            _ => !nodes(finding).iter().all(is_certain),
+            _ if finding.code == Code::Partitioned => answered.clone().find_map(doubt),
+            Subject::Node(node) => doubt(node),
+            Subject::Nodes(nodes) => nodes.iter().find_map(doubt),
         };
-        if members.is_empty() || !is_in_doubt {
-            continue;
-        }
+        let Some(reason) = reason else { continue };
+        finding.evidence.push(("doubt".to_owned(), reason));
         let separation = match finding.code {
             Code::CookieMismatch => "its own gossip secret, or its own DNS name",
             _ => "its own cookie",

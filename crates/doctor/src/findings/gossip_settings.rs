@@ -90,7 +90,7 @@ fn explained(survey: &Survey) -> impl Iterator<Item = &Examined> {
         let facts = node.facts.as_ref();
         facts.is_some_and(|facts| facts.gossips.is_some())
     });
-    asked.chain(&survey.other_clusters)
+    asked.chain(survey.other_clusters.iter().map(|(node, _)| node))
 }
 
 fn differences(all: &[Examined]) -> Vec<Finding> {

@@ -2,12 +2,14 @@
 
 use std::net::IpAddr;
 
+use beamlink_wire::shell::quoted;
+
 use crate::NodeName;
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
 use crate::survey::host;
-use crate::survey::{Examined, Obstacle, Probe};
+use crate::survey::{Examined, Obstacle, Probe, ProbeOutcome};
 
 /// Finds nodes that resolve the host of another one to an address that cannot be right.
 pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
@@ -26,7 +28,8 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
             let is_right = if there.is_loopback() {
                 same_host
             } else {
-                other.is_at(there)
+                // An address in a name is not resolved. If it is wrong, `leads_elsewhere` says so.
+                other.is_at(there) || other.node.host().parse() == Ok(there)
             };
             if own.is_empty() || is_right || is_connected {
                 continue;
@@ -192,6 +195,49 @@ pub(super) fn resolves_elsewhere(
     all.iter().find(is_other_host)?;
     let seen = seen(&format!("{got} answers there"));
     Some(Finding::new(Code::HostResolvesElsewhere, subject, seen).evidence("here", here))
+}
+
+/// Finds a node whose name has the address of another host, which does not forward to it. `outcome`
+/// is that of its attempt to reach itself.
+pub(super) fn leads_elsewhere(node: &Examined, outcome: &ProbeOutcome) -> Option<Finding> {
+    let (address, reason) = match outcome {
+        ProbeOutcome::Epmd(address, reason) | ProbeOutcome::Port(address, reason) => {
+            (address, reason.as_str())
+        }
+        ProbeOutcome::Unregistered(address, _) => (address, "another EPMD answers"),
+        _ => return None,
+    };
+    let (ip, port, own) = (address.ip(), address.port(), node.own_addresses());
+    if ip.is_loopback() || own.is_empty() || own.contains(&ip) {
+        return None;
+    }
+    let own = own
+        .iter()
+        .find(|own| !own.is_loopback() && own.is_ipv4() == ip.is_ipv4());
+    let own = own.map_or("ADDRESS".to_owned(), ToString::to_string);
+    let rename = format!(
+        "name it by an address of its own host (RELEASE_NODE={}@{own})",
+        quoted(node.node.name())
+    );
+    let ports = match outcome {
+        ProbeOutcome::Port(..) => "-p PORT:PORT".to_owned(),
+        _ => format!("-p {port}:{port} -p PORT:PORT"),
+    };
+    let publish = format!(
+        "give it a fixed port (-kernel inet_dist_listen_min PORT inet_dist_listen_max PORT), and \
+         publish it at {ip} (docker run {ports})"
+    );
+    // A machine refuses a port that it does not publish. A cloud drops what its rules do not allow.
+    let remedy = match reason {
+        "econnrefused" => format!("{publish}. If the other nodes are on its network, {rename}"),
+        _ => format!("{rename}. If the other nodes cannot reach that, {publish}"),
+    };
+    let seen = format!(
+        "its name leads to {ip}, which is not an address of its host, and port {port} there does \
+         not lead back to it: {reason}"
+    );
+    let subject = Subject::Node(node.node.clone());
+    Some(Finding::new(Code::HostResolvesElsewhere, subject, seen).remedy(remedy))
 }
 
 /// The configured name must lead to this host. Nobody needs to know its other names.

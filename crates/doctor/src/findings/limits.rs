@@ -33,7 +33,8 @@ pub(super) fn findings(node: &Examined) -> Vec<Finding> {
 
 /// Returns a finding if nodes list others that were not visited, because there were too many.
 pub(super) fn unvisited(survey: &Survey) -> Option<Finding> {
-    let visited = survey.nodes.iter().chain(&survey.other_clusters);
+    let strangers = survey.other_clusters.iter().map(|(node, _)| node);
+    let visited = survey.nodes.iter().chain(strangers);
     let visited: BTreeSet<_> = visited.map(|node| &node.node).collect();
     let listed = survey.nodes.iter().filter_map(Examined::listed).flatten();
     let left: BTreeSet<_> = listed.filter(|node| !visited.contains(node)).collect();

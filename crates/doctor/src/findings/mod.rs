@@ -80,6 +80,7 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
         found.extend(stores::unasked(&survey.nodes, &found));
     }
     let mut found = consequences::without_consequences(found);
+    cookies::blame_odd_node(survey, &mut found);
     // A partition must not explain these: they are its cause.
     let of_probes = probes::findings(survey, &found).into_iter();
     found.extend(of_probes.filter(|finding| is_wanted(finding.code.section())));

@@ -66,7 +66,10 @@ fn long_without_dot(node: &NodeName, has_long: bool) -> Finding {
     let (name, host) = (node.name(), node.host());
     let seen = format!("it was started with a long name, but its host {host} has no dot");
     let long = format!("--name {name}@{host}.DOMAIN or {name}@ADDRESS");
-    let remedy = if has_long {
+    let remedy = if host == "localhost" {
+        // A short name would still lead every host to itself.
+        format!("name it by its address: --name {name}@ADDRESS, which is 127.0.0.1 for one host")
+    } else if has_long {
         format!("give it a host name with a dot, like the other nodes: {long}")
     } else {
         format!(

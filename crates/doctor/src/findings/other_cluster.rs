@@ -2,10 +2,11 @@
 
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::Examined;
+use crate::survey::{Difference, Examined};
 
 /// Returns the finding that another cluster is there.
-pub(super) fn finding(nodes: &[Examined]) -> Option<Finding> {
+pub(super) fn finding(strangers: &[(Examined, Difference)]) -> Option<Finding> {
+    let nodes = Vec::from_iter(strangers.iter().map(|(node, _)| node));
     let refusing = nodes.iter().filter(|it| it.facts.is_none());
     let seen = match Vec::from_iter(refusing.map(|it| it.node.as_str())).as_slice() {
         _ if nodes.is_empty() => return None,
@@ -16,7 +17,10 @@ pub(super) fn finding(nodes: &[Examined]) -> Option<Finding> {
         ),
     };
     let names = nodes.iter().map(|node| node.node.clone()).collect();
-    let finding = Finding::new(Code::OtherCluster, Subject::Nodes(names), seen);
+    let mut finding = Finding::new(Code::OtherCluster, Subject::Nodes(names), seen);
+    for (node, difference) in strangers {
+        finding = finding.evidence("reason", format!("{} {difference}", node.node));
+    }
     let addresses = nodes.iter().filter_map(|node| node.reach.address);
     Some(addresses.fold(finding, |finding, ip| finding.evidence("address", ip)))
 }

@@ -18,7 +18,11 @@ pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
     let matrix = Matrix::of(&survey.nodes).with_topology(&survey.nodes, &survey.services);
     let is_whole = matrix.parts().len() == 1;
     let matters = |it: &&Probe| !(misled(it) || is_whole && matrix.is_optional(&it.from, &it.to));
-    for probe in survey.probes.iter().filter(matters) {
+    let (own, others): (Vec<_>, Vec<_>) = survey
+        .probes
+        .iter()
+        .partition(|probe| probe.from == probe.to);
+    for probe in others.into_iter().filter(matters) {
         if let Some(mut finding) = of_probe(probe, &survey.nodes) {
             if survey.via_errors.contains_key(&probe.to) {
                 // The texts of `reach.rs` are about a node that is known to run.
@@ -33,7 +37,24 @@ pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
                 .push((probe, finding));
         }
     }
-    by_code.values().filter_map(|all| merged(all)).collect()
+    let own = own
+        .into_iter()
+        .filter_map(|probe| of_own_name(probe, &survey.nodes));
+    own.chain(by_code.values().filter_map(|all| merged(all)))
+        .collect()
+}
+
+/// Judges the attempt of a node to reach itself by its name.
+fn of_own_name(probe: &Probe, all: &[Examined]) -> Option<Finding> {
+    let node = all.iter().find(|node| node.node == probe.to)?;
+    let finding = host_names::leads_elsewhere(node, &probe.outcome).or(of_probe(probe, all))?;
+    // Many kinds of NAT let everybody through but the node itself.
+    Some(match node.is_alone() {
+        true => finding,
+        false => finding
+            .means("it has peers, but nodes on its own host cannot dial it")
+            .hint(),
+    })
 }
 
 fn of_probe(probe: &Probe, all: &[Examined]) -> Option<Finding> {

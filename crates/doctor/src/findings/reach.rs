@@ -168,8 +168,8 @@ pub(super) fn from_other_node(
     match code {
         Code::EpmdDown => {
             remedy = format!(
-                "give all nodes the same ERL_EPMD_PORT or -erl_epmd_port. If EPMD listens on \
-                 loopback only, {LISTEN_EVERYWHERE}. Otherwise {remedy}"
+                "give all nodes the same ERL_EPMD_PORT or -erl_epmd_port. If they have it, and \
+                 EPMD listens on loopback only, {LISTEN_EVERYWHERE}"
             )
         }
         Code::PortClosed => {
@@ -236,16 +236,24 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: b
             if epmd.ip().is_loopback() || home.contains(&epmd.ip()) {
                 return finding.remedy(format!("{start}{without_epmd}"));
             }
+            // Each node starts an EPMD, so starting one by hand is hardly ever the cure.
+            let remedy = match epmd.port() {
+                4369 => {
+                    "run `beamlink doctor` on that host, which tells whether the node runs, and \
+                     whether ERL_EPMD_PORT or ERL_EPMD_ADDRESS hides its EPMD"
+                        .to_owned()
+                }
+                port => format!(
+                    "give all nodes the same ERL_EPMD_PORT, which is {port} here, and no \
+                     ERL_EPMD_ADDRESS"
+                ),
+            };
             finding
                 .means(
-                    "no EPMD runs on that host, or it listens on loopback only. Other hosts \
-                     cannot look up the ports of its nodes, so new connections fail",
+                    "no EPMD runs at that port of the host, or it listens on loopback only. Other \
+                     hosts cannot look up the ports of its nodes, so new connections fail",
                 )
-                .remedy(format!(
-                    "{start}. If it runs (`ss -ltn` there shows 127.0.0.1:{}), \
-                     {LISTEN_EVERYWHERE}{without_epmd}",
-                    epmd.port()
-                ))
+                .remedy(format!("{remedy}{without_epmd}"))
         }
         (Code::EpmdSilent, _) => {
             let remedy = format!("{}{without_epmd}", finding.remedy);

@@ -18,8 +18,16 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
         let wishes = survey.services.get(&node.node).map(|it| &it.wishes);
         // `unexamined.rs` reports a node that did not say.
         let Some(Ok(wishes)) = wishes else { continue };
-        for wish in wishes {
-            found.extend(broken(node, wish));
+        // `not-gossiping` says the same, and knows the topology that the node lacks.
+        let own = Subject::Node(node.node.clone());
+        let is_known = |old: &Finding| old.code == Code::NotGossiping && old.subject == own;
+        let is_known = found.iter().any(is_known);
+        let is_apart = is_apart(node, survey);
+        for wish in wishes
+            .iter()
+            .filter(|wish| !is_known || wish.wants != Wants::Nobody)
+        {
+            found.extend(broken(node, wish, is_apart));
             let wrong = missing(node, wish)
                 .filter(|_| wish.runs)
                 .filter_map(|name| Some((name.to_string(), wrong_name(node, wish, name, survey)?)));
@@ -67,36 +75,95 @@ fn missing<'a>(node: &'a Examined, wish: &'a Wish) -> impl Iterator<Item = &'a N
     others.filter(move |name| !node.lists(name) && connected().all(|it| it.0 != **name))
 }
 
-/// Finds a strategy that dials nobody. That is only a hint if its node has peers all the same.
-fn broken(node: &Examined, wish: &Wish) -> Option<Finding> {
+/// Returns whether `node` is alone beside another member, and neither looks for the other.
+fn is_apart(node: &Examined, survey: &Survey) -> bool {
+    let dials = |from: &Examined, to: &Examined| {
+        let mut wishes = from.wishes(&survey.services);
+        wishes.any(|wish| wish.runs && wish.nodes().contains(&to.node))
+    };
+    let is_member = |other: &Examined| match &other.facts {
+        Some(facts) => facts.is_beam() && !facts.hidden,
+        None => survey.expected.contains(&other.node) && !other.is_down(),
+    };
+    let others = survey.nodes.iter();
+    let mut others = others.filter(|other| other.node != node.node && other.node.is_of_member());
+    node.is_alone()
+        && !node.gossips()
+        && others.any(|other| is_member(other) && !dials(node, other) && !dials(other, node))
+}
+
+/// Finds a strategy that dials nobody. That is only a hint if its node has peers all the same, or
+/// if it may be meant to be alone and no other member is known.
+fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
     let new = |code, seen| Finding::new(code, Subject::Node(node.node.clone()), seen);
+    let failed = |why| new(Code::StrategyListsNobody, format!("its {wish}: {why}"));
     let lacks_nodes = missing(node, wish).next().is_some();
     let lists_others = wish.nodes().iter().any(|name| *name != node.node);
-    let finding = match &wish.wants {
-        Wants::Malformed(why) => new(Code::StrategyMalformed, format!("its {wish}: {why}")),
-        Wants::Unexamined => new(Code::StrategyUnexamined, format!("it has the {wish}")),
+    // A strategy that was not started may be meant for another environment.
+    let is_needed = wish.runs || is_apart;
+    let (finding, is_fault) = match &wish.wants {
+        Wants::Malformed(why) => (
+            new(Code::StrategyMalformed, format!("its {wish}: {why}")),
+            true,
+        ),
         // A node with peers has no trouble that a strategy would explain.
-        Wants::Unsearched if !node.is_alone() => return None,
+        Wants::Unsearched | Wants::Nobody if !node.is_alone() => return None,
         Wants::Unsearched => {
             let seen = "it has too many processes to search them all for a strategy";
-            new(Code::StrategyUnexamined, seen.to_owned())
+            (new(Code::StrategyUnexamined, seen.to_owned()), false)
         }
-        Wants::Failed(why) => new(Code::StrategyListsNobody, format!("its {wish}: {why}")),
+        Wants::Nobody if node.gossips() => return None,
+        Wants::Nobody => {
+            let finding = new(
+                Code::StrategyNotRunning,
+                format!("its {wish} runs no discovery"),
+            );
+            let remedy = match wish.strategy.as_str() {
+                "DNSCluster" => {
+                    "set DNS_CLUSTER_QUERY to a DNS name with the addresses of all nodes: without \
+                     it, Phoenix passes query: :ignore. If it is set, add {DNSCluster, query: \
+                     NAME} to the application's children"
+                }
+                _ => {
+                    "configure a topology for this environment, and add {Cluster.Supervisor, \
+                     [topologies]} to the application's children"
+                }
+            };
+            (finding.remedy(remedy), is_apart)
+        }
+        Wants::Unexamined if wish.runs || !is_apart => (
+            new(Code::StrategyUnexamined, format!("it has the {wish}")),
+            false,
+        ),
+        Wants::Failed(why) => (failed(why), is_needed),
+        Wants::Forbidden(why) => {
+            let remedy = "bind a Role to the pod's service account that allows `list` for \
+                          endpoints, or for pods if kubernetes_ip_lookup_mode is :pods";
+            (failed(why).remedy(remedy), is_needed)
+        }
+        Wants::Unready(why) => {
+            let remedy = "set publishNotReadyAddresses: true in the service, because a pod whose \
+                          readiness needs peers never becomes ready otherwise";
+            (failed(why).remedy(remedy), is_needed)
+        }
         Wants::Named(_) | Wants::Addresses(_) | Wants::Present(_) if !lists_others => {
             let seen = format!("its {wish} lists no other node");
-            let remedy = "nothing, if it is the only node. Otherwise add the others to that list";
-            new(Code::StrategyListsNobody, seen).remedy(remedy).hint()
+            let remedy = match is_apart {
+                true => "add the other nodes to that list",
+                false => "nothing, if it is the only node. Otherwise add the others to that list",
+            };
+            (
+                new(Code::StrategyListsNobody, seen).remedy(remedy),
+                is_apart,
+            )
         }
         _ if wish.runs => return None,
         _ => {
             let seen = format!("its {wish} is configured, but does not run");
-            let finding = new(Code::StrategyNotRunning, seen);
-            if lacks_nodes { finding } else { finding.hint() }
+            (new(Code::StrategyNotRunning, seen), lacks_nodes || is_apart)
         }
     };
-    // A strategy that was not started may be meant for another environment.
-    let is_idle = !wish.runs && matches!(wish.wants, Wants::Failed(_));
-    Some(match node.is_alone() && !is_idle {
+    Some(match is_fault && node.is_alone() {
         true => finding,
         false => finding.hint(),
     })
@@ -174,6 +241,13 @@ fn never_retrying(survey: &Survey, has_cause: bool) -> Option<Finding> {
     if is_local {
         finding = finding.remedy("use a strategy that tries again, such as Gossip");
     }
+    if wish.is_outdated {
+        finding.seen = format!("in this version of libcluster, the {wish} never redials a node");
+        finding.remedy = match wish.strategy.as_str() {
+            "Epmd" => format!("upgrade libcluster to 3.5, and {}", finding.remedy),
+            _ => "upgrade libcluster to 3.5".to_owned(),
+        };
+    }
     match apart {
         Some((node, other)) => {
             finding.seen += &format!(", and {} is not connected to {other}", node.node);
@@ -188,7 +262,14 @@ fn never_retrying(survey: &Survey, has_cause: bool) -> Option<Finding> {
 /// Finds a node that wants others and has none, if nothing says why.
 fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
     let is_member = node.node.is_of_member() && !node.facts.as_ref()?.hidden;
-    if !is_member || !node.is_alone() {
+    // A `single` store gossips only because ExESDB's gateway always does. A second node would run
+    // a second store of the same name.
+    let stores = &survey.services.get(&node.node)?.replicas.stores;
+    let is_single = node.facts.as_ref()?.runs("ex_esdb")
+        && stores
+            .iter()
+            .any(|store| store.members.len() == 1 && !store.may_join);
+    if !is_member || !node.is_alone() || is_single {
         return None;
     }
     let new = |seen| Finding::new(Code::NodeAlone, Subject::Node(node.node.clone()), seen);

@@ -9,10 +9,9 @@ use tokio::time::timeout;
 use super::CookieSource;
 use super::guess::{Guess, dash, guesses, place_in_use, unknown_means};
 use crate::code::Code;
-use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
 use crate::node::Visitor;
-use crate::survey::{Examined, Obstacle};
+use crate::survey::Examined;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 
@@ -58,7 +57,7 @@ pub(crate) async fn try_cookies_over(
 ) {
     let refusing = nodes.iter().filter(|node| {
         let mut findings = findings.iter();
-        refuses_cookie(node) && findings.any(|finding| is_about(finding, &node.node))
+        node.refuses_cookie() && findings.any(|finding| is_about(finding, &node.node))
     });
     let mut guesses = guesses(own, places);
     let mut fitting = Vec::new();
@@ -77,23 +76,26 @@ pub(crate) async fn try_cookies_over(
     explain(findings, own, places, &fitting);
 }
 
-fn refuses_cookie(node: &Examined) -> bool {
-    use HandshakeError::{CookieDiffers, CookieRefused};
-    let stopped = node.stopped();
-    stopped.is_some_and(|(_, obstacle)| {
-        matches!(obstacle, Obstacle::Handshake(CookieDiffers | CookieRefused))
-    })
-}
-
 /// Returns whether the finding says that `node` refuses our cookie.
 fn is_about(finding: &Finding, node: &NodeName) -> bool {
     finding.code == Code::CookieMismatch
         && match &finding.subject {
-            Subject::Node(subject) => subject == node,
+            Subject::Node(subject) => {
+                subject == node || refusers(finding).any(|name| name == node.as_str())
+            }
             // No node accepts it.
             Subject::Host(_) => true,
             Subject::Nodes(_) => false,
         }
+}
+
+/// Returns the nodes that refuse our cookie, if the finding blames the only one that accepts it.
+fn refusers(finding: &Finding) -> impl Iterator<Item = &str> {
+    let lists = finding
+        .evidence
+        .iter()
+        .filter(|(name, _)| name == "refused by");
+    lists.flat_map(|(_, nodes)| nodes.split(' '))
 }
 
 async fn accepts(node: &Examined, cookie: &Cookie, tls: Option<&Tls>) -> bool {
@@ -126,7 +128,11 @@ fn explain(
             Subject::Nodes(_) => continue,
         };
         let mut fitting = fitting.iter();
+        let is_odd = refusers(finding).next().is_some();
         match fitting.find(|(node, _)| is_about(finding, node)) {
+            // The remedy of a guess would change the other nodes.
+            Some((node, guess)) if is_odd => finding.means = guess.means(node, place),
+            None if is_odd => finding.means = format!("only this node has the cookie from {place}"),
             Some((node, guess)) => {
                 finding.means = guess.means(node, place);
                 // What stands around the usual remedy still applies.

@@ -153,7 +153,7 @@ pub(super) fn unknown_means(place: &str, is_ours: bool) -> String {
              has its own"
         )
     } else {
-        format!("it does not have the cookie from {place}, which other nodes accept")
+        format!("it does not have the cookie from {place}, which at least one other node has")
     }
 }
 

@@ -1,60 +1,255 @@
-//! Decides which of the names that were examined are members of the cluster, which belong to
-//! other clusters or applications, and which stand for no node at all.
+//! Decides whether a node is a member of the cluster, and why.
+//!
+//! The doctor also meets nodes that nobody asked about: a broker on the same host, or a staging
+//! cluster that gossips on the same network. Advice that makes such a node join would merge two
+//! clusters, and advice that keeps a member apart would split one. So [`Evidence::of`] gathers
+//! plain facts about a node, and [`Evidence::verdict`] decides in one `match`.
+//!
+//! For example, `broker@a` refuses the cookie of `shop@a` and `shop@b`. No member lists or dials
+//! it, and it has another basename, so it is a stranger. `shop@c` refuses the cookie too, but
+//! differs in nothing else, so it is a member with a fault.
 
 use std::collections::BTreeSet;
+use std::fmt;
+use std::net::IpAddr;
 
 use super::cluster::Survey;
+use super::facts::Facts;
+use super::needless::is_needless;
 use super::node::Examined;
-use super::reach::Obstacle;
+use super::reach::Stage;
 use super::wishes::Wants;
 use crate::NodeName;
-use crate::dist::HandshakeError;
+use crate::cluster::RefusalKind;
 use crate::heartbeats::{Key, Reason};
 
-/// Removes the names that stand for no node, and moves strangers to `other_clusters`.
+/// Whether a node belongs to the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Belonging {
+    /// Whatever keeps it apart is a fault.
+    Member(Tie),
+    /// It was a member, has stopped, and no other member misses it.
+    Departed,
+    /// It is examined as a member, but a remedy that lets it join comes with a warning.
+    Doubtful(Difference),
+    /// It is only mentioned.
+    Stranger(Difference),
+}
+
+/// Why a node is a member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tie {
+    Named,
+    WasConnected,
+    /// A connection, a configuration or a store ties it to a certain member.
+    Linked,
+    /// Nothing suggests a second cluster.
+    Unsuspected,
+}
+
+/// What suggests a second cluster or application.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Difference {
+    CookieAndSecret,
+    BasenameAndCookie,
+    BasenameAndNoDiscovery,
+    Basename,
+    Gossip,
+    OwnPeers,
+}
+
+impl fmt::Display for Difference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Difference::CookieAndSecret => "has another cookie and another gossip secret",
+            Difference::BasenameAndCookie => "has another basename and another cookie",
+            Difference::BasenameAndNoDiscovery => "has another basename, and looks for nobody",
+            Difference::Basename => "has another basename",
+            Difference::Gossip => "has other gossip settings",
+            Difference::OwnPeers => "is one of several nodes that are apart from the members",
+        })
+    }
+}
+
+/// What is known about one node.
+#[derive(Debug, Clone, Copy, Default)]
+struct Evidence {
+    /// The user has named it, or a source that the user gave lists it.
+    is_named: bool,
+    /// It answered in an earlier round, or was a peer of the node that looks.
+    was_connected: bool,
+    /// It is among the [`certain_members`].
+    is_certain: bool,
+    /// No node that answers lists it, names it in its configuration, or shares a store with it.
+    is_unlisted: bool,
+    /// A strategy of another node dials it.
+    is_dialled: bool,
+    /// It does not run any more, as far as its host or the members' source can tell.
+    has_stopped: bool,
+    /// Nothing comes back from its host.
+    is_silent: bool,
+    is_heard: bool,
+    /// A member that is not its peer has the same name before the `@`.
+    has_namesake: bool,
+    refuses_cookie: bool,
+    has_other_secret: bool,
+    /// It gossips with another secret, address or port than a certain member.
+    has_other_gossip: bool,
+    /// It has no peer, no store and no strategy, while another node has a peer or a strategy.
+    is_standalone: bool,
+    /// Another node has a peer or a strategy, so there is a cluster to be a stranger to.
+    is_beside_cluster: bool,
+    /// It has peers that it did not find by gossip, or is one of several that refuse the cookie of
+    /// several members.
+    has_own_peers: bool,
+}
+
+impl Evidence {
+    /// One difference alone may be a fault, so a stranger has two.
+    #[rustfmt::skip]
+    fn verdict(self) -> Belonging {
+        use Belonging::{Departed, Doubtful, Member, Stranger};
+        let is_unwanted = self.is_unlisted && !self.is_dialled;
+        let is_unrelated = is_unwanted && !self.is_heard && !self.has_namesake;
+        match self {
+            Self { is_named: true, .. } => Member(Tie::Named),
+            Self { was_connected: true, has_stopped: true, .. } if is_unwanted => Departed,
+            Self { was_connected: true, .. } => Member(Tie::WasConnected),
+            Self { is_unlisted: true, refuses_cookie: true, has_other_secret: true, .. } => {
+                Stranger(Difference::CookieAndSecret)
+            }
+            Self { refuses_cookie: true, is_beside_cluster: true, .. } if is_unrelated => {
+                Stranger(Difference::BasenameAndCookie)
+            }
+            Self { is_standalone: true, .. } if is_unrelated => {
+                Stranger(Difference::BasenameAndNoDiscovery)
+            }
+            Self { is_certain: true, .. } => Member(Tie::Linked),
+            Self { is_silent: true, .. } => Member(Tie::Unsuspected),
+            Self { has_namesake: false, .. } => Doubtful(Difference::Basename),
+            Self { has_other_gossip: true, .. } => Doubtful(Difference::Gossip),
+            Self { has_own_peers: true, .. } => Doubtful(Difference::OwnPeers),
+            _ => Member(Tie::Unsuspected),
+        }
+    }
+
+    fn of(name: &NodeName, survey: &Survey, certain: &BTreeSet<&NodeName>) -> Evidence {
+        let node = survey.nodes.iter().find(|node| node.node == *name);
+        let others = || survey.nodes.iter().filter(|other| other.node != *name);
+        let answered =
+            || others().filter(|other| other.facts.is_some() && other.node.is_of_member());
+        let wishes = || answered().flat_map(|other| other.wishes(&survey.services));
+        let has_answered = node.is_some_and(|node| node.facts.is_some());
+        let stopped = node.and_then(Examined::stopped);
+        let is_silent = stopped.is_some_and(|(_, obstacle)| obstacle.is_of_silent_host())
+            || survey.on_silent_hosts.contains(name);
+        // DNS and Kubernetes stop listing a node that was removed, whose address is then silent.
+        let has_source = wishes().any(|wish| matches!(wish.wants, Wants::Addresses(_)));
+        let lists =
+            |other: &Examined| other.lists(name) || ties(other, survey).any(|tied| tied == name);
+        // LocalEpmd and ErlangHosts want every name, but a node with peers does not need this one.
+        let dials = |other: &Examined| {
+            other.wishes(&survey.services).any(|wish| {
+                let is_sure = other.is_alone() || !matches!(wish.wants, Wants::Present(_));
+                wish.nodes().contains(name) && (is_sure || has_answered)
+            })
+        };
+        let refusing = refusing(survey);
+        let address = node.and_then(|node| node.reach.address);
+        let has_other_secret = has_other_secret(name, address, survey);
+        let mut members = answered().filter(|other| certain.contains(&other.node));
+        let is_beside_cluster = answered().any(|other| seeks_peers(other, survey));
+        Evidence {
+            is_named: survey.named.contains(name),
+            was_connected: survey.expected.contains(name),
+            is_certain: certain.contains(name) || answered().next().is_none(),
+            is_unlisted: answered().next().is_some() && !others().any(lists),
+            is_dialled: answered().any(dials),
+            has_stopped: stopped.is_some_and(|(stage, _)| stage <= Stage::Tcp)
+                && (!is_silent || has_source),
+            is_silent,
+            is_heard: (survey.heartbeats.nodes().iter()).any(|row| row.node == *name),
+            has_namesake: answered()
+                .any(|other| other.node.name() == name.name() && !other.lists(name)),
+            refuses_cookie: refusing.contains(&name),
+            has_other_secret,
+            has_other_gossip: has_other_secret
+                || node
+                    .is_some_and(|node| members.clone().any(|other| gossip_differs(node, other))),
+            is_standalone: is_beside_cluster
+                && name.is_of_member()
+                && node.is_some_and(|node| {
+                    let has_store = node.facts.as_ref().is_some_and(Facts::runs_a_store);
+                    !seeks_peers(node, survey) && !has_store
+                }),
+            is_beside_cluster: is_beside_cluster && name.is_of_member(),
+            has_own_peers: match node.filter(|_| has_answered) {
+                Some(node) => !node.is_alone() && !node.gossips(),
+                None => refusing.contains(&name) && refusing.len() > 1 && members.nth(1).is_some(),
+            },
+        }
+    }
+}
+
+/// Returns a function that judges any name in `survey`.
+pub(crate) fn judge(survey: &Survey) -> impl Fn(&NodeName) -> Belonging {
+    let certain = certain_members(survey);
+    move |name| Evidence::of(name, survey, &certain).verdict()
+}
+
+/// Leaves only members in `nodes`, including the doubtful ones.
 pub(super) fn separate(survey: &mut Survey) {
-    let needless = survey.nodes.iter().filter(|it| is_needless(it, survey));
-    let needless: Vec<NodeName> = needless.map(|it| it.node.clone()).collect();
-    survey.nodes.retain(|it| !needless.contains(&it.node));
-    let strangers = survey.nodes.iter().filter(|it| is_stranger(it, survey));
-    let strangers: Vec<NodeName> = strangers.map(|it| it.node.clone()).collect();
-    let all = std::mem::take(&mut survey.nodes).into_iter();
-    (survey.other_clusters, survey.nodes) = all.partition(|it| strangers.contains(&it.node));
-    for node in needless.iter().chain(&strangers) {
+    let needless = survey.nodes.iter().filter(|node| is_needless(node, survey));
+    let mut removed = Vec::from_iter(needless.map(|node| node.node.clone()));
+    survey.nodes.retain(|node| !removed.contains(&node.node));
+    let names = survey.nodes.iter().map(|node| &node.node);
+    let verdicts = Vec::from_iter(names.map(judge(survey)));
+    for (node, verdict) in std::mem::take(&mut survey.nodes).into_iter().zip(verdicts) {
+        match verdict {
+            Belonging::Member(_) | Belonging::Doubtful(_) => survey.nodes.push(node),
+            Belonging::Departed => {
+                removed.push(node.node.clone());
+                survey.departed.push(node.node);
+            }
+            Belonging::Stranger(difference) => {
+                removed.push(node.node.clone());
+                survey.other_clusters.push((node, difference));
+            }
+        }
+    }
+    for node in &removed {
         survey.services.remove(node);
         survey.via_errors.remove(node);
-        survey
-            .probes
-            .retain(|it| it.from != *node && it.to != *node);
-        let wishes = survey.services.values_mut();
-        for wish in wishes.flat_map(|it| it.wishes.iter_mut().flatten()) {
+        (survey.probes).retain(|probe| probe.from != *node && probe.to != *node);
+        let all = survey.services.values_mut();
+        for wish in all.flat_map(|services| services.wishes.iter_mut().flatten()) {
             wish.forget(node);
         }
     }
 }
 
-/// Returns the nodes that certainly belong together: those that the user has named, or else the
-/// node with most peers, and all that connections, configurations and stores tie to them.
-pub(crate) fn certain_members(survey: &Survey) -> BTreeSet<&NodeName> {
-    let answered = survey.nodes.iter().filter(|it| it.facts.is_some());
-    let mut members: BTreeSet<&NodeName> = survey.named.iter().collect();
+/// Returns the nodes that certainly belong together: those that were named or connected, or else
+/// the node with most peers, and all that connections, configurations and stores tie to them.
+fn certain_members(survey: &Survey) -> BTreeSet<&NodeName> {
+    let answered = survey.nodes.iter().filter(|other| other.facts.is_some());
+    let mut members: BTreeSet<&NodeName> = survey.expected.iter().collect();
     if survey.is_from_inside {
-        members.extend(answered.map(|it| &it.node));
+        members.extend(answered.map(|other| &other.node));
     } else if members.is_empty() {
-        let is_here = |it: &Examined| it.is_reached_at(&survey.own_addresses);
-        let first = answered.max_by_key(|it| (it.listed().map(<[_]>::len), is_here(it)));
-        members.extend(first.map(|it| &it.node));
+        let is_here = |other: &Examined| other.is_reached_at(&survey.own_addresses);
+        let first = answered.max_by_key(|other| (other.listed().map(<[_]>::len), is_here(other)));
+        members.extend(first.map(|other| &other.node));
     }
     loop {
         let before = members.len();
         for node in &survey.nodes {
             // A node that is dialled and has the cookie joins without any advice of ours.
-            let dialled = survey.nodes.iter().filter(|it| it.facts.is_some());
+            let dialled = survey.nodes.iter().filter(|other| other.facts.is_some());
             let dialled = dialled
-                .map(|it| &it.node)
-                .filter(|it| node.wants(it, &survey.services));
+                .map(|other| &other.node)
+                .filter(|other| node.wants(other, &survey.services));
             let tied = Vec::from_iter(ties(node, survey).chain(dialled).chain([&node.node]));
-            if tied.iter().any(|it| members.contains(it)) {
+            if tied.iter().any(|other| members.contains(other)) {
                 members.extend(tied);
             }
         }
@@ -67,169 +262,121 @@ pub(crate) fn certain_members(survey: &Survey) -> BTreeSet<&NodeName> {
 /// Returns the nodes that `node` lists, names in its configuration, or shares a store with.
 fn ties<'a>(node: &'a Examined, survey: &'a Survey) -> impl Iterator<Item = &'a NodeName> {
     let named = node.wishes(&survey.services);
-    let named = named.filter(|it| matches!(it.wants, Wants::Named(_)));
+    let named = named.filter(|wish| matches!(wish.wants, Wants::Named(_)));
     let mnesia = survey.services.get(&node.node);
-    let mnesia = mnesia.and_then(|it| it.mnesia.as_ref());
+    let mnesia = mnesia.and_then(|services| services.mnesia.as_ref());
     // A guest can be connected to two clusters.
     let listed = node.listed().filter(|_| node.node.is_of_member());
     let listed = listed.unwrap_or_default().iter();
     listed
-        .filter(|it| it.is_of_member())
-        .chain(named.flat_map(|it| it.nodes()))
+        .filter(|other| other.is_of_member())
+        .chain(named.flat_map(|wish| wish.nodes()))
         .chain(node.store_members())
-        .chain(mnesia.into_iter().flat_map(|it| &it.members))
-        .filter(|it| **it != node.node)
+        .chain(mnesia.into_iter().flat_map(|mnesia| &mnesia.members))
+        .filter(|other| **other != node.node)
 }
 
-/// Returns whether only strategies know this name, and none of them misses a member by it.
-fn is_needless(name: &Examined, survey: &Survey) -> bool {
-    let is_listed = survey.nodes.iter().any(|it| it.lists(&name.node));
-    let is_there = name.is_connected() || name.is_frozen() || refuses_cookie(name);
-    if is_there || is_listed || survey.expected.contains(&name.node) {
-        return false;
-    }
-    let address = name.reach.address.or(name.node.host().parse().ok());
-    let only_guests = survey.registered_instead.get(&name.node) == Some(&Vec::new());
-    let verdicts = survey.nodes.iter().flat_map(|node| {
-        let wishes = node.wishes(&survey.services);
-        let wishes = wishes.filter(|it| it.nodes().contains(&name.node));
-        wishes.map(move |wish| {
-            let is_covered = |other: &NodeName| {
-                let is_wanted = *other != name.node && wish.nodes().contains(other);
-                *other == node.node || node.lists(other) || is_wanted
-            };
-            match (&wish.wants, name.real_name()) {
-                // Nodes on several hosts may all be called app@127.0.0.1.
-                (_, Some(real)) if real == node.node => address.is_none_or(|ip| node.is_at(ip)),
-                (_, Some(real)) if is_covered(&real) => true,
-                (Wants::Present(_), _) => name.node.name() != node.node.name() && !node.is_alone(),
-                (Wants::Addresses(_), _) => {
-                    let mut peers = survey.nodes.iter().filter(|it| is_covered(&it.node));
-                    let is_there = |it: &Examined| address.is_some_and(|ip| it.is_at(ip));
-                    only_guests || peers.any(|it| it.facts.is_some() && is_there(it))
-                }
-                _ => false,
-            }
-        })
-    });
-    verdicts.reduce(|one, other| one && other) == Some(true)
+/// Returns whether `node` has a peer or a strategy, or did not say.
+fn seeks_peers(node: &Examined, survey: &Survey) -> bool {
+    let wishes = survey
+        .services
+        .get(&node.node)
+        .map(|services| &services.wishes);
+    let has_none = survey.has_wishes
+        && matches!(wishes, Some(Ok(all)) if all.iter().all(|wish| wish.wants == Wants::Nobody));
+    !node.is_alone() || node.gossips() || !has_none
 }
 
-/// Returns whether `node` differs from the cluster in two ways, and nothing ties it to a member.
-/// One difference alone may be a fault.
-fn is_stranger(node: &Examined, survey: &Survey) -> bool {
-    let others = || survey.nodes.iter().filter(|it| it.node != node.node);
-    let answered = || others().filter(|it| it.facts.is_some() && it.node.is_of_member());
-    let is_tied = |other: &Examined| {
-        other.lists(&node.node) || ties(other, survey).any(|it| *it == node.node)
+/// Returns the nodes that refuse our cookie.
+fn refusing(survey: &Survey) -> Vec<&NodeName> {
+    let visited = survey.nodes.iter().filter(|node| node.refuses_cookie());
+    let dialled = survey.refused.iter();
+    let dialled = dialled.filter(|refused| refused.refusal.kind == RefusalKind::Cookie);
+    let visited = visited.map(|node| &node.node);
+    visited
+        .chain(dialled.map(|refused| &refused.node))
+        .collect()
+}
+
+fn gossip_differs(one: &Examined, other: &Examined) -> bool {
+    let settings = |node: &Examined| {
+        let gossip = node.facts.as_ref()?.gossip.as_ref()?;
+        let secret = gossip.secret.as_ref().map(ToString::to_string);
+        Some((secret, gossip.multicast_addr, gossip.port))
     };
-    if survey.expected.contains(&node.node) || others().any(is_tied) || answered().next().is_none()
-    {
-        return false;
-    }
-    if refuses_cookie(node) && has_other_secret(node, survey) {
-        return true;
-    }
-    let is_heard = (survey.heartbeats.nodes().iter()).any(|row| row.node == node.node);
-    let has_namesake = answered().any(|it| it.node.name() == node.node.name());
-    // LocalEpmd and ErlangHosts want every name, but a node with peers does not need this one.
-    let is_missed = answered().any(|other| {
-        let mut wishes = other.wishes(&survey.services);
-        wishes.any(|wish| {
-            let is_sure = other.is_alone() || !matches!(wish.wants, Wants::Present(_));
-            wish.nodes().contains(&node.node) && (is_sure || node.facts.is_some())
-        })
-    });
-    if is_heard || has_namesake || is_missed || !node.node.is_of_member() {
-        return false;
-    }
-    let is_sociable = |it: &Examined| {
-        let wishes = survey.services.get(&it.node).map(|it| &it.wishes);
-        let has_none = survey.has_wishes && matches!(wishes, Some(Ok(all)) if all.is_empty());
-        !it.is_alone() || it.gossips() || !has_none
-    };
-    let has_store = node.facts.as_ref().is_some_and(|it| it.runs_a_store());
-    (refuses_cookie(node) || !is_sociable(node) && !has_store) && answered().any(is_sociable)
+    settings(one) != settings(other)
 }
 
-fn refuses_cookie(node: &Examined) -> bool {
-    matches!(
-        node.stopped(),
-        Some((
-            _,
-            Obstacle::Handshake(HandshakeError::CookieDiffers | HandshakeError::CookieRefused)
-        ))
-    )
-}
-
-/// Returns whether its heartbeats cannot be decrypted with any known secret, or are plain where ours are encrypted.
-fn has_other_secret(node: &Examined, survey: &Survey) -> bool {
+/// Returns whether its heartbeats cannot be decrypted with any known secret, or are plain where
+/// ours are encrypted.
+fn has_other_secret(name: &NodeName, address: Option<IpAddr>, survey: &Survey) -> bool {
     let all = survey.nodes.iter();
     let mut gossip = all.filter_map(|node| node.facts.as_ref()?.gossip.as_ref());
     let mut rows = survey.heartbeats.nodes().iter();
-    if let Some(row) = rows.find(|row| row.node == node.node) {
+    if let Some(row) = rows.find(|row| row.node == *name) {
         return row.key == Key::Plain && gossip.any(|gossip| gossip.secret.is_some());
     }
     let is_encrypted = |reason| matches!(reason, Reason::OtherSecret | Reason::NoSecret);
     let mut unreadable = survey.heartbeats.unreadable().iter();
-    unreadable.any(|row| is_encrypted(row.reason) && node.reach.address == Some(row.source))
+    unreadable.any(|row| is_encrypted(row.reason) && address == Some(row.source))
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Belonging::{Departed, Doubtful, Member, Stranger};
+    use super::Difference::*;
+    use super::Tie::*;
     use super::*;
-    use crate::survey::{Facts, Reach, Stage, Wish};
 
-    /// Returns the names that remain if DNS gives `own`, at 10.0.0.1, the address of `real`.
-    fn remaining(own: &str, address: [u8; 4], real: &str) -> usize {
-        let dialled: NodeName = format!("app@{}", std::net::Ipv4Addr::from(address))
-            .parse()
-            .unwrap();
-        let node = |name: NodeName, address: [u8; 4]| Examined {
-            node: name,
-            reach: Reach {
-                address: Some(address.into()),
-                ..Reach::default()
-            },
-            facts: None,
-            stores: None,
-            others: Vec::new(),
-        };
-        let mut nodes = vec![
-            node(own.parse().unwrap(), [10, 0, 0, 1]),
-            node(dialled.clone(), address),
-        ];
-        nodes[0].facts = Some(Facts::default());
-        let error = HandshakeError::WrongName {
-            wanted: dialled.clone(),
-            got: real.to_owned(),
-        };
-        nodes[1].reach.stopped = Some((Stage::Handshake, Obstacle::Handshake(error)));
-        let mut survey = Survey {
-            nodes,
-            ..Survey::default()
-        };
-        let services = survey.services.entry(own.parse().unwrap()).or_default();
-        services.wishes = Ok(vec![Wish {
-            topology: "app".to_owned(),
-            strategy: "DNSPoll".to_owned(),
-            runs: true,
-            retries: true,
-            wants: Wants::Addresses(vec![dialled]),
-        }]);
-        separate(&mut survey);
-        survey.nodes.len()
+    fn evidence(words: &str) -> Evidence {
+        let has = |word| words.split(' ').any(|known| known == word);
+        Evidence {
+            is_named: has("named"),
+            was_connected: has("former"),
+            is_certain: has("certain"),
+            is_unlisted: !has("listed"),
+            is_dialled: has("dialled"),
+            has_stopped: has("stopped"),
+            is_silent: has("silent"),
+            is_heard: has("heard"),
+            has_namesake: has("namesake"),
+            refuses_cookie: has("cookie"),
+            has_other_secret: has("secret"),
+            has_other_gossip: has("secret"),
+            is_standalone: has("standalone"),
+            is_beside_cluster: !has("no-cluster"),
+            has_own_peers: has("peers"),
+        }
     }
 
     #[test]
-    fn a_namesake_on_another_host_is_not_the_node_itself() {
-        assert_eq!(
-            remaining("app@127.0.0.1", [10, 0, 0, 1], "app@127.0.0.1"),
-            1
-        );
-        assert_eq!(
-            remaining("app@127.0.0.1", [10, 0, 0, 2], "app@127.0.0.1"),
-            2
-        );
+    fn each_node_has_one_verdict() {
+        for (words, verdict) in [
+            ("named cookie secret", Member(Named)),
+            ("named former stopped", Member(Named)),
+            // A partition has outlasted the ticks, or a member has restarted with a new cookie.
+            ("former silent", Member(WasConnected)),
+            ("former cookie secret", Member(WasConnected)),
+            // The cluster was scaled down, or a node that is still needed has crashed.
+            ("former stopped", Departed),
+            ("former stopped dialled", Member(WasConnected)),
+            ("former stopped listed", Member(WasConnected)),
+            ("listed certain cookie secret", Member(Linked)),
+            ("silent", Member(Unsuspected)),
+            // A newcomer has the wrong cookie.
+            ("namesake heard cookie", Member(Unsuspected)),
+            // A staging cluster shares the network.
+            ("namesake cookie secret", Stranger(CookieAndSecret)),
+            ("namesake heard cookie peers", Doubtful(OwnPeers)),
+            ("namesake secret", Doubtful(Gossip)),
+            // Another application shares the host.
+            ("cookie", Stranger(BasenameAndCookie)),
+            ("standalone", Stranger(BasenameAndNoDiscovery)),
+            ("cookie no-cluster", Doubtful(Basename)),
+            ("cookie dialled", Doubtful(Basename)),
+            ("cookie heard", Doubtful(Basename)),
+        ] {
+            assert_eq!(evidence(words).verdict(), verdict, "{words}");
+        }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::belonging::Difference;
 use super::node::Examined;
 use super::probe::Probe;
 use super::services::Services;
@@ -27,14 +28,16 @@ pub struct Survey {
     pub refused: Vec<Refused>,
     /// The nodes that the user has named, or that the user's sources list.
     pub(crate) named: Vec<NodeName>,
-    /// These, and the nodes of earlier rounds. Each of them is missed if it is absent.
+    /// These, and the nodes that have been connected: in an earlier round, or to a running node.
     pub(crate) expected: Vec<NodeName>,
     /// Whether the nodes were asked whom they want.
     pub(crate) has_wishes: bool,
     /// The members that the EPMD of a node's host lists, if that node is not among them.
     pub(crate) registered_instead: BTreeMap<NodeName, Vec<String>>,
     /// Nodes of other clusters on the same network.
-    pub(crate) other_clusters: Vec<Examined>,
+    pub(crate) other_clusters: Vec<(Examined, Difference)>,
+    /// The members of earlier rounds that have stopped, and that no member misses.
+    pub(crate) departed: Vec<NodeName>,
     /// The attempts of nodes to reach each other.
     pub(crate) probes: Vec<Probe>,
     /// Nodes whose host has no address here, and that were visited at the one that peers use.

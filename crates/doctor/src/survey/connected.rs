@@ -1,6 +1,6 @@
 //! Asks the nodes to which a running node is connected, over these connections.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -62,6 +62,8 @@ const MOST_REFUSED: usize = 64;
 pub struct ConnectedPeers {
     observer: Observer,
     known: HashMap<NodeName, Identity>,
+    /// The nodes that have been peers, as long as the running node knows them.
+    former: BTreeSet<NodeName>,
 }
 
 /// The answers of all peers at one moment.
@@ -76,6 +78,8 @@ pub struct PeerAnswers {
     pub unresponsive: Vec<NodeName>,
     /// See [`Survey::on_silent_hosts`].
     on_silent_hosts: Vec<NodeName>,
+    /// See [`Survey::expected`].
+    former: Vec<NodeName>,
 }
 
 /// What hardly changes while a peer runs.
@@ -100,6 +104,7 @@ impl ConnectedPeers {
         ConnectedPeers {
             observer,
             known: HashMap::new(),
+            former: BTreeSet::new(),
         }
     }
 
@@ -131,18 +136,26 @@ impl ConnectedPeers {
             all.services.insert(node.node.clone(), services);
             all.nodes.push(node);
         }
-        all.on_silent_hosts = self.on_silent_hosts(&all).await;
+        let overview = self.observer.overview().await;
+        let views = || overview.iter().flat_map(|overview| &overview.nodes);
+        (self.former).retain(|node| views().any(|view| view.node == *node));
+        (self.former).extend(all.nodes.iter().map(|node| node.node.clone()));
+        all.former = self.former.iter().cloned().collect();
+        all.on_silent_hosts = self.on_silent_hosts(&all, overview.as_ref()).await;
         all
     }
 
     /// Asks the hosts of the peers that did not answer, and of the nodes that were lost or could
     /// not be dialled. A frozen or stopped node has a host that answers.
-    async fn on_silent_hosts(&self, answers: &PeerAnswers) -> Vec<NodeName> {
+    async fn on_silent_hosts(
+        &self,
+        answers: &PeerAnswers,
+        overview: Option<&Overview>,
+    ) -> Vec<NodeName> {
         let unresponsive = answers.nodes.iter().filter_map(|node| {
             let address = node.reach.address?;
             (answers.unresponsive.contains(&node.node)).then_some((&node.node, address))
         });
-        let overview = self.observer.overview().await;
         let lost = overview.iter().flat_map(|it| &it.nodes).filter_map(|view| {
             let refused = view.refusal.as_ref().and_then(|(_, it)| it.address);
             let address = refused.or(view.heard.map(|(_, from)| from))?;
@@ -312,6 +325,7 @@ impl Survey {
             refused: refused.take(MOST_REFUSED).collect(),
             heartbeats: Table::of_sources(recent.filter(|source| source.ago <= RECENT)),
             is_from_inside: true,
+            expected: answers.former.clone(),
             on_silent_hosts: on_silent_hosts.cloned().collect(),
             ..Survey::default()
         }

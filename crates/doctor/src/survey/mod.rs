@@ -27,6 +27,7 @@ mod libraries;
 mod matrix;
 mod mnesia;
 mod names;
+mod needless;
 mod node;
 mod peer;
 mod probe;
@@ -58,7 +59,7 @@ pub use reach::{Obstacle, Reach, Stage};
 pub use services::Services;
 pub use stores::{Store, Stores};
 
-pub(super) use belonging::certain_members;
+pub(super) use belonging::{Belonging, Difference, judge};
 pub(super) use gaps::Topic;
 #[cfg(feature = "kubernetes")]
 pub(super) use kubernetes::KubernetesAnswers;

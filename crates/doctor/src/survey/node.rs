@@ -128,6 +128,16 @@ impl Examined {
         (self.stopped()).is_some_and(|(stage, obstacle)| stage == Stage::Ping || silent(obstacle))
     }
 
+    /// Returns whether it has another cookie than we have.
+    pub(crate) fn refuses_cookie(&self) -> bool {
+        use HandshakeError::{CookieDiffers, CookieRefused};
+        let obstacle = self.stopped().map(|(_, obstacle)| obstacle);
+        matches!(
+            obstacle,
+            Some(Obstacle::Handshake(CookieDiffers | CookieRefused))
+        )
+    }
+
     /// Returns whether the EPMD of its host answers, and does not know it.
     pub(crate) fn is_down(&self) -> bool {
         let obstacle = self.stopped().map(|(_, obstacle)| obstacle);

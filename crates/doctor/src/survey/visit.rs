@@ -114,8 +114,10 @@ struct Answers {
 
 async fn answers(peer: Peer<'_>, with_stores: bool, with_wishes: bool) -> Option<Answers> {
     let (facts, gaps) = all_facts(peer).await.ok()?;
+    // Whether a node of ExESDB should have peers, and how they may be named, depends on its store.
+    let asks_store = with_stores || with_wishes && facts.runs("ex_esdb");
     let stores = async {
-        if with_stores && facts.runs("khepri") {
+        if asks_store && facts.runs("khepri") {
             stores(peer, facts.runs("ex_esdb")).await
         } else {
             None
@@ -126,7 +128,7 @@ async fn answers(peer: Peer<'_>, with_stores: bool, with_wishes: bool) -> Option
         let traffic = Traffic::ask(peer, socket).await?;
         Some((Instant::now(), traffic))
     };
-    let services = Services::ask(peer, &facts, gaps, with_stores);
+    let services = Services::ask(peer, &facts, gaps, asks_store);
     let wishes = async {
         match with_wishes {
             true => Box::pin(Wish::ask(peer, &facts)).await,

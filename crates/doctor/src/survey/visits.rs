@@ -1,7 +1,7 @@
 //! I/O: visits all nodes of a cluster, each in a task of its own, while it listens for heartbeats.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -70,7 +70,7 @@ pub(crate) struct Scope {
 enum Outcome {
     Visit(Box<Visit>),
     /// The nodes that the EPMD of a host lists.
-    Names(Vec<Result<NodeName, Examined>>),
+    Names(IpAddr, Vec<Result<NodeName, Examined>>),
 }
 
 /// All visits of a survey.
@@ -88,6 +88,10 @@ pub(crate) struct Visits {
     unnamed: Vec<Examined>,
     /// See [`Survey::resolved_by_peers`].
     resolved_by_peers: Vec<NodeName>,
+    /// The nodes that may run on this host, and have not been tried at loopback yet.
+    maybe_local: BTreeSet<NodeName>,
+    /// The nodes that were reached at loopback instead of at the host in their name.
+    at_loopback: BTreeSet<NodeName>,
 }
 
 impl Visits {
@@ -102,6 +106,8 @@ impl Visits {
         let mut visits = Visits {
             watched_until: listen.filter(|_| is_watching).map(|time| begun + time),
             watching: JoinSet::new(),
+            maybe_local: BTreeSet::from_iter(scope.nodes.iter().map(|(node, _)| node.clone())),
+            at_loopback: BTreeSet::new(),
             scope,
             running: JoinSet::new(),
             nodes: BTreeSet::new(),
@@ -254,7 +260,34 @@ impl Visits {
                 self.take(Some(Outcome::Visit(Box::new(visit))));
             }
         }
+        self.visit_at_loopback().await;
         self.run().await;
+    }
+
+    /// Visits the nodes of this host whose names lead elsewhere, as in a container that is named by
+    /// the address of its machine. The handshake refuses a node with another name.
+    async fn visit_at_loopback(&mut self) {
+        let unreached = self
+            .done
+            .values()
+            .map(|visit| &visit.examined)
+            .filter(|node| {
+                node.stopped().is_some_and(|(stage, _)| stage <= Stage::Tcp)
+                    && !node.reach.address.is_some_and(is_own_address)
+                    && !self.scope.hosts.contains_key(&node.node)
+                    && self.maybe_local.remove(&node.node)
+            });
+        let unreached = Vec::from_iter(unreached.take(probe::MOST_TARGETS).cloned());
+        let again = unreached.into_iter().map(|node| {
+            let port = node.reach.port.filter(|_| node.reach.given_port);
+            self.visit_at(node.node, Some(Ipv4Addr::LOCALHOST.into()), port)
+        });
+        for visit in join_all(again).await {
+            if visit.examined.facts.is_some() {
+                self.at_loopback.insert(visit.examined.node.clone());
+                self.take(Some(Outcome::Visit(Box::new(visit))));
+            }
+        }
     }
 
     /// Starts to ask the EPMD of a host for its nodes.
@@ -262,7 +295,7 @@ impl Visits {
         if self.hosts.len() < MOST_NODES && self.hosts.insert(host) {
             let access = self.scope.access.clone();
             self.running
-                .spawn(async move { Outcome::Names(names_at(host, &access).await) });
+                .spawn(async move { Outcome::Names(host, names_at(host, &access).await) });
         }
     }
 
@@ -275,7 +308,9 @@ impl Visits {
 
     fn take(&mut self, outcome: Option<Outcome>) {
         match outcome {
-            Some(Outcome::Names(names)) => {
+            Some(Outcome::Names(host, names)) => {
+                let local = names.iter().flatten().filter(|_| host.is_loopback());
+                self.maybe_local.extend(local.cloned());
                 for name in names {
                     match name {
                         Ok(name) => self.visit(name, self.scope.access.peer_port),
@@ -469,6 +504,21 @@ impl Visits {
                     .into_iter()
                     .map(|to| Probe::run(peer, &visit.examined, to)),
             );
+        }
+        // Our way to these nodes says nothing about that of a peer, so they try their own names.
+        for Visit {
+            examined, visitor, ..
+        } in self.done.values()
+        {
+            let host = self.scope.hosts.get(&examined.node);
+            let is_diverted =
+                host.is_some_and(|host| is_loopback(host)) && !examined.reach.given_port;
+            if let Some(visitor) = visitor
+                && (is_diverted || self.at_loopback.contains(&examined.node))
+                && examined.facts.as_ref().is_some_and(|facts| facts.is_beam())
+            {
+                probes.push(Probe::run(Peer::visited(visitor), examined, &examined.node));
+            }
         }
         join_all(probes).await.into_iter().flatten().collect()
     }

@@ -25,6 +25,9 @@ pub(crate) struct Wish {
     pub(crate) runs: bool,
     /// Whether it dials a node again after the start.
     pub(crate) retries: bool,
+    /// Whether only a later version of libcluster can do that.
+    #[serde(skip)]
+    pub(crate) is_outdated: bool,
     pub(crate) wants: Wants,
 }
 
@@ -43,6 +46,14 @@ pub(crate) enum Wants<N = NodeName> {
     Malformed(String),
     /// Its source returns an error, or nothing.
     Failed(String),
+    /// Kubernetes answers with status 403.
+    #[serde(rename(serialize = "failed"))]
+    Forbidden(String),
+    /// Kubernetes has pods for the selector, but none of them is ready.
+    #[serde(rename(serialize = "failed"))]
+    Unready(String),
+    /// The library is there, but runs no strategy.
+    Nobody,
     /// We do not know the strategy, or it calls functions of the application.
     Unexamined,
     /// No strategy was found, but the node has more processes than are searched.
@@ -56,15 +67,16 @@ impl Wish {
             return Ok(Vec::new());
         }
         let script = limited(include_bytes!("wishes/topologies.etf"));
-        let rows: Vec<(String, String, bool, bool, Term)> =
+        let rows: Vec<(String, String, bool, bool, Term, bool)> =
             peer.run(script).await.or(Err(Unknown))?;
-        let wish = |(topology, strategy, runs, retries, source)| async move {
-            let wants = Wants::ask(peer, source).await?.of_own_family(facts);
+        let wish = |(topology, strategy, runs, retries, source, is_outdated)| async move {
+            let wants = Wants::ask(peer, source, facts).await?.of_own_family(facts);
             Ok(Wish {
                 runs: runs || wants == Wants::Heartbeats && facts.gossips != Some(false),
                 topology,
                 strategy,
                 retries,
+                is_outdated,
                 wants,
             })
         };
@@ -93,6 +105,7 @@ impl fmt::Display for Wish {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.strategy.as_str() {
             "DNSCluster" => f.write_str("dns_cluster"),
+            "libcluster" if self.wants == Wants::Nobody => f.write_str("libcluster"),
             strategy => {
                 let (topology, strategy) = (self.topology.escape_debug(), strategy.escape_debug());
                 write!(f, "topology {topology} ({strategy})")
@@ -107,7 +120,7 @@ fn limited(parsed: &'static [u8]) -> Script {
 
 impl Wants {
     /// Lets the node look the names up, unless `source` is the result already.
-    async fn ask(peer: Peer<'_>, source: Term) -> Known<Wants> {
+    async fn ask(peer: Peer<'_>, source: Term, facts: &Facts) -> Known<Wants> {
         let wants: Wants<String> = match from_term(&source) {
             Ok(wants) => wants,
             Err(_) => {
@@ -117,7 +130,15 @@ impl Wants {
         };
         let read = |texts: Vec<String>, kind: fn(Vec<NodeName>) -> Wants| {
             let name = |text: String| NodeName::new(&text).map_err(|_| text);
-            match texts.into_iter().map(name).collect() {
+            // libcluster dials the other names all the same, and has evidently found a peer.
+            let has_peers = facts.nodes.iter().any(NodeName::is_of_member);
+            let names = Vec::from_iter(texts.into_iter().map(name));
+            let skips_errors = has_peers && names.iter().any(Result::is_ok);
+            match names
+                .into_iter()
+                .filter(|name| name.is_ok() || !skips_errors)
+                .collect()
+            {
                 Ok(nodes) => kind(nodes),
                 Err(text) => Wants::Malformed(format!("{text:?} is not a name like app@host")),
             }
@@ -132,6 +153,9 @@ impl Wants {
             Wants::Heartbeats => Wants::Heartbeats,
             Wants::Malformed(why) => Wants::Malformed(why.replace(char::is_control, " ")),
             Wants::Failed(why) => Wants::Failed(why.replace(char::is_control, " ")),
+            Wants::Forbidden(why) => Wants::Forbidden(why.replace(char::is_control, " ")),
+            Wants::Unready(why) => Wants::Unready(why.replace(char::is_control, " ")),
+            Wants::Nobody => Wants::Nobody,
             Wants::Unexamined => Wants::Unexamined,
             Wants::Unsearched => Wants::Unsearched,
         })

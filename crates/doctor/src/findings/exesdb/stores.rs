@@ -118,11 +118,11 @@ fn withheld_stores(node: &Examined) -> bool {
 
 /// Returns the findings about stores.
 pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Finding> {
-    let mut found = guests_first(all);
     if let Some(unsupported) = version::finding(services) {
-        found.push(unsupported);
-        return found;
+        // ExESDB 0.11 never asks its coordinator, so names matter only to other versions.
+        return [guests_first(all), vec![unsupported]].concat();
     }
+    let mut found = Vec::new();
     let judgements = judgements(all, services);
     found.extend(services.keys().filter_map(|node| {
         let (directory, free) = full_disk(node, services)?;

@@ -1,5 +1,6 @@
-% Returns the names that a Source of topologies.erl yields on this node now, or {failed, Why}. It
-% asks what the strategy asks, for at most Limit milliseconds. It dials no node, and creates no
+% Returns the names that a Source of topologies.erl yields on this node now, or {failed, Why}. For
+% Kubernetes, that tag may also be `forbidden` or `unready`.
+% It asks what the strategy asks, for at most Limit milliseconds. It dials no node, and creates no
 % atoms for the names. The token for Kubernetes stays here.
 Join = fun(Parts) -> unicode:characters_to_binary(Parts) end,
 Show = fun(Term) -> io_lib:format("~0tP", [Term, 12]) end,
@@ -105,6 +106,10 @@ Kubernetes = fun({kubernetes, Basename, Selector, Options}) ->
              || #{<<"addresses">> := Ready} <- Subsets,
                 #{<<"ip">> := Ip, <<"targetRef">> := #{<<"namespace">> := Namespace}} = One
                     <- Ready];
+        % A pod keeps its address when its job has finished, and while it is deleted.
+        (#{<<"status">> := #{<<"phase">> := Phase}})
+            when Phase =:= <<"Succeeded">>; Phase =:= <<"Failed">> -> [];
+        (#{<<"metadata">> := #{<<"deletionTimestamp">> := Time}}) when is_binary(Time) -> [];
         (#{<<"status">> := #{<<"podIP">> := Ip}, <<"spec">> := Spec,
            <<"metadata">> := #{<<"namespace">> := Namespace}}) ->
             [Host(Ip, Namespace, maps:get(<<"hostname">>, Spec, ""))];
@@ -114,7 +119,12 @@ Kubernetes = fun({kubernetes, Basename, Selector, Options}) ->
     case httpc:request(get, Request, [{ssl, Tls}, {timeout, Limit}], [{body_format, binary}]) of
         {ok, {{_, 200, _}, _, Body}} ->
             #{<<"items">> := Items} = 'Elixir.Jason':'decode!'(Body),
-            {ok, [Join([Basename, "@", One]) || Item <- Items, One <- Hosts(Item)]};
+            Unready = [Pod || #{<<"subsets">> := [_ | _] = Subsets} <- Items,
+                              #{<<"notReadyAddresses">> := [_ | _] = Pods} <- Subsets, Pod <- Pods],
+            case [Join([Basename, "@", One]) || Item <- Items, One <- Hosts(Item)] of
+                [] when Unready =/= [] -> {error, unready};
+                Names -> {ok, Names}
+            end;
         {ok, {{_, Status, _}, _, _}} -> {error, {status, Status}};
         {error, {failed_connect, [{to_address, To} | Details]}} ->
             {error, {To, lists:usort([Why || {_, _, Why} <- Details])}};
@@ -147,5 +157,11 @@ case Source of
         Targets = fun(Pair) -> Lookup(search, Pair, srv, fun(One) -> [element(4, One)] end) end,
         Merge(addresses, ["the DNS query for ", Service], Each(Targets, [{Name, Service}]));
     {kubernetes, _, Labels, _} ->
-        Merge(addresses, ["the request to Kubernetes for ", Labels], Each(Kubernetes, [Source]))
+        Subject = ["the request to Kubernetes for ", Labels],
+        case Each(Kubernetes, [Source]) of
+            [{error, {status, 403}}] -> {forbidden, Join([Subject, " is forbidden (status 403)"])};
+            [{error, unready}] ->
+                {unready, Join([Subject, " returns only pods that are not ready"])};
+            Replies -> Merge(addresses, Subject, Replies)
+        end
 end.

@@ -1,12 +1,19 @@
 % Returns the topologies of libcluster and the queries of dns_cluster on this node, each as
-% {Name, Strategy, Runs, Retries, Source}, or `late` after Limit milliseconds. A Source is what
-% listed.erl takes. It runs no code of the application, and sends no message to a strategy of
-% libcluster: that would restart the timeout after which the strategy tries again.
+% {Name, Strategy, Runs, Retries, Source, IsOutdated}, or `late` after Limit milliseconds. A Source
+% is what listed.erl takes. It runs no code of the application, and sends no message to a strategy
+% of libcluster: that would restart the timeout after which the strategy tries again.
 Text = fun(Term) when is_atom(Term) -> atom_to_binary(Term);
           (Term) -> unicode:characters_to_binary(io_lib:format("~0tP", [Term, 8]))
        end,
 IsKeywords = fun(List) ->
     is_list(List) andalso lists:all(fun({Key, _}) -> is_atom(Key); (_) -> false end, List)
+end,
+IsOlder = fun(Application, Than) ->
+    case application:get_key(Application, vsn) of
+        {ok, Version} ->
+            [element(1, string:to_integer(Part)) || Part <- string:lexemes(Version, ".")] < Than;
+        undefined -> false
+    end
 end,
 
 % Reading the dictionary copies it, so large processes are left alone.
@@ -90,8 +97,15 @@ Topology = fun(Name, Module, Runs, Config, Connect) ->
     end,
     % LocalEpmd has no process.
     IsLocal = Strategy =:= <<"LocalEpmd">>,
+    % Before these versions, a strategy did not dial a node again that it had lost.
+    IsOutdated = case Strategy of
+        <<"Epmd">> -> IsOlder(libcluster, [3, 3, 3]);
+        <<"DNSPoll">> -> IsOlder(libcluster, [3, 3, 0]);
+        <<"Kubernetes", _/binary>> -> IsOlder(libcluster, [3, 3, 0]);
+        _ -> false
+    end,
     {Text(Name), Strategy, Runs =:= true orelse IsLocal andalso Runs =:= ignored,
-     not (IsOnce orelse IsLocal), Found}
+     not (IsOnce orelse IsLocal orelse IsOutdated), Found, IsOutdated}
 end,
 
 % A DynamicSupervisor has no ids, and would crash on get_childspec.
@@ -111,7 +125,8 @@ Configured = fun({Name, Spec}) ->
             Connect = maps:get(connect, Map, {net_kernel, connect_node, []}),
             Topology(Name, Module, false, maps:get(config, Map, []), Connect);
         _ ->
-            {Text(Name), <<"libcluster">>, false, true, {malformed, <<"it names no strategy">>}}
+            Malformed = {malformed, <<"it names no strategy">>},
+            {Text(Name), <<"libcluster">>, false, true, Malformed, false}
     end
 end,
 
@@ -129,10 +144,11 @@ DnsCluster = fun(Options) ->
                || Query <- lists:flatten([maps:get(query, Options)])],
     Found = case maps:get(resolver, Options, 'Elixir.DNSCluster.Resolver') of
         'Elixir.DNSCluster.Resolver' ->
-            {dns, search, Queries, maps:get(resource_types, Options, [a, aaaa])};
+            Way = case IsOlder(dns_cluster, [0, 1, 2]) of true -> exact; false -> search end,
+            {dns, Way, Queries, maps:get(resource_types, Options, [a, aaaa])};
         _ -> unexamined
     end,
-    {<<"dns_cluster">>, <<"DNSCluster">>, true, true, Found}
+    {<<"dns_cluster">>, <<"DNSCluster">>, true, true, Found, false}
 end,
 
 Read = fun() ->
@@ -149,13 +165,20 @@ Read = fun() ->
     Environment = application:get_env(libcluster, topologies, []),
     Topologies = case {Started, IsKeywords(Environment)} of
         {[], true} when Extent =:= complete -> lists:map(Configured, Environment);
-        {[], true} -> [setelement(5, Configured(One), unexamined) || One <- Environment];
+        {[], true} -> [setelement(5, Configured(One), unsearched) || One <- Environment];
         _ -> lists:append(Started)
     end,
     Queries = [DnsCluster(DnsOptions(Pid, Seen))
                || {Pid, {'Elixir.DNSCluster', init, _}} <- Calls],
     case Topologies ++ Queries of
-        [] when Extent =:= partial -> [{<<>>, <<>>, true, true, unsearched}];
+        [] when Extent =:= partial -> [{<<>>, <<>>, true, true, unsearched, false}];
+        % dns_cluster leaves no process if its query is `ignore`.
+        [] ->
+            HasLibcluster = Started =/= []
+                orelse application:get_key(libcluster, vsn) =/= undefined,
+            [{<<>>, <<"libcluster">>, false, true, nobody, false} || HasLibcluster]
+                ++ [{<<"dns_cluster">>, <<"DNSCluster">>, false, true, nobody, false}
+                    || erlang:module_loaded('Elixir.DNSCluster')];
         All -> All
     end
 end,

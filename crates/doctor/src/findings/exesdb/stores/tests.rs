@@ -125,7 +125,10 @@ fn a_silent_node_is_not_taken_for_a_guest() {
     let mut survey = cluster("a:- b:bc:b c:bc:b");
     survey.nodes[0].facts.as_mut().unwrap().applications.clear();
     survey.services.remove(&name('a'));
-    assert_eq!(found(&survey), ["guest-sorts-first a@h"]);
+    assert_eq!(found(&survey), [""; 0], "ExESDB 0.11 ignores names");
+    let services = survey.services.get_mut(&name('b')).unwrap();
+    services.gateway.as_mut().unwrap().as_mut().unwrap().version = Some("0.0.17".to_owned());
+    assert_eq!(found(&survey)[0], "guest-sorts-first a@h");
 }
 
 #[test]

@@ -1,0 +1,87 @@
+//! Broken clusters for which the doctor once blamed the wrong node, or examined none. Each test
+//! follows the first remedy.
+
+use interop::BeamNode;
+use serde_json::Value;
+
+use crate::doctor::catalogue::codes;
+use crate::harness::{COOKIE, LONG_LIMIT, Network, Report, on_ground};
+
+/// Runs the doctor on the host `at`, where it has to find the node and its cookie.
+fn beside(network: &Network, at: usize, cookie: &str, flags: &[&str]) -> Value {
+    let mut doctor = network.command(at, &["doctor", "--listen", "0.1"]);
+    Report::of(doctor.args(flags).env("RELEASE_COOKIE", cookie)).0
+}
+
+#[track_caller]
+fn first_remedy(report: &Value, code: &str, node: &str) -> String {
+    let first = &report["findings"][0];
+    assert_eq!(codes(report)[0], format!("fault {code}"), "{first:#}");
+    assert_eq!(first["subject"]["node"], node, "{first:#}");
+    first["remedy"].as_str().unwrap().to_owned()
+}
+
+#[test]
+#[ignore = "system"]
+fn a_newcomer_with_its_own_cookie_is_blamed_from_each_host() {
+    let network = Network::without_epmd(&["a", "b", "c"]).and_then(|hosts| hosts.with_epmds(3));
+    on_ground(network, |network| {
+        let mut options = [0, 1, 2].map(|at| network.beam("app", at).net_ticktime(60));
+        "of_a_new_build".clone_into(&mut options[2].cookie);
+        let mut nodes = BeamNode::start_all(options.into()).unwrap();
+        let config = "hosts: [:app@a, :app@b, :app@c], timeout: 1_000";
+        for node in &mut nodes {
+            node.value(&format!(
+                "Fixture.Discovery.start(Cluster.Strategy.Epmd, {config})"
+            ));
+            node.wait_until("Fixture.Discovery.started?()", "true", LONG_LIMIT);
+        }
+        for (at, cookie) in [(0, COOKIE), (2, "of_a_new_build")] {
+            let report = beside(&network, at, cookie, &[]);
+            let remedy = first_remedy(&report, "cookie-mismatch", "app@c");
+            assert!(remedy.starts_with("give it the other nodes'"), "{remedy}");
+            assert_eq!(codes(&report).len(), 1, "{:#}", report["findings"]);
+        }
+        nodes[2].value(&format!("Node.set_cookie(:{COOKIE})"));
+        nodes[2].wait_until("length(Node.list())", "2", LONG_LIMIT);
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_node_behind_nat_is_examined_and_told_what_to_publish() {
+    let network = interop::installed("iptables").and_then(|_| Network::new(&["inner", "machine"]));
+    on_ground(network, |network| {
+        let (inner, name) = (network.address(0), format!("app@{}", network.address(1)));
+        let port = "-kernel inet_dist_listen_min 9100 inet_dist_listen_max 9100";
+        let _node = BeamNode::start(network.named(&name, 0).erl(port)).unwrap();
+        let on_machine = |line: &str| {
+            let output = network.hosts[1].command("sh").args(["-c", line]).output();
+            assert!(output.as_ref().unwrap().status.success(), "{output:?}");
+        };
+        let publish = |port: u16| {
+            on_machine(&format!(
+                "echo 1 >/proc/sys/net/ipv4/ip_forward && \
+                 iptables -t nat -A PREROUTING -p tcp --dport {port} -j DNAT --to {inner} && \
+                 iptables -t nat -A POSTROUTING -p tcp --dport {port} -j MASQUERADE"
+            ));
+        };
+        let advises = |words: &str| {
+            for flags in [&[][..], &["."], &["--via", "env"]] {
+                let report = beside(&network, 0, COOKIE, flags);
+                let remedy = first_remedy(&report, "host-resolves-elsewhere", &name);
+                let first = remedy.split(". ").next().unwrap();
+                assert!(first.contains(words), "{flags:?}: {remedy}");
+            }
+        };
+        on_machine("iptables -A INPUT -p tcp -j DROP");
+        advises(&format!("RELEASE_NODE=app@{inner}"));
+        on_machine("iptables -F INPUT");
+        advises("docker run -p 4369:4369 -p PORT:PORT");
+        publish(4369);
+        advises("docker run -p PORT:PORT");
+        publish(9100);
+        let report = beside(&network, 0, COOKIE, &[]);
+        assert_eq!(report["verdict"], "healthy", "{:#}", report["findings"]);
+    });
+}
