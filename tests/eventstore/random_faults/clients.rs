@@ -20,7 +20,9 @@ use crate::eventstore::ground::events;
 use crate::harness::{COOKIE, Network};
 
 /// The time limit of a request. Some faults last longer, and some do not.
-const TIMEOUT: u64 = 6;
+pub(super) const TIMEOUT: u64 = 6;
+/// The stream `long` has this many events, so that an export takes several pages of 500.
+pub(super) const LONG: usize = 520;
 
 /// What all clients share. The last host of the network has no member.
 pub(super) struct Clients<'a> {
@@ -37,6 +39,11 @@ pub(super) struct Clients<'a> {
 pub(super) fn said(output: &Output) -> String {
     let stderr = String::from_utf8_lossy(&output.stderr);
     format!("{}: {}", output.status, stderr.trim())
+}
+
+/// Returns whether a command has panicked, or was ended by a signal.
+fn has_crashed(output: &Output) -> bool {
+    output.status.code().is_none_or(|code| code > 100)
 }
 
 fn json_lines(output: &Output) -> impl Iterator<Item = Value> + '_ {
@@ -56,15 +63,20 @@ impl Clients<'_> {
     /// Runs a command line on the host `at`, as a user would paste it.
     pub(super) fn run(&self, at: usize, line: &str) -> Output {
         let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {line}");
-        let mut shell = self.network.hosts[at].command("sh");
-        shell.args(["-c", &script, BEAMLINK]);
+        // On a busy machine, the clients would otherwise keep a node from booting.
+        let mut shell = self.network.hosts[at].command("nice");
+        shell.args(["sh", "-c", &script, BEAMLINK]);
         shell.env("BEAMLINK_ENV_FILE", ".env.cluster");
         shell.current_dir(self.directory).output().unwrap()
     }
 
     /// Runs `beamlink events` through the member `at`, on its host.
     fn events(&self, at: usize, words: &str) -> Output {
-        let flags = format!("--node {} --timeout {TIMEOUT}", self.member(at));
+        self.events_within(TIMEOUT, at, words)
+    }
+
+    fn events_within(&self, seconds: u64, at: usize, words: &str) -> Output {
+        let flags = format!("--node {} --timeout {seconds}", self.member(at));
         self.run(at, &format!("beamlink events {words} {flags}"))
     }
 
@@ -96,11 +108,42 @@ impl Clients<'_> {
             let append = self.next_append(vec![format!("c{at}-{round}")], &mut random);
             let begin = Instant::now();
             let outcome = match random.random_range(0..12) {
-                0 => self.export(at),
-                1 | 2 => self.read(at, append.stream),
+                0 => self.export(TIMEOUT, at),
+                1 | 2 => self.read(TIMEOUT, at, append.stream),
                 _ => self.append(at, append),
             };
             self.history.add(&client, begin, outcome);
+        }
+    }
+
+    /// Appends the stream `long`.
+    pub(super) fn fill(&self) {
+        let ids = Vec::from_iter((0..LONG).map(|number| format!("l{number}")));
+        let line = |id| format!("{{\"type\": \"t\", \"data\": 1, \"id\": \"{id}\"}}\n");
+        let lines = String::from_iter(ids.iter().map(line));
+        std::fs::write(self.directory.join("long"), lines).unwrap();
+        let (begin, node) = (Instant::now(), self.member(0));
+        let output = self.run(
+            0,
+            &format!("beamlink events append long --node {node} <long"),
+        );
+        assert!(output.status.success(), "{}", said(&output));
+        let append = Append {
+            stream: "long".to_owned(),
+            ids,
+            length: Some(0),
+        };
+        (self.history).add("-", begin, Outcome::Acknowledged(append, LONG - 1));
+    }
+
+    /// Reads and exports through the member `at` of a whole store. Both must succeed, so they get
+    /// enough time for a busy machine.
+    pub(super) fn read_at_the_end(&self, at: usize) {
+        let (begin, seconds) = (Instant::now(), 10 * TIMEOUT);
+        let read = self.read(seconds, at, "s0".to_owned());
+        for outcome in [read, self.export(seconds, at)] {
+            assert!(matches!(outcome, Outcome::Read(..)), "{outcome:?}");
+            self.history.add(&format!("command{at}"), begin, outcome);
         }
     }
 
@@ -117,12 +160,13 @@ impl Clients<'_> {
         match (output.status.code(), answer["value"]["version"].as_u64()) {
             (Some(0), version) => Outcome::Acknowledged(append, version.unwrap() as usize),
             (Some(16), _) => Outcome::Unknown(append),
+            _ if has_crashed(&output) => Outcome::Wrong(said(&output)),
             _ => Outcome::Refused(append, format!("{} {answer}", said(&output))),
         }
     }
 
-    fn read(&self, at: usize, stream: String) -> Outcome {
-        let output = self.events(at, &format!("read {stream} --json"));
+    fn read(&self, seconds: u64, at: usize, stream: String) -> Outcome {
+        let output = self.events_within(seconds, at, &format!("read {stream} --json"));
         if !output.status.success() {
             return Outcome::Note(format!("read: {}", said(&output)));
         }
@@ -130,8 +174,8 @@ impl Clients<'_> {
         Outcome::Read(Some(stream.clone()), [(stream, ids.collect())].into())
     }
 
-    fn export(&self, at: usize) -> Outcome {
-        let output = self.events(at, "export -");
+    fn export(&self, seconds: u64, at: usize) -> Outcome {
+        let output = self.events_within(seconds, at, "export -");
         if !output.status.success() {
             return Outcome::Note(format!("export: {}", said(&output)));
         }
@@ -184,6 +228,7 @@ impl Clients<'_> {
         let shown = format!("{}: {}", output.status, Vec::from_iter(shown).join("; "));
         faults.retain(|it| it["severity"] == "fault");
         let outcome = match faults.iter().any(|it| !it["evidence"]["delete"].is_null()) {
+            _ if report.is_null() => Outcome::Wrong(said(&output)),
             true => Outcome::Deletion(format!("the doctor would delete a replica: {shown}")),
             false => Outcome::Note(shown),
         };
@@ -230,7 +275,7 @@ impl Clients<'_> {
             let ids = (0..random.random_range(1..=2)).map(|at| format!("o{number}-{round}-{at}"));
             let append = self.next_append(ids.collect(), &mut random);
             let (stream, begin) = (append.stream.clone(), Instant::now());
-            let outcome = if random.random_ratio(1, 20) {
+            let outcome = if round % 20 == 1 {
                 match store.read(&stream).all().await {
                     Ok(events) => {
                         let ids = events.into_iter().map(|event| event.id).collect();

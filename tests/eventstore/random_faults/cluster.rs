@@ -1,16 +1,18 @@
 //! Causes the faults, lets the nodes say when the store is whole again, and follows the doctor's
 //! remedies if it does not get there.
 
+use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use interop::{Beamlink, BeamlinkOptions, EventStore};
+use interop::{BeamNode, Beamlink, BeamlinkOptions, EventStore};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
+use rand::seq::SliceRandom as _;
 use serde_json::Value;
 
-use super::clients::{Clients, said};
-use super::history::{Outcome, Streams};
+use super::clients::{Clients, TIMEOUT, said};
+use super::history::{Operation, Outcome, Streams};
 use crate::eventstore::commands::BEAMLINK;
 use crate::eventstore::ground::LIMIT;
 use crate::eventstore::remedies::commands;
@@ -25,8 +27,11 @@ pub(super) enum Fault {
     Sigkill,
     Pause,
     Partition,
-    /// The leadership moves to the member, and the processes that serve clients there are killed.
+    /// The leadership moves to a follower, and the processes that serve clients there are killed.
     Crashes,
+    /// No write is committed for longer than the clients wait, and then all of them are. This makes
+    /// sure that each run has appends with an unknown outcome.
+    SlowLog,
     FullDisk,
     /// A restart, after which the member can only catch up from a snapshot.
     Snapshot,
@@ -68,10 +73,19 @@ impl<'a> Cluster<'a> {
         let (count, hosts) = (self.count(), &self.clients.network.hosts);
         let leader = (0..count).find(|at| self.ask(*at, "leader?()") == "true");
         let follower = random.random_range(1..count);
-        let at = (leader.unwrap_or(0) + if random.random() { follower } else { 0 }) % count;
+        let hits_follower = random.random::<bool>() || matches!(fault, Fault::Crashes);
+        let at = (leader.unwrap_or(0) + if hits_follower { follower } else { 0 }) % count;
         // The stand-in has no elections or ticks to wait for.
         let longest = if self.store.is_real() { 24_000 } else { 4000 };
-        let time = Duration::from_millis(random.random_range(0..longest));
+        let outlasting = Duration::from_secs(TIMEOUT + 2);
+        let time = match (
+            fault,
+            Duration::from_millis(random.random_range(0..longest)),
+        ) {
+            (Fault::Pause, time) if !self.store.is_real() => time / 4 + outlasting,
+            (Fault::SlowLog, time) => time / 4 + outlasting,
+            (_, time) => time,
+        };
         let minority = (at..at + random.random_range(1..=count / 2)).map(|at| &hosts[at % count]);
         let note = format!("FAULT {fault:?} of node{at} for {time:.1?}; the leader is {leader:?}");
         self.clients.history.note(note);
@@ -108,6 +122,11 @@ impl<'a> Cluster<'a> {
                     "Process.exit(worker(), :kill) and Process.exit(log(), :kill)",
                 );
             }
+            Fault::SlowLog => {
+                (0..count).for_each(|at| drop(self.ask(at, ":sys.suspend(log())")));
+                sleep(time);
+                (0..count).for_each(|at| drop(self.ask(at, ":sys.resume(log())")));
+            }
             Fault::FullDisk => self.fill_disk(at, GRACE / 2 + time),
         }
         self.clients.history.note("the fault is over".to_owned());
@@ -133,6 +152,37 @@ impl<'a> Cluster<'a> {
         }
         self.store.disks[at].free();
         self.run(named.unwrap()["evidence"]["replace"].as_str().unwrap());
+    }
+
+    /// Kills all members while they rejoin, and follows the rescue. One has deleted its replica,
+    /// and all others but one have been removed, so none of the old replicas can lead afterwards.
+    pub(super) fn lose_all_nodes(&mut self, random: &mut StdRng) {
+        let (count, hosts) = (self.count(), &self.clients.network.hosts);
+        let mut order = Vec::from_iter(0..count);
+        order.shuffle(random);
+        let empty = order[count - 1];
+        self.last_fault = self.clients.history.now();
+        (self.clients.history).note(format!("FAULT of all nodes, in the order {order:?}"));
+        self.wait(empty, "take_over()");
+        for &at in &order[..count - 2] {
+            self.ask(at, ":khepri.stop(:reg_gh)");
+            let gone = format!("{{:reg_gh, :{}}}", self.clients.member(at));
+            let remove = format!(":ra.remove_member({{:reg_gh, node()}}, {gone})");
+            self.wait(empty, &format!("elem({remove}, 0) == :ok"));
+        }
+        self.ask(empty, ":ra.force_delete_server(:khepri, {:reg_gh, node()})");
+        self.store.members.drain(..).for_each(BeamNode::kill9);
+        let boot = |at: usize| (at, self.store.boot(at, &hosts[at]).unwrap());
+        let booted = BTreeMap::from_iter(order.into_iter().map(boot));
+        self.store.members.extend(booted.into_values());
+        self.recover();
+        let is_compared = |operation: &Operation| {
+            operation
+                .to_string()
+                .contains("REMEDY beamlink events compare")
+        };
+        let operations = self.clients.history.operations();
+        assert!(operations.iter().any(is_compared), "there was no rescue");
     }
 
     fn lacks(&mut self) -> Vec<String> {

@@ -183,6 +183,33 @@ pub(super) fn violations(operations: &[Operation], stored: &Streams) -> Vec<Stri
     found
 }
 
+/// Returns each kind of operation that the run lacks. Without one, it has not tested that kind.
+pub(super) fn omissions(operations: &[Operation]) -> Vec<&'static str> {
+    let kinds = operations.iter().map(|operation| {
+        let is_library = operation.client.starts_with("store");
+        match (&operation.outcome, is_library) {
+            (Outcome::Acknowledged(..), false) => "an append by a command",
+            (Outcome::Acknowledged(..), true) => "an append by the library",
+            (Outcome::Read(Some(_), _), false) => "a read by a command",
+            (Outcome::Read(Some(_), _), true) => "a read by the library",
+            (Outcome::Read(None, _), _) => "an export",
+            (Outcome::Unknown(_), _) => "an append with an unknown outcome",
+            _ => "",
+        }
+    });
+    let kinds = Vec::from_iter(kinds);
+    let mut required = vec![
+        "an append by a command",
+        "an append by the library",
+        "a read by a command",
+        "a read by the library",
+        "an export",
+        "an append with an unknown outcome",
+    ];
+    required.retain(|kind| !kinds.contains(kind));
+    required
+}
+
 #[test]
 fn the_checker_finds_each_kind_of_violation() {
     use Outcome::{Acknowledged, Followed, Read, Refused, Unknown};

@@ -19,13 +19,15 @@ use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 
 use self::clients::Clients;
-use self::cluster::Fault::{Crashes, FullDisk, Partition, Pause, Sigkill, Sigterm, Snapshot};
+use self::cluster::Fault::{
+    Crashes, FullDisk, Partition, Pause, Sigkill, Sigterm, SlowLog, Snapshot,
+};
 use self::cluster::{Cluster, Fault};
-use self::history::{History, Operation, Streams, violations};
+use self::history::{History, Operation, Streams, omissions, violations};
 use crate::harness::{COOKIE, ENCRYPTED, EPMD_PORT, Network, SECRET};
 
 /// The stand-in has no disk, and each of its restarts ends in a snapshot.
-const OF_STAND_IN: &[Fault] = &[Sigterm, Sigkill, Pause, Partition, Crashes];
+const OF_STAND_IN: &[Fault] = &[Sigterm, Sigkill, Pause, Partition, Crashes, SlowLog];
 
 #[test]
 #[ignore = "system"]
@@ -49,6 +51,18 @@ fn no_event_is_lost_by_the_real_exesdb() {
         if let Err(missing) = run(seed, count, &[OF_STAND_IN, &[FullDisk, Snapshot]].concat()) {
             return missing.skip();
         }
+    }
+}
+
+/// Each run on the real ExESDB ends with that loss. This one has little else, and is quick.
+#[test]
+#[ignore = "long"]
+fn the_rescue_restores_all_events_after_the_loss_of_all_nodes() {
+    if !EventStore::is_chosen() {
+        return EventStore::missing().skip_even_in_ci();
+    }
+    if let Err(missing) = run(1, 3, &[SlowLog]) {
+        missing.skip();
     }
 }
 
@@ -112,6 +126,7 @@ fn run(seed: u64, count: usize, faults: &[Fault]) -> Result<(), Missing> {
         operations.iter().for_each(|it| eprintln!("{it}"));
     }
     assert!(found.is_empty(), "seed {seed}:\n{}", found.join("\n"));
+    assert_eq!(omissions(&operations), [""; 0], "seed {seed}");
     assert!(
         acknowledged > 10 * faults.len(),
         "the clients did too little"
@@ -121,11 +136,12 @@ fn run(seed: u64, count: usize, faults: &[Fault]) -> Result<(), Missing> {
 
 /// Causes the faults while the clients run, and returns what is stored in the end.
 fn exercise(clients: &Clients<'_>, store: EventStore, faults: &[Fault]) -> Streams {
-    let count = store.members.len();
+    let (count, is_real) = (store.members.len(), store.is_real());
     let mut cluster = Cluster::new(clients, store);
     let (mut faults, mut random) = (faults.to_vec(), StdRng::seed_from_u64(clients.seed));
     faults.shuffle(&mut random);
     cluster.recover();
+    clients.fill();
     scope(|threads| {
         for at in 0..count {
             threads.spawn(move || clients.commands(at));
@@ -149,7 +165,12 @@ fn exercise(clients: &Clients<'_>, store: EventStore, faults: &[Fault]) -> Strea
     scope(|threads| {
         for at in 0..count {
             threads.spawn(move || (0..5).any(|_| clients.tail_once(at)));
+            threads.spawn(move || clients.read_at_the_end(at));
         }
     });
+    if is_real {
+        cluster.lose_all_nodes(&mut random);
+        assert!(cluster.stored() == stored, "the rescue has lost events");
+    }
     stored
 }
