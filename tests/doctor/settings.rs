@@ -119,7 +119,7 @@ fn guests_that_come(cluster: &mut Cluster) {
 fn guests(cluster: &mut Cluster) {
     guests_that_come(cluster);
     // Only versions of ExESDB before 0.11 care which name sorts first.
-    for name in ["zz_maint_guest", "aa_guest"] {
+    for name in ["zz_maint_guest", "aa_maint_guest"] {
         let full = format!("{name}@rust0");
         let guest = guest(cluster, &full);
         for node in &mut cluster.nodes {
