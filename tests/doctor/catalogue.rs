@@ -19,13 +19,19 @@ pub(crate) struct Observers<'a> {
 
 impl<'a> Observers<'a> {
     /// `flags` are those with which all commands find the cluster of `node`.
-    pub(crate) fn new(network: &'a Network, node: &str, flags: &'a [&'a str]) -> Observers<'a> {
+    pub(crate) fn new(
+        network: &'a Network,
+        node: &str,
+        flags: &'a [&'a str],
+        ticktime: u32,
+    ) -> Observers<'a> {
         let at = network.hosts.len() - 1;
         let name = match node.contains('.') {
             true => format!("zz_maint_page@{}", network.address(at)),
             false => network.guest(at),
         };
         let page = network.beamlink(at).args(flags).env("BEAMLINK_NAME", &name);
+        let page = page.env("BEAMLINK_NET_TICKTIME", &ticktime.to_string());
         Observers {
             network,
             node: node.to_owned(),
@@ -175,7 +181,7 @@ fn no_fault_is_found_in_a_cluster_that_works() {
         let [a, b] = [0, 1].map(|at| network.address(at));
         let options = [(a, 0), (b, 1)].map(|(ip, at)| network.named(&format!("app@{ip}"), at));
         let mut nodes = BeamNode::start_all(options.into()).unwrap();
-        let observers = Observers::new(&network, nodes[0].name(), &[]);
+        let observers = Observers::new(&network, nodes[0].name(), &[], 60);
         let mut set_up = |code: &str| {
             let code = format!(
                 "import Fixture.Discovery, warn: false; alias Cluster.Strategy, warn: false; \

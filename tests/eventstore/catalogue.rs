@@ -4,7 +4,7 @@ use interop::{BeamNode, EventStore};
 
 use crate::doctor::catalogue::Observers;
 use crate::eventstore::ground::LIMIT;
-use crate::eventstore::random_faults::start;
+use crate::eventstore::random_faults::{start, ticktime};
 use crate::harness::{COOKIE, ENCRYPTED, Network, SECRET, on_ground};
 
 const FLAGS: &[&str] = &["--secret", SECRET, "--multicast-addr", ENCRYPTED.address];
@@ -18,8 +18,7 @@ fn settle(store: &mut EventStore) {
 
 /// Connects an application whose name sorts before those of the store.
 fn application(network: &Network) -> BeamNode {
-    let ticktime = if EventStore::is_chosen() { 12 } else { 60 };
-    let mut node = BeamNode::start(network.beam("api", 0).net_ticktime(ticktime)).unwrap();
+    let mut node = BeamNode::start(network.beam("api", 0).net_ticktime(ticktime())).unwrap();
     assert_eq!(node.value("Node.connect(:ex_esdb@node0)"), "true");
     node
 }
@@ -31,7 +30,7 @@ fn a_single_store_is_no_fault() {
     on_ground(start(1), |(network, mut store)| {
         store.members[0].value(r#"System.put_env("EX_ESDB_DB_TYPE", "single")"#);
         settle(&mut store);
-        let observers = Observers::new(&network, "ex_esdb@node0", FLAGS);
+        let observers = Observers::new(&network, "ex_esdb@node0", FLAGS, ticktime());
         observers.find_no_fault("a single store", 1, "4.7", &[]);
         let _application = application(&network);
         observers.find_no_fault("a single store and an application", 2, "4.7", &[]);
@@ -44,7 +43,7 @@ fn a_single_store_is_no_fault() {
 fn a_name_that_sorts_before_those_of_a_store_is_no_fault() {
     on_ground(start(2), |(network, mut store)| {
         settle(&mut store);
-        let observers = Observers::new(&network, "ex_esdb@node0", FLAGS);
+        let observers = Observers::new(&network, "ex_esdb@node0", FLAGS, ticktime());
         observers.find_no_fault("two replicas", 2, "4.7", &[]);
         let _application = application(&network);
         observers.find_no_fault("two replicas and an application", 3, "4.7", &[]);

@@ -84,7 +84,7 @@ pub(super) fn start(count: usize) -> Result<(Network, EventStore), Missing> {
 }
 
 /// Real nodes lose each other in the longer pauses and partitions. Those of the stand-in must not.
-fn ticktime() -> u32 {
+pub(super) fn ticktime() -> u32 {
     if EventStore::is_chosen() { 12 } else { 60 }
 }
 
