@@ -195,8 +195,8 @@ impl<'a> Resolver<'a> {
                 Ok(value) => {
                     let surprise = found.surprise.map(|surprise| match surprise {
                         Surprise::Dollar => {
-                            "'$' is taken literally, but docker compose would expand it: put the \
-                             value in single quotes"
+                            "'$' is taken literally, because beamlink expands no variables: write \
+                             the value itself, or set it in the environment"
                         }
                         Surprise::Comment => {
                             "the '#' is read as the start of the value, as in docker compose: put \
