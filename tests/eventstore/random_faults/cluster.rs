@@ -156,6 +156,7 @@ impl<'a> Cluster<'a> {
 
     /// Kills all members while they rejoin, and follows the rescue. One has deleted its replica,
     /// and all others but one have been removed, so none of the old replicas can lead afterwards.
+    /// It adds the event `z` to the stream `last`.
     pub(super) fn lose_all_nodes(&mut self, random: &mut StdRng) {
         let (count, hosts) = (self.count(), &self.clients.network.hosts);
         let mut order = Vec::from_iter(0..count);
@@ -170,7 +171,10 @@ impl<'a> Cluster<'a> {
             let remove = format!(":ra.remove_member({{:reg_gh, node()}}, {gone})");
             self.wait(empty, &format!("elem({remove}, 0) == :ok"));
         }
-        self.ask(empty, ":ra.force_delete_server(:khepri, {:reg_gh, node()})");
+        // The remaining follower dies before it has noted on its disk that this event is committed.
+        let append = r#"{:ok, _} = append("last", "z")"#;
+        let delete = ":ra.force_delete_server(:khepri, {:reg_gh, node()})";
+        self.ask(empty, &format!("{append}; {delete}"));
         self.store.members.drain(..).for_each(BeamNode::kill9);
         let boot = |at: usize| (at, self.store.boot(at, &hosts[at]).unwrap());
         let booted = BTreeMap::from_iter(order.into_iter().map(boot));

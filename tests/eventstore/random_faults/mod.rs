@@ -170,7 +170,9 @@ fn exercise(clients: &Clients<'_>, store: EventStore, faults: &[Fault]) -> Strea
     });
     if is_real {
         cluster.lose_all_nodes(&mut random);
-        assert!(cluster.stored() == stored, "the rescue has lost events");
+        let mut rescued = cluster.stored();
+        assert_eq!(rescued.remove("last"), Some(vec!["z".to_owned()]));
+        assert!(rescued == stored, "the rescue has lost events");
     }
     stored
 }

@@ -70,13 +70,21 @@ pub(super) fn remove(store: &str, node: &NodeName, gone: &NodeName) -> String {
 
 /// Deletes the replica on `node`, but only after it has been exported a moment before, and only if
 /// `node` can join `kept` afterwards. `khepri_cluster:reset/1` would wait forever without a leader.
-pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName) -> String {
+pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, has_leader: bool) -> String {
     let (export, store, kept) = (export(store, node), atom(store), atom(kept.as_str()));
-    let code = format!(
-        "{kept} in Node.list() || raise(\"connect the sides first\"); \
-         :ok = :ra.force_delete_server(:khepri, {{{store}, node()}})"
+    let check = format!("{kept} in Node.list() || raise(\"connect the sides first\")");
+    let delete = format!("{check}; :ok = :ra.force_delete_server(:khepri, {{{store}, node()}})");
+    let delete = format!("{export} && {}", rpc(node, &delete));
+    if has_leader {
+        return delete;
+    }
+    // After a crash, the last events can be in the log only. A leader applies all of its log.
+    let lead = format!(
+        "{check}; \
+         :ok = :ra_server_proc.force_shrink_members_to_current_member({{{store}, node()}}); \
+         :ok = :khepri.fence({store}, 50_000)"
     );
-    format!("{export} && {}", rpc(node, &code))
+    format!("{} && {delete}", rpc(node, &lead))
 }
 
 /// Makes `node`, which has no replica, a member of the store on `kept`.

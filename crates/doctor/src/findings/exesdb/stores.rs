@@ -373,13 +373,18 @@ fn with_rescue(mut finding: Finding, store: &str, sides: &[Side]) -> Finding {
     let mut steps = Vec::new();
     steps.extend((all.clone()).map(|node| ("export", commands::export(store, node))));
     // All replicas go first, because a leader that is left would send its log to a new one.
-    steps.extend((others.clone()).map(|node| ("delete", commands::delete(store, node, kept))));
+    for side in &sides[1..] {
+        let delete = |node| commands::delete(store, node, kept, side.leader.is_some());
+        steps.extend(side.nodes.iter().map(|node| ("delete", delete(node))));
+    }
     steps.extend((others.clone()).map(|node| ("join", commands::join(store, node, kept))));
     steps.extend(others.map(|node| ("wait", commands::wait_for_copy(store, node))));
     // The first side is imported too, because a lone node can give up its store at any time.
     steps.extend(all.map(|node| ("import", commands::import(store, node, kept))));
     steps.push(("compare", commands::compare(store, kept)));
-    let steps = steps.into_iter().map(|(step, it)| (step.to_owned(), it));
+    let steps = steps
+        .into_iter()
+        .map(|(step, line)| (step.to_owned(), line));
     finding.evidence.extend(steps);
     finding
 }
