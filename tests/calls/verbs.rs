@@ -1,8 +1,11 @@
 //! A node and a visitor have the same verbs, and their errors keep the answer.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use beamlink::node::ConnectError;
 use beamlink::otp::Raised;
 use beamlink::otp::erpc::RpcError;
 use beamlink::otp::gen_server::{self, Answer, Context, GenServer, ReplyTo};
@@ -91,8 +94,13 @@ fn the_clones_of_a_visitor_reconnect_once_and_find_a_new_cookie() {
         ground
             .run(plain.apply::<()>("erlang", "halt", ()).into_future())
             .unwrap_err();
-        let down = ground.run(abs(app.clone()));
-        assert!(matches!(down, Err(RpcError::NoConnection(_))), "{down:?}");
+        ground.until(|| app.runtime().peers().len(), 0);
+        // The second call comes too early for another attempt to connect.
+        for _ in 0..2 {
+            let down = ground.run(abs(app.clone())).unwrap_err();
+            assert!(matches!(down, RpcError::NotSent(_)), "{down:?}");
+            assert!(!down.may_have_acted(), "{down:?}");
+        }
         let options = BeamOptions::new(&ground.otp, PEER, "deployed", ground.epmd.port());
         ground.beam = BeamNode::start(options).unwrap();
         ground.run(async {
@@ -138,8 +146,95 @@ fn the_limit_of_a_call_includes_the_reconnection() {
         };
         let (applied, called) = ground.run(calls);
         ground.beam.thaw();
-        assert_eq!(applied, Err(RpcError::Timeout(short)));
-        assert!(called.is_err_and(|it| it.is_transient()));
+        let timeout = Box::new(ConnectError::Timeout(short));
+        assert_eq!(applied, Err(RpcError::NotSent(timeout)));
+        assert!(called.is_err_and(|error| error.is_transient() && !error.may_have_acted()));
+    });
+}
+
+#[test]
+fn a_visitor_that_reconnects_with_the_wrong_cookie_says_so() {
+    with_each(|ground| {
+        let app = connect(ground).cookie(COOKIE).reconnect();
+        let app = ground.run(app.into_future()).unwrap();
+        let disconnects = format!("Node.set_cookie(:new) && Node.disconnect(:{})", app.name());
+        ground.beam.wait_until(&disconnects, "true", LIMIT);
+        ground.until(|| app.runtime().peers().len(), 0);
+        let error = ground.run(app.eval::<u8>("1")).unwrap_err();
+        assert!(!error.is_transient() && !error.may_have_acted(), "{error}");
+        assert!(error.to_string().contains("cookie"), "{error}");
+        ground.expect("Fixture.Log.clear()", ":ok");
+    });
+}
+
+/// The node writes each request that it runs to a file, which outlives it.
+#[test]
+#[ignore = "system"]
+fn the_rule_for_retries_runs_each_request_once_through_cuts_freezes_and_restarts() {
+    const CLIENTS: usize = 4;
+    const FAULTS: usize = 15;
+    with_each(|ground| {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let app = ground.run(connect(ground).reconnect().into_future());
+        let (app, is_done) = (app.unwrap(), Arc::new(AtomicBool::new(false)));
+        let client = |client: usize| {
+            let path = file.path().to_str().unwrap().to_owned();
+            let (app, is_done) = (app.clone().timeout(LIMIT), is_done.clone());
+            ground.tokio.spawn(async move {
+                let (mut answered, mut uncertain) = (Vec::new(), Vec::new());
+                while !is_done.load(Relaxed) {
+                    let id = format!("{client}-{}\n", answered.len() + uncertain.len());
+                    let options = vec![Term::atom("append"), Term::atom("raw")];
+                    let write = app.apply::<()>("file", "write_file", (&path, &id, options));
+                    match write.await {
+                        Ok(()) => answered.push(id),
+                        Err(error) if error.may_have_acted() => uncertain.push(id),
+                        Err(_) => {}
+                    }
+                    tokio::time::sleep(Duration::from_millis(2)).await;
+                }
+                (answered, uncertain)
+            })
+        };
+        let clients = Vec::from_iter((0..CLIENTS).map(client));
+        let wait_for_work = || {
+            let size = || file.path().metadata().unwrap().len();
+            let (before, begin) = (size(), std::time::Instant::now());
+            while size() < before + 500 {
+                assert!(begin.elapsed() < LIMIT, "the clients do not come back");
+                std::thread::sleep(Duration::from_millis(10));
+            }
+        };
+        for fault in 0..FAULTS {
+            wait_for_work();
+            if fault % 3 == 0 {
+                ground.ask("Enum.each(Node.list(:hidden), &Node.disconnect/1)");
+                continue;
+            }
+            if fault % 3 == 1 {
+                ground.beam.freeze();
+                std::thread::sleep(Duration::from_millis(200));
+            }
+            let spare = ground.another("spare@localhost", COOKIE);
+            std::mem::replace(&mut ground.beam, spare).kill9();
+            ground.beam = ground.another(PEER, COOKIE);
+        }
+        wait_for_work();
+        is_done.store(true, Relaxed);
+        let results = ground.run(join_all(clients));
+        let written = std::fs::read_to_string(&file).unwrap();
+        let mut run = HashSet::new();
+        for id in written.split_inclusive('\n') {
+            assert!(run.insert(id), "{id} has run twice");
+        }
+        for (answered, uncertain) in results.into_iter().map(Result::unwrap) {
+            assert!(uncertain.len() <= FAULTS, "{uncertain:?}");
+            assert!(answered.iter().all(|id| run.remove(id.as_str())));
+            for id in uncertain {
+                run.remove(id.as_str());
+            }
+        }
+        assert_eq!(run, HashSet::new(), "these were reported as not sent");
     });
 }
 

@@ -2,11 +2,12 @@
 
 use std::fmt;
 use std::marker::PhantomData;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 
+use super::visitor::Visitor;
 use crate::NodeName;
 use crate::otp::IntoArguments;
 use crate::otp::erpc::{Request, Rpc, RpcError};
@@ -21,7 +22,8 @@ pub(super) const LIMIT: Duration = Duration::from_secs(5);
 /// The peer, and the runtime that is connected to it.
 pub(super) enum Peer<'a> {
     Connected(Runtime, NodeName),
-    Connecting(BoxFuture<'a, Result<(Runtime, NodeName), RpcError>>),
+    /// A visitor that may have to reconnect first.
+    OfVisitor(&'a Visitor),
 }
 
 /// A call of a function on a peer. Await it to get the result as a `T`.
@@ -90,11 +92,13 @@ impl<'a> Apply<'a, Term> {
             let (module, function, arguments) = self.function.map_err(RpcError::Arguments)?;
             let ((runtime, peer), left) = match self.peer {
                 Peer::Connected(runtime, peer) => ((runtime, peer), self.limit),
-                Peer::Connecting(connecting) => {
-                    let begin = Instant::now();
-                    let connected = tokio::time::timeout(self.limit, connecting).await;
-                    let connected = connected.map_err(|_| RpcError::Timeout(self.limit))??;
-                    (connected, self.limit.saturating_sub(begin.elapsed()))
+                Peer::OfVisitor(visitor) => {
+                    let current = visitor.connected_within(self.limit).await;
+                    let current = current.map_err(RpcError::NotSent)?;
+                    (
+                        (current.runtime().clone(), current.peer().clone()),
+                        current.limit,
+                    )
                 }
             };
             let request = Request::new(&peer, &module, &function, arguments);

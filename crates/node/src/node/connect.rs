@@ -7,11 +7,11 @@ use std::{env, fmt};
 
 use beamlink_wire::host::secret_file::{self, Access};
 use beamlink_wire::host::{self, Given, Host, LocateError, Network, Plan, peer};
-use beamlink_wire::via::{Via, ViaError};
+use beamlink_wire::via::Via;
 use futures_util::future::BoxFuture;
 
 use super::visitor::Visitor;
-use crate::runtime::{DialError, Route, ask_name_by, host_addresses};
+use crate::runtime::{ConnectError, Route, ask_name_by, host_addresses};
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 
@@ -68,25 +68,6 @@ pub struct Connect {
     reconnects: bool,
 }
 
-/// An error returned by [`connect`].
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum ConnectError {
-    /// The name, the cookie or the certificates are missing, ambiguous or invalid.
-    #[error("{0}")]
-    Settings(String),
-    /// The node was given as `.`, and none runs on this host. Contains the name of the host, and
-    /// after a colon what runs there.
-    #[error("{}", LocateError::NoNode(.0.clone()))]
-    NoNode(String),
-    /// The command given to [`Connect::via`] failed.
-    #[error(transparent)]
-    Via(#[from] ViaError),
-    /// The node could not be reached, or refused the connection.
-    #[error(transparent)]
-    Dial(#[from] DialError),
-}
-
 impl Connect {
     /// Uses this cookie, and no other.
     pub fn cookie(mut self, cookie: impl Into<Cookie>) -> Connect {
@@ -126,9 +107,9 @@ impl Connect {
     /// Lets the visitor connect again at its next call after the connection was lost, so that it
     /// can live as long as a web server. It finds the node and its cookie anew each time.
     ///
-    /// No call is repeated. Calls that were under way fail, and so do those made while the node is
-    /// down. All callers share one attempt, and the next begins half a second later at the
-    /// earliest.
+    /// No call is repeated. Calls that were under way fail. Those made while the node is down fail
+    /// with `NotSent`, which has the error of the last attempt to connect. All callers share one
+    /// attempt, and the next begins half a second later at the earliest.
     pub fn reconnect(mut self) -> Connect {
         self.reconnects = true;
         self
@@ -226,10 +207,7 @@ impl IntoFuture for Connect {
             if !self.reconnects {
                 return Ok(visitor);
             }
-            Ok(visitor.reconnecting(Box::new(move || {
-                let route = self.clone().find_route();
-                Box::pin(async { route.await.map_err(|error| error.to_string()) })
-            })))
+            Ok(visitor.reconnecting(Box::new(move || Box::pin(self.clone().find_route()))))
         })
     }
 }

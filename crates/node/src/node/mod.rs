@@ -33,12 +33,14 @@ mod visitor_calls;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
+#[doc(inline)]
+pub use crate::runtime::ConnectError;
 pub use apply::Apply;
 #[doc(inline)]
 pub use beamlink_wire::via::{Via, ViaError};
 pub(crate) use builder::HostFinder;
 pub use builder::NodeBuilder;
-pub use connect::{Connect, ConnectError, connect};
+pub use connect::{Connect, connect};
 pub use error::Error;
 pub use handle::NodeHandle;
 pub use observer::Observer;

@@ -34,8 +34,9 @@ impl Error {
 
     /// Returns whether the request may have had an effect, or may still have one.
     ///
-    /// `false` guarantees that it has none. `true` means only that an effect cannot be ruled out: a
-    /// call to a node that is not connected fails in the same way as a call whose reply was lost.
+    /// `false` guarantees that it has none. `true` means only that an effect cannot be ruled out.
+    /// Only a visitor that [reconnects](super::Connect::reconnect) tells a call to a node that is
+    /// not connected from a call whose reply was lost.
     pub fn may_have_acted(&self) -> bool {
         self.class().1
     }
@@ -58,19 +59,8 @@ impl Error {
             Error::Start(StartError::NameElsewhere { .. }) => UNAVAILABLE,
             Error::Parent(ParentError::Lost(_) | ParentError::Crashed { .. }) => FAILED,
             Error::Start(_) | Error::Parent(_) => INVALID,
-            Error::Connect(ConnectError::Settings(_)) => INVALID,
-            Error::Connect(ConnectError::NoNode(_)) => UNAVAILABLE,
-            Error::Connect(ConnectError::Dial(error)) => Error::Dial(error.clone()).class(),
-            Error::Connect(ConnectError::Via(error))
-            | Error::Dial(DialError::Via { error, .. }) => match error {
-                ViaError::Empty | ViaError::NoInput | ViaError::Terminal | ViaError::NoRelay => {
-                    INVALID
-                }
-                _ => UNAVAILABLE,
-            },
-            Error::Dial(DialError::Stopped { .. }) => INVALID,
-            Error::Dial(error) if Refusal::from(error).kind.wants_quiet() => INVALID,
-            Error::Dial(_) => UNAVAILABLE,
+            Error::Connect(error) => of_connect(error),
+            Error::Dial(error) => of_dial(error),
             Error::Call(error) | Error::Registry(RegistryError::Call(error)) => of_call(error),
             Error::Rpc(error) | Error::Registry(RegistryError::Rpc(error)) => of_rpc(error),
             Error::Send(error)
@@ -150,11 +140,37 @@ const FAILED: Class = (false, true);
 
 const BUSY: &str = "system_limit";
 
+fn of_connect(error: &ConnectError) -> Class {
+    match error {
+        ConnectError::Settings(_) => INVALID,
+        ConnectError::NoNode(_) | ConnectError::Timeout(_) => UNAVAILABLE,
+        ConnectError::Via(error) => of_via(error),
+        ConnectError::Dial(error) => of_dial(error),
+    }
+}
+
+fn of_dial(error: &DialError) -> Class {
+    match error {
+        DialError::Via { error, .. } => of_via(error),
+        DialError::Stopped { .. } => INVALID,
+        _ if Refusal::from(error).kind.wants_quiet() => INVALID,
+        _ => UNAVAILABLE,
+    }
+}
+
+fn of_via(error: &ViaError) -> Class {
+    match error {
+        ViaError::Empty | ViaError::NoInput | ViaError::Terminal | ViaError::NoRelay => INVALID,
+        _ => UNAVAILABLE,
+    }
+}
+
 fn of_call(error: &CallError) -> Class {
     match error {
         // A server that has exited is usually restarted. Its own reason may be `noproc`.
         CallError::NoProcess(_) => UNKNOWN,
         CallError::NodeDown(_) | CallError::Timeout(_) | CallError::Exit(_) => UNKNOWN,
+        CallError::NotSent(error) => of_connect(error),
         CallError::Request(_) => INVALID,
         CallError::Answer(_) => FAILED,
     }
@@ -180,6 +196,7 @@ fn of_rpc(error: &RpcError) -> Class {
         RpcError::Undefined { .. } | RpcError::Arguments(_) | RpcError::RunsNoCode(_) => INVALID,
         RpcError::NotStarted(why) if why.as_str() == BUSY => UNAVAILABLE,
         RpcError::NotStarted(_) => INVALID,
+        RpcError::NotSent(error) => of_connect(error),
         RpcError::Exit(reason) if *reason == stopping => UNAVAILABLE,
         RpcError::Timeout(_) | RpcError::NoConnection(_) | RpcError::Signal(_) => UNKNOWN,
         RpcError::Throw(_) | RpcError::Exit(_) | RpcError::Error { .. } => FAILED,

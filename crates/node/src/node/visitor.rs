@@ -15,7 +15,9 @@ use super::apply::LIMIT;
 use crate::dist::{Flags, HandshakeError};
 use crate::lock::Lock;
 use crate::otp::gen_server;
-use crate::runtime::{DialError, DownReason, Item, PeerAddress, PeerEvent, Route, Runtime};
+use crate::runtime::{
+    ConnectError, DialError, DownReason, Item, PeerAddress, PeerEvent, Route, Runtime,
+};
 use crate::term::Term;
 use crate::throttle::log_throttled;
 use crate::tls::Tls;
@@ -57,7 +59,7 @@ struct Connection {
 
 /// Finds the route to the node anew.
 pub(super) type FindRoute =
-    Box<dyn Fn() -> BoxFuture<'static, Result<Route, String>> + Send + Sync>;
+    Box<dyn Fn() -> BoxFuture<'static, Result<Route, ConnectError>> + Send + Sync>;
 
 /// What the clones of a visitor that reconnects have in common.
 struct Again {
@@ -65,8 +67,8 @@ struct Again {
     /// The newest connection, unless the visitor was closed.
     newest: Mutex<Option<Arc<Connection>>>,
     has_reconnected: AtomicBool,
-    /// Held during an attempt. Contains the time from which the next one may begin.
-    attempt: Arc<tokio::sync::Mutex<Instant>>,
+    /// Held during an attempt. Contains when the last one has failed, and why.
+    attempt: Arc<tokio::sync::Mutex<Option<(Instant, ConnectError)>>>,
 }
 
 /// The pause between two attempts. A node logs each one with a wrong cookie.
@@ -291,29 +293,32 @@ impl Visitor {
     /// It returns a clone if the visitor does not [reconnect](super::Connect::reconnect), or if the
     /// node cannot be reached within the visitor's time limit. The reason is logged.
     pub async fn current(&self) -> Visitor {
-        self.current_within(self.limit).await.timeout(self.limit)
+        let current = self.connected_within(self.limit).await;
+        let current = current.unwrap_or_else(|_| self.on_newest_connection());
+        current.timeout(self.limit)
     }
 
-    /// Does the same within `limit`. The time limit of the result is what is left of that.
-    pub(super) async fn current_within(&self, mut limit: Duration) -> Visitor {
-        let Some(again) = &self.again else {
-            return self.clone().timeout(limit);
-        };
-        if again.is_lost() {
+    /// Reconnects within `limit`, if that is needed. The time limit of the result is what is left.
+    pub(super) async fn connected_within(
+        &self,
+        mut limit: Duration,
+    ) -> Result<Visitor, Box<ConnectError>> {
+        if let Some(again) = self.again.as_ref().filter(|again| again.is_lost()) {
             let begin = Instant::now();
-            let _ = tokio::time::timeout(limit, again.clone().connect()).await;
+            let attempt = tokio::time::timeout(limit, again.clone().connect()).await;
+            attempt.unwrap_or(Err(ConnectError::Timeout(limit)))?;
             limit = limit.saturating_sub(begin.elapsed());
         }
-        let newest = again.newest.lock().unpoisoned().clone();
-        Visitor {
-            connection: newest.unwrap_or_else(|| self.connection.clone()),
-            limit,
-            again: self.again.clone(),
-        }
+        Ok(self.on_newest_connection().timeout(limit))
     }
 
-    pub(super) fn reconnects(&self) -> bool {
-        self.again.is_some()
+    fn on_newest_connection(&self) -> Visitor {
+        let newest = |again: &Arc<Again>| again.newest.lock().unpoisoned().clone();
+        let newest = self.again.as_ref().and_then(newest);
+        Visitor {
+            connection: newest.unwrap_or_else(|| self.connection.clone()),
+            ..self.clone()
+        }
     }
 
     pub(super) fn reconnecting(mut self, find_route: FindRoute) -> Visitor {
@@ -321,7 +326,7 @@ impl Visitor {
             find_route,
             newest: Mutex::new(Some(self.connection.clone())),
             has_reconnected: AtomicBool::new(false),
-            attempt: Arc::new(Instant::now().into()),
+            attempt: Arc::default(),
         }));
         self
     }
@@ -336,40 +341,49 @@ impl Again {
     }
 
     /// Makes one attempt for all callers. It runs in a task, because they may give up early.
-    fn connect(self: Arc<Self>) -> BoxFuture<'static, ()> {
+    fn connect(self: Arc<Self>) -> BoxFuture<'static, Result<(), ConnectError>> {
         Box::pin(async move {
-            let mut next = self.attempt.clone().lock_owned().await;
-            let Some(old) = self.newest.lock().unpoisoned().clone() else {
-                return;
+            let mut failure = self.attempt.clone().lock_owned().await;
+            let newest = self.newest.lock().unpoisoned().clone();
+            let Some(old) = newest.filter(|old| !old.runtime.is_connected(&old.peer)) else {
+                return Ok(());
             };
-            if !self.is_lost() || Instant::now() < *next {
-                return;
+            if let Some((_, error)) = failure.as_ref().filter(|(at, _)| at.elapsed() < PAUSE) {
+                return Err(error.clone());
             }
+            let peer = old.peer.clone();
             let attempt = task::spawn(async move {
-                match self.connect_like(&old).await {
-                    Ok(new) => {
-                        old.runtime.stop();
-                        self.has_reconnected.store(true, Ordering::Relaxed);
-                        if let Some(newest) = &mut *self.newest.lock().unpoisoned() {
-                            *newest = new.connection;
-                        }
-                    }
-                    Err(why) => log_throttled!(warn, "cannot reconnect to {}: {why}", old.peer),
-                }
-                *next = Instant::now() + PAUSE;
+                let result = self.replace(&old).await;
+                *failure = result.clone().err().map(|error| (Instant::now(), error));
+                result.inspect_err(|error| {
+                    log_throttled!(warn, "cannot reconnect to {}: {error}", old.peer);
+                })
             });
-            let _ = attempt.await;
+            // It has a result unless tokio shuts down.
+            let stopped = DialError::Stopped { peer };
+            attempt.await.unwrap_or(Err(stopped.into()))
         })
     }
 
-    async fn connect_like(&self, old: &Connection) -> Result<Visitor, String> {
-        let route = (self.find_route)().await?;
+    /// Connects to the node that has taken the place of the peer of `old`.
+    async fn replace(&self, old: &Connection) -> Result<(), ConnectError> {
+        let route = match (self.find_route)().await {
+            // A cookie that was found in the running node cannot be read while that is down.
+            Err(ConnectError::Settings(_)) => old.route.clone(),
+            found => found?,
+        };
         // `.` may stand for another application now.
         if route.node.name() != old.peer.name() {
-            return Err(format!("found only {}", route.node));
+            let found = format!("the host of {}: only {} runs", old.peer, route.node);
+            return Err(ConnectError::NoNode(found));
         }
-        let connected = route.connect_with(old.functions.clone()).await;
-        connected.map_err(|error| error.to_string())
+        let new = route.connect_with(old.functions.clone()).await?;
+        old.runtime.stop();
+        self.has_reconnected.store(true, Ordering::Relaxed);
+        if let Some(newest) = &mut *self.newest.lock().unpoisoned() {
+            *newest = new.connection;
+        }
+        Ok(())
     }
 }
 

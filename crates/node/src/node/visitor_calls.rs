@@ -66,13 +66,7 @@ impl Visitor {
         function: &str,
         arguments: impl IntoArguments,
     ) -> Apply<'_, T> {
-        let peer = match self.reconnects() {
-            false => Peer::Connected(self.runtime().clone(), self.peer().clone()),
-            true => Peer::Connecting(Box::pin(async {
-                let current = self.current().await;
-                Ok((current.runtime().clone(), current.peer().clone()))
-            })),
-        };
+        let peer = Peer::OfVisitor(self);
         Apply::new(peer, encoded(module, function, arguments)).timeout(self.limit)
     }
 
@@ -81,7 +75,8 @@ impl Visitor {
     /// # Errors
     /// Fails as [`Visitor::apply`] does, or if the code does not compile.
     pub async fn eval<T: DeserializeOwned>(&self, code: &str) -> Result<T, EvalError> {
-        let current = self.current_within(self.limit).await;
+        let current = self.connected_within(self.limit).await;
+        let current = current.map_err(RpcError::NotSent)?;
         let value = current.eval_elixir(code).value().await;
         value.map_err(|error| match error {
             EvalError::Rpc(RpcError::Timeout(_)) => RpcError::Timeout(self.limit).into(),
@@ -107,7 +102,8 @@ impl Visitor {
         request: &(impl Serialize + Sync),
         timeout: Duration,
     ) -> Result<R, CallError> {
-        let current = self.current_within(timeout).await;
+        let current = self.connected_within(timeout).await;
+        let current = current.map_err(CallError::NotSent)?;
         let server = server.into().on(current.peer());
         let answer = call_typed(current.runtime(), server, &Typed(request), current.limit).await;
         answer.map_err(|error| match error {
