@@ -17,6 +17,7 @@ mod priority;
 mod processes;
 mod refusals;
 mod registry;
+mod returned;
 mod returns;
 mod rpc;
 mod servers;

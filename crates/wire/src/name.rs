@@ -147,9 +147,10 @@ impl fmt::Display for NodeName {
     }
 }
 
+/// Writes an atom as a term, and a string in other formats.
 impl Serialize for NodeName {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.as_str())
+        self.atom().serialize(serializer)
     }
 }
 
