@@ -1,8 +1,10 @@
 //! The Rust service under test stays a member of the cluster.
 
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use beamlink::testing::{NodeSettings, TestError};
+use tokio::time::sleep;
 
 use super::{Outcome, shop};
 
@@ -43,5 +45,33 @@ async fn restart_add_and_heal_connect_the_service() -> Outcome {
     broken.args(["-c", "echo no database; exit 3"]);
     let error = cluster.start_service("broken", broken).await.unwrap_err();
     assert!(matches!(&error, TestError::Start { output, .. } if output.contains("no database")));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_service_that_dies_fails_the_test_unless_the_test_has_seen_that() -> Outcome {
+    let Some(shop) = shop() else { return Ok(()) };
+    let cluster = shop.start().await?;
+    for (name, is_seen) in [("zz_maint_seen", true), ("zz_maint_unseen", false)] {
+        let mut join = Command::new(env!("CARGO_BIN_EXE_beamlink"));
+        join.arg("join");
+        let mut service = cluster.start_service(name, join).await?;
+        let pid = service.os_pid().to_string();
+        let kill = Command::new("sh").args(["-c", "kill -9 $0", &pid]).status();
+        assert!(kill.unwrap().success());
+        while is_seen && service.status().is_none() {
+            sleep(Duration::from_millis(10)).await;
+        }
+        let begin = Instant::now();
+        let mut checked = cluster.check().await;
+        while !is_seen && checked.is_ok() {
+            assert!(begin.elapsed() < Duration::from_secs(20), "no check fails");
+            checked = cluster.check().await;
+        }
+        match checked {
+            Ok(()) => assert!(is_seen),
+            Err(error) => assert!(!is_seen && error.to_string().contains("SIGKILL"), "{error}"),
+        }
+    }
     Ok(())
 }

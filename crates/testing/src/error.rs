@@ -46,15 +46,15 @@ pub enum TestError {
         /// What it printed.
         output: String,
     },
-    /// A node or one of its applications has exited, although the test did not stop it.
+    /// A node, one of its applications or a service has exited, although the test did not stop it.
     #[error(
-        "{node}: {what} has exited (if the test intends that, call `wait_for_exit`); its log:\n\
-         {output}"
+        "{node}: {what} has exited (if the test intends that, call `wait_for_exit`, or a \
+         service's `status`); its log:\n{output}"
     )]
     Exited {
         /// The node.
         node: NodeName,
-        /// `the node`, or `the application NAME`.
+        /// `the node`, `the application NAME`, or `the service (STATUS)`.
         what: String,
         /// The last 500 lines of its current run.
         output: String,

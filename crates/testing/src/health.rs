@@ -1,4 +1,4 @@
-//! Checks that the nodes of a cluster and their applications still run.
+//! Checks that the nodes of a cluster, their applications and the Rust services still run.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::children::Children;
 use crate::error::TestError;
-use crate::process::{Lines, text};
+use crate::process::{Child, Lines, text};
 use crate::project::POLL;
 
 /// How long a step waits for a node that is busy, for example with stopping an application.
@@ -55,10 +55,45 @@ impl Check {
     }
 }
 
+/// The operating system process of a Rust service.
+#[derive(Debug)]
+pub(crate) struct Program {
+    node: NodeName,
+    pub(crate) child: Child,
+    /// Whether the test has seen or caused its exit.
+    pub(crate) is_exit_known: bool,
+}
+
+impl Program {
+    pub(crate) fn new(node: NodeName, child: Child) -> Program {
+        Program {
+            node,
+            child,
+            is_exit_known: false,
+        }
+    }
+
+    /// Fails once if the program has failed, and the test does not know that.
+    fn check(&mut self) -> Result<(), TestError> {
+        match self.child.wait(Duration::ZERO) {
+            Some(status) if !status.success() && !self.is_exit_known => {
+                self.is_exit_known = true;
+                Err(TestError::Exited {
+                    node: self.node.clone(),
+                    what: format!("the service ({status})"),
+                    output: tail(&text(&self.child.stdout)),
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Health {
     pub(crate) test: NodeHandle,
     pub(crate) children: Children,
+    pub(crate) services: Mutex<Vec<Arc<Mutex<Program>>>>,
     tokio: Handle,
     /// The nodes that should run, with their output.
     expected: Mutex<HashMap<NodeName, Lines>>,
@@ -71,10 +106,11 @@ pub(crate) struct Health {
 
 impl Health {
     pub(crate) fn new(test: NodeHandle, tokio: Handle) -> Arc<Health> {
-        let (children, expected, crashed, has_failed, pending) = Default::default();
+        let (children, services, expected, crashed, has_failed, pending) = Default::default();
         Arc::new(Health {
             test,
             children,
+            services,
             tokio,
             expected,
             crashed,
@@ -145,6 +181,9 @@ impl Health {
             Err(TestError::Exited { node, what, output })
         });
         try_join_all(checks).await?;
+        for service in &*self.services.lock().unpoisoned() {
+            service.lock().unpoisoned().check()?;
+        }
         self.children.check()
     }
 

@@ -2,12 +2,15 @@
 
 use std::panic::Location;
 use std::process::{Command, ExitStatus};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use beamlink_wire::NodeName;
+use beamlink_wire::lock::Lock;
 use tokio::time::sleep;
 
-use crate::error::{TestError, warn};
+use crate::error::TestError;
+use crate::health::Program;
 use crate::network::LinkEnd;
 use crate::process::{Child, text};
 use crate::project::{POLL, Project};
@@ -15,13 +18,15 @@ use crate::project::{POLL, Project};
 /// A program that [`Cluster::start_service`](crate::Cluster::start_service) has started.
 ///
 /// It is killed when it is dropped, and when the cluster is dropped or the test process dies.
+/// If it fails by itself, so does the next step of the cluster, unless [`Service::status`] has
+/// returned its status.
 #[derive(Debug)]
 #[must_use = "a service that is dropped is killed"]
 pub struct Service {
     name: NodeName,
     /// Its name in the cluster's network. The program may have chosen another one for its node.
     host: NodeName,
-    child: Child,
+    pub(crate) program: Arc<Mutex<Program>>,
     limit: Duration,
 }
 
@@ -56,13 +61,13 @@ impl Service {
         let (begin, limit) = (Instant::now(), project.start_limit);
         loop {
             if let Some(name) = project.network.nodes_of(host.as_str()).first() {
-                let name = format!("{name}@{}", host.host())
+                let name: NodeName = format!("{name}@{}", host.host())
                     .parse()
                     .map_err(TestError::node)?;
                 return Ok(Service {
+                    program: Arc::new(Program::new(name.clone(), child).into()),
                     name,
                     host,
-                    child,
                     limit: project.limit,
                 });
             }
@@ -93,12 +98,12 @@ impl Service {
 
     /// Returns the id of its operating system process.
     pub fn os_pid(&self) -> u32 {
-        self.child.pid()
+        self.program.lock().unpoisoned().child.pid()
     }
 
     /// Returns what it has written to stdout and stderr.
     pub fn log(&self) -> String {
-        text(&self.child.stdout)
+        text(&self.program.lock().unpoisoned().child.stdout)
     }
 
     /// Waits until it has written `text`.
@@ -123,9 +128,13 @@ impl Service {
         }
     }
 
-    /// Returns its exit status, or `None` while it runs.
+    /// Returns its exit status, or `None` while it runs. If a test makes the program fail on
+    /// purpose, it must see that here before its next step.
     pub fn status(&mut self) -> Option<ExitStatus> {
-        self.child.wait(Duration::ZERO)
+        let mut program = self.program.lock().unpoisoned();
+        let status = program.child.wait(Duration::ZERO);
+        program.is_exit_known |= status.is_some();
+        status
     }
 }
 
@@ -137,13 +146,11 @@ impl From<&Service> for LinkEnd {
 
 impl Drop for Service {
     fn drop(&mut self) {
-        if let Some(code) = self
-            .status()
-            .and_then(|it| it.code())
-            .filter(|code| *code != 0)
-        {
-            warn(&format!("{} has exited with status {code}", self.name));
-        }
+        let mut program = self.program.lock().unpoisoned();
+        // An earlier exit is left to the cluster's next check.
+        program.is_exit_known |= program.child.wait(Duration::ZERO).is_none();
+        program.child.kill();
+        drop(program);
         eprintln!(
             "---- log of {} ----\n{}",
             self.name,

@@ -136,14 +136,16 @@ impl Resolver<'_> {
         let in_file = self
             .optional(file, parsed::<PathBuf>)?
             .map(|path| (path, self.origin(file)));
+        // The environment overrides an env file, as it does for two values of one variable.
+        let rank = |origin: &Origin| (origin.rank(), matches!(origin, Origin::EnvFile { .. }));
         match (given, in_file) {
-            (Some(found), Some((_, second))) if found.origin.rank() == second.rank() => {
+            (Some(found), Some((_, second))) if rank(&found.origin) == rank(&second) => {
                 Err(SettingsError::Twice {
                     first: found.origin,
                     second,
                 })
             }
-            (Some(found), Some((path, origin))) if origin.rank() < found.origin.rank() => {
+            (Some(found), Some((path, origin))) if rank(&origin) < rank(&found.origin) => {
                 Ok(Some(Given::File(path, origin)))
             }
             (None, Some((path, origin))) => Ok(Some(Given::File(path, origin))),
