@@ -64,6 +64,19 @@ pub trait Network {
     fn ask(plan: &Plan, via: Option<&Via>) -> Option<(NodeName, Option<u32>)>;
 }
 
+/// Returns whether the name of a local node leads to another machine, as on a cloned VM. It may
+/// also lead back to the node through NAT, or nowhere.
+fn has_clone<N: Network>(mut plan: Plan) -> bool {
+    let has_epmd = |address| {
+        TcpStream::connect_timeout(&(address, plan.epmd_port).into(), epmd::TIME_LIMIT).is_ok()
+    };
+    let Some(written) = N::ask(&plan, None) else {
+        return (N::addresses(plan.peer.node.host()).into_iter()).any(has_epmd);
+    };
+    plan.machine = Machine::This;
+    N::ask(&plan, None) != Some(written)
+}
+
 impl Host {
     /// Lists the BEAMs at the far end of `via`, or else those of this host, which is `hostname`.
     pub fn new(via: Option<Via>, hostname: &str) -> Host {
@@ -107,41 +120,14 @@ impl Host {
         for peer in peers.iter().flatten() {
             self.ask_names::<N>(peer, given);
         }
-        let mut plan = self.survey.resolve(given)?;
-        // The node's own name may lead back to it through NAT, or to the original of a clone.
+        let plan = self.survey.resolve(given)?;
         let is_own_cookie = plan.takes_cookie && given.settings_of.is_none() && self.via.is_none();
-        if is_own_cookie && plan.machine == Machine::WrittenOrThis {
-            let ask = |machine| {
-                N::ask(
-                    &Plan {
-                        machine,
-                        ..plan.clone()
-                    },
-                    None,
-                )
-            };
-            let has_epmd = |address| {
-                TcpStream::connect_timeout(&(address, plan.epmd_port).into(), epmd::TIME_LIMIT)
-                    .is_ok()
-            };
-            let leads_elsewhere = match (ask(Machine::WrittenOrThis), ask(Machine::This)) {
-                (None, None) => N::addresses(plan.peer.node.host())
-                    .into_iter()
-                    .any(has_epmd),
-                (written, this) => written != this,
-            };
-            if leads_elsewhere {
-                let name = plan.peer.node.name();
-                plan.hint = Some(format!(
-                    "{} leads to another machine; write {name} for the node of this host",
-                    plan.peer.node.host()
-                ));
-                (plan.machine, plan.local, plan.takes_cookie) = (Machine::Written, None, false);
-            } else {
-                plan.machine = Machine::ThisInstead;
-            }
+        if !is_own_cookie || plan.machine != Machine::WrittenOrThis {
+            return Ok(plan);
         }
-        Ok(plan)
+        let mut survey = self.survey.clone();
+        survey.has_clone = Some(has_clone::<N>(plan));
+        survey.resolve(given)
     }
 
     /// Returns the flags that a printed command needs; see [`Survey::flags`].

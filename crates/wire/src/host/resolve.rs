@@ -65,6 +65,8 @@ pub struct Plan {
     pub takes_cookie: bool,
     /// What runs on the host, if that may explain a failure.
     pub hint: Option<String>,
+    /// Whether the port is that of a namesake, which must not answer in place of the node.
+    has_borrowed_port: bool,
 }
 
 impl Plan {
@@ -92,7 +94,7 @@ impl Plan {
     /// Returns which nodes may answer.
     pub fn name_match(&self) -> NameMatch {
         // A port may be forwarded to a namesake, which must not be taken for the node of this host.
-        match self.local.is_some() && self.peer.port.is_some() {
+        match self.local.is_some() && self.peer.port.is_some() || self.has_borrowed_port {
             true => NameMatch::Fitting,
             false if self.text.contains('@') => self.peer.name_match(),
             false => NameMatch::AnyHost,
@@ -119,9 +121,7 @@ enum Epmd {
 }
 
 impl Survey {
-    /// Decides which node is meant, where to dial it, and whose settings apply. For a
-    /// [`Machine::WrittenOrThis`], [`Host::plan`](super::Host::plan) then asks the network whether
-    /// a found cookie may be used.
+    /// Decides which node is meant, where to dial it, and whose settings apply.
     ///
     /// # Errors
     /// See [`LocateError`].
@@ -138,12 +138,21 @@ impl Survey {
             .or(lender.or(dot).map(|node| node.epmd_port))
             .or(self.unusual_port(&peer, given))
             .unwrap_or(DEFAULT_PORT);
+        // One EPMD has one node of a name, but a host can have several that use none.
+        let is_another = |node: &Running| {
+            let needs_port = peer.port.or(given.peer_port).is_none() && !given.asks_epmd;
+            needs_port && node.fixed_port().is_some() && self.names_another(peer.node.host(), node)
+        };
         let namesake = match dot {
             Some(node) => Some(node),
-            None => self.namesake(&peer, searched_port, given)?,
+            None => (self.namesake(&peer, searched_port, given)?).filter(|node| !is_another(node)),
         };
         let local = namesake.filter(|node| is_dialled(node, &peer, given));
-        let machine = self.machine(&peer, local, given);
+        let (machine, local) = match (self.machine(&peer, local, given), self.has_clone) {
+            (Machine::WrittenOrThis, Some(true)) => (Machine::Written, None),
+            (Machine::WrittenOrThis, Some(false)) => (Machine::ThisInstead, local),
+            (machine, _) => (machine, local),
+        };
 
         // The settings that the user has not given come from a running node, the model.
         let model = lender.or_else(|| self.model(namesake, &peer, searched_port, given));
@@ -159,7 +168,15 @@ impl Survey {
             local: local.cloned(),
             model: model.cloned(),
             takes_cookie: !given.has_cookie && has_cookie_to_lend,
-            hint: self.hint(&peer, lender.or(local), given.epmd_port),
+            hint: match self.has_clone {
+                Some(true) => Some(format!(
+                    "{} leads to another machine; write {} for the node of this host",
+                    peer.node.host(),
+                    peer.node.name()
+                )),
+                _ => self.hint(&peer, lender.or(local), given.epmd_port),
+            },
+            has_borrowed_port: local.is_none() && model.is_some_and(is_another),
             peer,
         })
     }

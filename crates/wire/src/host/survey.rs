@@ -3,7 +3,7 @@
 use super::Beam;
 use super::peer::{Peer, PeerError};
 use crate::epmd::DEFAULT_PORT;
-use crate::name_match::{domain, first_label, is_same};
+use crate::name_match::{address, domain, first_label, is_same};
 use crate::shell::quoted;
 use crate::via::ViaError;
 use crate::{NodeName, is_of_guest, is_of_visitor};
@@ -48,6 +48,9 @@ pub struct Survey {
     pub(super) has_usual_epmd: bool,
     /// Where the written host leads. It is resolved only if a node here has the written name.
     pub(super) lead: Lead,
+    /// Whether the written name, which is that of a node here, leads to another machine. It is
+    /// asked only if that node's cookie would be used.
+    pub(super) has_clone: Option<bool>,
 }
 
 /// Where a host name leads.
@@ -143,6 +146,27 @@ impl Survey {
     /// Returns whether `host` says no more than that a node runs on this host.
     pub(super) fn is_own_host(&self, host: &str) -> bool {
         host.eq_ignore_ascii_case(&self.name) || host.eq_ignore_ascii_case("localhost")
+    }
+
+    /// Returns whether `written` and the host in the name of `node` stand for two nodes, although
+    /// they may lead to one machine. `shop@blue` is not `shop@green`, but an alias or an address
+    /// can mean `shop@web1`.
+    pub(super) fn names_another(&self, written: &str, node: &Running) -> bool {
+        let Some(own) = node.host.as_deref() else {
+            return false;
+        };
+        let is_alias = |host| !self.is_own_host(first_label(host));
+        match (address(written), address(own)) {
+            (Some(written), Some(own)) => {
+                written != own && written.is_loopback() == own.is_loopback()
+            }
+            (None, None) => {
+                is_alias(written)
+                    && is_alias(own)
+                    && !is_same(first_label(written), first_label(own))
+            }
+            _ => false,
+        }
     }
 
     pub(super) fn leads_here(&self, peer: &Peer) -> bool {
