@@ -462,3 +462,10 @@ fn a_dollar_in_the_env_file_is_warned_of() {
         settings.warnings
     );
 }
+
+#[test]
+fn a_cookie_in_the_environment_overrides_the_cookie_file_of_an_env_file() {
+    let machine = Machine::new().file("env", "BEAMLINK_COOKIE_FILE=/run/secrets/cookie\n");
+    let settings = machine.env("BEAMLINK_COOKIE", "c").join("--env-file {env}");
+    assert_eq!(settings.unwrap().cookie, Cookie::new("c"));
+}
