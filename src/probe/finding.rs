@@ -84,6 +84,9 @@ pub enum Problem {
         owners: Vec<Group>,
     },
     /// A supervisor restarts a child again and again.
+    ///
+    /// It has restarted a child during the inspection, and the previous restart was within its
+    /// `max_seconds`.
     #[non_exhaustive]
     CrashLoop {
         /// The supervisor.
@@ -145,6 +148,11 @@ pub enum Problem {
     /// unread, if a child's `init` or a node does not answer, or if a supervisor has not answered
     /// for six seconds. A single long call that delays no other process is an observation, and so
     /// is a queue of ten or more callers that has only formed during the inspection.
+    ///
+    /// The probe follows the calls to at most 100 servers, also on other nodes, and begins with the
+    /// callers that have the longest mailboxes. It may give up early on a slow network, and says
+    /// so. A node that is still connecting counts as one that does not answer. The target of an RPC
+    /// is named only if exactly one node is connecting, and all others answer.
     #[non_exhaustive]
     Blocked {
         /// The process that all the callers are waiting for, directly or indirectly.
@@ -196,6 +204,9 @@ pub enum Problem {
     /// A table is large if it takes at least 50 MB and at least 20% of the node's memory. It is
     /// growing if it has 5,000 objects or 2 MB and steadily gains 100 objects or 100 kB per second,
     /// or if its new objects explain a quarter of the growth of the node's binaries.
+    ///
+    /// The binaries of a table are estimated from ten objects. The probe copies nothing from
+    /// private tables, from tables with large objects, or from bags of over 2 MB.
     #[non_exhaustive]
     Table {
         /// The table and its owner.
@@ -218,9 +229,24 @@ pub enum Problem {
     },
     /// Several processes wait a long time for a lock or a pool, or fail while they wait.
     ///
-    /// This is only an observation if they are served quickly, or may be waiting on purpose.
-    /// Examples are idle workers that wait for a job, long polls, and a few standby processes that
-    /// wait for a `global` lock.
+    /// This is a finding if they wait for 0.7 s or more, if the holders do not release the
+    /// resource, or if the callers of an exhausted pool crash or log errors. Five or more callers
+    /// are an observation if they are served quickly or may wait on purpose, as idle workers and
+    /// long polls do. Up to four processes that wait for a lock of `global` count as standbys.
+    ///
+    /// Holders are named if the pool monitors them, as poolboy does, or has lent them an ETS table,
+    /// as DBConnection does; hackney 1.x does neither. For `global`, the holders of all locks are
+    /// listed. "Also" lists all crashes of the callers' kind except timeouts at another server, so
+    /// those can have a cause of their own.
+    ///
+    /// A process counts as a caller if it waits for an OTP behaviour such as GenServer, the code
+    /// server, an I/O device, DBConnection or NimblePool. The probe can miss a queue if:
+    ///
+    /// - the callers wait in a `receive` of their own or for a socket, as idle processes do;
+    /// - they poll for a free connection, as with hackney 2 or later;
+    /// - they catch their timeouts and log nothing, so that they seem to have been served;
+    /// - over 20,000 processes wait, of which the probe counts only a part; or
+    /// - they wait in `gen_server:receive_response/2` on a node with over 10,000 processes.
     #[non_exhaustive]
     Queue {
         /// The waiting processes, and the processes that hold the resource.
@@ -248,6 +274,8 @@ pub enum Problem {
     },
     /// The send buffer of a connection is full. Either several senders are suspended, or one is
     /// suspended and no data is being sent.
+    ///
+    /// It is an observation if one sender is suspended while data flows.
     #[non_exhaustive]
     Connection {
         /// The node that does not read fast enough.
@@ -258,6 +286,9 @@ pub enum Problem {
         senders: Vec<ProcessRef>,
     },
     /// At least five TCP connections wait to be accepted, in both samples.
+    ///
+    /// They are counted only on Linux, for the listening sockets among the node's 1,000 oldest
+    /// ports. Sockets of the module `socket` are not read.
     #[non_exhaustive]
     Backlog {
         /// The listening socket, and how many connections wait there.
@@ -273,6 +304,11 @@ pub enum Problem {
     },
     /// The container or the machine uses at least 90% of its memory, or uses at least 50% and will
     /// reach the limit within ten minutes at the node's current growth.
+    ///
+    /// The container's memory is what the kernel counts against the tightest limit of its cgroups,
+    /// without the caches that the kernel takes back. It includes the container's other programs,
+    /// the files of a tmpfs, and with cgroups v1 the cache of directories. The machine's memory
+    /// includes its swap, and the cache of ZFS counts as used.
     #[non_exhaustive]
     MemoryLimit {
         /// The used memory and its limit, in bytes.
@@ -299,10 +335,20 @@ pub enum Problem {
         /// The nodes on the other side.
         apart: Vec<String>,
     },
-    /// An observation: the node's work takes at least 70% of one scheduler. Either a single process
-    /// does that much work, or the schedulers are at least 80% busy on average. It is a finding
-    /// if another finding is about a process that waits for these schedulers, or is about waiting
-    /// while the run queues are long.
+    /// An observation: the node's work takes at least 70% of one scheduler.
+    ///
+    /// Either one process or a series of short tasks does that much work, or the schedulers are at
+    /// least 80% busy on average. It is a finding if full schedulers delay the process of a
+    /// `blocked`, `queue` or `mailbox` finding. That process then uses less than a quarter of a
+    /// scheduler itself, and one of these is true:
+    ///
+    /// - It mostly waits for its turn on a scheduler.
+    /// - It runs none of the application's code, makes progress, and waits for nothing else.
+    /// - The run queues usually have 20 or more processes for each scheduler.
+    ///
+    /// Work is measured in reductions, which count function calls, so a NIF or a garbage collection
+    /// can take much time and count little. The work of processes that have exited is estimated,
+    /// and their kind is named only if it does 20% of all work.
     #[non_exhaustive]
     Busy {
         /// The number of schedulers that this work would fill.
@@ -328,6 +374,17 @@ pub enum Problem {
     },
     /// An observation: a process waited in the same function of the application at each look, for a
     /// socket, a port or another node. That is one long wait, or one short wait after the other.
+    ///
+    /// `--watch` prints it once for each function, and again only if it lasts for 15 inspections.
+    ///
+    /// "The application" means the OTP applications that no other one depends on, those whose names
+    /// begin with the same word, and modules without an application. A process counts under the
+    /// innermost function of it, here and in the line "Working".
+    ///
+    /// That line is an average of up to ten looks, or three on a node with over 80,000 processes.
+    /// Each look covers 20 running and 3,000 waiting processes. A stack lacks the functions that
+    /// have made a tail call. A handler that waits for its client's next request looks like one
+    /// that hangs, and a process that sleeps or waits in a `receive` of its own is not seen.
     #[non_exhaustive]
     LongWait {
         /// The function, and the processes in it.
@@ -342,6 +399,16 @@ pub enum Problem {
     },
     /// An observation: one process, or all processes of one kind, use at least 50 MB and at least
     /// 20% of the node's memory.
+    ///
+    /// A kind is the initial call, or the function of a Task. A process that began with a fun has
+    /// its registered name, or the outermost function on its stack. From OTP 26.2 on, the kind
+    /// includes the atoms of the process's label. Before that, a process with over 20 MB of heap
+    /// may appear as `proc_lib:init_p/5`.
+    ///
+    /// Shares can add up to more than 100%, because a binary counts for each process that refers to
+    /// it or to a slice of it, until that process collects its garbage. On a node with over 4,000
+    /// processes, the sums come from about 4,000 of them and from the largest ones, so a rare kind
+    /// of small processes can be missing.
     #[non_exhaustive]
     Memory {
         /// The processes.
@@ -351,6 +418,9 @@ pub enum Problem {
     },
     /// An observation: much of the node's memory belongs to no process, table or module that the
     /// probe has read. That part is at least 100 MB and at least a third of the total.
+    ///
+    /// Socket buffers and timers are such memory. A NIF or driver is named if it has allocated much
+    /// of it through the VM, and the node has the module `instrument`.
     #[non_exhaustive]
     OtherMemory {
         /// The sum of [`Memory::other`](super::Memory::other), `binaries` and `processes`.
@@ -379,6 +449,9 @@ pub enum Problem {
     },
     /// An observation: the node's resident memory is at least twice the memory that it uses, and
     /// the difference is at least 200 MB.
+    ///
+    /// Resident memory includes what NIFs allocate by themselves. It also stays high for a while
+    /// after a peak, or after the collection of a large heap.
     #[non_exhaustive]
     UnusedMemory {
         /// The bytes that the operating system has given the node.
@@ -387,6 +460,18 @@ pub enum Problem {
         used: u64,
     },
     /// An observation: a process is not always so large or slow, or the binaries rise quickly.
+    ///
+    /// The VM reports a heap of 20 MB and 5% of the node's memory, again each time that it doubles.
+    /// It also reports a process that holds its scheduler for 0.5 s, and from OTP 27 on a mailbox
+    /// of 10,000 messages. Binaries count if they rise within seconds by half, by 50 MB and by 20%
+    /// of the memory. Their holder is named if it has gained half of the rise, and the node has up
+    /// to 10,000 processes. A spike can be missed in these cases:
+    ///
+    /// - It is shorter than the pause between two readings of the binaries, which is 50 ms for each
+    ///   scheduler, and at least 100 ms.
+    /// - Before OTP 28, another tool or command has the node's only system monitor.
+    /// - The node has already sent ten spikes in that second. If a large process collects its
+    ///   garbage hundreds of times a second, only larger heaps are reported from then on.
     #[non_exhaustive]
     Spike {
         /// What the VM has reported.
@@ -406,8 +491,11 @@ pub enum Problem {
         gap: Gap,
     },
     /// An observation: one process does at least 60% of the node's work, although the schedulers
-    /// are not full. It takes a tenth of a scheduler, or 3% of one for garbage collection. If
-    /// requests pass through that process, they wait for each other there.
+    /// are not full.
+    ///
+    /// Either it makes a million reductions a second and a tenth of a scheduler is busy, or it has
+    /// 1 MB and collecting its garbage takes 3% of a dirty scheduler. If requests pass through that
+    /// process, they wait for each other there.
     #[non_exhaustive]
     BusyProcess {
         /// The process.
