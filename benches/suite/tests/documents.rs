@@ -35,15 +35,15 @@ fn of_any_release(workload: &str) -> String {
 
 #[test]
 fn every_missed_target_is_argued() {
-    let document = read("docs/PERFORMANCE.md");
+    let reasons = read("benches/suite/missed-targets.txt");
     let Some(results) = results() else { return };
     for row in results["rows"].as_array().unwrap() {
         let is_missed = |target: &Value| target["met"] == false;
         if row["targets"].as_array().unwrap().iter().any(is_missed) {
             let workload = of_any_release(row["workload"].as_str().unwrap());
             assert!(
-                document.contains(&format!("**{workload}**")),
-                "docs/PERFORMANCE.md does not say why **{workload}** is missed: {}",
+                reasons.lines().any(|line| line == workload),
+                "benches/suite/missed-targets.txt does not say why {workload} is missed: {}",
                 row["targets"]
             );
         }
