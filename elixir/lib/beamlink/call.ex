@@ -1,6 +1,7 @@
 defmodule Beamlink.Call do
   @moduledoc false
-  # Calls the functions of a supervised program. docs/PROTOCOL.md describes the messages.
+  # Calls the functions of a supervised program.
+  # crates/node/src/otp/direct.rs describes the messages.
 
   alias Beamlink.Server
 

@@ -1,7 +1,21 @@
-//! Calls of the functions that Elixir's `defrust` and `defstream` generate (docs/PROTOCOL.md).
+//! Calls of the functions that Elixir's `defrust` and `defstream` generate.
 //!
 //! Such a call is one message each way. It needs no monitor across the connection, because the
 //! caller monitors the `Beamlink.Server` on its own node.
+//!
+//! # The messages (version 1)
+//!
+//! A supervised program registers `beamlink_calls`, and sends `{beamlink_calls, 1}` to its
+//! `Beamlink.Server` before `beamlink_ready`. Without that message, Elixir uses `erpc`.
+//!
+//! - A call is `{Caller, Alias, Milliseconds | infinity, Module, Function, Arguments}`, sent to
+//!   that name.
+//! - The answer goes to the alias: `{Alias, return | throw | exit, Term}` or
+//!   `{Alias, error, Reason, Stack}`. The exit reason `{shutdown, not_started}` means that the
+//!   program is stopping and the function did not run, so Elixir repeats the call after a restart.
+//! - A stream first answers `{Alias, items, Pid, []}`. `Pid` answers each message `next` with
+//!   `{Alias, items, Pid, Items}` with 1 to 64 items, the final answer, or both. Any other message,
+//!   or the caller's exit, drops the stream.
 
 use std::time::Duration;
 

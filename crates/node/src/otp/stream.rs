@@ -1,4 +1,4 @@
-//! Sends the items of a stream to Elixir, one batch for each request (docs/PROTOCOL.md).
+//! Sends the items of a stream to Elixir, one batch for each request (see `direct.rs`).
 
 use std::pin::{Pin, pin};
 use std::time::Duration;

@@ -3,6 +3,11 @@
 //! `getaddrinfo` loads the NSS modules that `/etc/nsswitch.conf` names, even in a statically linked
 //! glibc. Those modules are built for the host's glibc, and crash the program. So such a program
 //! reads the hosts file and asks the name servers itself.
+//!
+//! It takes the first answer of `/etc/hosts`, of loopback for `localhost` and `*.localhost`, and of
+//! the servers in `/etc/resolv.conf`, in their order. If that file names no server, it asks
+//! 127.0.0.1 without a search list. If `hosts:` in `/etc/nsswitch.conf` lists `myhostname` or
+//! `resolve`, this host's name also resolves to its interfaces, in that line's order.
 
 #[cfg(feature = "dns")]
 pub(crate) mod dns;

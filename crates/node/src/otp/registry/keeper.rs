@@ -2,6 +2,7 @@
 //!
 //! A member that loses its connection to this node forgets the name, and may give it to another
 //! process. `global` resolves such a conflict only between members, so the keeper does it here.
+//! It dials a lost member again, and meanwhile asks the others about the name every 1 to 8 s.
 
 use std::collections::{HashSet, VecDeque};
 use std::time::Duration;

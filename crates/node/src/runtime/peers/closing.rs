@@ -1,4 +1,8 @@
 //! Finds out whether peers have received what was sent to them, and closes their connections.
+//!
+//! A flush lets each peer confirm what it was sent. The connections then send their rest, and wait
+//! until the peer has closed its end or a deadline has passed. The caller learns whether anything
+//! stayed unconfirmed.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

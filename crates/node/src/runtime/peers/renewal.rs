@@ -1,4 +1,7 @@
-//! Chooses the connection that is replaced because its keys are almost used up: one at a time, and in a quiet moment if there is one.
+//! Chooses the connection that is replaced because its keys are almost used up.
+//!
+//! Once 75% of its records are used, a connection is replaced as soon as it has been idle for 10 s.
+//! Once 15/16 are used, it is replaced even if it is busy. At most one is replaced each minute.
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -1,4 +1,7 @@
 //! A thread that keeps the connections alive while the program blocks the threads of tokio.
+//!
+//! It writes the ticks and the queued frames, for ten minutes at most. Only a node that exports
+//! functions or runs servers has it.
 
 use std::sync::atomic::Ordering;
 use std::thread;
