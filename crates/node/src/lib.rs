@@ -1,20 +1,25 @@
-//! An Erlang distribution node: the library `beamlink` without its doctor, its probe and its test
-//! kit. Services and clients build much faster with it.
+//! An Erlang distribution node. A program with this library joins a cluster of Elixir and Erlang
+//! nodes, calls them, and is called by them. It runs on tokio, and needs no Erlang on its host.
 //!
-//! It has the same paths as `beamlink`, and they are as stable. Give it that name, and all examples
-//! of the manual apply as they are:
+//! This is the library `beamlink` without its doctor, its probe and its test kit, so it builds much
+//! faster. It has the same paths, and they are as stable. Give it that name, and all examples here
+//! and in the manual apply as they are:
 //!
 //! ```toml
 //! [dependencies]
 //! beamlink = { package = "beamlink-node", path = "../beamlink/crates/node" }
 //! ```
 //!
-//! Begin with [`connect`] to call a node, with [`Node::from_env_file`] to join a cluster, or
-//! with [`serve`] for a program under an Elixir supervisor.
+#![doc = include_str!("overview.rustdoc")]
+//!
+//! # Features
 //!
 //! The features are `tls`, `dns`, `kubernetes` and `eventstore`, and for conversions `chrono`,
 //! `rust_decimal` and `eetf`. Items that the documentation hides serve beamlink's other crates, and
 //! may change in any release.
+//!
+#![doc = concat!("[The guide]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/LIBRARY.md")]
+#![doc = concat!("[whole programs]: ", env!("CARGO_PKG_REPOSITORY"), "/tree/HEAD/examples")]
 
 mod block_on;
 pub mod cluster;
