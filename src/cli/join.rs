@@ -1,4 +1,7 @@
-//! `beamlink join`: a node that stays in the cluster until a signal ends it.
+//! `beamlink join`: starts a node, and keeps it in the cluster until it is told to stop.
+//!
+//! This file finds and dials no peer. After [`Unjoined::join`], the node's own tasks do that, as
+//! [`beamlink::cluster`] describes.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -24,10 +27,18 @@ use super::visit::{Failure, tell};
 use super::{console, foreign, service};
 use crate::http::{HttpServer, Limits, View};
 
-/// Runs a node as `settings` say, which came of `flags` among others, to its end.
+/// Why a node stops.
+enum Stop {
+    /// The command exits with this status.
+    Exit(Exit),
+    /// The node starts again under this name, which is short or long as the cluster's names are.
+    Rename(String),
+}
+
+/// Runs the command. `flags` are needed to read the `settings` again at SIGHUP.
 pub(crate) fn run(settings: Settings, flags: &Flags) -> Exit {
     crate::memory::release_in_background();
-    // First, because it ends last: what ends before it has last words too.
+    // The log's thread is created first so that it is dropped last: the others log as they stop.
     let scribe = match Scribe::start() {
         Ok(scribe) => scribe,
         Err(error) => return tell(Err(Failure::new(Exit::NotStarted, error)), false),
@@ -49,6 +60,7 @@ pub(crate) fn run(settings: Settings, flags: &Flags) -> Exit {
     .unwrap_or_else(|error| not_started(&error, Exit::NotStarted))
 }
 
+/// Starts the node, lets it join, and stops it. Repeats that if the node needs another name.
 async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit {
     let deadline = settings.timeout.map(|timeout| Instant::now() + timeout);
     let signals = Signals::new().and_then(|signals| Ok((signals, Hangup::new()?)));
@@ -56,20 +68,22 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
         Ok(signals) => signals,
         Err(error) => return not_started(&error, Exit::NotStarted),
     };
-    // Before anybody is met: a port that is taken must not make a node that comes and goes.
+    // Bind the HTTP port before joining. If it is taken, the cluster would otherwise get a `nodeup`
+    // and a `nodedown` for nothing.
     let listener = match settings.http.map(listen).transpose() {
         Ok(listener) => listener,
         Err(error) => return not_started(&error, Exit::NotStarted),
     };
     let mut reload = Reload::new(&settings, flags, hangup);
-    let mut name = None;
+    let mut corrected_name = None;
     loop {
+        // Starting can wait for DNS or EPMD, so a signal and `--timeout` must interrupt it.
         let node = tokio::select! {
-            started = prepare(&settings, name.take()) => match started {
+            started = prepare(&settings, corrected_name.take()) => match started {
                 Ok(node) => node,
                 Err(error) => return not_started(&error, status(&error)),
             },
-            name = signals.next() => return left_on(name),
+            signal = signals.next() => return left_on(signal),
             () = until(deadline) => return timed_out(),
         };
         let view = View {
@@ -77,41 +91,63 @@ async fn join(settings: Settings, flags: &Flags, exports: &mut Exports) -> Exit 
             wanted: settings.ready_when,
         };
         exports.watch(&view);
-        // It ends with this node.
+        // The server shows this node, so a renamed node gets a new server on the same listener.
         let _http = match serve_http(listener.as_ref(), view) {
             Ok(server) => server,
             Err(error) => return not_started(&error, Exit::NotStarted),
         };
-        // From here on, the node's own tasks find the members, connect to them, and write the log.
         let node = node.join();
-        let exit = tokio::select! {
-            printed = print_events(&node, &settings) => {
-                Some(printed.map_or_else(unwritten, |()| Exit::Done))
-            }
-            name = signals.next() => Some(left_on(name)),
-            () = until(deadline) => Some(timed_out()),
-            () = reload.run(&node) => Some(left_on("SIGHUP")),
-            () = service::tell(node.observer()) => Some(Exit::Done),
-            corrected = own_name::corrected(&node, &settings) => {
-                tracing::info!("starting again as {corrected}, in the form of the cluster's names");
-                name = Some(corrected);
-                None
-            }
-        };
-        if exit.is_some() {
+        let stop = stay_joined(&node, &settings, &mut reload, &mut signals, deadline).await;
+        // systemd must not take a new start under another name for the end of the service.
+        if matches!(stop, Stop::Exit(_)) {
             service::stopping();
         }
-        // Beside ExESDB's defect, stopping can take seconds. A further signal ends the wait.
-        tokio::select! {
-            () = node.stop() => {}
-            name = signals.next() => return exit.unwrap_or_else(|| left_on(name)),
-        }
-        if let Some(exit) = exit {
-            return exit;
+        let interrupted_by = leave(node, &mut signals).await;
+        match (stop, interrupted_by) {
+            (Stop::Exit(exit), _) => return exit,
+            (Stop::Rename(_), Some(signal)) => return left_on(signal),
+            (Stop::Rename(name), None) => corrected_name = Some(name),
         }
     }
 }
 
+/// Reports on the joined `node` until there is a reason to stop it, and returns that reason.
+async fn stay_joined(
+    node: &Node,
+    settings: &Settings,
+    reload: &mut Reload<'_>,
+    signals: &mut Signals,
+    deadline: Option<Instant>,
+) -> Stop {
+    tokio::select! {
+        signal = signals.next() => Stop::Exit(left_on(signal)),
+        () = until(deadline) => Stop::Exit(timed_out()),
+        // Printing finishes if `--exit-when` is reached, or if stdout cannot be written.
+        printed = print_events(node, settings) => {
+            Stop::Exit(printed.map_or_else(unwritten, |()| Exit::Done))
+        }
+        // SIGHUP usually reloads the secrets. This returns only if our terminal has closed.
+        () = reload.run(node) => Stop::Exit(left_on("SIGHUP")),
+        // This never returns. It is polled here so that systemd gets the node's status.
+        () = service::tell(node.observer()) => Stop::Exit(Exit::Done),
+        // We had to guess between a short and a long name, and a BEAM has the other form.
+        corrected = own_name::corrected(node, settings) => {
+            tracing::info!("starting again as {corrected}, in the form of the cluster's names");
+            Stop::Rename(corrected)
+        }
+    }
+}
+
+/// Stops the node. Beside ExESDB's defect that can take seconds, so a signal interrupts the wait.
+/// Returns the name of that signal.
+async fn leave(node: Node, signals: &mut Signals) -> Option<&'static str> {
+    tokio::select! {
+        () = node.stop() => None,
+        signal = signals.next() => Some(signal),
+    }
+}
+
+/// Returns the status after a failed write to stdout. A reader that has left is not an error.
 fn unwritten(error: io::Error) -> Exit {
     tracing::warn!("cannot write events to stdout ({error}): shutting down");
     match console::is_closed(&error) {
@@ -120,7 +156,7 @@ fn unwritten(error: io::Error) -> Exit {
     }
 }
 
-/// Nothing, where no HTTP is wanted.
+/// Starts the HTTP server, if `--http` has asked for one.
 fn serve_http(listener: Option<&TcpListener>, view: View) -> io::Result<Option<HttpServer>> {
     let Some(listener) = listener else {
         return Ok(None);
