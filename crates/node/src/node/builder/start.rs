@@ -1,10 +1,12 @@
-//! Starts the parts of a node in their order.
+//! Starts a node: opens its port, registers its name with EPMD, opens the gossip socket, and spawns
+//! the driver, which then finds the cluster.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -20,16 +22,17 @@ use crate::node::last_life::{LastLife, RENEWAL};
 use crate::node::start_error::StartError;
 use crate::node::{Node, NodeHandle};
 use crate::runtime::{
-    DialError, Listener, PeerAddress, Phase, Runtime, RuntimeSettings, VisitSettings,
+    DialError, Listener, PeerAddress, PeerEvent, Phase, Runtime, RuntimeSettings, VisitSettings,
 };
 use crate::timer::after;
-use crate::{NodeName, log, otp, task};
+use crate::{Cookie, NodeName, log, otp, task};
 
-/// How long a resolver may take to say where our own name leads.
+/// How long to search for another node with our name.
 const ELSEWHERE: Duration = Duration::from_secs(1);
 
 impl NodeBuilder {
-    /// A hidden node flaps for nobody.
+    /// Returns the file that records when this node was last in a cluster. Peers get no `nodeup`
+    /// for a hidden node, so that need not remember when it left.
     fn last_life(&self, name: &NodeName) -> Result<Option<LastLife>, StartError> {
         let Some(first) = self.state_folder.as_ref().filter(|_| !self.hidden) else {
             return Ok(None);
@@ -53,7 +56,7 @@ impl NodeBuilder {
         Ok(None)
     }
 
-    /// Registers the name and opens the gossip socket, for a node that takes connections at `dist_port`.
+    /// Registers our name and `dist_port` with EPMD, and opens the gossip socket.
     async fn make_public(
         &self,
         runtime: &Runtime,
@@ -70,7 +73,7 @@ impl NodeBuilder {
         .await?;
         if self.epmd_mode != EpmdMode::None {
             let other = timeout(ELSEWHERE, other_owner(runtime, self.epmd_port, dist_port)).await;
-            // Where it cannot be looked up in time, nobody is found there.
+            // A slow resolver must not prevent the start, so a timeout counts as no other node.
             if let Ok(Some(address)) = other {
                 let name = runtime.name().clone();
                 return Err(StartError::NameElsewhere { name, address });
@@ -81,7 +84,7 @@ impl NodeBuilder {
         Ok((epmd, gossip))
     }
 
-    /// Creates what keeps a visible node out of sight at first.
+    /// Creates the [`Visibility`], which delays the first visible connection until that is safe.
     fn visibility(&self, runtime: &Runtime, last_life: Option<&LastLife>) -> Arc<Visibility> {
         let guard = self.cluster.guard;
         let restart = last_life.map(|life| life.wait(guard));
@@ -96,8 +99,8 @@ impl NodeBuilder {
             reappears: self.at_guest_limit != AtGuestLimit::Hide,
             is_name_open: self.is_name_open,
         };
-        // Where the port is fixed, a firewall may keep BEAMs from any other, and each dial of the
-        // hidden node would hold them up for seconds.
+        // A fixed port suggests a firewall. That would block the random port of the hidden node,
+        // and each BEAM that dials it would stall for seconds.
         let is_reached = self.dist_port == 0 && self.epmd_mode != EpmdMode::None;
         let listen_at = (is_reached && self.gossip.is_some()).then_some(ListenAt {
             epmd_port: self.epmd_port,
@@ -106,11 +109,61 @@ impl NodeBuilder {
         Visibility::new(runtime, ExEsdb::new(self.at_guest_limit), config, listen_at)
     }
 
-    /// In a box, so that the code is not compiled again in the caller's crate.
+    /// Starts the runtime, which owns the node's connections and processes.
+    fn start_runtime(
+        &self,
+        name: NodeName,
+        cookie: Cookie,
+    ) -> (Runtime, UnboundedReceiver<PeerEvent>) {
+        let (runtime, peer_events) = Runtime::start(RuntimeSettings {
+            name,
+            cookie,
+            creation: rand::random_range(4..=u32::MAX),
+            hidden: self.hidden,
+            net_ticktime: self.net_ticktime,
+            setup_time: self.setup_time,
+        });
+        if !self.busy_wait {
+            runtime.forbid_busy_wait();
+        }
+        if let Some(tls) = &self.tls {
+            runtime.use_tls(tls.clone());
+        }
+        for (peer, host) in &self.peer_hosts {
+            runtime.look_at(peer, host);
+        }
+        for (peer, cookie) in &self.peer_cookies {
+            runtime.set_peer_cookie(peer, cookie.clone());
+        }
+        (runtime, peer_events)
+    }
+
+    /// Makes `runtime` refuse a BEAM that dials us until we have joined and may be visible. To find
+    /// that out, `visibility` may dial the BEAM at its configured port, or else at `address`.
+    fn check_inbound_beams(
+        &self,
+        runtime: &Runtime,
+        visibility: Arc<Visibility>,
+        address: PeerAddress,
+        has_joined: watch::Receiver<bool>,
+    ) {
+        let configured = self.peers.clone();
+        runtime.admit_beams_if(move |peer| {
+            let port = configured.iter().find(|(node, _)| *node == peer);
+            let port = port.and_then(|(_, port)| port.map(PeerAddress::Port));
+            let address = port.unwrap_or(address);
+            let (visibility, has_joined) = (visibility.clone(), *has_joined.borrow());
+            Box::pin(async move { has_joined && visibility.accepts(&peer, address).await })
+        });
+    }
+
+    /// Starts the node. The future is boxed so that the caller's crate does not compile it again.
     pub(super) fn starting(self, joins: bool) -> BoxFuture<'static, Result<Node, StartError>> {
         Box::pin(self.start_parts(joins))
     }
 
+    /// Starts the parts in their order. Unless the node `joins` at once, it neither looks for peers
+    /// nor accepts BEAMs yet.
     async fn start_parts(self, joins: bool) -> Result<Node, StartError> {
         let mut name = NodeName::new(&self.name)?;
         let cookie = self.cookie.clone().ok_or_else(|| {
@@ -134,26 +187,7 @@ impl NodeBuilder {
         let listener = Listener::bind(self.dist_address, self.dist_port)
             .map_err(|(address, error)| StartError::Listen { address, error })?;
         let dist_port = listener.port();
-        let (runtime, peer_events) = Runtime::start(RuntimeSettings {
-            name,
-            cookie,
-            creation: rand::random_range(4..=u32::MAX),
-            hidden: self.hidden,
-            net_ticktime: self.net_ticktime,
-            setup_time: self.setup_time,
-        });
-        if !self.busy_wait {
-            runtime.forbid_busy_wait();
-        }
-        if let Some(tls) = &self.tls {
-            runtime.use_tls(tls.clone());
-        }
-        for (peer, host) in &self.peer_hosts {
-            runtime.look_at(peer, host);
-        }
-        for (peer, cookie) in &self.peer_cookies {
-            runtime.set_peer_cookie(peer, cookie.clone());
-        }
+        let (runtime, peer_events) = self.start_runtime(name, cookie);
         let functions = otp::Functions::default();
         if let Err(error) = otp::install(&runtime, &functions) {
             unreachable!("a new runtime has no names yet: {error}");
@@ -165,22 +199,13 @@ impl NodeBuilder {
             let _ = otp::direct::start(&runtime, &functions);
         }
         let visibility = self.visibility(&runtime, last_life.as_ref());
-        let gate = visibility.clone();
         let epmd_address = PeerAddress::Epmd(self.epmd_port);
         let address = self.peer_port.map_or(epmd_address, PeerAddress::Port);
-        let named = self.peers.clone();
         // The parent of a supervised node holds its calls back until the program serves them.
         let joined = watch::Sender::new(joins || self.parent.is_some());
-        let has_joined = joined.subscribe();
-        runtime.admit_beams_if(move |peer| {
-            let port = named.iter().find(|(node, _)| *node == peer);
-            let port = port.and_then(|(_, port)| port.map(PeerAddress::Port));
-            let (gate, has_joined) = (gate.clone(), *has_joined.borrow());
-            Box::pin(
-                async move { has_joined && gate.accepts(&peer, port.unwrap_or(address)).await },
-            )
-        });
+        self.check_inbound_beams(&runtime, visibility.clone(), address, joined.subscribe());
         let (alive, ended) = watch::channel(());
+        // Peers dial as soon as EPMD has our name, so accept connections before registering.
         listener.serve(runtime.clone(), ended.clone());
         let public = self.make_public(&runtime, dist_port).await;
         // A peer that has connected meanwhile must not keep a node alive that does not start.
@@ -217,7 +242,7 @@ impl NodeBuilder {
             is_supervised: self.parent.is_some(),
         });
         if let Some(last_life) = last_life {
-            task::spawn(keep_noted(last_life, shared.count(), ended.clone()));
+            task::spawn(refresh_last_life(last_life, shared.count(), ended.clone()));
         }
         let on_demand = self.connects_on_demand;
         runtime.connect_by(Demand::new(&shared, &visibility, &ended, on_demand, dials));
@@ -245,17 +270,20 @@ impl NodeBuilder {
     }
 }
 
-/// Where another node than ours has our name, if the host in it leads there. The EPMD of this host knows nothing of others,
-/// and a peer that has the real owner of the name connected would cut that off for us (docs/PROTOCOL.md, 2.2).
+/// Returns the address of another node that has our name, on the host that the name denotes.
+///
+/// Our EPMD cannot notice that if it is another host. A peer that is connected to the other node
+/// would close that connection when we dial (docs/PROTOCOL.md, 2.2).
 async fn other_owner(runtime: &Runtime, epmd_port: u16, dist_port: u16) -> Option<SocketAddr> {
     let name = runtime.name();
     let found = runtime.look_up(name, PeerAddress::Epmd(epmd_port)).await;
     let address = *found.ok()?.first()?;
-    // Elsewhere the same port may be fixed for all nodes of this name.
+    // The port alone does not identify us, because nodes on other hosts may have the same one.
     if address.port() == dist_port && is_here(address.ip()) {
         return None;
     }
-    // EPMD knows what stands before the `@`: that may be `zz_maint_beamlink` on many hosts, and one of them is there.
+    // EPMD knows only the part before the `@`, which many hosts may use. A handshake shows whether
+    // that node has our full name.
     let settings = VisitSettings {
         cookie: runtime.cookie(),
         host: name.host().to_owned(),
@@ -281,8 +309,8 @@ async fn other_owner(runtime: &Runtime, epmd_port: u16, dist_port: u16) -> Optio
     is_there.then_some(address)
 }
 
-/// Renews the note for as long as a real node lists us, and once more when we leave.
-async fn keep_noted(
+/// Refreshes the timestamp of `last_life` while a peer lists us, and once more when we stop.
+async fn refresh_last_life(
     last_life: LastLife,
     mut count: watch::Receiver<usize>,
     mut ended: watch::Receiver<()>,
@@ -300,7 +328,7 @@ async fn keep_noted(
                 return;
             }
         }
-        // The loss of the last one counts as ours of the cluster.
+        // Losing the last peer is the moment at which we left the cluster, so record that, too.
         if before > 0 || *count.borrow() > 0 {
             last_life.renew();
         }
