@@ -1,5 +1,7 @@
-//! Drives the [`Membership`]: reports to it what strategies find and which connections exist, and carries out the dials and
-//! look-ups that it orders.
+//! The task that keeps a node in its cluster. It does the I/O for the [`Membership`].
+//!
+//! It tells that state machine which nodes the strategies find and which connections come and go.
+//! It runs the dials and look-ups that the machine orders, and passes its events on to the user.
 
 mod appearing;
 mod discovering;
@@ -35,7 +37,7 @@ use crate::tally::Tally;
 use crate::task;
 use crate::timer::until;
 
-/// What a driver is made of.
+/// The arguments of [`Driver::new`].
 pub(crate) struct DriverSettings {
     pub(crate) runtime: Runtime,
     pub(crate) shared: Arc<Shared>,
@@ -48,9 +50,9 @@ pub(crate) struct DriverSettings {
     pub(crate) epmd: watch::Receiver<EpmdState>,
     pub(crate) peers: Vec<(NodeName, Option<u16>)>,
     pub(crate) visibility: Arc<Visibility>,
-    /// What happens to the connections of its hidden node.
+    /// The connection events of the temporary hidden node.
     pub(crate) hidden_events: Option<UnboundedReceiver<PeerEvent>>,
-    /// Whether the node may meet the cluster.
+    /// Becomes true when the node may look for peers and dial them.
     pub(crate) joined: watch::Receiver<bool>,
     pub(crate) dist_port: u16,
     pub(crate) gossip: Option<Gossip>,
@@ -58,10 +60,10 @@ pub(crate) struct DriverSettings {
     pub(crate) is_supervised: bool,
 }
 
-/// How long a caller waits before it asks again whether it may dial, while another node has our name.
+/// While another node has our name, a caller that wants to dial asks again after this time.
 const DISPLACED: Duration = Duration::from_secs(1);
 
-/// The result of an order.
+/// The result of a task that the driver has spawned.
 enum Outcome {
     Dialled {
         node: NodeName,
@@ -70,10 +72,11 @@ enum Outcome {
         is_outdated: bool,
     },
     Looked(NodeName, Result<(), Refusal>),
+    /// A peer, and the nodes that it lists.
     Mesh(NodeName, Vec<NodeName>),
-    /// What a peer runs, and what users should hear of it.
+    /// A peer, the libraries that it runs, and perhaps a warning about it.
     Surveyed(NodeName, LibrariesInUse, Option<Event>),
-    /// What happens to the connections of a new hidden node.
+    /// The connection events of a new temporary hidden node.
     HiddenNode(UnboundedReceiver<PeerEvent>),
     Done,
 }
@@ -88,12 +91,13 @@ pub(crate) struct Driver {
     epmd_port: u16,
     peer_port: Option<u16>,
     epmd: watch::Receiver<EpmdState>,
+    /// The configured peers, until they are passed to the membership.
     named: Vec<NodeName>,
     started: Instant,
     work: JoinSet<Outcome>,
     /// The dials under way. If the peer connects to us meanwhile, our dial is ended.
     dials: HashMap<NodeName, AbortHandle>,
-    /// Connections that anyone can cause. They are counted, so that a flood does not fill the log.
+    /// Failed connections of unknown nodes. They are counted, so that a flood cannot fill the log.
     strangers: Tally<RefusalKind>,
     /// What the peers run.
     surveys: LibrariesOfPeers,
@@ -103,8 +107,8 @@ pub(crate) struct Driver {
     hidden_events: Option<UnboundedReceiver<PeerEvent>>,
     /// The peers whose hidden connections were closed so that they become visible ones.
     reconnecting: HashSet<NodeName>,
-    /// Whether another node has our name at EPMD. Until we have it back we dial nobody: a peer that is connected to that
-    /// node would drop its connection for ours (docs/PROTOCOL.md, 2.2).
+    /// Whether another node has our name at EPMD. We then dial nobody, because a peer that is
+    /// connected to that node would drop its connection for ours (docs/PROTOCOL.md, 2.2).
     displaced: bool,
     /// `None` once the node has joined.
     joined: Option<watch::Receiver<bool>>,
@@ -164,12 +168,12 @@ impl Driver {
         self.started.elapsed()
     }
 
-    /// When it will be `at`; `None` for what is too far off for a clock, and so never comes.
-    fn moment(&self, at: Duration) -> Option<Instant> {
+    /// Converts a time of the membership. Returns `None` if it is too far in the future.
+    fn instant_at(&self, at: Duration) -> Option<Instant> {
         self.started.checked_add(at)
     }
 
-    /// Runs until `ended` is dropped at its other end; then all connections and processes end.
+    /// Runs until the sender of `ended` is dropped, and then stops all connections and processes.
     pub(crate) async fn run(
         mut self,
         mut peers: UnboundedReceiver<PeerEvent>,
@@ -186,47 +190,52 @@ impl Driver {
         self.discovering.ended().await;
     }
 
+    /// Carries out what is due, waits for the next input, and repeats that forever.
     async fn drive(&mut self, peers: &mut UnboundedReceiver<PeerEvent>) {
         let mut mesh = tokio::time::interval(mesh::INTERVAL);
         let mut credentials = self.runtime.credential_changes();
         loop {
             if self.joined.take_if(|joined| *joined.borrow()).is_some() {
-                self.begin_to_look();
+                self.start_discovery();
             }
+            // Subscribe first, so that a change during this turn wakes the `select!` below.
             let visibility_changed = self.visibility.changed();
             self.follow_visibility();
             self.carry_out_actions();
             let wakeup = self.membership.next_wakeup();
             let wakeup = wakeup.filter(|_| !self.displaced && self.joined.is_none());
-            let wakeup = wakeup.and_then(|at| self.moment(at));
+            let wakeup = wakeup.and_then(|at| self.instant_at(at));
             self.update_presence();
             let counted = self.strangers.next_due().map(Instant::from_std);
             tokio::select! {
-                Some(event) = peers.recv() => self.peer_event(event),
+                // These three lead to a `nodeup`: a node is found, it is dialled, and it is up.
+                reports = self.discovering.next() => self.discovered(reports),
                 Some(outcome) = self.work.join_next() => {
                     if let Ok(outcome) = outcome {
-                        self.outcome(outcome);
+                        self.task_finished(outcome);
                     }
                 }
-                reports = self.discovering.next() => self.discovered(reports),
-                () = until(wakeup) => {}
-                () = until(counted) => self.tell_counted(),
+                Some(event) = peers.recv() => self.peer_event(event),
+                // No BEAM connects us to the rest of its cluster, so ask for its nodes regularly.
+                _ = mesh.tick() => {
+                    self.ask_random_member();
+                    self.ask_while_hidden();
+                }
+                Some(event) = async { self.hidden_events.as_mut()?.recv().await } => {
+                    self.hidden_node_event(event);
+                }
+                Some(request) = self.requests.recv() => self.answer(request),
+                Ok(()) = credentials.changed() => self.credentials_changed(),
+                Ok(()) = self.epmd.changed() => self.registration_changed(),
+                () = until(counted) => self.report_counted_strangers(),
                 () = until(self.silence_ends) => {
                     self.silence_ends = None;
                     self.warn_of_silence();
                 }
-                Ok(()) = credentials.changed() => self.credentials_changed(),
-                _ = mesh.tick() => {
-                    self.ask_someone();
-                    self.ask_while_hidden();
-                }
-                Some(request) = self.requests.recv() => self.answer(request),
-                Ok(()) = self.epmd.changed() => self.registration(),
+                // The last three only wake the loop, whose beginning does their work.
+                () = until(wakeup) => {}
                 () = visibility_changed => {}
                 Some(()) = async { self.joined.as_mut()?.changed().await.ok() } => {}
-                Some(event) = async { self.hidden_events.as_mut()?.recv().await } => {
-                    self.hidden_node_event(event);
-                }
             }
         }
     }
@@ -234,7 +243,7 @@ impl Driver {
 
 impl Driver {
     /// Starts the strategies, and dials the configured peers.
-    fn begin_to_look(&mut self) {
+    fn start_discovery(&mut self) {
         if !self.is_supervised {
             let (node, dist_port) = (self.runtime.name().to_string(), self.dist_port);
             reporting::write(&Notice::Ready { node, dist_port });
@@ -258,36 +267,9 @@ impl Driver {
             && self.joined.is_none()
             && let Some(action) = self.membership.poll(self.now())
         {
-            let runtime = self.runtime.clone();
             match action {
-                Action::Dial(node) => {
-                    let address = self.address(&node);
-                    let peer = node.clone();
-                    let visibility = self.visibility.clone();
-                    let credentials = runtime.credential_changes();
-                    let dial = task::spawn_in(&mut self.work, async move {
-                        let result = match visibility.permit(&peer, address).await {
-                            Ok(()) => runtime.dial(&peer, address).await,
-                            Err(error) => Err(error),
-                        };
-                        Outcome::Dialled {
-                            node: peer,
-                            result: result.map_err(|error| Refusal::from(&error)),
-                            is_outdated: credentials.has_changed().unwrap_or(false),
-                        }
-                    });
-                    self.dials.insert(node, dial);
-                }
-                Action::Look(node) => {
-                    let address = self.address(&node);
-                    task::spawn_in(&mut self.work, async move {
-                        let result = runtime.look_up(&node, address).await;
-                        Outcome::Looked(
-                            node,
-                            result.map(drop).map_err(|error| Refusal::from(&error)),
-                        )
-                    });
-                }
+                Action::Dial(node) => self.start_dial(node),
+                Action::Look(node) => self.start_look_up(node),
             }
         }
         while let Some(event) = self.membership.next_event() {
@@ -295,7 +277,36 @@ impl Driver {
         }
     }
 
-    /// Where `node` is to be looked for.
+    /// Spawns a task that dials `node`, as soon as the visibility permits that.
+    fn start_dial(&mut self, node: NodeName) {
+        let (runtime, visibility) = (self.runtime.clone(), self.visibility.clone());
+        let (peer, address) = (node.clone(), self.address(&node));
+        let credentials = runtime.credential_changes();
+        let dial = task::spawn_in(&mut self.work, async move {
+            let result = match visibility.permit(&peer, address).await {
+                Ok(()) => runtime.dial(&peer, address).await,
+                Err(error) => Err(error),
+            };
+            Outcome::Dialled {
+                node: peer,
+                result: result.map_err(|error| Refusal::from(&error)),
+                is_outdated: credentials.has_changed().unwrap_or(false),
+            }
+        });
+        self.dials.insert(node, dial);
+    }
+
+    /// Spawns a task that checks whether `node` is registered with its EPMD.
+    fn start_look_up(&mut self, node: NodeName) {
+        let (runtime, address) = (self.runtime.clone(), self.address(&node));
+        task::spawn_in(&mut self.work, async move {
+            let result = runtime.look_up(&node, address).await;
+            let result = result.map(drop).map_err(|error| Refusal::from(&error));
+            Outcome::Looked(node, result)
+        });
+    }
+
+    /// Returns how to find the port of `node`.
     fn address(&self, node: &NodeName) -> PeerAddress {
         match self.ports.get(node).copied().or(self.peer_port) {
             Some(port) => PeerAddress::Port(port),
@@ -304,9 +315,11 @@ impl Driver {
         }
     }
 
+    /// Tells the membership that a connection has come up, has closed, or was refused.
     fn peer_event(&mut self, event: PeerEvent) {
         let now = self.now();
         match event {
+            // The temporary hidden node of another guest only asks a question, so ignore it.
             PeerEvent::Up(info) | PeerEvent::Down { info, .. }
                 if info.hidden && is_hidden_node(&info.name) => {}
             PeerEvent::Up(info) => {
@@ -322,12 +335,12 @@ impl Driver {
                 if direction == Direction::Inbound {
                     self.abandon_dial(&info.name);
                 }
-                // To a hidden node every peer is hidden.
+                // If we are hidden, the connections to members are hidden, too.
                 if !info.hidden || self.runtime.is_hidden() {
                     self.survey(&info);
                 }
                 if !info.hidden {
-                    self.ask(info.name);
+                    self.ask_for_nodes(info.name);
                 }
             }
             PeerEvent::Down { info, reason } => {
@@ -340,7 +353,7 @@ impl Driver {
                     self.visibility.connection_lost(&self.runtime);
                 }
             }
-            // The hidden node of a guest stops as soon as that may be seen.
+            // Another guest stops its hidden node once it may be visible, even during a handshake.
             PeerEvent::Refused(failure)
                 if matches!(failure.error, HandshakeError::Closed(_))
                     && failure.peer.as_ref().is_some_and(is_hidden_node) => {}
@@ -349,13 +362,14 @@ impl Driver {
                 self.shared.count_refused(refusal.kind);
                 match &failure.peer {
                     Some(peer) => self.membership.refused(now, peer, refusal),
-                    None => self.count(failure.address.ip(), refusal),
+                    None => self.report_stranger(failure.address.ip(), refusal),
                 }
             }
         }
     }
 
-    /// The peer was faster. A dial that goes on could make a connection later, right after the loss of this one.
+    /// Cancels our dial of `node`. If that went on after the peer has connected, it could succeed
+    /// just after this connection is lost, and cause another `nodeup` too soon.
     fn abandon_dial(&mut self, node: &NodeName) {
         if let Some(dial) = self.dials.remove(node) {
             dial.abort();
@@ -368,7 +382,7 @@ impl Driver {
         }
     }
 
-    fn outcome(&mut self, outcome: Outcome) {
+    fn task_finished(&mut self, outcome: Outcome) {
         let now = self.now();
         match outcome {
             Outcome::Dialled {
@@ -381,6 +395,7 @@ impl Driver {
                 if let (true, Err(refusal)) = (awaited, result) {
                     self.shared.count_refused(refusal.kind);
                     self.membership.dial_failed(now, &node, refusal);
+                    // The peer has seen the old cookie or certificate, so the new one gets a try.
                     if is_outdated {
                         self.credentials_changed();
                     }
@@ -402,6 +417,7 @@ impl Driver {
         }
     }
 
+    /// Spawns the tasks that ask `peer` which libraries it runs.
     fn survey(&mut self, peer: &PeerInfo) {
         for moment in libraries::moments(peer) {
             let (runtime, peer) = (self.runtime.clone(), peer.clone());
@@ -410,7 +426,7 @@ impl Driver {
                 sleep(*moment).await;
                 let _question = questions.acquire_owned().await;
                 let restrict = |applications: &[&str]| visibility.is_restricted_by(applications);
-                // In a box: otherwise each of a thousand peers would take 12 KiB while the task waits.
+                // Without the box, each waiting task would take 12 KiB, for each of many peers.
                 let Some(survey) = Box::pin(libraries::ask(&runtime, &peer.name, restrict)).await
                 else {
                     return Outcome::Done;
@@ -443,8 +459,8 @@ impl Driver {
         self.visibility.met(&own, &beams);
     }
 
-    /// Reports a connection that anybody can cause: the first one at once, the others by their number.
-    fn count(&mut self, from: IpAddr, refusal: Refusal) {
+    /// Reports the first failed connection from an address at once, and counts further ones.
+    fn report_stranger(&mut self, from: IpAddr, refusal: Refusal) {
         let now = Instant::now().into_std();
         if self.strangers.note(Some(from), refusal.kind, now) {
             self.tell(Event::Stranger {
@@ -456,7 +472,7 @@ impl Driver {
         }
     }
 
-    fn tell_counted(&mut self) {
+    fn report_counted_strangers(&mut self) {
         for counted in self.strangers.due(Instant::now().into_std()) {
             self.tell(Event::Stranger {
                 address: counted.source,
@@ -467,7 +483,8 @@ impl Driver {
         }
     }
 
-    fn registration(&mut self) {
+    /// Follows the loss or the return of our name at EPMD.
+    fn registration_changed(&mut self) {
         let state = self.epmd.borrow().clone();
         match &state {
             EpmdState::Lost(error) => {
@@ -528,16 +545,16 @@ impl Driver {
         }
     }
 
-    /// One peer, by chance: in time each is asked, and what it knows stays fresh.
-    fn ask_someone(&mut self) {
+    /// Asks one member for its nodes. The choice is random, so that each is asked in time.
+    fn ask_random_member(&mut self) {
         let members: Vec<&NodeName> = self.membership.members().collect();
         if let Some(peer) = members.choose(&mut rand::rng()) {
             let peer = NodeName::clone(peer);
-            self.ask(peer);
+            self.ask_for_nodes(peer);
         }
     }
 
-    fn ask(&mut self, peer: NodeName) {
+    fn ask_for_nodes(&mut self, peer: NodeName) {
         let runtime = self.runtime.clone();
         task::spawn_in(&mut self.work, async move {
             let nodes = mesh::nodes_of(&runtime, &peer).await;

@@ -48,7 +48,7 @@ pub struct Membership {
     own: NodeName,
     rng: SmallRng,
     records: BTreeMap<NodeName, Record>,
-    /// For each [`Queue`], the nodes and when something is to be done about them.
+    /// The nodes of each [`Queue`], sorted by the time at which their next action is due.
     due: [BTreeSet<(Duration, NodeName)>; Queue::ALL.len()],
     attempts: Attempts,
     candidates: Candidates,
@@ -233,8 +233,8 @@ impl Membership {
             return;
         };
         let lived = now.saturating_sub(link.since);
-        // If a node comes again and again while we send no heartbeats, it does not come because of them, and further silence
-        // would not help.
+        // After a short connection we pause our heartbeats, so that the peer does not dial again at
+        // once. That cannot help if the peer keeps dialling although they are paused already.
         let unasked = link.direction == Direction::Inbound
             && link.since < self.quiet_until
             && record.has_flapped();
@@ -407,8 +407,8 @@ impl Membership {
             .collect()
     }
 
-    /// Why `node` was lost and is not dialled again yet. `None` for all other nodes, and for a node that is not to be dialled
-    /// again at all.
+    /// Returns why the lost `node` is not dialled again yet. Returns `None` if it is not lost, or
+    /// will never be dialled again.
     pub(crate) fn outage(&self, now: Duration, node: &NodeName) -> Option<Outage> {
         self.records.get(node)?.outage(now, &self.config)
     }
@@ -428,7 +428,7 @@ impl Membership {
         self.counters
     }
 
-    /// Makes sure that there is a record of `node`, if there is room for it.
+    /// Creates a record of `node` if there is room. Returns whether the node has one now.
     fn admit(
         &mut self,
         now: Duration,
@@ -455,6 +455,7 @@ impl Membership {
         true
     }
 
+    /// Marks `node` as connected, and queues the event that becomes `nodeup` in the log.
     fn bring_up(&mut self, node: &NodeName, link: Link) {
         let (hidden, direction) = (link.hidden, link.direction);
         let record = self.records.entry(node.clone());
@@ -465,7 +466,7 @@ impl Membership {
             hidden,
             direction,
         });
-        // Other guests are not coordinators either.
+        // ExESDB makes the lowest name its coordinator, so warn if ours sorts before a member's.
         let is_real = !hidden && !is_of_guest(node.name());
         if is_real && self.own < *node && !std::mem::replace(&mut record.told_order, true) {
             let node = node.clone();
@@ -473,7 +474,7 @@ impl Membership {
         }
     }
 
-    /// Trust a node's name only if we dialled it. Anyone can connect to us under any name.
+    /// Reports a refusal, unless it repeats a recent one or too many were reported.
     fn report(&mut self, now: Duration, node: &NodeName, refusal: Refusal, direction: Direction) {
         let Some(record) = self.records.get_mut(node) else {
             return;
@@ -490,6 +491,7 @@ impl Membership {
         {
             return;
         }
+        // Trust a node's name only if we dialled it. Anyone can connect to us under any name.
         let is_trusted = record.is_trusted() && !record.is_only_listed();
         let known = is_trusted && direction == Direction::Outbound;
         if !known && !self.stranger_reports.take(now) {
@@ -503,8 +505,8 @@ impl Membership {
         });
     }
 
-    /// Returns the first node that is due, in the order of the queues, and what to do about it. If a node is due and cannot
-    /// be dialled or looked up yet, the rest of its queue waits.
+    /// Returns the first node that is due, in the order of the queues, and its next action. If that
+    /// node has to wait for a free slot, the rest of its queue waits, too.
     fn due_first(&self, now: Duration) -> Option<(Queue, NodeName, Next)> {
         let due = |queue: Queue| {
             let (at, node) = self.due[queue as usize].first()?;
@@ -545,7 +547,7 @@ impl Membership {
         attempt
     }
 
-    /// Brings a node's places in the queues and among the candidates in line with its record.
+    /// Updates the queues and the candidates after the record of `node` has changed.
     fn settle(&mut self, node: &NodeName) {
         let Some(record) = self.records.get_mut(node) else {
             return;
@@ -577,7 +579,7 @@ impl Membership {
         self.candidates.rank_again(node, record.rank.as_ref(), None);
     }
 
-    /// Forgets what a lost link or an ended attempt brought back beyond the limit.
+    /// Forgets unconnected nodes beyond the limit. A lost connection or a failed dial adds one.
     fn trim(&mut self, now: Duration) {
         while let Some(node) = self.candidates.surplus(now) {
             self.counters.evicted += 1;

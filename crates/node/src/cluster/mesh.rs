@@ -1,5 +1,7 @@
-//! Connects us with every node. `global` connects only its own members with each other, and a guest is not one
-//! (docs/PROTOCOL.md, 5.2). So we ask each peer for the nodes that it knows.
+//! Asks a peer which nodes it lists, so that we can connect to all of them.
+//!
+//! `global` connects only its own members with each other, and a guest is not one
+//! (docs/PROTOCOL.md, 5.2).
 
 use std::time::Duration;
 
@@ -11,10 +13,10 @@ use crate::term::Atom;
 
 /// How often the peers are asked.
 pub(super) const INTERVAL: Duration = Duration::from_secs(3);
-/// For how long an answer is waited for.
+/// How long to wait for an answer.
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// The visible nodes that `peer` is connected to; none when it does not say.
+/// Returns the visible nodes that `peer` is connected to, or none if it does not answer.
 pub(super) async fn nodes_of(runtime: &Runtime, peer: &NodeName) -> Vec<NodeName> {
     let (module, function) = (Atom::from_static("erlang"), Atom::from_static("nodes"));
     let request = Request::new(peer, &module, &function, Vec::new()).timeout(LIMIT);

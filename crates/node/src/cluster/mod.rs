@@ -1,14 +1,23 @@
 //! Cluster events, and the rules that decide when a node connects to its peers.
 //!
 //! Most programs need only [`Event`], which [`Node::events`](crate::Node::events) yields. The rest
-//! of this page explains why a node sometimes waits before it connects. It gives the default times
+//! of this page explains how a node joins, and why it sometimes waits. It gives the default times
 //! and limits, many of which [`MembershipConfig`] can change.
 //!
-//! A peer receives a `nodeup` whenever a visible node connects, and a `nodedown` whenever it
-//! disconnects. The event store ExESDB has a defect: four of these events within 6 s make a node
-//! erase its store. This module keeps beamlink from triggering that defect.
+//! # How a node joins
+//! A BEAM's `Node.list()` is the list of its visible connections, so to join a cluster is to be
+//! connected to each of its nodes.
 //!
-//! The documentation of this module uses these terms:
+//! 1. This node listens on a TCP port, and registers its name and that port with EPMD.
+//! 2. It announces its name in heartbeats, as libcluster's Gossip does.
+//! 3. A BEAM that hears the name asks EPMD for the port, and connects. If it does not, this node
+//!    [connects to the BEAM](#when-a-node-is-dialled).
+//! 4. In the handshake, both prove the cookie and offer the flag `PUBLISHED`, which means visible.
+//! 5. The BEAM lists this node and reports `nodeup`, and this node reports [`Event::Up`].
+//!
+//! One check comes [before these steps](#before-the-node-becomes-visible).
+//!
+//! # Terms
 //! - To *dial* a node is to open a connection to it.
 //! - A *guest* is a beamlink node that has joined a cluster of BEAMs.
 //! - A *heartbeat* is a UDP packet in which a node announces its name; see
@@ -22,7 +31,11 @@
 //!   [`Node`](crate::Node) runs a driver.
 //!
 //! # Before the node becomes visible
-//! A visible node first asks a BEAM whether it is safe to join. Until then, it neither sends
+//! A peer receives a `nodeup` whenever a visible node connects, and a `nodedown` whenever it
+//! disconnects. The event store ExESDB has a defect: four of these events within 6 s make a node
+//! erase its store.
+//!
+//! So a visible node first asks a BEAM whether it is safe to join. Until then, it neither sends
 //! heartbeats nor dials BEAMs under its own name. It asks through a temporary hidden node on the
 //! same host, whose name is one of `remsh16` to `remsh31`. The BEAM checks whether any node that it
 //! lists has the ExESDB defect, or is still booting and may turn out to have it.

@@ -60,7 +60,7 @@ impl Driver {
                 let visibility = self.visibility.clone();
                 self.spawn(async move { visibility.ask_caller(&info.name).await });
             }
-            // Anybody can dial it without the cookie. That says nothing of the cluster.
+            // A refused dial says nothing about the cluster, so it is only reported.
             PeerEvent::Refused(_) => self.peer_event(event),
             _ => {}
         }
@@ -76,7 +76,7 @@ impl Driver {
         let mut peers = runtime.peers();
         peers.retain(|peer| self.surveys.has_answered(&peer.name));
         if let Some(peer) = peers.choose(&mut rand::rng()).cloned() {
-            self.ask(peer.name.clone());
+            self.ask_for_nodes(peer.name.clone());
             self.spawn(async move { visibility.ask_again(&runtime, &peer.name).await });
         }
     }

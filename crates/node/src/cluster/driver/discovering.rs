@@ -18,7 +18,7 @@ use crate::discovery::{
 use crate::epmd::EpmdState;
 use crate::log;
 
-/// The most reports that are taken in one turn, so that a flood does not keep the driver from its other work.
+/// The most reports that the driver takes in one turn, so that a flood cannot starve it.
 const AT_ONCE: usize = 64;
 
 /// How long a strategy may take to end. One that blocks its thread must not keep the node from leaving.
@@ -66,7 +66,7 @@ impl Discovering {
         }
     }
 
-    /// The next reports, with the number of the strategy that made each.
+    /// Waits for the next reports. Each comes with the index of its strategy.
     pub(super) async fn next(&mut self) -> Vec<(usize, Report)> {
         let mut reports = Vec::new();
         self.reports.recv_many(&mut reports, AT_ONCE).await;
@@ -148,13 +148,13 @@ impl Driver {
         }
     }
 
-    /// Tells the strategies what others may know of this node now.
+    /// Tells the strategies which name they may announce, and from when on.
     pub(super) fn update_presence(&mut self) {
         let name = self.visibility.announced(self.runtime.name());
-        // Nobody can find our port: those who hear of us would dial us in vain.
+        // Without our name at EPMD no peer can find our port, so send no heartbeats.
         let is_lost = matches!(*self.epmd.borrow(), EpmdState::Lost(_));
         let quiet_until = self.membership.quiet_until();
-        let silent_until = self.moment(quiet_until).filter(|_| !is_lost);
+        let silent_until = self.instant_at(quiet_until).filter(|_| !is_lost);
         let presence = Presence { name, silent_until };
         self.discovering.presence.send_if_modified(|before| {
             let is_new = *before != presence;
@@ -208,7 +208,8 @@ impl Driver {
         }
         for node in change.added {
             self.membership.listed(now, &node);
-            // Its answer may start this node again under another name, and the grace with it.
+            // Its answer may restart this node under another name, which restarts the grace period.
+            // So ask now, instead of waiting for that period twice.
             if node.is_long() != self.runtime.name().is_long() {
                 self.ask_discovered(node);
             }

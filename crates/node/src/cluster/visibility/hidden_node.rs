@@ -1,8 +1,8 @@
-//! A hidden node beside a visible one, which asks peers while the visible one is not to be seen.
+//! The temporary hidden node, through which a node asks BEAMs whether it may become visible.
 //!
-//! No monitor of visible nodes hears of a hidden node, and libraries that watch hidden nodes too
-//! ignore names that begin with `remsh`. Where the hidden node is registered with EPMD, it is also
-//! the node that our heartbeats name, so that libcluster nodes dial it.
+//! A hidden connection causes no `nodeup` for those who monitor visible nodes. Libraries that also
+//! watch hidden nodes ignore names that begin with `remsh`. If the hidden node is registered with
+//! EPMD, our heartbeats contain its name, so that libcluster nodes dial it.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Mutex;
@@ -19,7 +19,7 @@ use crate::log;
 use crate::otp;
 use crate::runtime::{Listener, PeerEvent, Runtime, RuntimeSettings};
 
-/// Its names: `remsh16` to `remsh31`. One-shot commands use those below.
+/// The numbers in its names, `remsh16` to `remsh31`. One-shot commands use the lower ones.
 const NUMBERS: std::ops::Range<u32> = 16..32;
 /// How long EPMD may take to register it.
 const LIMIT: Duration = Duration::from_secs(1);
@@ -43,12 +43,12 @@ struct Opened {
     epmd: SocketAddr,
     port: u16,
     registration: Mutex<Option<Registration>>,
-    /// Ends the listener.
+    /// Stops the listener when it is dropped.
     _alive: watch::Sender<()>,
 }
 
 impl HiddenNode {
-    /// Starts the hidden node of `node`. Returns what happens to its connections, too.
+    /// Starts the hidden node of `node`. Also returns its connection events.
     pub(super) async fn start(
         node: &Runtime,
         listen_at: Option<ListenAt>,
@@ -115,7 +115,7 @@ impl Drop for HiddenNode {
     }
 }
 
-/// Returns whether this is the name of such a node, which comes to ask and goes.
+/// Returns whether `node` is the temporary hidden node of any guest.
 pub(crate) fn is_hidden_node(node: &NodeName) -> bool {
     let number = node.name().strip_prefix("remsh");
     number.is_some_and(|number| number.parse().is_ok_and(|number| NUMBERS.contains(&number)))
@@ -136,11 +136,11 @@ fn start_runtime(node: &Runtime, name: NodeName) -> (Runtime, UnboundedReceiver<
 
 fn name(number: u32, beside: &NodeName) -> NodeName {
     let name = format!("remsh{number}@{}", beside.host());
-    // Only a name that is too long already becomes too long by this.
+    // This fails only if the host leaves no room for `remsh` and the number.
     NodeName::new(&name).unwrap_or_else(|_| beside.clone())
 }
 
-/// A listener, and the first name that is free at EPMD.
+/// Opens a listener, and registers it with EPMD under the first free number.
 async fn open(listen_at: ListenAt) -> Option<(u32, Listener, Registration)> {
     let listener = Listener::bind(listen_at.address, 0).ok()?;
     let epmd = SocketAddr::from((Ipv4Addr::LOCALHOST, listen_at.epmd_port));

@@ -1,14 +1,14 @@
-//! Keeps a visible node out of sight until its arrival harms nobody.
+//! Delays the first visible connection until it cannot harm the cluster.
 //!
-//! Every connection of a visible node is a `nodeup` at a real node, and every loss a `nodedown`.
-//! Some clusters bear only a few of them. So a node sends no heartbeat under its own name, and
-//! dials no BEAM, before it has asked one through a [hidden node](hidden_node). The [`Admission`]
+//! A BEAM gets a `nodeup` for each connection of a visible node, and a `nodedown` for each loss.
+//! ExESDB survives only a few of them in a row. So this node neither announces its name nor dials a
+//! BEAM before it has asked one through a [temporary hidden node](hidden_node). The [`Admission`]
 //! knows what to ask, [`State`] decides what follows from the answers, and this file does the I/O.
+//! In a cluster without ExESDB, the first answer makes the node visible.
 //!
-//! Until then a BEAM that dials us by our name is refused: after a quick restart, Swarm does so for
-//! ten seconds. If no peer can be asked, BEAMs may find this node once these ten seconds are over,
-//! and it still asks those that it finds itself. Guests connect to each other at any time, and so
-//! do nodes in C and Java.
+//! Until then, a BEAM that dials our name is refused. Swarm dials it for ten seconds after a quick
+//! restart. If no peer can be asked, BEAMs may connect once these ten seconds are over, and this
+//! node still asks those that it finds itself. Guests, and nodes in C and Java, may always connect.
 
 mod hidden_node;
 mod state;
@@ -69,7 +69,7 @@ pub(crate) trait Admission: Send + Sync {
     ) -> BoxFuture<'a, Option<&'static str>>;
 }
 
-/// Whether this node may be seen. Everything that makes it visible asks here first.
+/// Decides whether this node may be visible. Dials, accepts and heartbeats all ask it first.
 pub(crate) struct Visibility {
     node: WeakRuntime,
     admission: Box<dyn Admission>,
@@ -79,7 +79,7 @@ pub(crate) struct Visibility {
     listen_at: Option<ListenAt>,
     state: watch::Sender<State>,
     hidden_node: watch::Sender<Option<Arc<HiddenNode>>>,
-    /// Held by the one task that claims our turn: another would take it for that of another guest.
+    /// Held by the one task that claims our turn. A second task would take it for another guest's.
     turn: Mutex<()>,
     /// Held by the one task that asks under our own name. A peer would drop it for a second one.
     own_name: Mutex<()>,
@@ -138,7 +138,7 @@ impl Visibility {
     /// `peer` has shown that it is not a BEAM. An earlier failure changes only the name that asks.
     ///
     /// # Errors
-    /// Those of the hidden connection, which this node's own would have as well.
+    /// Returns the error of the hidden connection, because a visible one would fail the same way.
     pub(crate) async fn permit(
         self: &Arc<Self>,
         peer: &NodeName,
@@ -194,10 +194,11 @@ impl Visibility {
 
     /// Asks `peer`, which discovery has just found.
     pub(super) async fn ask_discovered(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) {
-        // All guests get a heartbeat at the same time.
+        // All guests get a heartbeat at the same time. The delay keeps them from asking together.
         sleep(Duration::from_millis(rand::random_range(0..250))).await;
         let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode).await;
-        // The membership dials the peer, too, and reports why that fails.
+        // The membership will dial this peer, too. Keep the refusal for that dial, because a second
+        // attempt would cost the peer a second error in its log.
         if let Err(error) = asked
             && kind_of(&error).wants_quiet()
             && kind_of(&error) != RefusalKind::NotAllowed
@@ -233,6 +234,7 @@ impl Visibility {
         })
     }
 
+    /// Does the work of [`Visibility::dial_and_ask`], and reconnects a few times if necessary.
     async fn dial(
         &self,
         peer: &NodeName,
@@ -254,12 +256,12 @@ impl Visibility {
                 .map(|info| info.address);
             if self.ask(hidden.runtime(), peer).await.is_ok() {
                 if !self.state.borrow().permits(peer) {
-                    // A guest is asked once.
+                    // The peer is not a BEAM and cannot decide, so the connection is of no use.
                     hidden.runtime().disconnect(peer);
                 }
                 return Ok(());
             }
-            // The connection was lost. That says nothing of the peer's memory, nor of our turn.
+            // A lost connection is not an answer, so connect and ask again.
             connections += 1;
             if connections >= ATTEMPTS {
                 // The application closes the connections of nodes that it does not know.
@@ -297,21 +299,21 @@ impl Visibility {
         let hidden = self.hidden_node.borrow().clone();
         if let Some(hidden) = hidden {
             let _asking = Asking::begin(self);
-            // If it is lost, it comes again with our next heartbeat.
+            // An error needs no handling, because the peer dials again at our next heartbeat.
             let _ = self
                 .unless_permitted(peer, self.ask(hidden.runtime(), peer))
                 .await;
         }
     }
 
-    /// Asks `peer` again over this node's connection, if that is hidden and would rather not be.
+    /// Asks `peer` again over our own connection, if we had to hide and want to become visible.
     pub(super) async fn ask_again(&self, node: &Runtime, peer: &NodeName) {
         if self.state.borrow().wants_to_reappear() && self.turn.try_lock().is_ok() {
             let _ = self.ask(node, peer).await;
         }
     }
 
-    /// Asks `peer`, which `over` is connected to, until it has nothing more to say. Fails if that
+    /// Asks `peer`, which `over` is connected to, until its answer is final. Fails if that
     /// connection is lost.
     async fn ask(&self, over: &Runtime, peer: &NodeName) -> Result<(), RpcError> {
         let begun = Instant::now();
@@ -320,7 +322,7 @@ impl Visibility {
         let note = |answer| {
             self.update(|state, now| {
                 let next = state.answered(now, begun, peer, answer);
-                // Before any task can dial.
+                // Set the handshake's flag under the same lock, before a waiting task can dial.
                 let reason = state.why_hidden().map(Event::to_string);
                 node.set_hidden(reason);
                 Some(next)
@@ -330,14 +332,15 @@ impl Visibility {
             let turn = self.turn.lock().await;
             let answer = self.answer_of(&node, over, peer).await;
             log!(debug, %peer, ?answer, "asked whether this node may become visible");
-            match note(match answer {
+            let answer = match answer {
                 Ok(answer) => answer,
                 Err(error @ RpcError::NoConnection(_)) => return Err(error),
                 Err(error @ (RpcError::Timeout(_) | RpcError::Answer(_))) => PeerAnswer::Wait(
                     format!("waiting for {peer} or a node that it lists: {error}"),
                 ),
                 Err(_) => PeerAnswer::Refused,
-            }) {
+            };
+            match note(answer) {
                 Some(Next::Repeat) => pause().await,
                 Some(Next::AssumeUnrestrictedAt(moment)) => {
                     drop(turn);
@@ -428,6 +431,7 @@ impl Visibility {
         !peers.is_empty() && select_ok(peers.iter().map(ping)).await.is_ok()
     }
 
+    /// Gives up an old admission if no peer lists us now, because another guest may have the place.
     async fn confirm_admission(&self) {
         let admission = self.state.borrow().doubtful_admission(Instant::now());
         if let (Some(_), Some(node)) = (admission, self.node.upgrade())
@@ -461,7 +465,7 @@ impl Visibility {
     }
 }
 
-/// What the driver needs.
+/// The methods that the driver calls.
 impl Visibility {
     /// Returns the next order.
     pub(super) fn poll(&self) -> Option<Action> {
@@ -536,7 +540,7 @@ impl Visibility {
     }
 }
 
-/// Counts a peer that is being asked.
+/// Counts a peer as being asked, until it is dropped.
 struct Asking<'a>(&'a Visibility);
 
 impl Asking<'_> {

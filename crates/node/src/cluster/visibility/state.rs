@@ -1,5 +1,5 @@
-//! Decides when a visible node may be seen. It is a pure state machine: it is told the time and
-//! what has happened, answers questions, and orders [`Action`]s.
+//! Decides when a node may become visible. It is a pure state machine: the caller passes in the
+//! time and what has happened, and carries out the returned [`Action`]s.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
@@ -10,8 +10,8 @@ use crate::NodeName;
 use crate::cluster::{Event, NameForm};
 use crate::runtime::DialError;
 
-/// How long a node that BEAMs cannot reach waits for a heartbeat of one. By then it has missed a
-/// dozen of each, if there are any, and must let them find it.
+/// How long a node whose hidden node cannot be dialled waits for a BEAM's heartbeat. Each BEAM
+/// sends a dozen in that time, so the node then announces its own name to be found at all.
 const UNHEARD: Duration = Duration::from_secs(60);
 /// How long a node waits for its turn before it joins as a hidden node: enough for forty others.
 const PATIENCE: Duration = Duration::from_secs(300);
@@ -28,7 +28,7 @@ const MOST_RESTRICTING: usize = 4096;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Config {
-    /// From then on our last run is so long ago that nobody takes our arrival for a flap.
+    /// From this time on, our `nodeup` cannot follow the `nodedown` of our last run too closely.
     pub(crate) free_at: Instant,
     /// Whether nobody is asked, as for a node that was started as a hidden one.
     pub(crate) is_exempt: bool,
@@ -139,7 +139,7 @@ pub(super) struct State {
     actions: VecDeque<Action>,
 }
 
-/// The questions.
+/// The methods that read the state.
 impl State {
     /// Returns whether this node may connect to BEAMs, as a visible or as a hidden node.
     pub(super) fn is_decided(&self) -> bool {
@@ -249,7 +249,7 @@ impl State {
     }
 }
 
-/// The events.
+/// The methods that change the state.
 impl State {
     pub(super) fn new(now: Instant, config: Config) -> State {
         State {
@@ -297,8 +297,8 @@ impl State {
         self.registered = name.ok_or(since.unwrap_or(now));
     }
 
-    /// Notes a heartbeat. Returns whether its sender must be asked. Nobody knows yet whether it can
-    /// dial us.
+    /// Notes a heartbeat. Returns whether its sender must be asked. We do not wait for it to dial
+    /// the hidden node, because it may be unable to.
     pub(super) fn heard(&mut self, node: &NodeName) -> bool {
         let is_wanted = !self.permits(node) && node.is_of_member();
         is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
@@ -407,6 +407,7 @@ impl State {
         answer: PeerAnswer,
     ) -> Next {
         let is_restricted = !self.restricting.is_empty();
+        // After the decision, an answer matters only to a hidden node that wants to become visible.
         if self.permits(peer) {
             match answer {
                 _ if !self.wants_to_reappear() => {}
@@ -425,6 +426,8 @@ impl State {
                 return Next::Finish;
             }
             PeerAnswer::Hide(reason) => (Phase::Hidden(reason), Next::Finish),
+            // This peer will never answer. Unless ExESDB was seen, it is enough to wait until our
+            // last run is long enough ago.
             PeerAnswer::Refused if !is_restricted => (
                 Phase::Waiting,
                 Next::AssumeUnrestrictedAt(self.config.free_at),
@@ -445,8 +448,8 @@ impl State {
         next
     }
 
-    /// Notes that no restricting node lists this one, which ends its admission. If that was found
-    /// out about an earlier admission than the present one, it does not count.
+    /// Notes that no restricting node lists this one, which ends its admission. A check that began
+    /// under an earlier `admission` is out of date, and is ignored.
     pub(super) fn unlisted(&mut self, now: Instant, admission: Option<Instant>) {
         if self.is_admitted() && admission.is_none_or(|at| at == self.since) {
             (self.is_explained, self.obstacle) = (false, None);
@@ -468,6 +471,7 @@ impl State {
         self.since = now;
     }
 
+    /// Changes the phase, and orders the actions that the change needs.
     fn enter(&mut self, now: Instant, phase: Phase) {
         match (&self.phase, &phase) {
             (before, next) if before == next => return,
