@@ -1,4 +1,5 @@
-//! libcluster's Gossip as a strategy: sends heartbeats, and reports the nodes whose heartbeats arrive.
+//! libcluster's Gossip as a strategy. It sends our heartbeats, so that BEAMs dial us, and reports
+//! the nodes whose heartbeats arrive, so that the driver can dial them.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -20,10 +21,10 @@ use crate::{GossipSecret, NodeName, gossip};
 /// How often the network interfaces are read again.
 pub(super) const REFRESH: Duration = Duration::from_secs(3);
 
-/// The most datagrams that are read in one turn, so that a flood does not keep our own heartbeats back.
+/// The most datagrams that are read in one turn, so that a flood cannot delay our own heartbeats.
 const AT_ONCE: usize = 64;
 
-/// The pause after an error of the socket, because the same error may return at once, for example without free files.
+/// The pause after a socket error. An error such as "too many open files" would return at once.
 pub(super) const REST: Duration = Duration::from_millis(100);
 
 /// The pause between two heartbeats that name the hidden node, while no BEAM is heard. A libcluster
@@ -33,13 +34,13 @@ const LONGER_THAN_A_DIAL: Duration = Duration::from_secs(8);
 /// What is wrong if another host gossips under our name.
 pub(super) const OUR_NAME: &str = "another node gossips under our name; rename one of the two";
 
-/// What the user of a node sees and changes of its heartbeats while they run.
+/// The counters and secrets of the heartbeats, which the strategy shares with the node.
 #[derive(Debug)]
 pub(crate) struct Traffic {
     heard: Mutex<Heard>,
     /// Heartbeats that went out, and that did not.
     sent: [AtomicU64; 2],
-    /// The secrets, that of our own heartbeats first. `None`: those of the settings.
+    /// The secrets, our own first. `None` means that those of the settings still apply.
     secrets: watch::Sender<Option<Vec<GossipSecret>>>,
 }
 
@@ -54,12 +55,12 @@ impl Default for Traffic {
 }
 
 impl Traffic {
-    /// How many datagrams of each kind came.
+    /// Returns how many datagrams of each kind have arrived.
     pub(crate) fn datagrams(&self) -> gossip::Tally {
         *self.heard.lock().unpoisoned().totals()
     }
 
-    /// What came from each address that is remembered, and the number of datagrams from others.
+    /// Returns what each remembered address has sent, and the number of datagrams from others.
     pub(crate) fn sources(&self) -> (Vec<(IpAddr, Source)>, u64) {
         let heard = self.heard.lock().unpoisoned();
         let sources = heard.sources();
@@ -67,7 +68,7 @@ impl Traffic {
         (sources.collect(), heard.unlisted())
     }
 
-    /// How many heartbeats went out, and how many did not.
+    /// Returns how many heartbeats were sent, and how many failed.
     pub(crate) fn sent(&self) -> [u64; 2] {
         self.sent
             .each_ref()
@@ -80,7 +81,7 @@ impl Traffic {
     }
 }
 
-/// The strategy. Its socket is open, so that a port that is taken keeps the node from starting.
+/// The strategy. It gets an open socket, so that a port in use fails the start of the node.
 #[derive(Debug)]
 pub(crate) struct Heartbeats {
     pub(crate) socket: GossipSocket,
@@ -142,7 +143,9 @@ impl Exchange {
                 received = next(&self.socket, &self.codec) => self.received(received).await,
                 () = until(self.heartbeat_due()) => self.send(),
                 () = until(counted) => self.report_counted().await,
-                _ = refresh.tick() => self.look_at_interfaces(),
+                // An interface that comes up after our start must join the multicast group, too.
+                _ = refresh.tick() => self.refresh_interfaces(),
+                // The driver says which name we may announce, and when.
                 Ok(()) = presence.changed() => {
                     let presence = presence.borrow_and_update().clone();
                     self.appear(presence);
@@ -156,6 +159,7 @@ impl Exchange {
         }
     }
 
+    /// Returns when to send the next heartbeat, or `None` while we must stay silent.
     fn heartbeat_due(&self) -> Option<Instant> {
         let due: Instant = self.schedule.due().into();
         Some(due.max(self.presence.silent_until?))
@@ -198,18 +202,18 @@ impl Exchange {
         }
     }
 
-    /// Takes a datagram, and those that wait behind it.
+    /// Handles a datagram, and those that have arrived after it.
     async fn received(&mut self, first: io::Result<Received>) {
-        self.datagram(first).await;
+        self.handle_datagram(first).await;
         for _ in 1..AT_ONCE {
             match self.socket.try_next(&self.codec) {
-                Some(received) => self.datagram(received).await,
+                Some(received) => self.handle_datagram(received).await,
                 None => break,
             }
         }
     }
 
-    async fn datagram(&mut self, received: io::Result<Received>) {
+    async fn handle_datagram(&mut self, received: io::Result<Received>) {
         let Received { from, verdict } = match received {
             Ok(received) => received,
             Err(error) => return log!(debug, %error, "the gossip socket reported an error"),
@@ -224,6 +228,7 @@ impl Exchange {
                 }
                 self.reporter.heard(node, from).await;
             }
+            // The network returns our own heartbeats. From another host, they mean a name clash.
             Verdict::OwnEcho if is_here(from.ip()) => {}
             Verdict::OwnEcho => {
                 if let Some(runtime) = &self.reporter.surroundings().runtime {
@@ -239,7 +244,7 @@ impl Exchange {
         }
     }
 
-    /// Reports what anybody can cause: the first one at once, the others by their number.
+    /// Reports the first bad datagram at once, and counts further ones: anybody can send a flood.
     async fn reject(&mut self, from: IpAddr, reason: Rejection, detail: impl FnOnce() -> String) {
         let now = Instant::now().into_std();
         if self.rejected.note(Some(from), reason, now) {
@@ -265,14 +270,14 @@ impl Exchange {
         }
     }
 
-    fn look_at_interfaces(&self) {
+    fn refresh_interfaces(&self) {
         for notice in self.socket.refresh() {
             log!(info, "{notice}");
         }
     }
 }
 
-/// The first secret is our own.
+/// Creates the codec for these secrets. The first one is our own.
 fn codec<'a>(own: &NodeName, mut secrets: impl Iterator<Item = &'a GossipSecret>) -> Codec {
     let codec = Codec::new(own, secrets.next());
     secrets.fold(codec, Codec::also).in_either_form()

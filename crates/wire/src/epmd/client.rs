@@ -1,7 +1,8 @@
 //! The client of an EPMD: asks for the port of a node or for all nodes, and registers a node.
 //!
-//! The client of `erl_dist` 0.8 does not suffice: it has no time limits, its errors do not distinguish a dead EPMD from a
-//! silent one, it reads replies of any size, and it would bring a second `eetf` and a second MD5 into every build.
+//! The client of `erl_dist` 0.8 does not suffice. It has no time limits, its errors do not tell a
+//! dead EPMD from a silent one, and it reads replies of any size. It would also bring a second
+//! `eetf` and a second MD5 into every build.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -20,8 +21,8 @@ use super::server::MAX_NODES;
 /// A working EPMD answers within a millisecond. A BEAM allows 7 s for a whole connection attempt.
 pub const TIME_LIMIT: Duration = Duration::from_secs(5);
 
-/// The longest NAMES reply that is read: what an [`EpmdServer`](super::EpmdServer) can send, with the most nodes and the longest
-/// names.
+/// The longest NAMES reply that is read. An [`EpmdServer`](super::EpmdServer) sends this much if it
+/// has the most nodes with the longest names.
 const MAX_NAMES_REPLY: usize = 4 + MAX_NODES * (4 * MAX_NAME + "name  at port 65535\n".len());
 
 /// The longest PORT2_RESP or ALIVE2_RESP that is read; none that decodes is longer.
@@ -214,7 +215,8 @@ pub async fn register(
     }
 }
 
-/// Sends one request and reads until `reply` accepts the bytes so far. `reply` also learns whether more can follow.
+/// Sends one request, and reads until `reply` can decode what has arrived. Its second argument says
+/// whether EPMD has closed the connection.
 async fn ask<T>(
     epmd: SocketAddr,
     request: &[u8],
@@ -228,7 +230,7 @@ async fn ask<T>(
             .await
             .map_err(|kind| AskError::Unreachable { epmd, kind })?;
         let mut bytes = Vec::with_capacity(256);
-        // A failed write is not the last word: an EPMD that refuses may have closed already.
+        // Read even if the write fails, because EPMD may have sent a refusal before it closed.
         let mut ended = stream.write_all(request).await.is_err();
         loop {
             ended |= !matches!(stream.read_buf(&mut bytes).await, Ok(1..));
@@ -261,6 +263,7 @@ async fn connect(epmd: SocketAddr) -> Result<TcpStream, ErrorKind> {
     Ok(stream)
 }
 
+/// Returns `None` if the reply is incomplete and more bytes can still arrive.
 fn unless_partial<T>(decoded: Result<T, CodecError>, ended: bool) -> Option<Result<T, CodecError>> {
     match &decoded {
         Err(error) if error.fault == CodecFault::Truncated && !ended => None,

@@ -32,7 +32,7 @@ pub struct Received {
 #[derive(Debug)]
 pub struct GossipSocket {
     first: GroupSocket,
-    /// Those of further groups, on the same port.
+    /// The sockets of further groups, on the same port.
     others: Vec<GroupSocket>,
     /// Watches whether other sockets of the host hear the groups, if there are several groups.
     watch: Mutex<Watch>,
@@ -78,8 +78,8 @@ impl GossipSocket {
         })
     }
 
-    /// The same as [`GossipSocket::open`], but it joins the group on every interface. Use it only if no BEAM of this host uses the
-    /// port, because the BEAM would receive the same heartbeats.
+    /// Like [`GossipSocket::open`], but joins the group on every interface. Use it only if no BEAM
+    /// on this host uses the port, because that BEAM would receive the same heartbeats.
     pub fn open_everywhere(settings: &Gossip) -> Result<GossipSocket, GossipError> {
         let socket = GroupSocket::open(settings, Reach::Everywhere)?;
         Ok(GossipSocket::of(socket, Vec::new()))
@@ -136,7 +136,7 @@ impl GossipSocket {
         }
     }
 
-    /// What is there already.
+    /// Receives a datagram that has already arrived at any of the sockets.
     fn try_receive(&self, buffer: &mut [u8]) -> Option<io::Result<(usize, SocketAddr)>> {
         for socket in self.groups().flat_map(GroupSocket::receivers) {
             match socket.recv_from(buffer) {
@@ -150,8 +150,8 @@ impl GossipSocket {
         None
     }
 
-    /// Waits until a datagram is there. The runtime watches the sockets, by handles of their own, for no longer than
-    /// that: a watched socket wakes it for each datagram, wanted or not.
+    /// Waits until a datagram has arrived. The sockets are registered with tokio only during this
+    /// call, through clones, because a registered socket would wake tokio for each datagram.
     async fn wait(&self) -> io::Result<()> {
         let watched = |socket: &UdpSocket| tokio::net::UdpSocket::from_std(socket.try_clone()?);
         let receivers = self.groups().flat_map(GroupSocket::receivers).map(watched);
@@ -178,7 +178,7 @@ impl GossipSocket {
         let mut buffer = [0; MAX_PACKET + 1];
         loop {
             let received = self.receive(&mut buffer).await?;
-            if let Some(received) = judged(codec, &buffer, received) {
+            if let Some(received) = decode(codec, &buffer, received) {
                 return Ok(received);
             }
         }
@@ -191,7 +191,7 @@ impl GossipSocket {
         for _ in 0..PASSED_OVER {
             match self.try_receive(&mut buffer)? {
                 Ok(received) => {
-                    if let Some(received) = judged(codec, &buffer, received) {
+                    if let Some(received) = decode(codec, &buffer, received) {
                         return Some(Ok(received));
                     }
                 }
@@ -223,8 +223,8 @@ impl GossipSocket {
     }
 }
 
-/// What the first `length` bytes of `buffer` are. `None` if they are ReckonDB's, or empty.
-fn judged(codec: &Codec, buffer: &[u8], (length, from): (usize, SocketAddr)) -> Option<Received> {
+/// Decodes the first `length` bytes of `buffer`. Returns `None` if they are empty or ReckonDB's.
+fn decode(codec: &Codec, buffer: &[u8], (length, from): (usize, SocketAddr)) -> Option<Received> {
     let packet = &buffer[..length];
     (!packet.is_empty() && !is_of_reckon_db(packet)).then(|| Received {
         from,

@@ -1,4 +1,4 @@
-//! Accepts the connections of peers that dial us: the listening socket, and our side of the handshake.
+//! Accepts the peers that dial us: the listening socket, and our side of the handshake.
 
 use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -21,12 +21,12 @@ use crate::tls::TlsError;
 
 /// How many handshakes run at once.
 const AT_ONCE: usize = 256;
-/// If there are that many, a new connection ends the oldest handshake once it is this old. Handshakes take milliseconds, and
-/// clients that connect and send nothing must not keep peers out.
+/// If that many run, a new connection aborts the oldest handshake once it has this age. Handshakes
+/// take milliseconds, and clients that connect and send nothing must not keep peers out.
 const ENOUGH: Duration = Duration::from_secs(1);
 /// How many connections the kernel keeps until we accept them.
 const BACKLOG: i32 = 1024;
-/// How long we accept nothing after the system refused a socket, because too many files are open for example.
+/// The pause after `accept` has failed, for example because too many files are open.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The socket that accepts the connections of peers.
@@ -121,7 +121,7 @@ async fn accept_all(socket: TcpListener, runtime: Runtime) {
     }
 }
 
-/// Waits until another handshake may begin. Meanwhile, new connections wait in the queue of the kernel.
+/// Waits until another handshake may begin. Meanwhile, new connections wait in the kernel's queue.
 async fn make_room(under_way: &mut VecDeque<(Instant, AbortHandle)>) {
     while under_way.len() >= AT_ONCE {
         under_way.retain(|(_, task)| !task.is_finished());
@@ -150,7 +150,7 @@ async fn welcome(
     let (tls, limit) = (runtime.tls(), runtime.settings().setup_time);
     match Stream::accepted(socket, tls.as_ref(), limit).await {
         Ok(stream) => handshake(runtime, stream, address).await,
-        // A health check, or a peer that has given up its attempt.
+        // This is a health check, or a peer that has given up its attempt.
         Err(HandshakeError::NoTls(TlsError::Closed)) => Ok(()),
         Err(error) => Err(HandshakeFailure {
             address,
@@ -191,8 +191,9 @@ async fn handshake(
     };
     drop(attempt);
     let is_harmless = match (&peer, &error) {
+        // Both sides have dialled, and the peer has dropped its attempt in favour of the other one.
         (Some(peer), HandshakeError::Closed(_)) => runtime.table().is_up_or_dialled(peer),
-        // A health check, a peer that has given up its attempt, or one that asks for our name.
+        // This is a health check, a peer that has given up, or one that only asks for our name.
         (None, HandshakeError::Closed(_)) => wire.is_empty(),
         _ => false,
     };
@@ -214,6 +215,8 @@ async fn handshake(
     })
 }
 
+/// Passes messages between `wire` and `machine` until the handshake has finished. Sets `attempt`
+/// once the peer has said its name.
 async fn accept<'a>(
     runtime: &'a Runtime,
     offered: Flags,
@@ -252,8 +255,8 @@ async fn accept<'a>(
                 {
                     return Err(HandshakeError::NotAllowed);
                 }
-                let stands = attempt.as_ref().is_some_and(Attempt::is_authenticated);
-                if !stands {
+                let has_precedence = attempt.as_ref().is_some_and(Attempt::is_authenticated);
+                if !has_precedence {
                     return Err(HandshakeError::Nok);
                 }
                 let failed = |_| HandshakeError::Closed(machine.stage());

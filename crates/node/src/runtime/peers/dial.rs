@@ -149,8 +149,8 @@ impl Runtime {
         Err(DialError::AlreadyConnected { peer })
     }
 
-    /// Returns whether the handshake of our attempt `id` may begin. Waits while `peer` dials us, as `net_kernel` does, but only
-    /// for a short time: the one that dials may have no cookie.
+    /// Returns whether the handshake of our attempt `id` may begin. Waits while `peer` dials us, as
+    /// `net_kernel` does, but only briefly: whoever dials under that name may not have the cookie.
     async fn may_shake_hands(&self, peer: &NodeName, id: AttemptId) -> bool {
         let begin = Instant::now();
         loop {
@@ -164,8 +164,8 @@ impl Runtime {
         }
     }
 
-    /// Connects to `peer` as [`Runtime::dial`] does, but succeeds also if the peer is connected already, or connects to us
-    /// meanwhile.
+    /// Connects to `peer` as [`Runtime::dial`] does, but also succeeds if the peer is already
+    /// connected, or connects to us meanwhile.
     ///
     /// # Errors
     /// See [`DialError`].
@@ -185,7 +185,7 @@ impl Runtime {
         Err(error)
     }
 
-    /// Waits until another attempt has connected `peer`. Returns false if that takes longer than a handshake may take.
+    /// Waits until another attempt has connected `peer`. Returns false after the setup time.
     async fn comes_up(&self, peer: &NodeName) -> bool {
         let up = async {
             let mut pause = Duration::from_millis(1);
@@ -244,8 +244,8 @@ impl Runtime {
         host.unwrap_or(peer.host()).to_owned()
     }
 
-    /// Runs the handshake with a peer that we dialled, and hands its stream to the runtime. Returns false if another attempt
-    /// was faster.
+    /// Runs the handshake with a peer that we dialled, and hands its stream to the runtime. Returns
+    /// false if another attempt was faster.
     async fn initiate(
         &self,
         peer: &NodeName,
@@ -288,7 +288,7 @@ impl Runtime {
     }
 }
 
-/// Finds `peer` at `host` and connects to it, over TLS if there is `tls`. `limit` is the time limit of each step.
+/// Finds `peer` at `host` and connects to it, over TLS if `tls` is given. Each step has `limit`.
 pub async fn reach(
     peer: &NodeName,
     host: &str,
@@ -300,6 +300,7 @@ pub async fn reach(
     connect(peer, &addresses, limit, tls).await
 }
 
+/// Resolves `host`, and asks its EPMD for the port of `peer` unless `address` has that.
 async fn look_up(
     peer: &NodeName,
     host: &str,
@@ -327,7 +328,7 @@ async fn look_up(
     })
 }
 
-/// Resolves `host` as [`resolve`] does. The name of this host needs no resolver.
+/// Resolves `host` as [`resolve`] does. If this machine's own name fails, it returns loopback.
 pub async fn host_addresses(
     host: &str,
     port: u16,
@@ -352,7 +353,9 @@ pub async fn ask_epmd(
             Ok(node) => {
                 // EPMD does not tell whether the node listens on IPv4 or on IPv6. Other addresses
                 // of the same family may be those of other machines.
-                let others = epmds.iter().filter(|it| it.is_ipv6() != address.is_ipv6());
+                let others = epmds
+                    .iter()
+                    .filter(|epmd| epmd.is_ipv6() != address.is_ipv6());
                 let ips = std::iter::once(&address).chain(others).map(SocketAddr::ip);
                 return Ok(ips.map(|ip| SocketAddr::new(ip, node.port)).collect());
             }
@@ -454,9 +457,10 @@ pub async fn connect_tcp(
     Err(failure)
 }
 
-/// Runs the handshake of the node that dials, beginning with the message `first`. If the peer answers that it is connected to
-/// us already, `dead` says whether that connection is dead; if it is not, the result is `None`. `is_ours` recognises challenges
-/// that we have sent ourselves.
+/// Runs the initiator's side of the handshake, beginning with the message `first`.
+///
+/// If the peer answers that it is already connected to us, `dead` says whether that connection is
+/// dead. If it is not, the result is `None`. `is_ours` recognizes challenges that we have sent.
 pub(super) async fn shake(
     machine: &mut Initiator,
     first: &[u8],
@@ -482,6 +486,7 @@ pub(super) async fn shake(
         match machine.receive(&message)? {
             InitiateProgress::Wait => {}
             InitiateProgress::Send(reply) => {
+                // A peer without the cookie could use our answer to pass our own challenge.
                 if machine.challenged().is_some_and(&is_ours) {
                     return Err(HandshakeError::OwnChallenge);
                 }
@@ -526,7 +531,7 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    /// Notes that the peer has proven that it knows the cookie. Returns false if another attempt takes precedence.
+    /// Notes that the peer has proven the cookie. Returns false if another attempt has precedence.
     pub(super) fn is_authenticated(&self) -> bool {
         self.runtime.table().authenticated(&self.peer, self.id)
     }

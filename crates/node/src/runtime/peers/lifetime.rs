@@ -19,8 +19,9 @@ use crate::term::Term;
 use crate::throttle::log_throttled;
 
 impl Runtime {
-    /// Makes an authenticated stream the connection to its peer, and starts the tasks that read and write it. `rest` are the
-    /// bytes that followed the handshake. Returns false if another attempt has won, or if the runtime was stopped.
+    /// Turns an authenticated stream into the connection to its peer, and starts the tasks that
+    /// read and write it. `rest` has the bytes that followed the handshake. Returns false if
+    /// another attempt has won, or if the runtime was stopped.
     pub(super) fn connected(
         &self,
         id: AttemptId,

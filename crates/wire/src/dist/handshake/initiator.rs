@@ -35,12 +35,12 @@ pub struct Initiator {
     state: State,
 }
 
-/// Under which name we go.
+/// The name of this node in the handshake.
 #[derive(Debug)]
 enum Identity {
-    /// This one, with its creation.
+    /// We have this name and creation.
     Named(NodeName, u32),
-    /// The one that the acceptor will give us, on this host.
+    /// The acceptor will assign us a name on this host.
     Nameless(String),
 }
 
@@ -184,7 +184,8 @@ impl Initiator {
             State::Ack {
                 creation, flags, ..
             } => {
-                // Another beamlink node whose own attempt has reached us meanwhile. A BEAM would end this attempt by itself.
+                // Another beamlink node sends `nok` this late if its own attempt has won meanwhile.
+                // A BEAM would just close the connection.
                 if message == b"snok" {
                     return Err(HandshakeError::Nok);
                 }
@@ -241,7 +242,7 @@ impl Initiator {
     /// Returns the error to report if the acceptor closes the connection at the current stage.
     pub fn closed(&self) -> HandshakeError {
         match self.stage() {
-            // A BEAM says nothing more to a wrong digest.
+            // A BEAM answers a wrong digest only by closing the connection.
             Stage::ChallengeAck => HandshakeError::CookieRefused,
             stage => HandshakeError::Closed(stage),
         }

@@ -1,8 +1,12 @@
 //! The handshake, version 6, as state machines that are consumed into [`Connected`]
 //! ("Distribution Handshake" in the Erlang Distribution Protocol; `lib/kernel/src/dist_util.erl`).
 //!
-//! Messages come without their two bytes of length. The owner of the socket sends what a machine returns, passes it each
-//! message that arrives, and limits the time of each [`Stage`].
+//! The [`Initiator`] sends its name and flags. The [`Acceptor`] answers with a status, and with its
+//! own name, flags and a random challenge. The initiator proves the cookie by a digest of it and
+//! that challenge, and sends a challenge of its own, which the acceptor answers in the same way.
+//!
+//! Messages come without their two bytes of length. The owner of the socket sends what a machine
+//! returns, passes it each message that arrives, and limits the time of each [`Stage`].
 
 mod acceptor;
 mod error;
@@ -60,7 +64,7 @@ impl Connected {
     }
 }
 
-/// MD5 of the cookie and the other side's challenge in decimal.
+/// Returns the MD5 hash of the cookie and the challenge in decimal, which proves the cookie.
 fn digest(cookie: &Cookie, challenge: u32) -> [u8; 16] {
     let mut md5 = Md5::new();
     md5.update(cookie.expose());
