@@ -1,4 +1,4 @@
-//! The checks of `beamlink validate`, in the order of ExESDB's guide.
+//! The checks of `beamlink validate`.
 //!
 //! They evaluate the data in a [`Report`](crate::Report), and do no I/O.
 
@@ -81,7 +81,9 @@ pub fn members(nodes: &[Examined]) -> Vec<&Examined> {
 pub fn members_check(nodes: &[Examined], named: &[NodeName], expected: usize) -> Check {
     let members = members(nodes);
     let belongs = |node: &NodeName| {
-        let knows = |it: &&Examined| it.lists(node) || it.store_members().any(|it| it == node);
+        let knows = |member: &&Examined| {
+            member.lists(node) || member.store_members().any(|name| name == node)
+        };
         named.contains(node) || members.iter().any(knows)
     };
     let names: Vec<&str> = members.iter().map(|node| node.node.as_str()).collect();
