@@ -55,7 +55,7 @@ pub(super) enum Guest {
 pub(super) enum Event {
     /// The members start after both.
     LateStart,
-    /// All members are killed, and start again.
+    /// All members stop their distribution and their strategy, and start both again.
     Restart,
     /// The members restart with another cookie, which both get later.
     NewCookie,

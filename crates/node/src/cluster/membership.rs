@@ -307,7 +307,7 @@ impl Membership {
             && let Some(record) = self.records.get_mut(node)
             && !record.is_connected()
         {
-            record.sight(now, false, &self.config, &mut self.rng);
+            record.become_known(now, &self.config, &mut self.rng);
             record.follow(&mut self.rng);
             self.settle(node);
         }
