@@ -66,6 +66,12 @@ struct Look {
     reductions: u64,
 }
 
+impl Look {
+    fn is_ready(&self) -> bool {
+        matches!(self.status.as_str(), "running" | "runnable")
+    }
+}
+
 async fn look(runtime: &Runtime, node: &NodeName, pid: Pid) -> Option<Look> {
     let items = [
         "current_function",
@@ -95,16 +101,20 @@ async fn find_wait(
     node: &NodeName,
     worker: Option<&Pid>,
 ) -> Option<(&'static str, u64)> {
+    // On an overloaded node, a module takes long although no server is blocked.
+    let code_server = look_at_server(runtime, node, SERVERS[0]).await?;
+    let loader = look_at_server(runtime, node, SERVERS[1]).await;
+    if code_server.is_ready() || loader.is_some_and(|loader| loader.is_ready()) {
+        return None;
+    }
     if let Some(worker) = worker {
         let own = look(runtime, node, worker.clone()).await?;
-        let is_called = |server: &&str| *server == own.function.0.as_str();
+        let is_called = |server: &&str| *server == own.function.0.as_str() && !own.is_ready();
         return Some((SERVERS.into_iter().find(is_called)?, own.reductions));
     }
     // A job that has not started has no pid yet, so the code server stands for it.
-    let server = look_at_server(runtime, node, SERVERS[0]).await?;
-    let is_idle = server.messages == 0 && server.function.0.as_str() == SERVERS[0];
-    let is_ready = matches!(server.status.as_str(), "running" | "runnable");
-    (!is_idle && !is_ready).then_some((SERVERS[0], server.reductions))
+    let is_idle = code_server.messages == 0 && code_server.function.0.as_str() == SERVERS[0];
+    (!is_idle).then_some((SERVERS[0], code_server.reductions))
 }
 
 /// Waits until the probe has waited for one module for some seconds. `worker` is its process.

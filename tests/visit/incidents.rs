@@ -216,12 +216,15 @@ const OBSERVED: &[(&str, &str, Values)] = &[
     (
         ":socket_buffers",
         "other_memory",
-        &[("/port_owner/name", "client_pool"), ("/remedy", "lower")],
+        &[
+            ("/port_owner/name", "client_pool"),
+            ("/remedy", "look for sockets"),
+        ],
     ),
     (
         ":timers",
         "other_memory",
-        &[("/remedy", "cancel the timers")],
+        &[("/remedy", "look for needless timers")],
     ),
     (":long_poll", "queue", &[("/queue/server/name", "news")]),
     (":long_call", "blocked", &[("/process/name", "importer")]),

@@ -14,14 +14,14 @@ Filter = fun(#{level := Level} = Event, _) ->
     ignore
 end,
 % A large event counts as 16 KiB, because it is shortened. If its copy would be large too, the
-% process that logs formats it, as it does for any handler. That evaluates code, so a process with a
-% heap limit only counts it.
+% process that logs formats it, as it does for any handler. That evaluates code, so a process only
+% counts the event if its heap limit is less than 100 times as large.
 AdmitLarge = fun(#{level := Level} = Event) ->
     Refund = {2, 16384 - erlang:external_size(Event), 0, 0},
     HasRoom = ets:update_counter(beamlink_logs_v1, bytes, Refund) < 262144,
     case {HasRoom andalso erts_debug:flat_size(Event), process_info(self(), max_heap_size)} of
         {Words, _} when HasRoom, Words < 65536 -> beamlink_logs_v1 ! Event;
-        {_, {_, #{size := 0}}} when HasRoom ->
+        {Words, {_, #{size := Limit}}} when HasRoom, Limit =:= 0 orelse Limit > 100 * Words ->
             beamlink_logs_v1 ! (ets:lookup_element(beamlink_logs_v1, format, 2))(Event);
         _ -> ets:update_counter(beamlink_logs_v1, Level, 1)
     end

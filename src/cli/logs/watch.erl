@@ -24,13 +24,22 @@ Format = fun(#{meta := Meta} = Event) ->
     Kept = maps:merge(maps:with([time, pid], Meta), maps:from_list(Metadata(Meta))),
     Event#{msg := {string, Text(Event)}, meta := Kept}
 end,
-% The hub formats large events, so that they fill nobody's window. That runs the node's own code.
+% Large events are formatted first, so that they fill nobody's window. That runs the node's own code,
+% which may block, so another process does it. If that fails, they are passed on as they are.
 Shorten = fun(Events) ->
-    process_flag(priority, normal),
-    Short = [try true = erlang:external_size(Event) >= 65536, Format(Event) catch _:_ -> Event end
-             || Event <- Events],
-    process_flag(priority, high),
-    Short
+    One = fun(Event) ->
+        try true = erlang:external_size(Event) >= 65536, Format(Event) catch _:_ -> Event end
+    end,
+    Room = erlang:system_info(process_limit) - erlang:system_info(process_count),
+    case Room >= 8 andalso spawn_monitor(fun() -> exit({short, lists:map(One, Events)}) end) of
+        false -> Events;
+        {Pid, Monitor} ->
+            Timer = erlang:send_after(2000, self(), {'DOWN', Monitor, process, Pid, timeout}),
+            Result = receive {'DOWN', Monitor, _, _, Reason} -> Reason end,
+            erlang:cancel_timer(Timer),
+            exit(Pid, kill),
+            case Result of {short, Short} -> Short; _ -> Events end
+    end
 end,
 
 SetFilter = fun(Ours, Leaving) ->

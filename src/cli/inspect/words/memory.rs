@@ -114,20 +114,18 @@ impl Here<'_> {
                  or tables that were not read may hold",
                 bytes(*binaries)
             );
-            let remedy = match port_owner {
-                Some(_) => "lower the option `buffer` of the sockets, or close idle ones",
-                None => {
-                    "look for large persistent terms, long mailboxes, private tables and \
-                         sockets with a large `buffer`"
-                }
-            };
+            let remedy = "look for sockets with a large option `buffer`, large persistent terms, \
+                          long mailboxes and private tables";
             (cause, remedy)
         } else if *processes > other {
             let cause = format!(
                 "{} count as memory of processes, as timers, monitors and the process table do",
                 bytes(*processes)
             );
-            (cause, "cancel the timers and monitors that are not needed")
+            (
+                cause,
+                "look for needless timers and monitors, and for a very high +P",
+            )
         } else if *persistent_terms > other / 2 {
             let cause = format!("{} are persistent terms", bytes(*persistent_terms));
             (cause, "erase those that are no longer needed")
