@@ -758,8 +758,8 @@ codes! {
             node that is alone on its side also does so when any visible node arrives",
         remedy: "stop the applications that write, start and stop no node, and run the commands \
             that the doctor prints in their order, each only if the last one has succeeded. If one \
-            fails, run the doctor again in the same directory, and keep the exported files until \
-            `compare` has succeeded",
+            fails, run the doctor again in the same directory, and even if that finds nothing, end \
+            with these imports and `compare`",
         more: "Nodes that name each other as members are one side. The largest side with a leader \
             stays, and of equal ones a side with events. If the sides are not connected, repair \
             the network after the exports. If two sides have different events in one stream, the \

@@ -234,26 +234,30 @@ pub(super) struct Compare {
 
 impl Action for Compare {
     async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
-        let mut lacking = Vec::new();
+        let (mut lacking, mut unread) = (Vec::new(), Vec::new());
         for path in &self.files {
             let name = path.display();
-            let file = File::open(path)
-                .map_err(|error| Failure::usage(format!("cannot open {name}: {error}")))?;
-            match store.backup().count_missing(file).await {
+            let counted = match File::open(path) {
+                Ok(file) => store.backup().count_missing(file).await,
+                Err(error) => Err(FormatError::Read(error).into()),
+            };
+            match counted {
                 Ok(0) => {}
                 Ok(count) => lacking.push(format!("{} of {name}", of(count, "record"))),
-                Err(BackupError::Format(error)) => {
-                    return Err(Failure::usage(format!("{name}: {error}")));
-                }
+                Err(BackupError::Format(error)) => unread.push(format!("{name}: {error}")),
                 Err(error) => return Err(error.into()),
             }
         }
         let (name, files) = (store.name(), self.files.len());
         if !lacking.is_empty() {
+            unread.iter().for_each(console::warning);
             return Err(Failure::remote(format!(
                 "{name} lacks {}; `beamlink events import FILE --keep-both` stores them",
                 lacking.join(", and ")
             )));
+        }
+        if !unread.is_empty() {
+            return Err(Failure::usage(unread.join("; ")));
         }
         let text = format!("{name} has all that is in {}", of(files as u64, "file"));
         Ok(Answer::new(text, json!({"store": name, "files": files})))

@@ -3,7 +3,7 @@
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Belonging, CookieSource, Examined, Survey, judge};
+use crate::survey::{Belonging, CookieSource, Difference, Examined, Survey, judge};
 
 pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
     let mut found = between_nodes(all);
@@ -53,7 +53,12 @@ pub(super) fn blame_odd_node(survey: &Survey, found: &mut Vec<Finding>) {
     let judge = judge(survey);
     let refuser = |finding: &Finding| match (finding.code, &finding.subject) {
         (Code::CookieMismatch, Subject::Node(node)) => {
-            matches!(judge(node), Belonging::Member(_)).then(|| node.to_string())
+            // Nodes with their own peers may be a second cluster, which is no reason to change.
+            let is_of_many = matches!(
+                judge(node),
+                Belonging::Member(_) | Belonging::Doubtful(Difference::Basename)
+            );
+            is_of_many.then(|| node.to_string())
         }
         _ => None,
     };
@@ -67,7 +72,16 @@ pub(super) fn blame_odd_node(survey: &Survey, found: &mut Vec<Finding>) {
         refusing.len()
     );
     let finding = refused(&odd.node, seen).means("it cannot connect to the other nodes");
-    found.push(finding.evidence("refused by", refusing.join(" ")));
+    found.push(finding.evidence(REFUSED_BY, refusing.join(" ")));
+}
+
+const REFUSED_BY: &str = "refused by";
+
+/// Returns the nodes that refuse our cookie, if `finding` is that of [`blame_odd_node`].
+pub(crate) fn refusers(finding: &Finding) -> impl Iterator<Item = NodeName> {
+    let evidence = finding.evidence.iter();
+    let lists = evidence.filter(|(name, _)| name == REFUSED_BY);
+    lists.flat_map(|(_, nodes)| nodes.split(' ').flat_map(NodeName::new))
 }
 
 /// Compares cookies pair by pair: two nodes connect if each uses for the other the cookie that the other uses for it.

@@ -1,5 +1,6 @@
 //! Puts separation first in remedies that would merge two clusters.
 
+use super::refusers;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -41,7 +42,9 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
             }
             // The part that is in doubt need not be the one that the finding is about.
             _ if finding.code == Code::Partitioned => answered.clone().find_map(doubt),
-            Subject::Node(node) => doubt(node),
+            Subject::Node(node) => {
+                doubt(node).or_else(|| refusers(finding).find_map(|other| doubt(&other)))
+            }
             Subject::Nodes(nodes) => nodes.iter().find_map(doubt),
         };
         let Some(reason) = reason else { continue };

@@ -46,6 +46,7 @@ use super::survey::Survey;
 
 pub(super) use cluster_monitor::finding as of_defect;
 pub(super) use consequences::with_those_of_sources;
+pub(super) use cookies::refusers;
 pub(super) use datagrams::findings as of_datagrams;
 #[cfg(feature = "dns")]
 pub(super) use dns::findings as of_dns;

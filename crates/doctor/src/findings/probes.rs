@@ -53,6 +53,7 @@ fn of_own_name(probe: &Probe, all: &[Examined]) -> Option<Finding> {
         true => finding,
         false => finding
             .means("it has peers, but nodes on its own host cannot dial it")
+            .remedy("nothing, unless another node runs on its host")
             .hint(),
     })
 }

@@ -244,8 +244,8 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: b
                         .to_owned()
                 }
                 port => format!(
-                    "give all nodes the same ERL_EPMD_PORT, which is {port} here, and no \
-                     ERL_EPMD_ADDRESS"
+                    "if a node runs on that host, give it the ERL_EPMD_PORT of the others, which \
+                     is {port} here, and no ERL_EPMD_ADDRESS"
                 ),
             };
             finding

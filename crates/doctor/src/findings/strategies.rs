@@ -10,7 +10,7 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::severity::Severity;
-use crate::survey::{Examined, Survey, Wants, Wish};
+use crate::survey::{Belonging, Examined, Survey, Wants, Wish, judge};
 
 /// Adds the findings about strategies to `found`, which has all others.
 pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
@@ -81,14 +81,18 @@ fn is_apart(node: &Examined, survey: &Survey) -> bool {
         let mut wishes = from.wishes(&survey.services);
         wishes.any(|wish| wish.runs && wish.nodes().contains(&to.node))
     };
-    let is_member = |other: &Examined| match &other.facts {
+    let is_beam = |other: &Examined| match &other.facts {
         Some(facts) => facts.is_beam() && !facts.hidden,
         None => survey.expected.contains(&other.node) && !other.is_down(),
     };
     let others = survey.nodes.iter();
     let mut others = others.filter(|other| other.node != node.node && other.node.is_of_member());
+    // Two applications on one host need not form a cluster.
+    let belongs = |node: &Examined| matches!(judge(survey)(&node.node), Belonging::Member(_));
+    let is_member = |other: &Examined| is_beam(other) && belongs(other);
     node.is_alone()
         && !node.gossips()
+        && belongs(node)
         && others.any(|other| is_member(other) && !dials(node, other) && !dials(other, node))
 }
 
@@ -142,8 +146,8 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
             (failed(why).remedy(remedy), is_needed)
         }
         Wants::Unready(why) => {
-            let remedy = "set publishNotReadyAddresses: true in the service, because a pod whose \
-                          readiness needs peers never becomes ready otherwise";
+            let remedy = "set publishNotReadyAddresses: true in a service that only the cluster \
+                          uses, so that pods find each other before they are ready";
             (failed(why).remedy(remedy), is_needed)
         }
         Wants::Named(_) | Wants::Addresses(_) | Wants::Present(_) if !lists_others => {

@@ -10,6 +10,7 @@ use super::CookieSource;
 use super::guess::{Guess, dash, guesses, place_in_use, unknown_means};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::findings::refusers;
 use crate::node::Visitor;
 use crate::survey::Examined;
 use crate::tls::Tls;
@@ -81,21 +82,12 @@ fn is_about(finding: &Finding, node: &NodeName) -> bool {
     finding.code == Code::CookieMismatch
         && match &finding.subject {
             Subject::Node(subject) => {
-                subject == node || refusers(finding).any(|name| name == node.as_str())
+                subject == node || refusers(finding).any(|name| name == *node)
             }
             // No node accepts it.
             Subject::Host(_) => true,
             Subject::Nodes(_) => false,
         }
-}
-
-/// Returns the nodes that refuse our cookie, if the finding blames the only one that accepts it.
-fn refusers(finding: &Finding) -> impl Iterator<Item = &str> {
-    let lists = finding
-        .evidence
-        .iter()
-        .filter(|(name, _)| name == "refused by");
-    lists.flat_map(|(_, nodes)| nodes.split(' '))
 }
 
 async fn accepts(node: &Examined, cookie: &Cookie, tls: Option<&Tls>) -> bool {

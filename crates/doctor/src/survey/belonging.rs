@@ -113,7 +113,9 @@ impl Evidence {
         let is_unrelated = is_unwanted && !self.is_heard && !self.has_namesake;
         match self {
             Self { is_named: true, .. } => Member(Tie::Named),
-            Self { was_connected: true, has_stopped: true, .. } if is_unwanted => Departed,
+            Self { was_connected: true, has_stopped: true, is_heard: false, .. } if is_unwanted => {
+                Departed
+            }
             Self { was_connected: true, .. } => Member(Tie::WasConnected),
             Self { is_unlisted: true, refuses_cookie: true, has_other_secret: true, .. } => {
                 Stranger(Difference::CookieAndSecret)
@@ -125,6 +127,7 @@ impl Evidence {
                 Stranger(Difference::BasenameAndNoDiscovery)
             }
             Self { is_certain: true, .. } => Member(Tie::Linked),
+            Self { is_dialled: true, has_namesake: true, .. } => Member(Tie::Linked),
             Self { is_silent: true, .. } => Member(Tie::Unsuspected),
             Self { has_namesake: false, .. } => Doubtful(Difference::Basename),
             Self { has_other_gossip: true, .. } => Doubtful(Difference::Gossip),
@@ -359,12 +362,15 @@ mod tests {
             ("former cookie secret", Member(WasConnected)),
             // The cluster was scaled down, or a node that is still needed has crashed.
             ("former stopped", Departed),
+            ("former stopped heard", Member(WasConnected)),
             ("former stopped dialled", Member(WasConnected)),
             ("former stopped listed", Member(WasConnected)),
             ("listed certain cookie secret", Member(Linked)),
             ("silent", Member(Unsuspected)),
             // A newcomer has the wrong cookie.
             ("namesake heard cookie", Member(Unsuspected)),
+            // Half of a rolling deployment has the cookie of a new build.
+            ("namesake dialled cookie peers", Member(Linked)),
             // A staging cluster shares the network.
             ("namesake cookie secret", Stranger(CookieAndSecret)),
             ("namesake heard cookie peers", Doubtful(OwnPeers)),

@@ -19,6 +19,7 @@ use crate::survey::{Examined, Services};
 /// The findings whose remedy changes how a node is started.
 const AT_NEXT_START: &[Code] = &[
     Code::NameForm,
+    Code::HostResolvesElsewhere,
     Code::StrategyMalformed,
     Code::StrategyNotRunning,
     Code::StrategyWrongNames,

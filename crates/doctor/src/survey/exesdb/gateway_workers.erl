@@ -20,7 +20,10 @@ IsJoinDue = fun(Store) ->
     try maps:from_list(sys:get_state(Name, 300)) of
         #{current_leader := _, previous_members := _, timeout := Timer} -> Uptime < Timer + 20000;
         State -> not is_map_key(current_leader, State)
-    catch _:_ -> true
+    catch
+        % The application may have a khepri store of its own.
+        exit:{noproc, _} -> false;
+        _:_ -> true
     end
 end,
 {case application:get_key(ex_esdb, vsn) of {ok, Version} -> list_to_binary(Version); _ -> nil end,
