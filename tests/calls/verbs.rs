@@ -98,8 +98,8 @@ fn the_clones_of_a_visitor_reconnect_once_and_find_a_new_cookie() {
         // The second call comes too early for another attempt to connect.
         for _ in 0..2 {
             let down = ground.run(abs(app.clone())).unwrap_err();
-            assert!(matches!(down, RpcError::NotSent(_)), "{down:?}");
-            assert!(!down.may_have_acted(), "{down:?}");
+            assert!(matches!(down, RpcError::NotSent(..)), "{down:?}");
+            assert!(down.is_transient() && !down.may_have_acted(), "{down:?}");
         }
         let options = BeamOptions::new(&ground.otp, PEER, "deployed", ground.epmd.port());
         ground.beam = BeamNode::start(options).unwrap();
@@ -147,7 +147,7 @@ fn the_limit_of_a_call_includes_the_reconnection() {
         let (applied, called) = ground.run(calls);
         ground.beam.thaw();
         let timeout = Box::new(ConnectError::Timeout(short));
-        assert_eq!(applied, Err(RpcError::NotSent(timeout)));
+        assert_eq!(applied, Err(RpcError::NotSent(peer(), timeout)));
         assert!(called.is_err_and(|error| error.is_transient() && !error.may_have_acted()));
     });
 }

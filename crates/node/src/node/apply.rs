@@ -93,8 +93,8 @@ impl<'a> Apply<'a, Term> {
             let ((runtime, peer), left) = match self.peer {
                 Peer::Connected(runtime, peer) => ((runtime, peer), self.limit),
                 Peer::OfVisitor(visitor) => {
-                    let current = visitor.connected_within(self.limit).await;
-                    let current = current.map_err(RpcError::NotSent)?;
+                    let current = visitor.connected_within(self.limit, RpcError::NotSent);
+                    let current = current.await?;
                     (
                         (current.runtime().clone(), current.peer().clone()),
                         current.limit,

@@ -152,7 +152,13 @@ impl Connect {
                 let [home, config] = ["HOME", "XDG_CONFIG_HOME"]
                     .map(|name| variable(&[name]).map(|(_, path)| PathBuf::from(path)));
                 let default = secret_file::default_cookie(home.as_deref(), config.as_deref());
-                let (first, second) = host.cookies(&plan, default).map_err(invalid)?;
+                let (first, second) = match host.cookies(&plan, default) {
+                    // The cookie was found in the running node, and comes back with it.
+                    Err(_) if self.reconnects && plan.model.is_none() => {
+                        return Err(ConnectError::NoNode(plan.peer.node.host().to_owned()));
+                    }
+                    cookies => cookies.map_err(invalid)?,
+                };
                 (first.0, second.map(|(cookie, _)| cookie))
             }
         };
@@ -203,7 +209,11 @@ impl IntoFuture for Connect {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let visitor = self.clone().find_route().await?.connect().await?;
+            let first = Connect {
+                reconnects: false,
+                ..self.clone()
+            };
+            let visitor = first.find_route().await?.connect().await?;
             if !self.reconnects {
                 return Ok(visitor);
             }

@@ -177,7 +177,8 @@ impl From<Error> for Exit {
             Error::Call(CallError::NodeDown(node)) | Error::Send(SendError::NotConnected(node)) => {
                 Term::tuple([Term::atom("nodedown"), Term::Atom(node)])
             }
-            Error::Rpc(RpcError::NoConnection(node)) => {
+            Error::Rpc(RpcError::NoConnection(node) | RpcError::NotSent(node, _))
+            | Error::Call(CallError::NotSent(node, _)) => {
                 Term::tuple([Term::atom("nodedown"), Term::Atom(node.atom().clone())])
             }
             Error::Rpc(RpcError::Exit(reason) | RpcError::Signal(reason)) => reason,

@@ -170,7 +170,7 @@ fn of_call(error: &CallError) -> Class {
         // A server that has exited is usually restarted. Its own reason may be `noproc`.
         CallError::NoProcess(_) => UNKNOWN,
         CallError::NodeDown(_) | CallError::Timeout(_) | CallError::Exit(_) => UNKNOWN,
-        CallError::NotSent(error) => of_connect(error),
+        CallError::NotSent(_, error) => of_connect(error),
         CallError::Request(_) => INVALID,
         CallError::Answer(_) => FAILED,
     }
@@ -196,7 +196,7 @@ fn of_rpc(error: &RpcError) -> Class {
         RpcError::Undefined { .. } | RpcError::Arguments(_) | RpcError::RunsNoCode(_) => INVALID,
         RpcError::NotStarted(why) if why.as_str() == BUSY => UNAVAILABLE,
         RpcError::NotStarted(_) => INVALID,
-        RpcError::NotSent(error) => of_connect(error),
+        RpcError::NotSent(_, error) => of_connect(error),
         RpcError::Exit(reason) if *reason == stopping => UNAVAILABLE,
         RpcError::Timeout(_) | RpcError::NoConnection(_) | RpcError::Signal(_) => UNKNOWN,
         RpcError::Throw(_) | RpcError::Exit(_) | RpcError::Error { .. } => FAILED,

@@ -293,20 +293,25 @@ impl Visitor {
     /// It returns a clone if the visitor does not [reconnect](super::Connect::reconnect), or if the
     /// node cannot be reached within the visitor's time limit. The reason is logged.
     pub async fn current(&self) -> Visitor {
-        let current = self.connected_within(self.limit).await;
-        let current = current.unwrap_or_else(|_| self.on_newest_connection());
+        let current = self.connected_within(self.limit, |_, _| ()).await;
+        let current = current.unwrap_or_else(|()| self.on_newest_connection());
         current.timeout(self.limit)
     }
 
     /// Reconnects within `limit`, if that is needed. The time limit of the result is what is left.
-    pub(super) async fn connected_within(
+    /// `not_sent` makes the caller's error.
+    pub(super) async fn connected_within<E>(
         &self,
         mut limit: Duration,
-    ) -> Result<Visitor, Box<ConnectError>> {
+        not_sent: fn(NodeName, Box<ConnectError>) -> E,
+    ) -> Result<Visitor, E> {
         if let Some(again) = self.again.as_ref().filter(|again| again.is_lost()) {
             let begin = Instant::now();
             let attempt = tokio::time::timeout(limit, again.clone().connect()).await;
-            attempt.unwrap_or(Err(ConnectError::Timeout(limit)))?;
+            if let Err(error) = attempt.unwrap_or(Err(ConnectError::Timeout(limit))) {
+                let peer = self.on_newest_connection().peer().clone();
+                return Err(not_sent(peer, Box::new(error)));
+            }
             limit = limit.saturating_sub(begin.elapsed());
         }
         Ok(self.on_newest_connection().timeout(limit))
@@ -352,7 +357,7 @@ impl Again {
                 return Err(error.clone());
             }
             let peer = old.peer.clone();
-            let attempt = task::spawn(async move {
+            let attempt = tokio::spawn(async move {
                 let result = self.replace(&old).await;
                 *failure = result.clone().err().map(|error| (Instant::now(), error));
                 result.inspect_err(|error| {
@@ -367,11 +372,7 @@ impl Again {
 
     /// Connects to the node that has taken the place of the peer of `old`.
     async fn replace(&self, old: &Connection) -> Result<(), ConnectError> {
-        let route = match (self.find_route)().await {
-            // A cookie that was found in the running node cannot be read while that is down.
-            Err(ConnectError::Settings(_)) => old.route.clone(),
-            found => found?,
-        };
+        let route = (self.find_route)().await?;
         // `.` may stand for another application now.
         if route.node.name() != old.peer.name() {
             let found = format!("the host of {}: only {} runs", old.peer, route.node);

@@ -75,8 +75,7 @@ impl Visitor {
     /// # Errors
     /// Fails as [`Visitor::apply`] does, or if the code does not compile.
     pub async fn eval<T: DeserializeOwned>(&self, code: &str) -> Result<T, EvalError> {
-        let current = self.connected_within(self.limit).await;
-        let current = current.map_err(RpcError::NotSent)?;
+        let current = self.connected_within(self.limit, RpcError::NotSent).await?;
         let value = current.eval_elixir(code).value().await;
         value.map_err(|error| match error {
             EvalError::Rpc(RpcError::Timeout(_)) => RpcError::Timeout(self.limit).into(),
@@ -102,8 +101,7 @@ impl Visitor {
         request: &(impl Serialize + Sync),
         timeout: Duration,
     ) -> Result<R, CallError> {
-        let current = self.connected_within(timeout).await;
-        let current = current.map_err(CallError::NotSent)?;
+        let current = self.connected_within(timeout, CallError::NotSent).await?;
         let server = server.into().on(current.peer());
         let answer = call_typed(current.runtime(), server, &Typed(request), current.limit).await;
         answer.map_err(|error| match error {

@@ -141,7 +141,8 @@ impl Survey {
         // One EPMD has one node of a name, but a host can have several that use none.
         let is_another = |node: &Running| {
             let needs_port = peer.port.or(given.peer_port).is_none() && !given.asks_epmd;
-            needs_port && node.fixed_port().is_some() && self.names_another(peer.node.host(), node)
+            let is_namesake = node.fixed_port().is_some() && node.alive_name() == peer.node.name();
+            needs_port && is_namesake && self.names_another(peer.node.host(), node)
         };
         let namesake = match dot {
             Some(node) => Some(node),

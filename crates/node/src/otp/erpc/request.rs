@@ -53,10 +53,10 @@ pub enum RpcError {
     /// There is no connection to the peer, or it ended before the answer came.
     #[error("noconnection: {0} is not connected")]
     NoConnection(NodeName),
-    /// A visitor that [reconnects](crate::node::Connect::reconnect) has no connection, for this
-    /// reason. Nothing has reached the peer.
-    #[error("the call was not sent: {0}")]
-    NotSent(Box<crate::runtime::ConnectError>),
+    /// A visitor that [reconnects](crate::node::Connect::reconnect) has no connection to this
+    /// node, for this reason. Nothing has reached the node.
+    #[error("the call to {0} was not sent: {1}")]
+    NotSent(NodeName, Box<crate::runtime::ConnectError>),
     /// The arguments cannot be converted to terms.
     #[error("the function was not called: {0}")]
     Arguments(SerializeError),
@@ -93,7 +93,7 @@ impl RpcError {
             RpcError::NotStarted(_) => "not_started",
             RpcError::RunsNoCode(_) => "runs_no_code",
             RpcError::Timeout(_) => "timeout",
-            RpcError::NoConnection(_) | RpcError::NotSent(_) => "noconnection",
+            RpcError::NoConnection(_) | RpcError::NotSent(..) => "noconnection",
             RpcError::Arguments(_) => "arguments",
             RpcError::Answer(_) => "answer",
         }

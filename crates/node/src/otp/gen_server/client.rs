@@ -24,10 +24,10 @@ pub enum CallError {
     /// attempt.
     #[error("nodedown: {} is not connected", .0.as_str())]
     NodeDown(Atom),
-    /// A visitor that [reconnects](crate::node::Connect::reconnect) has no connection, for this
-    /// reason. Nothing has reached the peer.
-    #[error("the call was not sent: {0}")]
-    NotSent(Box<crate::runtime::ConnectError>),
+    /// A visitor that [reconnects](crate::node::Connect::reconnect) has no connection to this
+    /// node, for this reason. Nothing has reached the node.
+    #[error("the call to {0} was not sent: {1}")]
+    NotSent(NodeName, Box<crate::runtime::ConnectError>),
     /// No reply arrived within this timeout (`timeout`). The server may still handle the request,
     /// but its reply is discarded.
     #[error("timeout: no answer within {0:?}")]
