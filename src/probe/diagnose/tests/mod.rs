@@ -184,7 +184,7 @@ fn a_part_that_has_failed_is_a_finding() {
 fn what_the_node_has_left_out_is_one_gap() {
     let mut seen = quiet();
     seen.after.skipped = vec![Skipped::Failed];
-    seen.restarts.skipped = vec![Skipped::Failed, Skipped::SparedSupervisors];
+    seen.restarts.skipped = vec![Skipped::Failed, Skipped::LargeSupervisors];
     assert_eq!(verdict(&seen), ["not_examined", ""]);
     let gaps = diagnose("a@h", &seen).load.account.gaps;
     assert!(gaps.iter().any(|it| it.part.contains("supervisors")));
