@@ -50,7 +50,12 @@ fn the_logger_stays_small_beside_many_persistent_terms() {
     with_each(|ground| {
         let put = "Enum.each(1..20_000, &:persistent_term.put({:key, &1}, 1))";
         ground.beam.value(put);
-        for words in [&INSPECT[..], &["logs", PEER, "--timeout", "2s"]] {
+        let prints = [
+            "rpc",
+            PEER,
+            "Enum.each(1..10, &{IO.puts(&1), Process.sleep(20)})",
+        ];
+        for words in [&INSPECT[..], &["logs", PEER, "--timeout", "2s"], &prints] {
             ground.command(words, "");
             let memory = "elem(Process.info(Process.whereis(:logger), :memory), 1)";
             let bytes: u64 = ground.beam.value(memory).parse().unwrap();

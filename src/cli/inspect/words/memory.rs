@@ -145,7 +145,8 @@ impl Here<'_> {
         };
         let head = format!("{} belong to no process or table: {cause}", bytes(*all));
         let owner = port_owner.as_ref().filter(|_| *binaries > all / 3);
-        let owner = owner.map(|owner| format!("{} ports belong to {}", owner.count, owner.name));
+        let owner = owner
+            .map(|owner| format!("if it is sockets: {} has {} ports", owner.name, owner.count));
         let seen = [head].into_iter().chain(owner).collect();
         Some(("Much memory", seen, remedy.to_owned()))
     }

@@ -46,7 +46,11 @@ begin
     FilterId = fun(Number) -> list_to_atom("beamlink_output_" ++ integer_to_list(Number)) end,
     RemoveFilter = fun() ->
         Number = atomics:exchange(Counters, 3, 0),
-        Number > 0 andalso logger:remove_primary_filter(FilterId(Number))
+        % Each change makes logger copy the keys of all persistent terms, which it would keep.
+        Number > 0 andalso begin
+            logger:remove_primary_filter(FilterId(Number)),
+            catch garbage_collect(whereis(logger))
+        end
     end,
     Stream = fun(Pid) ->
         Room = erlang:system_info(process_limit) - erlang:system_info(process_count),
