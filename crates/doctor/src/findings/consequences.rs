@@ -193,6 +193,12 @@ pub(super) fn nodes(finding: &Finding) -> Vec<String> {
     }
 }
 
+/// Returns whether a finding says that `node` does not gossip, although the others do.
+pub(super) fn lacks_gossip(found: &[Finding], node: &NodeName) -> bool {
+    let subject = Subject::Node(node.clone());
+    (found.iter()).any(|finding| finding.code == Code::NotGossiping && finding.subject == subject)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

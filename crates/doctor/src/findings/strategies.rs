@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use beamlink_wire::shell::quoted;
 
-use super::consequences::nodes;
+use super::consequences::{lacks_gossip, nodes};
 use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
@@ -19,9 +19,7 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
         // `unexamined.rs` reports a node that did not say.
         let Some(Ok(wishes)) = wishes else { continue };
         // `not-gossiping` says the same, and knows the topology that the node lacks.
-        let own = Subject::Node(node.node.clone());
-        let is_known = |old: &Finding| old.code == Code::NotGossiping && old.subject == own;
-        let is_known = found.iter().any(is_known);
+        let is_known = lacks_gossip(found, &node.node);
         let is_apart = is_apart(node, survey);
         for wish in wishes
             .iter()

@@ -10,10 +10,10 @@
 //! differs in nothing else, so it is a member with a fault.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::net::IpAddr;
 
 use super::cluster::Survey;
+use super::difference::Difference;
 use super::facts::Facts;
 use super::needless::is_needless;
 use super::node::Examined;
@@ -45,30 +45,6 @@ pub(crate) enum Tie {
     Linked,
     /// Nothing suggests a second cluster.
     Unsuspected,
-}
-
-/// What suggests a second cluster or application.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Difference {
-    CookieAndSecret,
-    BasenameAndCookie,
-    BasenameAndNoDiscovery,
-    Basename,
-    Gossip,
-    OwnPeers,
-}
-
-impl fmt::Display for Difference {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Difference::CookieAndSecret => "has another cookie and another gossip secret",
-            Difference::BasenameAndCookie => "has another basename and another cookie",
-            Difference::BasenameAndNoDiscovery => "has another basename, and looks for nobody",
-            Difference::Basename => "has another basename",
-            Difference::Gossip => "has other gossip settings",
-            Difference::OwnPeers => "is one of several nodes that are apart from the members",
-        })
-    }
 }
 
 /// What is known about one node.

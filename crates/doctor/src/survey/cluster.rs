@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::belonging::Difference;
+use super::difference::Difference;
 use super::node::Examined;
 use super::probe::Probe;
 use super::services::Services;

@@ -12,6 +12,7 @@ mod cluster;
 mod connected;
 mod cookie_source;
 mod delivery;
+mod difference;
 mod disagreement;
 #[cfg(feature = "dns")]
 mod dns;
@@ -59,7 +60,8 @@ pub use reach::{Obstacle, Reach, Stage};
 pub use services::Services;
 pub use stores::{Store, Stores};
 
-pub(super) use belonging::{Belonging, Difference, judge};
+pub(super) use belonging::{Belonging, judge};
+pub(super) use difference::Difference;
 pub(super) use gaps::Topic;
 #[cfg(feature = "kubernetes")]
 pub(super) use kubernetes::KubernetesAnswers;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 
-use super::visitor::Visitor;
+use super::visitor::{LIMIT, Visitor};
 use crate::NodeName;
 use crate::otp::IntoArguments;
 use crate::otp::erpc::{Request, Rpc, RpcError};
@@ -15,9 +15,6 @@ use crate::otp::logger::LogEvent;
 use crate::otp::user::Streams;
 use crate::runtime::Runtime;
 use crate::term::{Atom, SerializeError, Term};
-
-/// The time limit of a call, unless the caller sets another.
-pub(super) const LIMIT: Duration = Duration::from_secs(5);
 
 /// The peer, and the runtime that is connected to it.
 pub(super) enum Peer<'a> {

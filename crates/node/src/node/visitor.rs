@@ -11,7 +11,6 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinHandle;
 
-use super::apply::LIMIT;
 use crate::dist::{Flags, HandshakeError};
 use crate::lock::Lock;
 use crate::otp::gen_server;
@@ -70,6 +69,9 @@ struct Again {
     /// Held during an attempt. Contains when the last one has failed, and why.
     attempt: Arc<tokio::sync::Mutex<Option<(Instant, ConnectError)>>>,
 }
+
+/// The time limit of a call, unless the caller sets another.
+pub(super) const LIMIT: Duration = Duration::from_secs(5);
 
 /// The pause between two attempts. A node logs each one with a wrong cookie.
 const PAUSE: Duration = Duration::from_millis(500);
