@@ -78,13 +78,26 @@ pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, has_leader: 
     if has_leader {
         return delete;
     }
-    // After a crash, the last events can be in the log only. A leader applies all of its log.
-    let lead = format!(
-        "{check}; \
-         :ok = :ra_server_proc.force_shrink_members_to_current_member({{{store}, node()}}); \
-         :ok = :khepri.fence({store}, 50_000)"
-    );
+    let lead = format!("{check}; {}", lead_code(&store));
     format!("{} && {delete}", rpc(node, &lead))
+}
+
+/// Makes a replica the leader of a store of its own. After a crash, its last events can be in its
+/// log only, and a leader applies all of that.
+///
+/// ExESDB may be waiting for a leader to delete this replica. So its process is suspended for as
+/// long as the replica runs, and a restart of the server drops the request that it has made.
+fn lead_code(store: &str) -> String {
+    format!(
+        "{{caller, own}} = {{self(), {{{store}, node()}}}}; \
+         name = ExESDB.StoreNaming.genserver_name(ExESDB.StoreCluster, {store}); \
+         spawn(fn -> :erlang.suspend_process(Process.whereis(name)); \
+         :ra.stop_server(:khepri, own); send(caller, :ra.restart_server(:khepri, own)); \
+         down = Process.monitor(own); receive do: ({{_, ^down, _, _, _}} -> :ok) end); \
+         receive do: (:ok -> :ok); \
+         :ok = :ra_server_proc.force_shrink_members_to_current_member(own); \
+         :ok = :khepri.fence({store}, 50_000)"
+    )
 }
 
 /// Makes `node`, which has no replica, a member of the store on `kept`.
