@@ -9,7 +9,7 @@ use crate::harness::{COOKIE, LONG_LIMIT, Network, Report, on_ground};
 
 /// Runs the doctor on the host `at`, where it has to find the node and its cookie.
 fn beside(network: &Network, at: usize, cookie: &str, flags: &[&str]) -> Value {
-    let mut doctor = network.command(at, &["doctor", "--listen", "0.1"]);
+    let mut doctor = network.command(at, &["doctor"]);
     Report::of(doctor.args(flags).env("RELEASE_COOKIE", cookie)).0
 }
 
@@ -29,18 +29,28 @@ fn a_newcomer_with_its_own_cookie_is_blamed_from_each_host() {
         let mut options = [0, 1, 2].map(|at| network.beam("app", at).net_ticktime(60));
         "of_a_new_build".clone_into(&mut options[2].cookie);
         let mut nodes = BeamNode::start_all(options.into()).unwrap();
-        let config = "hosts: [:app@a, :app@b, :app@c], timeout: 1_000";
-        for node in &mut nodes {
-            node.value(&format!(
-                "Fixture.Discovery.start(Cluster.Strategy.Epmd, {config})"
-            ));
-            node.wait_until("Fixture.Discovery.started?()", "true", LONG_LIMIT);
-        }
-        for (at, cookie) in [(0, COOKIE), (2, "of_a_new_build")] {
-            let report = beside(&network, at, cookie, &[]);
-            let remedy = first_remedy(&report, "cookie-mismatch", "app@c");
-            assert!(remedy.starts_with("give it the other nodes'"), "{remedy}");
-            assert_eq!(codes(&report).len(), 1, "{:#}", report["findings"]);
+        for (strategy, listen) in [
+            (
+                "Epmd, hosts: [:app@a, :app@b, :app@c], timeout: 1_000",
+                "0.1",
+            ),
+            (
+                r#"Gossip, multicast_addr: "233.252.1.32", broadcast_only: false"#,
+                "6",
+            ),
+        ] {
+            for node in &mut nodes {
+                node.value(&format!(
+                    "Fixture.Discovery.start(Cluster.Strategy.{strategy})"
+                ));
+                node.wait_until("Fixture.Discovery.started?()", "true", LONG_LIMIT);
+            }
+            for (at, cookie) in [(0, COOKIE), (2, "of_a_new_build")] {
+                let report = beside(&network, at, cookie, &["--listen", listen]);
+                let remedy = first_remedy(&report, "cookie-mismatch", "app@c");
+                assert!(remedy.starts_with("give it the other nodes'"), "{remedy}");
+                assert_eq!(codes(&report).len(), 1, "{:#}", report["findings"]);
+            }
         }
         nodes[2].value(&format!("Node.set_cookie(:{COOKIE})"));
         nodes[2].wait_until("length(Node.list())", "2", LONG_LIMIT);
@@ -68,7 +78,7 @@ fn a_node_behind_nat_is_examined_and_told_what_to_publish() {
         };
         let advises = |words: &str| {
             for flags in [&[][..], &["."], &["--via", "env"]] {
-                let report = beside(&network, 0, COOKIE, flags);
+                let report = beside(&network, 0, COOKIE, &[flags, &["--listen=0.1"]].concat());
                 let remedy = first_remedy(&report, "host-resolves-elsewhere", &name);
                 let first = remedy.split(". ").next().unwrap();
                 assert!(first.contains(words), "{flags:?}: {remedy}");
@@ -81,7 +91,7 @@ fn a_node_behind_nat_is_examined_and_told_what_to_publish() {
         publish(4369);
         advises("docker run -p PORT:PORT");
         publish(9100);
-        let report = beside(&network, 0, COOKIE, &[]);
+        let report = beside(&network, 0, COOKIE, &["--listen=0.1"]);
         assert_eq!(report["verdict"], "healthy", "{:#}", report["findings"]);
     });
 }

@@ -216,7 +216,8 @@ pub(super) fn leads_elsewhere(node: &Examined, outcome: &ProbeOutcome) -> Option
         .find(|own| !own.is_loopback() && own.is_ipv4() == ip.is_ipv4());
     let own = own.map_or("ADDRESS".to_owned(), ToString::to_string);
     let rename = format!(
-        "name it by an address of its own host (RELEASE_NODE={}@{own})",
+        "name it by an address of its own host (RELEASE_NODE={}@{own}), also in each list \
+         of nodes",
         quoted(node.node.name())
     );
     let ports = match outcome {

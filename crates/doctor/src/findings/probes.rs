@@ -48,14 +48,17 @@ pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
 fn of_own_name(probe: &Probe, all: &[Examined]) -> Option<Finding> {
     let node = all.iter().find(|node| node.node == probe.to)?;
     let finding = host_names::leads_elsewhere(node, &probe.outcome).or(of_probe(probe, all))?;
-    // Many kinds of NAT let everybody through but the node itself.
-    Some(match node.is_alone() {
-        true => finding,
-        false => finding
-            .means("it has peers, but nodes on its own host cannot dial it")
-            .remedy("nothing, unless another node runs on its host")
-            .hint(),
-    })
+    // Many kinds of NAT let everybody through but the node itself. A node that refuses the cookie
+    // explains better why this one is alone.
+    Some(
+        match node.is_alone() && !all.iter().any(Examined::refuses_cookie) {
+            true => finding,
+            false => finding
+                .means("nodes on its own host cannot dial it, but others may")
+                .remedy("nothing, unless another node runs on its host")
+                .hint(),
+        },
+    )
 }
 
 fn of_probe(probe: &Probe, all: &[Examined]) -> Option<Finding> {

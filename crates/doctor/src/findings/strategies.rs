@@ -20,12 +20,11 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
         let Some(Ok(wishes)) = wishes else { continue };
         // `not-gossiping` says the same, and knows the topology that the node lacks.
         let is_known = lacks_gossip(found, &node.node);
-        let is_apart = is_apart(node, survey);
         for wish in wishes
             .iter()
             .filter(|wish| !is_known || wish.wants != Wants::Nobody)
         {
-            found.extend(broken(node, wish, is_apart));
+            found.extend(broken(node, wish, is_apart(node, wish, survey)));
             let wrong = missing(node, wish)
                 .filter(|_| wish.runs)
                 .filter_map(|name| Some((name.to_string(), wrong_name(node, wish, name, survey)?)));
@@ -74,7 +73,7 @@ fn missing<'a>(node: &'a Examined, wish: &'a Wish) -> impl Iterator<Item = &'a N
 }
 
 /// Returns whether `node` is alone beside another member, and neither looks for the other.
-fn is_apart(node: &Examined, survey: &Survey) -> bool {
+fn is_apart(node: &Examined, wish: &Wish, survey: &Survey) -> bool {
     let dials = |from: &Examined, to: &Examined| {
         let mut wishes = from.wishes(&survey.services);
         wishes.any(|wish| wish.runs && wish.nodes().contains(&to.node))
@@ -85,8 +84,10 @@ fn is_apart(node: &Examined, survey: &Survey) -> bool {
     };
     let others = survey.nodes.iter();
     let mut others = others.filter(|other| other.node != node.node && other.node.is_of_member());
-    // Two applications on one host need not form a cluster.
-    let belongs = |node: &Examined| matches!(judge(survey)(&node.node), Belonging::Member(_));
+    // Two applications on one host need not form a cluster, unless one has a topology.
+    let belongs = |node: &Examined| {
+        wish.wants != Wants::Nobody || matches!(judge(survey)(&node.node), Belonging::Member(_))
+    };
     let is_member = |other: &Examined| is_beam(other) && belongs(other);
     node.is_alone()
         && !node.gossips()

@@ -154,6 +154,7 @@ impl Evidence {
             has_other_secret,
             has_other_gossip: has_other_secret
                 || node
+                    .filter(|_| has_answered)
                     .is_some_and(|node| members.clone().any(|other| gossip_differs(node, other))),
             is_standalone: is_beside_cluster
                 && name.is_of_member()
