@@ -2,16 +2,14 @@
 # a store of its own, and as a member of the store of the others.
 [check] = System.argv()
 
-defmodule :khepri_cluster do
-  def get_store_ids, do: Process.get(:stores)
-end
+Process.register(self(), :reg_gh)
 
 defmodule :ra do
   def members({:local, {:reg_gh, _} = server}, _timeout), do: {:ok, Process.get(:members), server}
 end
 
 healthy? = fn {stores, members} ->
-  Process.put(:stores, stores)
+  :persistent_term.put({:khepri, :store_ids}, Map.new(stores, &{&1, %{}}))
   Process.put(:members, members)
 
   try do

@@ -57,3 +57,26 @@ fn a_name_that_sorts_before_those_of_a_store_is_no_fault() {
         assert!(said.contains("copied or replaced"), "{said}");
     });
 }
+
+/// khepri forgets a store if it is asked for its stores while the server is down.
+#[test]
+#[ignore = "long"]
+fn looking_at_a_store_whose_server_restarts_changes_nothing() {
+    if !EventStore::is_chosen() {
+        return EventStore::missing().skip_even_in_ci();
+    }
+    on_ground(start(1), |(network, mut store)| {
+        let node = &mut store.members[0];
+        node.value(":ok = :ra.stop_server(:khepri, {:reg_gh, node()})");
+        for words in [
+            &["doctor", "--listen=0.1"][..],
+            &["events", "health", "--node"],
+        ] {
+            let mut command = network.command(1, words);
+            let command = command.arg(node.name()).env("RELEASE_COOKIE", COOKIE);
+            command.output().unwrap();
+        }
+        node.value(":ok = :ra.restart_server(:khepri, {:reg_gh, node()})");
+        assert_eq!(node.value(":khepri.get_store_ids()"), "[:reg_gh]");
+    });
+}

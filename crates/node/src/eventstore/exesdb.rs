@@ -16,6 +16,7 @@ use super::event::NewEvent;
 use super::link::{Link, Route, millis, tagged};
 use super::records::{as_map, event, map, new_event, utf8};
 use crate::NodeName;
+use crate::cluster::exesdb::Replicas;
 use crate::otp::erpc::{RpcError, Script};
 use crate::term::{Atom, Pid, Term, from_term};
 
@@ -35,6 +36,7 @@ pub(super) struct Host {
 /// the node would keep the atom of a misspelt one forever.
 pub(super) async fn stores(link: &Link, peer: &NodeName) -> Result<Vec<Host>, StoreError> {
     let script = Script::new(include_bytes!("stores.etf"));
+    let script = script.import("StoreIds", Replicas::store_ids());
     match script.run(link.runtime(), peer, AT_ONCE).await {
         // The peer is not a BEAM.
         Err(RpcError::Undefined { .. } | RpcError::Error { .. }) => Ok(Vec::new()),

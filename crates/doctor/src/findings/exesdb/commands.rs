@@ -47,12 +47,14 @@ fn start_code(store: &str) -> String {
 /// Starts a store that has stopped, with the replica that it has.
 ///
 /// khepri needs a global lock, which a joining node keeps until the store has a quorum. If that
-/// lock is taken, ra's server runs without khepri until it is free.
+/// lock is taken, ra's server runs without khepri until it is free. A server that khepri has
+/// forgotten is stopped first, because khepri notes only a server that it starts.
 pub(super) fn start(store: &str, node: &NodeName) -> String {
     let (id, start) = (atom(store), start_code(store));
     let code = format!(
         "{START_SYSTEM}; \
          {{lock, server}} = {{{{{{:khepri, {id}}}, self()}}, {{{id}, node()}}}}; \
+         {id} in :khepri.get_store_ids() || :ra.stop_server(:khepri, server); \
          :global.set_lock(lock, [node() | Node.list()], 1) || \
          (:ra.restart_server(:khepri, server); :global.set_lock(lock); \
          :ra.stop_server(:khepri, server)); {start}"

@@ -32,6 +32,7 @@ impl Gateway {
         }
         let (runtime, node) = (peer.runtime(), peer.node());
         let script = Script::new(include_bytes!("gateway_workers.etf"));
+        let script = script.import("StoreIds", exesdb::Replicas::store_ids());
         let (workers, has_defect) = tokio::join!(
             peer.run::<(Option<String>, Vec<Atom>, Option<_>, Vec<Atom>)>(script),
             exesdb::has_defect(runtime, node),

@@ -1,6 +1,6 @@
 % Returns the version of ExESDB, or nil on a gateway; the store of each gateway worker that Swarm
 % has registered on this node; the directory of the stores with its free KiB, or nil; and the
-% stores whose first attempt to join the other nodes may still be due.
+% stores whose first attempt to join the other nodes may still be due. StoreIds has all stores.
 Try = fun(Call) -> try Call() catch _:_ -> [] end end,
 %% disksup runs `df', which can hang. It has this function from OTP 26 on.
 Disk = fun() ->
@@ -31,5 +31,4 @@ end,
            Node =:= node()],
  hd(Try(Disk) ++ [nil]),
  [Store || erlang:module_loaded('Elixir.ExESDB.StoreCluster'),
-           Store <- Try(fun khepri_cluster:get_store_ids/0),
-           IsJoinDue(Store)]}.
+           Store <- StoreIds, IsJoinDue(Store)]}.

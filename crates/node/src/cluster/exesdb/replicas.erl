@@ -1,6 +1,6 @@
 %% Returns this node's own view of each store that runs on it, with the number of streams if
 %% `CountStreams` is true. It asks no other node, so a store without a majority answers, too. A
-%% node counts as starting for `Starting` seconds.
+%% node counts as starting for `Starting` seconds. `StoreIds` is what store_ids.erl returns.
 Try = fun(Call) -> try Call() catch _:_ -> [] end end,
 Has = fun(Application) -> application:get_key(Application, vsn) =/= undefined end,
 Nodes = fun(Servers) -> [Node || {_, Node} <- lists:flatten([Servers])] end,
@@ -50,6 +50,5 @@ Replica = fun(Store) ->
       is_starting => Uptime < Starting orelse MayJoin andalso IsBeforeFirstJoin(Store)}
 end,
 
-%% The test spares other nodes a search for the module.
 #{uptime => Uptime,
-  stores => [Replica(Store) || Has(khepri), Store <- Try(fun khepri_cluster:get_store_ids/0)]}.
+  stores => [Replica(Store) || Has(khepri), Store <- StoreIds]}.

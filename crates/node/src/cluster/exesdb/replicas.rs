@@ -38,9 +38,16 @@ pub struct LocalReplica {
 }
 
 impl Replicas {
+    /// Returns the script whose value is the list of the stores that run on the node.
+    #[doc(hidden)]
+    pub fn store_ids() -> Script {
+        Script::new(include_bytes!("store_ids.etf"))
+    }
+
     /// Returns the script whose value is the `Replicas` of the node that evaluates it.
     pub fn script(count_streams: bool) -> Script {
         Script::new(include_bytes!("replicas.etf"))
+            .import("StoreIds", Replicas::store_ids())
             .bind("CountStreams", count_streams)
             .bind("Starting", STARTING.as_secs().cast_signed())
     }
