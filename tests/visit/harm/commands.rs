@@ -123,6 +123,12 @@ pub(super) const FOLLOWERS: [Command; 5] = [
 const PRINTS: &str = "rpc NODE Enum.each(1..30,&{IO.puts(&1),Process.sleep(100)})";
 
 impl Command {
+    /// Beside other tests, the same work takes a node up to twice the CPU time.
+    pub(super) fn beside_other_tests(self) -> Command {
+        let times = 2 * self.times;
+        Command { times, ..self }
+    }
+
     /// Returns its budget on a node with this many processes and tables, of whose dictionaries the
     /// probe copies this much.
     pub(super) fn budget(&self, size: i64, copied_bytes: i64) -> Budget {

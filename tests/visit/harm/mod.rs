@@ -185,7 +185,11 @@ fn harm_run(extreme: &str, alone: &[Command], rounds: usize) {
                 let ending = pick(&mut random, &ENDINGS).map(|name| (name, delay));
                 Visit(pick(&mut random, &COMMANDS), ending)
             };
-            let alone = alone.iter().map(|&it| vec![Visit(it, None)]);
+            // Only the long runs have rounds, and the machine to themselves.
+            let alone = alone.iter().map(|&command| match rounds {
+                0 => vec![Visit(command.beside_other_tests(), None)],
+                _ => vec![Visit(command, None)],
+            });
             let together = (0..rounds).map(|_| (0..3).map(&mut visit).collect());
             let mut history = Vec::new();
             let mut rounds = alone.chain(together);
