@@ -5,9 +5,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use beamlink::dist::Flags;
 use beamlink::epmd::EpmdState;
-use beamlink::runtime::PeerInfo;
 use serde::Serialize;
 
 use super::View;
@@ -94,13 +92,8 @@ impl Health {
         if peers < view.wanted {
             reasons.push(format!("{peers} of {} peers are up", view.wanted));
         }
-        // A guest can have any name, but only a BEAM offers an atom cache.
-        let (members, connected) = (observer.members(), observer.runtime().peers());
-        let is_member = |peer: &PeerInfo| {
-            peer.flags.contains(Flags::DIST_HDR_ATOM_CACHE) && members.contains(&peer.name)
-        };
         let listing = Listing::of(
-            connected.iter().any(is_member),
+            !observer.members().is_empty(),
             observer.runtime().why_hidden(),
             observer.why_waiting(),
         );

@@ -168,8 +168,7 @@ fn a_beam_that_allows_only_the_guest_and_dials_it_once_is_called_back() {
     on_ground(Network::new(&["node0"]), |ground| {
         let mut node = BeamNode::start(ground.beam("strict", 0)).unwrap();
         node.value(&format!(":net_kernel.allow([:{}])", name(0)));
-        let options = ["--no-gossip", "--peer", "absent@node0", "--name", &name(0)];
-        let _guest = ready(ground.beamlink(0).args(&options));
+        let _guest = guest(&ground, 0);
         assert_eq!(node.value(&format!("Node.connect(:{})", name(0))), "false");
         lists(&mut node, &name(0), LONG_LIMIT);
     });
