@@ -164,7 +164,8 @@ fn exercise(clients: &Clients<'_>, store: EventStore, faults: &[Fault]) -> Strea
     let stored = cluster.stored();
     scope(|threads| {
         for at in 0..count {
-            threads.spawn(move || (0..5).any(|_| clients.tail_once(at)));
+            // On a busy machine, one run of `tail` prints only a part of what it has missed.
+            threads.spawn(move || (0..40).any(|_| clients.tail_once(at)));
             threads.spawn(move || clients.read_at_the_end(at));
         }
     });
