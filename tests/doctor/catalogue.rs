@@ -40,7 +40,7 @@ impl<'a> Observers<'a> {
         }
     }
 
-    /// Checks a cluster of `count` members. `hints` are the codes of all true hints.
+    /// Checks a cluster of `count` members. `hints` are the sorted codes of all true hints.
     #[track_caller]
     pub(crate) fn find_no_fault(&self, title: &str, count: usize, listen: &str, hints: &[&str]) {
         let at = self.network.hosts.len() - 1;
@@ -58,11 +58,12 @@ impl<'a> Observers<'a> {
         };
         let report = Report::of(&mut command(&["doctor", "--listen", listen])).0;
         let findings = report["findings"].as_array().unwrap();
-        let codes = Vec::from_iter(
+        let mut codes = Vec::from_iter(
             findings
                 .iter()
                 .filter_map(|finding| finding["code"].as_str()),
         );
+        codes.sort_unstable();
         assert_eq!(codes, hints, "{title}: {findings:#?}");
         assert_eq!(report["verdict"], "healthy", "{title}: {findings:#?}");
         let validate = command(&["validate", "--expect", &count.to_string()]).output();
@@ -182,6 +183,9 @@ fn no_fault_is_found_in_a_cluster_that_works() {
         let options = [(a, 0), (b, 1)].map(|(ip, at)| network.named(&format!("app@{ip}"), at));
         let mut nodes = BeamNode::start_all(options.into()).unwrap();
         let observers = Observers::new(&network, nodes[0].name(), &[], 60);
+        let has_no_process = "Code.ensure_loaded?(Cluster.Strategy.Epmd) and \
+            not function_exported?(Cluster.Strategy.Epmd, :init, 1)";
+        let is_epmd_outdated = nodes[0].value(has_no_process) == "true";
         let mut set_up = |code: &str| {
             let code = format!(
                 "import Fixture.Discovery, warn: false; alias Cluster.Strategy, warn: false; \
@@ -200,7 +204,12 @@ fn no_fault_is_found_in_a_cluster_that_works() {
         };
         for (title, code, hints) in set_ups() {
             set_up(&code);
-            observers.find_no_fault(title, 2, "0.1", hints);
+            let mut hints = hints.to_vec();
+            if is_epmd_outdated && title.starts_with("Epmd") {
+                hints.push("strategy-never-retries");
+                hints.dedup();
+            }
+            observers.find_no_fault(title, 2, "0.1", &hints);
         }
         set_up(r#"start(Strategy.Gossip, multicast_addr: "233.252.1.32", broadcast_only: false)"#);
         observers.find_no_fault("Gossip", 2, "4.7", &[]);

@@ -95,17 +95,17 @@ Topology = fun(Name, Module, Runs, Config, Connect) ->
         {_, {net_kernel, connect_node, []}} -> try Source(Strategy, Config) catch Why -> Why end;
         _ -> unexamined
     end,
-    % LocalEpmd has no process.
+    % LocalEpmd has no process, and neither had Epmd before libcluster 3.3.3.
     IsLocal = Strategy =:= <<"LocalEpmd">>,
-    % Before these versions, a strategy did not dial a node again that it had lost.
+    % In older versions, these strategies did not dial a node again that they had lost.
     IsOutdated = case Strategy of
-        <<"Epmd">> -> IsOlder(libcluster, [3, 3, 3]);
+        <<"Epmd">> -> Runs =:= ignored;
         <<"DNSPoll">> -> IsOlder(libcluster, [3, 3, 0]);
         <<"Kubernetes", _/binary>> -> IsOlder(libcluster, [3, 3, 0]);
         _ -> false
     end,
-    {Text(Name), Strategy, Runs =:= true orelse IsLocal andalso Runs =:= ignored,
-     not (IsOnce orelse IsLocal orelse IsOutdated), Found, IsOutdated}
+    HasRun = Runs =:= true orelse Runs =:= ignored andalso (IsLocal orelse Strategy =:= <<"Epmd">>),
+    {Text(Name), Strategy, HasRun, not (IsOnce orelse IsLocal orelse IsOutdated), Found, IsOutdated}
 end,
 
 % A DynamicSupervisor has no ids, and would crash on get_childspec.
