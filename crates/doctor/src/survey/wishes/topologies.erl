@@ -99,12 +99,14 @@ Topology = fun(Name, Module, Runs, Config, Connect) ->
     IsLocal = Strategy =:= <<"LocalEpmd">>,
     % In older versions, these strategies did not dial a node again that they had lost.
     IsOutdated = case Strategy of
-        <<"Epmd">> -> Runs =:= ignored;
+        <<"Epmd">> ->
+            Runs =:= ignored andalso IsKeywords(Config)
+                andalso proplists:get_value(hosts, Config, []) =/= [];
         <<"DNSPoll">> -> IsOlder(libcluster, [3, 3, 0]);
         <<"Kubernetes", _/binary>> -> IsOlder(libcluster, [3, 3, 0]);
         _ -> false
     end,
-    HasRun = Runs =:= true orelse Runs =:= ignored andalso (IsLocal orelse Strategy =:= <<"Epmd">>),
+    HasRun = Runs =:= true orelse Runs =:= ignored andalso (IsLocal orelse IsOutdated),
     {Text(Name), Strategy, HasRun, not (IsOnce orelse IsLocal orelse IsOutdated), Found, IsOutdated}
 end,
 

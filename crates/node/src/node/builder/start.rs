@@ -126,6 +126,7 @@ impl NodeBuilder {
         if !self.busy_wait {
             runtime.forbid_busy_wait();
         }
+        #[cfg(feature = "tls")]
         if let Some(tls) = &self.tls {
             runtime.use_tls(tls.clone());
         }
