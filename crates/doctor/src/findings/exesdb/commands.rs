@@ -127,7 +127,12 @@ pub(super) fn replace(store: &str, node: &NodeName, kept: &NodeName) -> String {
 /// Waits until `node` has copied the store. `validate` would also wait for unrelated faults to end,
 /// while the exported files are the only copy of some events.
 pub(super) fn wait_for_copy(store: &str, node: &NodeName) -> String {
-    let code = format!(":ok = :khepri.fence({}, :infinity)", atom(store));
+    // ExESDB may join once more by itself, which ends a wait with an exit.
+    let code = format!(
+        "Enum.find(Stream.interval(500), fn _ -> \
+         try do :khepri.fence({}, 60_000) == :ok catch _, _ -> false end end); :ok",
+        atom(store)
+    );
     let (node, code) = (quoted(node.as_str()), quoted(&code));
     format!("beamlink rpc {node} --timeout 600 {code}")
 }
