@@ -66,7 +66,8 @@ fn kinds_named(name: &str) -> Vec<ProblemKind> {
 fn explanation_of(kind: ProblemKind) -> String {
     let (name, meaning) = (<&str>::from(kind), kind.get_documentation());
     format!(
-        "{name}, from `inspect`:\n\n{}\n\nTo do: follow the remedy that `inspect` prints with it.\n",
+        "{name}, from `inspect`:\n\n{}\n\nTo do: follow the remedy that `inspect` prints with \
+         it.\n",
         meaning.unwrap_or_default().trim_end()
     )
 }

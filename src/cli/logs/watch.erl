@@ -24,8 +24,8 @@ Format = fun(#{meta := Meta} = Event) ->
     Kept = maps:merge(maps:with([time, pid], Meta), maps:from_list(Metadata(Meta))),
     Event#{msg := {string, Text(Event)}, meta := Kept}
 end,
-% Large events are formatted first, so that they fill nobody's window. That runs the node's own code,
-% which may block, so another process does it. If that fails, they are passed on as they are.
+% Large events are formatted first, so that they fill nobody's window. That runs the node's own
+% code, which may block, so another process does it. If that fails, they are passed on as they are.
 Shorten = fun(Events) ->
     One = fun(Event) ->
         try true = erlang:external_size(Event) >= 65536, Format(Event) catch _:_ -> Event end

@@ -73,9 +73,9 @@
 //! latest sign of life must be less than a second old, because the peer may have crashed since.
 //! There are three kinds:
 //! - *Heard*: a heartbeat of the peer arrived. Look-ups follow it, because a peer that is stuck in
-//!   a dial sends no second one. A heartbeat is easy to forge, so it causes at most one visible dial,
-//!   besides the question above, and a flood causes few. The peer is forgotten after 20 s without a
-//!   sign of life.
+//!   a dial sends no second one. A heartbeat is easy to forge, so it causes at most one visible
+//!   dial, besides the question above, and a flood causes few. The peer is forgotten after 20 s
+//!   without a sign of life.
 //! - *Known*: a connected node lists the peer. Erlang's `global` does not connect a guest to the
 //!   rest of the cluster, so the guest dials every node itself.
 //! - *Found*: the peer is registered with its EPMD. This node looks up peers that are configured,

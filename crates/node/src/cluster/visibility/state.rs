@@ -304,8 +304,8 @@ impl State {
         is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
     }
 
-    /// Notes that `beam` has proven the cookie, and is about to be asked. Only the first one decides
-    /// the form of our name: later, it must suit all that are [connected](State::met).
+    /// Notes that `beam` has proven the cookie, and is about to be asked. Only the first one
+    /// decides the form of our name: later, it must suit all that are [connected](State::met).
     pub(super) fn asks(&mut self, own: &NodeName, beam: &NodeName) {
         if self.form.is_none() {
             self.met(own, std::slice::from_ref(beam));
