@@ -1,19 +1,24 @@
 //! A node and a visitor have the same verbs, and their errors keep the answer.
 
 use std::collections::{HashMap, HashSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
+use axum::{Router, extract::State};
 use beamlink::node::ConnectError;
 use beamlink::otp::Raised;
 use beamlink::otp::erpc::RpcError;
 use beamlink::otp::gen_server::{self, Answer, Context, GenServer, ReplyTo};
+use beamlink::probe::Probe;
 use beamlink::runtime::Process;
 use beamlink::term::{Atom, Term};
 use beamlink::{Error, Visitor};
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 use interop::{BeamNode, BeamOptions};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
 
 use crate::calls::ground::{COOKIE, LIMIT, PEER, Pair, peer, with_each};
 
@@ -167,7 +172,94 @@ fn a_visitor_that_reconnects_with_the_wrong_cookie_says_so() {
     });
 }
 
-/// The node writes each request that it runs to a file, which outlives it.
+/// The node comes up after the visitor, and then again under another name.
+#[test]
+fn a_visitor_starts_before_its_node_and_follows_it_with_all_that_it_offers() {
+    with_each(|ground| {
+        let late = || beamlink::connect("late").epmd_port(ground.epmd.port());
+        let (refused, allowed) = (late().reconnect(), late().allow_down());
+        assert!(ground.run(refused.into_future()).is_err());
+        let app = ground.run(allowed.into_future()).unwrap().timeout(LIMIT);
+        let down = ground.run(app.eval_erlang("1").run()).unwrap_err();
+        assert!(down.is_transient() && !down.may_have_acted(), "{down}");
+
+        let (own_name, runtime) = (app.name().clone(), app.runtime().clone());
+        let waits = async |_: Process| std::future::pending::<()>().await;
+        let pid = ground.run(async { runtime.spawn(Default::default(), waits) });
+        let pause = || std::thread::sleep(Duration::from_millis(600));
+        for name in ["late@localhost", "late@127.0.0.1"] {
+            let beam = ground.another(name, COOKIE);
+            pause();
+            let evaluated = ground.run(app.eval_erlang("node()").run()).unwrap();
+            assert_eq!(evaluated.value.as_atom(), Some(name));
+            assert_eq!((app.peer().as_str(), app.name()), (name, &own_name));
+            assert_eq!(app.route().node.as_str(), name);
+            assert_eq!(app.take_down_reason(), None);
+
+            assert!(runtime.disconnect(app.peer()));
+            let probe = ground.run(Probe::start(app.runtime(), app.peer()));
+            assert!(probe.is_ok(), "{probe:?}");
+            beam.kill9();
+            ground.until(|| runtime.peers().len(), 0);
+            assert!(app.take_down_reason().is_some());
+            assert!(runtime.is_alive(&pid));
+        }
+    });
+}
+
+#[test]
+fn a_visitor_that_allows_its_node_to_be_down_refuses_a_wrong_cookie_or_name() {
+    with_each(|ground| {
+        for wrong in [connect(ground).cookie("wrong"), beamlink::connect("a@b@c")] {
+            let error = ground.run(wrong.allow_down().into_future()).unwrap_err();
+            assert!(!error.is_transient(), "{error}");
+        }
+        ground.expect("Fixture.Log.clear()", ":ok");
+    });
+}
+
+/// A visitor that reconnects replaces any connection that the node has under its name.
+#[test]
+fn visitors_that_reconnect_have_different_names() {
+    with_each(|ground| {
+        let connecting = (0..20).map(|_| connect(ground).reconnect().into_future());
+        let visitors = ground.run(try_join_all(connecting)).unwrap();
+        let count = "Enum.count(Node.list(:hidden), &(\"#{&1}\" =~ ~r/^remsh\\d+@/))";
+        ground.beam.wait_until(count, "20", LIMIT);
+        let closed = ground.run(join_all(visitors.iter().map(|app| app.close(LIMIT))));
+        assert_eq!(closed, [true; 20]);
+    });
+}
+
+/// An axum handler that follows the manual's rule for retries. The node appends each request that
+/// it runs to the file at `path`, which outlives it.
+async fn handler(State((app, path)): State<(Visitor, String)>, id: String) -> &'static str {
+    loop {
+        let options = vec![Term::atom("append"), Term::atom("raw")];
+        let write = app.apply::<()>("file", "write_file", (&path, &id, options));
+        match write.await {
+            Ok(()) => return "done",
+            Err(error) if error.is_transient() && !error.may_have_acted() => {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            Err(error) if error.may_have_acted() => return "uncertain",
+            Err(error) => panic!("{error}"),
+        }
+    }
+}
+
+async fn post(address: SocketAddr, body: &str) -> String {
+    let mut socket = TcpStream::connect(address).await.unwrap();
+    let request = format!(
+        "POST / HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    socket.write_all(request.as_bytes()).await.unwrap();
+    let mut response = String::new();
+    socket.read_to_string(&mut response).await.unwrap();
+    response.split_once("\r\n\r\n").unwrap().1.to_owned()
+}
+
 #[test]
 #[ignore = "system"]
 fn the_rule_for_retries_runs_each_request_once_through_cuts_freezes_and_restarts() {
@@ -176,22 +268,26 @@ fn the_rule_for_retries_runs_each_request_once_through_cuts_freezes_and_restarts
     with_each(|ground| {
         let file = tempfile::NamedTempFile::new().unwrap();
         let app = ground.run(connect(ground).reconnect().into_future());
-        let (app, is_done) = (app.unwrap(), Arc::new(AtomicBool::new(false)));
+        let path = file.path().to_str().unwrap().to_owned();
+        let router = Router::new().route("/", axum::routing::post(handler));
+        let router = router.with_state((app.unwrap().timeout(LIMIT), path));
+        let listener = ground.run(TcpListener::bind("127.0.0.1:0")).unwrap();
+        let address = listener.local_addr().unwrap();
+        let server = ground
+            .tokio
+            .spawn(async { axum::serve(listener, router).await });
+        let is_done = Arc::new(AtomicBool::new(false));
         let client = |client: usize| {
-            let path = file.path().to_str().unwrap().to_owned();
-            let (app, is_done) = (app.clone().timeout(LIMIT), is_done.clone());
+            let is_done = is_done.clone();
             ground.tokio.spawn(async move {
                 let (mut answered, mut uncertain) = (Vec::new(), Vec::new());
                 while !is_done.load(Relaxed) {
                     let id = format!("{client}-{}\n", answered.len() + uncertain.len());
-                    let options = vec![Term::atom("append"), Term::atom("raw")];
-                    let write = app.apply::<()>("file", "write_file", (&path, &id, options));
-                    match write.await {
-                        Ok(()) => answered.push(id),
-                        Err(error) if error.may_have_acted() => uncertain.push(id),
-                        Err(_) => {}
+                    match post(address, &id).await.as_str() {
+                        "done" => answered.push(id),
+                        _ => uncertain.push(id),
                     }
-                    tokio::time::sleep(Duration::from_millis(2)).await;
+                    tokio::time::sleep(Duration::from_millis(5)).await;
                 }
                 (answered, uncertain)
             })
@@ -222,6 +318,7 @@ fn the_rule_for_retries_runs_each_request_once_through_cuts_freezes_and_restarts
         wait_for_work();
         is_done.store(true, Relaxed);
         let results = ground.run(join_all(clients));
+        server.abort();
         let written = std::fs::read_to_string(&file).unwrap();
         let mut run = HashSet::new();
         for id in written.split_inclusive('\n') {

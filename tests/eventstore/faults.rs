@@ -7,7 +7,7 @@ use beamlink::eventstore::{AppendError, Store, StoreError};
 use interop::BeamNode;
 use tokio::task::JoinHandle;
 
-use crate::eventstore::ground::{LIMIT, OpenStore, events, eventually, on_ground};
+use crate::eventstore::ground::{COOKIE, LIMIT, OpenStore, events, eventually, on_ground};
 
 #[test]
 fn a_failing_store() {
@@ -136,10 +136,16 @@ fn nothing_is_sent_without_a_quorum(ground: &mut OpenStore) {
 }
 
 fn lost_connections_are_made_again(ground: &mut OpenStore) {
+    let visitor = beamlink::connect(ground.cluster.members[0].name()).cookie(COOKIE);
+    let visitor = visitor.epmd_port(ground.epmd.port()).reconnect();
+    let visitor = ground.run(visitor.into_future()).unwrap();
+    let visited = ground.run(Store::open(&visitor, "reg_gh")).unwrap();
     for member in 0..3 {
         ground.ask(member, "Enum.each(Node.list(:hidden), &Node.disconnect/1)");
     }
     assert_eq!(ground.append("cut", Any, "a"), Ok(0));
+    let visited = visited.with_timeout(LIMIT);
+    assert_eq!(ground.run(visited.append("cut", Any, events("b"))), Ok(1));
 }
 
 fn the_leader_dies_with_a_request(ground: &mut OpenStore) {

@@ -50,7 +50,8 @@ impl Link {
         *self.relays.lock().unpoisoned() = relays;
     }
 
-    /// Begins to connect to `node`, within the limits that protect the cluster. A visitor does nothing.
+    /// Begins to connect to `node`, within the limits that protect the cluster. A visitor connects
+    /// only to its own peer.
     pub(super) fn seek(&self, node: &NodeName) {
         let (runtime, node) = (self.runtime.clone(), node.clone());
         tokio::spawn(async move { runtime.seek(&node).await });

@@ -43,6 +43,7 @@ pub(super) struct Sighting {
 
 /// Asks all peers for their stores. Fails if it finds none while a peer does not answer.
 pub(super) async fn discover(link: &Link) -> Result<BTreeMap<Atom, Sighting>, StoreError> {
+    link.runtime().try_reconnect().await;
     let peers = link.peers();
     let mut failure = peers.is_empty().then_some(StoreError::NotConnected);
     let answers = join_all(peers.iter().map(|peer| exesdb::stores(link, peer))).await;

@@ -8,7 +8,7 @@ use std::{env, fmt};
 use beamlink_wire::host::secret_file::{self, Access};
 use beamlink_wire::host::{self, Given, Host, LocateError, Network, Plan, peer};
 use beamlink_wire::via::Via;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt as _};
 
 use super::visitor::Visitor;
 use crate::runtime::{ConnectError, Route, ask_name_by, host_addresses};
@@ -53,6 +53,7 @@ pub fn connect(node: &str) -> Connect {
         tls: None,
         via: None,
         reconnects: false,
+        allows_down: false,
     }
 }
 
@@ -66,6 +67,7 @@ pub struct Connect {
     tls: Option<Tls>,
     via: Option<String>,
     reconnects: bool,
+    allows_down: bool,
 }
 
 impl Connect {
@@ -107,12 +109,68 @@ impl Connect {
     /// Lets the visitor connect again at its next call after the connection was lost, so that it
     /// can live as long as a web server. It finds the node and its cookie anew each time.
     ///
+    /// That holds for its [runtime](Visitor::runtime), too, whose processes live on, and so for a
+    /// store that was opened through it.
+    ///
     /// No call is repeated. Calls that were under way fail. Those made while the node is down fail
     /// with `NotSent`, which has the error of the last attempt to connect. All callers share one
     /// attempt, and the next begins half a second later at the earliest.
     pub fn reconnect(mut self) -> Connect {
         self.reconnects = true;
         self
+    }
+
+    /// Lets the visitor [reconnect](Connect::reconnect), and start while its node is down, so that
+    /// a service can start before the node.
+    ///
+    /// If the first attempt fails with a [transient](crate::Error::is_transient) error, that is
+    /// logged, and the next call tries again. Other errors, such as a wrong cookie, are returned.
+    pub fn allow_down(mut self) -> Connect {
+        self.allows_down = true;
+        self.reconnect()
+    }
+
+    async fn connect_lasting(self) -> Result<Visitor, ConnectError> {
+        let again = self.clone();
+        let find_route = Box::new(move || again.clone().find_route().boxed());
+        // Unless the node may be down, a cookie that is missing is the user's mistake.
+        let first = Connect {
+            reconnects: self.allows_down,
+            ..self.clone()
+        };
+        match first.find_route().await {
+            Ok(route) => {
+                let visitor = Visitor::reconnecting(route, find_route)?;
+                if let Err(error) = visitor.connect_first().await {
+                    self.tolerate(error.into())?;
+                }
+                Ok(visitor)
+            }
+            Err(error) => {
+                self.tolerate(error)?;
+                Visitor::reconnecting(self.written_route()?, find_route)
+            }
+        }
+    }
+
+    /// Returns `error`, unless it only means that the node is down, and that is allowed.
+    fn tolerate(&self, error: ConnectError) -> Result<(), ConnectError> {
+        if !self.allows_down || !error.is_transient() {
+            return Err(error);
+        }
+        crate::log!(warn, "cannot connect to {} yet: {error}", self.node);
+        Ok(())
+    }
+
+    /// Returns a route that has only the name of the node, as far as the user has given it.
+    fn written_route(&self) -> Result<Route, ConnectError> {
+        let name = if self.node == "." {
+            "nonode"
+        } else {
+            &self.node
+        };
+        let peer = peer::parse(name, "localhost").map_err(invalid)?;
+        Ok(Route::new(peer.node, Cookie::new("")))
     }
 
     async fn find_route(self) -> Result<Route, ConnectError> {
@@ -209,15 +267,10 @@ impl IntoFuture for Connect {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let first = Connect {
-                reconnects: false,
-                ..self.clone()
-            };
-            let visitor = first.find_route().await?.connect().await?;
-            if !self.reconnects {
-                return Ok(visitor);
+            if self.reconnects {
+                return self.connect_lasting().await;
             }
-            Ok(visitor.reconnecting(Box::new(move || Box::pin(self.clone().find_route()))))
+            Ok(self.find_route().await?.connect().await?)
         })
     }
 }

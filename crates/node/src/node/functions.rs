@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::apply::{Apply, Peer, encoded};
+use super::apply::{Apply, encoded, request};
 use super::methods::methods_of;
 use super::{Node, NodeHandle, Observer};
 use crate::NodeName;
@@ -44,8 +44,8 @@ methods_of! { Node, NodeHandle, Observer => {
         function: &str,
         arguments: impl IntoArguments,
     ) -> Apply<'_, T> {
-        let peer = Peer::Connected(self.runtime().clone(), peer.clone());
-        Apply::new(peer, encoded(module, function, arguments))
+        let request = request(peer, module, function, arguments);
+        Apply::new(Rpc::new(self.runtime(), request))
     }
 
     /// The former way of [`Node::apply`].
@@ -57,8 +57,7 @@ methods_of! { Node, NodeHandle, Observer => {
         function: &str,
         arguments: impl IntoArguments,
     ) -> Rpc<'_> {
-        let request = encoded(module, function, arguments)
-            .map(|(module, function, given)| Request::new(peer, &module, &function, given));
+        let request = request(peer, module, function, arguments);
         Rpc::new(self.runtime(), request)
     }
 } }

@@ -129,6 +129,7 @@ questions_of!(RpcError, of_rpc, Answer);
 questions_of!(CallError, of_call, Answer);
 questions_of!(EvalError, of_eval, Rpc);
 questions_of!(SendError, of_send);
+questions_of!(ConnectError, of_connect);
 
 /// Whether an error is transient, and whether the other side may have acted.
 type Class = (bool, bool);

@@ -2,23 +2,21 @@
 
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinHandle;
 
-use crate::dist::{Flags, HandshakeError};
-use crate::lock::Lock;
+use crate::dist::Flags;
 use crate::otp::gen_server;
 use crate::runtime::{
-    ConnectError, DialError, DownReason, Item, PeerAddress, PeerEvent, Route, Runtime,
+    ConnectError, DialError, DownReason, FindRoute, Item, PeerAddress, PeerEvent, Route, Runtime,
+    Visited,
 };
 use crate::term::Term;
-use crate::throttle::log_throttled;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName, otp, task};
 
@@ -41,40 +39,21 @@ use crate::{Cookie, NodeName, otp, task};
 /// ```
 #[derive(Clone)]
 pub struct Visitor {
-    connection: Arc<Connection>,
+    shared: Arc<Shared>,
     /// The time limit of calls.
     pub(super) limit: Duration,
-    again: Option<Arc<Again>>,
 }
 
-struct Connection {
+/// What the clones of a visitor have in common.
+struct Shared {
     runtime: Runtime,
-    peer: NodeName,
-    route: Route,
+    visited: Arc<Visited>,
     functions: otp::Functions,
-    events: Mutex<UnboundedReceiver<PeerEvent>>,
     ticktime: JoinHandle<()>,
 }
 
-/// Finds the route to the node anew.
-pub(super) type FindRoute =
-    Box<dyn Fn() -> BoxFuture<'static, Result<Route, ConnectError>> + Send + Sync>;
-
-/// What the clones of a visitor that reconnects have in common.
-struct Again {
-    find_route: FindRoute,
-    /// The newest connection, unless the visitor was closed.
-    newest: Mutex<Option<Arc<Connection>>>,
-    has_reconnected: AtomicBool,
-    /// Held during an attempt. Contains when the last one has failed, and why.
-    attempt: Arc<tokio::sync::Mutex<Option<(Instant, ConnectError)>>>,
-}
-
 /// The time limit of a call, unless the caller sets another.
-pub(super) const LIMIT: Duration = Duration::from_secs(5);
-
-/// The pause between two attempts. A node logs each one with a wrong cookie.
-const PAUSE: Duration = Duration::from_millis(500);
+const LIMIT: Duration = Duration::from_secs(5);
 
 /// Configures and connects a [`Visitor`]. [`Visitor::to`] returns it.
 #[derive(Debug, Clone)]
@@ -135,7 +114,7 @@ impl VisitBuilder {
     /// See [`DialError`].
     pub async fn connect(mut self, address: PeerAddress) -> Result<Visitor, DialError> {
         self.route.ports = address;
-        Visitor::start(self.route, self.own_host, None, Default::default()).await
+        Visitor::start(self.route, self.own_host, None).await
     }
 
     /// Runs the handshake over `stream`, which is already connected to the peer at `address`.
@@ -143,13 +122,7 @@ impl VisitBuilder {
     /// # Errors
     /// Returns a [`DialError`] if the TLS handshake or the distribution handshake fails.
     pub async fn over(self, stream: TcpStream, address: SocketAddr) -> Result<Visitor, DialError> {
-        Visitor::start(
-            self.route,
-            self.own_host,
-            Some((stream, address)),
-            Default::default(),
-        )
-        .await
+        Visitor::start(self.route, self.own_host, Some((stream, address))).await
     }
 }
 
@@ -159,23 +132,8 @@ impl Route {
     /// # Errors
     /// See [`DialError`].
     pub async fn connect(&self) -> Result<Visitor, DialError> {
-        self.connect_with(otp::Functions::default()).await
-    }
-
-    async fn connect_with(&self, functions: otp::Functions) -> Result<Visitor, DialError> {
-        use HandshakeError::{CookieDiffers, CookieRefused};
-
-        let mut route = self.clone();
-        let first = Visitor::start(route.clone(), String::new(), None, functions.clone()).await;
-        match (first, &mut route.second_cookie) {
-            (Err(DialError::Handshake(failure)), Some(second))
-                if matches!(failure.error, CookieDiffers | CookieRefused) =>
-            {
-                std::mem::swap(&mut route.cookie, second);
-                Visitor::start(route, String::new(), None, functions).await
-            }
-            (result, _) => result,
-        }
+        let start = |route| Visitor::start(route, String::new(), None);
+        self.clone().with_either_cookie(start).await
     }
 }
 
@@ -184,7 +142,6 @@ impl Visitor {
         route: Route,
         own_host: String,
         socket: Option<(TcpStream, SocketAddr)>,
-        functions: otp::Functions,
     ) -> BoxFuture<'static, Result<Visitor, DialError>> {
         Box::pin(async move {
             let stream = match socket {
@@ -192,33 +149,46 @@ impl Visitor {
                 None => route.open().await?,
             };
             let (runtime, events) = Runtime::visit_by(&route, stream, &own_host, None).await?;
-            Ok(Visitor::new(runtime, events, route, functions))
+            Ok(Visitor::new(runtime, events, route))
         })
     }
 
-    fn new(
-        runtime: Runtime,
-        events: UnboundedReceiver<PeerEvent>,
+    /// Starts a visitor that connects on demand, by the route that `find_route` finds then. Until
+    /// it has done so, `route` describes its peer.
+    pub(super) fn reconnecting(
         route: Route,
-        functions: otp::Functions,
-    ) -> Visitor {
+        find_route: FindRoute,
+    ) -> Result<Visitor, ConnectError> {
+        let started = Runtime::start_lasting_visit(&route);
+        let (runtime, events) =
+            started.map_err(|error| ConnectError::Settings(error.to_string()))?;
+        let visitor = Visitor::new(runtime, events, route);
+        let visited = visitor.shared.visited.clone();
+        visitor.runtime().reconnect_by(visited, find_route);
+        Ok(visitor)
+    }
+
+    /// Makes the first connection of a visitor that reconnects, by the route that it was given.
+    pub(super) async fn connect_first(&self) -> Result<(), DialError> {
+        let route = self.runtime().visit_again(self.route().clone()).await?;
+        self.shared.visited.connected(self.runtime(), route);
+        Ok(())
+    }
+
+    fn new(runtime: Runtime, events: UnboundedReceiver<PeerEvent>, route: Route) -> Visitor {
+        let functions = otp::Functions::default();
         if let Err(error) = otp::install(&runtime, &functions) {
             unreachable!("a new runtime has no names yet: {error}");
         }
-        let connected = runtime.peers().into_iter().next();
-        let peer = connected.map_or(route.node.clone(), |connected| connected.name);
-        let connection = Connection {
-            ticktime: task::spawn(follow_ticktime(runtime.clone(), peer.clone())),
+        let shared = Shared {
+            ticktime: task::spawn(follow_ticktime(runtime.clone())),
+            visited: Arc::new(Visited::new(&runtime, events, route)),
             runtime,
-            peer,
-            route,
             functions,
-            events: Mutex::new(events),
         };
         Visitor {
-            connection: Arc::new(connection),
+            shared: Arc::new(shared),
             limit: LIMIT,
-            again: None,
         }
     }
 
@@ -232,29 +202,30 @@ impl Visitor {
 
     /// Returns the visitor's own node name.
     pub fn name(&self) -> &NodeName {
-        self.connection.runtime.name()
+        self.runtime().name()
     }
 
-    /// Returns the name of the node at the other end of the connection.
+    /// Returns the name of the node at the other end of the newest connection. Before
+    /// [the first](super::Connect::allow_down), it is the name that you gave.
     pub fn peer(&self) -> &NodeName {
-        &self.connection.peer
+        &self.shared.visited.newest().peer
     }
 
     /// Returns the route by which the peer was reached. Use [`Route::to`] to derive a route to
     /// another node of the same cluster.
     pub fn route(&self) -> &Route {
-        &self.connection.route
+        &self.shared.visited.newest().route
     }
 
     /// Returns the [`Runtime`] that manages the visitor's processes and its connection.
     pub fn runtime(&self) -> &Runtime {
-        &self.connection.runtime
+        &self.shared.runtime
     }
 
     /// Returns the functions that the peer may call here. There are none until one is
     /// [exported](otp::Functions::export).
     pub fn functions(&self) -> &otp::Functions {
-        &self.connection.functions
+        &self.shared.functions
     }
 
     /// Closes the connection of all clones. Returns whether the peer has read everything within
@@ -262,24 +233,15 @@ impl Visitor {
     /// one that was replaced.
     #[must_use = "false means that messages may not have arrived"]
     pub async fn close(&self, limit: Duration) -> bool {
-        let newest = self
-            .again
-            .as_ref()
-            .and_then(|it| it.newest.lock().unpoisoned().take());
-        let connection = newest.as_ref().unwrap_or(&self.connection);
-        let is_connected = connection.runtime.is_connected(&connection.peer);
-        let has_lost = (self.again.iter()).any(|it| it.has_reconnected.load(Ordering::Relaxed));
-        connection.runtime.close(limit).await && is_connected && !has_lost
+        let is_connected = self.runtime().is_connected(self.peer());
+        let is_first = self.shared.visited.connections() == 1;
+        self.runtime().close(limit).await && is_connected && is_first
     }
 
     /// Takes the reason why the connection was closed. Returns `None` if the connection is still
     /// open, or if the reason was already taken.
     pub fn take_down_reason(&self) -> Option<DownReason> {
-        let mut events = self.connection.events.lock().unpoisoned();
-        std::iter::from_fn(|| events.try_recv().ok()).find_map(|event| match event {
-            PeerEvent::Down { reason, .. } => Some(reason),
-            _ => None,
-        })
+        self.shared.visited.take_down_reason()
     }
 
     /// Sets how long each call and evaluation may take. The default is five seconds.
@@ -289,132 +251,44 @@ impl Visitor {
         self
     }
 
-    /// Returns a visitor on the newest connection, and reconnects first if that is lost. Use it for
-    /// [`Visitor::peer`], [`Visitor::runtime`] and the like, which stay with their own connection.
+    /// [Reconnects](super::Connect::reconnect) now and not at the next call, and returns a clone.
+    /// [`Visitor::peer`] then has the name of a node that has come back under another one.
     ///
-    /// It returns a clone if the visitor does not [reconnect](super::Connect::reconnect), or if the
-    /// node cannot be reached within the visitor's time limit. The reason is logged.
+    /// If the node cannot be reached within the visitor's time limit, the reason is logged.
     pub async fn current(&self) -> Visitor {
-        let current = self.connected_within(self.limit, |_, _| ()).await;
-        let current = current.unwrap_or_else(|()| self.on_newest_connection());
-        current.timeout(self.limit)
-    }
-
-    /// Reconnects within `limit`, if that is needed. The time limit of the result is what is left.
-    /// `not_sent` makes the caller's error.
-    pub(super) async fn connected_within<E>(
-        &self,
-        mut limit: Duration,
-        not_sent: fn(NodeName, Box<ConnectError>) -> E,
-    ) -> Result<Visitor, E> {
-        if let Some(again) = self.again.as_ref().filter(|again| again.is_lost()) {
-            let begin = Instant::now();
-            let attempt = tokio::time::timeout(limit, again.clone().connect()).await;
-            if let Err(error) = attempt.unwrap_or(Err(ConnectError::Timeout(limit))) {
-                let peer = self.on_newest_connection().peer().clone();
-                return Err(not_sent(peer, Box::new(error)));
-            }
-            limit = limit.saturating_sub(begin.elapsed());
-        }
-        Ok(self.on_newest_connection().timeout(limit))
-    }
-
-    fn on_newest_connection(&self) -> Visitor {
-        let newest = |again: &Arc<Again>| again.newest.lock().unpoisoned().clone();
-        let newest = self.again.as_ref().and_then(newest);
-        Visitor {
-            connection: newest.unwrap_or_else(|| self.connection.clone()),
-            ..self.clone()
-        }
-    }
-
-    pub(super) fn reconnecting(mut self, find_route: FindRoute) -> Visitor {
-        self.again = Some(Arc::new(Again {
-            find_route,
-            newest: Mutex::new(Some(self.connection.clone())),
-            has_reconnected: AtomicBool::new(false),
-            attempt: Arc::default(),
-        }));
-        self
+        let mut peer = self.peer().clone();
+        let _ = self.runtime().reconnect(&mut peer, self.limit).await;
+        self.clone()
     }
 }
 
-impl Again {
-    fn is_lost(&self) -> bool {
-        let newest = self.newest.lock().unpoisoned();
-        newest
-            .as_ref()
-            .is_some_and(|it| !it.runtime.is_connected(&it.peer))
-    }
-
-    /// Makes one attempt for all callers. It runs in a task, because they may give up early.
-    fn connect(self: Arc<Self>) -> BoxFuture<'static, Result<(), ConnectError>> {
-        Box::pin(async move {
-            let mut failure = self.attempt.clone().lock_owned().await;
-            let newest = self.newest.lock().unpoisoned().clone();
-            let Some(old) = newest.filter(|old| !old.runtime.is_connected(&old.peer)) else {
-                return Ok(());
-            };
-            if let Some((_, error)) = failure.as_ref().filter(|(at, _)| at.elapsed() < PAUSE) {
-                return Err(error.clone());
-            }
-            let peer = old.peer.clone();
-            let attempt = tokio::spawn(async move {
-                let result = self.replace(&old).await;
-                *failure = result.clone().err().map(|error| (Instant::now(), error));
-                result.inspect_err(|error| {
-                    log_throttled!(warn, "cannot reconnect to {}: {error}", old.peer);
-                })
-            });
-            // It has a result unless tokio shuts down.
-            let stopped = DialError::Stopped { peer };
-            attempt.await.unwrap_or(Err(stopped.into()))
-        })
-    }
-
-    /// Connects to the node that has taken the place of the peer of `old`.
-    async fn replace(&self, old: &Connection) -> Result<(), ConnectError> {
-        let route = (self.find_route)().await?;
-        // `.` may stand for another application now.
-        if route.node.name() != old.peer.name() {
-            let found = format!("the host of {}: only {} runs", old.peer, route.node);
-            return Err(ConnectError::NoNode(found));
+/// Asks for the `net_ticktime` of the peer after two seconds, which spares short visits the call,
+/// and then every minute, because it can change. Unlike an rpc, this needs no process there.
+async fn follow_ticktime(runtime: Runtime) {
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    loop {
+        // Nodes in C and Java would hand the request to their application.
+        let beam = runtime.peers().pop();
+        if let Some(beam) = beam.filter(|peer| peer.flags.contains(Flags::SPAWN))
+            && let Some(ticktime) = ask_ticktime(&runtime, &beam.name).await
+        {
+            runtime.adopt_ticktime(&beam.name, ticktime);
         }
-        let new = route.connect_with(old.functions.clone()).await?;
-        old.runtime.stop();
-        self.has_reconnected.store(true, Ordering::Relaxed);
-        if let Some(newest) = &mut *self.newest.lock().unpoisoned() {
-            *newest = new.connection;
-        }
-        Ok(())
+        tokio::time::sleep(Duration::from_secs(60)).await;
     }
 }
 
-/// Asks for the `net_ticktime` of `peer` after two seconds, which spares short visits the call, and
-/// then every minute, because it can change. Unlike an rpc, this needs no process there.
-async fn follow_ticktime(runtime: Runtime, peer: NodeName) {
-    let mut pause = Duration::from_secs(2);
-    // Nodes in C and Java would hand the request to their application.
-    while runtime.peer_can(peer.atom(), Flags::SPAWN) {
-        tokio::time::sleep(pause).await;
-        let (server, request) = (Item::from(("net_kernel", &peer)), Term::atom("ticktime"));
-        let answer = gen_server::call(&runtime, server, &request, Duration::MAX).await;
-        let Some(answer) = answer.ok().and_then(|answer| answer.term().ok()) else {
-            return;
-        };
-        // `Milliseconds` or `{ongoing_change_to, Milliseconds}`
-        let millis = answer
-            .as_tuple()
-            .and_then(<[Term]>::last)
-            .unwrap_or(&answer);
-        if let Some(millis) = millis.as_int().and_then(|it| u32::try_from(it).ok()) {
-            runtime.adopt_ticktime(&peer, Duration::from_millis(millis.into()));
-        }
-        pause = Duration::from_secs(60);
-    }
+async fn ask_ticktime(runtime: &Runtime, peer: &NodeName) -> Option<Duration> {
+    let (server, request) = (Item::from(("net_kernel", peer)), Term::atom("ticktime"));
+    let answer = gen_server::call(runtime, server, &request, Duration::MAX).await;
+    let answer = answer.ok()?.term().ok()?;
+    // The answer is `Milliseconds` or `{ongoing_change_to, Milliseconds}`.
+    let millis = answer.as_tuple().and_then(<[Term]>::last);
+    let millis = u32::try_from(millis.unwrap_or(&answer).as_int()?).ok()?;
+    Some(Duration::from_millis(millis.into()))
 }
 
-impl Drop for Connection {
+impl Drop for Shared {
     fn drop(&mut self) {
         self.ticktime.abort();
         self.runtime.stop();

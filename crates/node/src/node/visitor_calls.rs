@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::apply::{Apply, Peer, encoded};
+use super::apply::{Apply, request};
 use super::visitor::Visitor;
 use crate::NodeName;
 use crate::otp::IntoArguments;
@@ -66,8 +66,8 @@ impl Visitor {
         function: &str,
         arguments: impl IntoArguments,
     ) -> Apply<'_, T> {
-        let peer = Peer::OfVisitor(self);
-        Apply::new(peer, encoded(module, function, arguments)).timeout(self.limit)
+        let request = request(self.peer(), module, function, arguments);
+        Apply::new(Rpc::new(self.runtime(), request).reconnecting()).timeout(self.limit)
     }
 
     /// Evaluates Elixir code on the peer, and returns its value. Use [`Term`] for any value.
@@ -75,12 +75,7 @@ impl Visitor {
     /// # Errors
     /// Fails as [`Visitor::apply`] does, or if the code does not compile.
     pub async fn eval<T: DeserializeOwned>(&self, code: &str) -> Result<T, EvalError> {
-        let current = self.connected_within(self.limit, RpcError::NotSent).await?;
-        let value = current.eval_elixir(code).value().await;
-        value.map_err(|error| match error {
-            EvalError::Rpc(RpcError::Timeout(_)) => RpcError::Timeout(self.limit).into(),
-            error => error,
-        })
+        self.eval_elixir(code).value().await
     }
 
     /// Calls a GenServer, as `GenServer.call/3` does.
@@ -101,9 +96,11 @@ impl Visitor {
         request: &(impl Serialize + Sync),
         timeout: Duration,
     ) -> Result<R, CallError> {
-        let current = self.connected_within(timeout, CallError::NotSent).await?;
-        let server = server.into().on(current.peer());
-        let answer = call_typed(current.runtime(), server, &Typed(request), current.limit).await;
+        let mut peer = self.peer().clone();
+        let left = self.runtime().reconnect(&mut peer, timeout).await;
+        let left = left.map_err(|error| CallError::NotSent(peer.clone(), Box::new(error)))?;
+        let server = server.into().on(&peer);
+        let answer = call_typed(self.runtime(), server, &Typed(request), left).await;
         answer.map_err(|error| match error {
             CallError::Timeout(_) => CallError::Timeout(timeout),
             error => error,
@@ -119,9 +116,8 @@ impl Visitor {
         server: impl Into<Recipient>,
         request: &(impl Serialize + Sync),
     ) -> Result<(), SendError> {
-        let current = self.current().await;
-        let server = server.into().on(current.peer());
-        gen_server::cast(current.runtime(), server, &Typed(request)).await
+        let server = server.into().on(&self.connected_peer().await?);
+        gen_server::cast(self.runtime(), server, &Typed(request)).await
     }
 
     /// Sends `message` to a process. As in Erlang, success does not mean that it was received.
@@ -133,22 +129,32 @@ impl Visitor {
         to: impl Into<Recipient>,
         message: &(impl Serialize + Sync),
     ) -> Result<(), SendError> {
-        let current = self.current().await;
-        let (runtime, to) = (current.runtime(), to.into().on(current.peer()).into());
+        let to = to.into().on(&self.connected_peer().await?).into();
+        let runtime = self.runtime();
         runtime
             .send_encoded(runtime.pid(), &to, &Typed(message), When::Soon)
             .await
     }
 
-    /// Prepares [`Visitor::eval`] with more options, and with the value as the node prints it. A
-    /// visitor that reconnects needs [`Visitor::current`] first.
+    /// Returns the name of the peer, after reconnecting if that is needed.
+    async fn connected_peer(&self) -> Result<NodeName, SendError> {
+        let mut peer = self.peer().clone();
+        match self.runtime().reconnect(&mut peer, self.limit).await {
+            Ok(_) => Ok(peer),
+            Err(_) => Err(SendError::NotConnected(peer.atom().clone())),
+        }
+    }
+
+    /// Prepares [`Visitor::eval`] with more options, and with the value as the node prints it.
     pub fn eval_elixir(&self, source: &str) -> Eval<'_> {
-        Eval::elixir(self.runtime(), self.peer(), source).timeout(self.limit)
+        let eval = Eval::elixir(self.runtime(), self.peer(), source);
+        eval.timeout(self.limit).reconnecting()
     }
 
     /// Does the same for Erlang expressions.
     pub fn eval_erlang(&self, source: &str) -> Eval<'_> {
-        Eval::erlang(self.runtime(), self.peer(), source).timeout(self.limit)
+        let eval = Eval::erlang(self.runtime(), self.peer(), source);
+        eval.timeout(self.limit).reconnecting()
     }
 
     /// The former name of [`Visitor::apply`].
@@ -169,6 +175,7 @@ impl Visitor {
     #[deprecated = "use `apply`, which a `Node` has too"]
     pub fn rpc(&self, module: &Atom, function: &Atom, arguments: Vec<Term>) -> Rpc<'_> {
         let request = Request::new(self.peer(), module, function, arguments);
-        Rpc::new(self.runtime(), Ok(request)).timeout(self.limit)
+        let rpc = Rpc::new(self.runtime(), Ok(request));
+        rpc.timeout(self.limit).reconnecting()
     }
 }

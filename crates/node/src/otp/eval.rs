@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 
-use super::erpc::{Request, Rpc, RpcError, Script, is_brief, parts, raised};
+use super::erpc::{Request, Rpc, RpcError, Script, is_brief, parts, raised, reconnect};
 use super::inspect::Inspector;
 use super::logger::LogEvent;
 use super::user::{self, Streams};
@@ -52,6 +52,7 @@ pub enum EvalError {
 pub struct Eval<'a> {
     code: Code<'a>,
     streams: Streams,
+    reconnects: bool,
 }
 
 /// The code, without the functions for its output. These are not `Sync`, and a future with a reference to them could not be
@@ -98,8 +99,17 @@ impl<'a> Eval<'a> {
             is_shown: true,
             leader: None,
         };
-        let streams = Streams::default();
-        Eval { code, streams }
+        Eval {
+            code,
+            streams: Streams::default(),
+            reconnects: false,
+        }
+    }
+
+    /// Lets a visit [reconnect](Runtime::reconnect) first, and sends the code to its peer.
+    pub(crate) fn reconnecting(mut self) -> Eval<'a> {
+        self.reconnects = true;
+        self
     }
 
     /// Sets how long to wait for the value. The default is 5 seconds. Formatting
@@ -148,7 +158,11 @@ impl<'a> Eval<'a> {
     /// See [`EvalError`]. Elixir code fails with [`RpcError::Undefined`] if the peer does not have
     /// Elixir.
     pub async fn run(self) -> Result<Evaluated, EvalError> {
-        let Eval { mut code, streams } = self;
+        let (mut code, streams) = (self.code, self.streams);
+        let limit = code.limit;
+        if self.reconnects {
+            code.limit = reconnect(code.runtime, &mut code.peer, limit).await?;
+        }
         let is_own = code.is_attended || streams.is_any();
         let leader = is_own.then(|| user::Leader::start(code.runtime, streams));
         code.leader = leader.as_ref().map(|leader| leader.pid().clone());
@@ -161,7 +175,10 @@ impl<'a> Eval<'a> {
                 .end(matches!(result, Err(EvalError::Rpc(RpcError::Timeout(_)))))
                 .await;
         }
-        result
+        result.map_err(|error| match error {
+            EvalError::Rpc(error) => error.with_limit(limit).into(),
+            error => error,
+        })
     }
 
     /// Evaluates the code, and converts its value.

@@ -46,7 +46,7 @@ pub use peers::{
 pub use peers::{
     DialError, DownReason, HandshakeFailure, Listener, PeerAddress, PeerInfo, Route, VisitSettings,
 };
-pub(crate) use peers::{ask_name, ask_name_by};
+pub(crate) use peers::{FindRoute, Visited, ask_name, ask_name_by};
 pub use processes::{
     AliasMode, Body, CallEnd, Caller, Destination, Exit, Item, MailboxLimit, NameError, NodeKinds,
     Overflow, Process, ProcessHandle, Received, SendError, SpawnOptions, Timer,
@@ -66,7 +66,7 @@ use crate::throttle::log_throttled;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 use cookies::Cookies;
-use peers::{Challenges, Claim, Connection, ticker};
+use peers::{Challenges, Claim, Connection, Reconnector, ticker};
 use processes::{Budget, Entry, Handles, Lifecycle, Names, shrink};
 use shared::Shared;
 pub(crate) use shared::{Held, Shareable};
@@ -172,6 +172,7 @@ struct Core {
     ticked: AtomicU64,
     /// Keeps other visits of this machine from using our name, if this is the runtime of a visit.
     claim: OnceLock<Claim>,
+    reconnector: OnceLock<Arc<Reconnector>>,
     /// Set while a reader looks for an answer without sleeping, because only one may do so. It is
     /// always set if none may.
     busy: AtomicBool,
@@ -258,6 +259,7 @@ impl Runtime {
             counters: Counters::default(),
             ticked: AtomicU64::new(0),
             claim: OnceLock::new(),
+            reconnector: OnceLock::new(),
             busy: AtomicBool::new(false),
             largest_message: AtomicUsize::new(memory::share(8, usize::MAX)),
             most_terms: AtomicUsize::new(memory::share(512, usize::MAX / 16)),

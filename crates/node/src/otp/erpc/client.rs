@@ -26,8 +26,9 @@ use crate::term::{Atom, SerializeError, Term, from_term};
 pub struct Rpc<'a> {
     runtime: &'a Runtime,
     request: Result<Request, SerializeError>,
-    pub(crate) streams: Streams,
-    pub(crate) is_attended: bool,
+    streams: Streams,
+    is_attended: bool,
+    reconnects: bool,
 }
 
 impl<'a> Rpc<'a> {
@@ -39,7 +40,14 @@ impl<'a> Rpc<'a> {
             request,
             streams: Streams::default(),
             is_attended: false,
+            reconnects: false,
         }
+    }
+
+    /// Lets a visit [reconnect](Runtime::reconnect) first, and sends the call to its peer.
+    pub(crate) fn reconnecting(mut self) -> Rpc<'a> {
+        self.reconnects = true;
+        self
     }
 
     /// Sets how long to wait for the result. The default is 5 seconds.
@@ -98,8 +106,13 @@ impl<'a> IntoFuture for Rpc<'a> {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let mut request = self.request.map_err(RpcError::Arguments)?;
+            let limit = request.limit;
+            if self.reconnects {
+                request.limit = reconnect(self.runtime, &mut request.peer, limit).await?;
+            }
             if !self.is_attended && !self.streams.is_any() {
-                return call(self.runtime, request).await;
+                let result = call(self.runtime, request).await;
+                return result.map_err(|error| error.with_limit(limit));
             }
             if self.is_attended {
                 request = request.attended();
@@ -109,9 +122,19 @@ impl<'a> IntoFuture for Rpc<'a> {
             leader
                 .end(matches!(result, Err(RpcError::Timeout(_))))
                 .await;
-            result
+            result.map_err(|error| error.with_limit(limit))
         })
     }
+}
+
+/// Calls [`Runtime::reconnect`], and returns its error as that of a call.
+pub(in crate::otp) async fn reconnect(
+    runtime: &Runtime,
+    peer: &mut NodeName,
+    limit: Duration,
+) -> Result<Duration, RpcError> {
+    let left = runtime.reconnect(peer, limit).await;
+    left.map_err(|error| RpcError::NotSent(peer.clone(), Box::new(error)))
 }
 
 impl fmt::Debug for Rpc<'_> {

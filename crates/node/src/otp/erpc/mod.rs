@@ -14,6 +14,7 @@ mod script;
 mod server;
 mod uptime;
 
+pub(in crate::otp) use client::reconnect;
 pub use client::{Rpc, call, cast, multicall};
 pub(in crate::otp) use execute::raised;
 pub(in crate::otp) use guarded::{is_brief, parts};

@@ -82,6 +82,14 @@ fn advice(reason: &Atom) -> &'static str {
 }
 
 impl RpcError {
+    /// Lets a timeout name the caller's limit, of which a reconnection may have used a part.
+    pub(in crate::otp) fn with_limit(self, limit: Duration) -> RpcError {
+        match self {
+            RpcError::Timeout(_) => RpcError::Timeout(limit),
+            error => error,
+        }
+    }
+
     /// In a word.
     pub(super) fn kind(&self) -> &'static str {
         match self {

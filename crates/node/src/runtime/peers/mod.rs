@@ -14,6 +14,7 @@ mod leftovers;
 mod lifetime;
 mod outbox;
 mod reader;
+mod reconnect;
 mod renewal;
 mod route;
 #[cfg(feature = "tls")]
@@ -35,6 +36,8 @@ pub use dial::{ask_epmd, connect_tcp, host_addresses, reach, resolve};
 pub use handshake_io::HandshakeFailure;
 pub(super) use outbox::Refused;
 pub use outbox::When;
+pub(super) use reconnect::Reconnector;
+pub(crate) use reconnect::{FindRoute, Visited};
 pub use route::Route;
 pub use stream::Stream;
 pub use table::ConnectionTable;

@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use super::dial::{DialError, PeerAddress, connect, host_addresses, reach};
 use super::handshake_io::HandshakeFailure;
 use super::stream::Stream;
+use crate::dist::HandshakeError;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName, epmd};
 
@@ -145,6 +146,25 @@ impl Route {
             addresses.is_ok_and(|all| all.iter().all(|it| is_own_address(it.ip())))
         };
         is_closed(error) && (self.via.is_some() || is_here.await)
+    }
+
+    /// Calls `connect` with this route. If the node refuses the cookie, calls it once more with
+    /// the two cookies swapped.
+    pub(crate) async fn with_either_cookie<T, F: Future<Output = Result<T, DialError>>>(
+        mut self,
+        connect: impl Fn(Route) -> F,
+    ) -> Result<T, DialError> {
+        use HandshakeError::{CookieDiffers, CookieRefused};
+
+        match (connect(self.clone()).await, &mut self.second_cookie) {
+            (Err(DialError::Handshake(failure)), Some(second))
+                if matches!(failure.error, CookieDiffers | CookieRefused) =>
+            {
+                std::mem::swap(&mut self.cookie, second);
+                connect(self).await
+            }
+            (result, _) => result,
+        }
     }
 
     /// Opens another stream to an address that [`Route::open`] has returned.

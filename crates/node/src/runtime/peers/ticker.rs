@@ -56,7 +56,7 @@ impl Runtime {
     /// Ends a connection whose keys are almost used up. The membership connects it again.
     fn renew(&self, renewals: &mut Renewals) {
         if self.is_visit() {
-            // Nobody would connect a visit again.
+            // The calls of a visit would fail, and most visits do not reconnect.
             return;
         }
         let connections = self.connections();

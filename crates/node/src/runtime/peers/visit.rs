@@ -1,6 +1,7 @@
-//! Visits: a visit is a hidden node that has one connection, and lives as long as that.
+//! Visits: a visit is a hidden node that has one connection, and no listener.
 //!
-//! Only the handshake decides its name, so its runtime is started afterwards.
+//! Most visits end with that connection. Only the handshake decides their name, so their runtime
+//! is started afterwards. A *lasting* visit has a name of its own, and can connect again.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -17,7 +18,7 @@ use super::table::DialVerdict;
 use super::visit_name::{self, Claim};
 use crate::dist::{Connected, Flags, HandshakeError, Initiator, Local};
 use crate::runtime::{PeerEvent, Runtime, RuntimeSettings};
-use crate::{Cookie, NodeName};
+use crate::{Cookie, NodeName, NodeNameError};
 
 /// The time between two searches for a free name.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -117,7 +118,74 @@ impl Runtime {
             challenges: beside.map_or(&own, |runtime| &runtime.0.common.challenges),
         };
         let established = visit.establish(wire, port).await?;
-        Ok(visit.start_runtime(established))
+        let (name, creation) = (established.name, established.creation);
+        let (runtime, events) = Runtime::start_visit(route, name, creation, established.claim);
+        runtime.adopt(established.connected, established.wire, address);
+        Ok((runtime, events))
+    }
+
+    /// Starts a lasting visit to the node of `route`, without connecting to it.
+    pub(crate) fn start_lasting_visit(
+        route: &Route,
+    ) -> Result<(Runtime, UnboundedReceiver<PeerEvent>), NodeNameError> {
+        let (number, claim) = Claim::lasting();
+        let name = NodeName::new(&format!("remsh{number}@{}", route.node.host()))?;
+        Ok(Runtime::start_visit(route, name, new_creation(), claim))
+    }
+
+    /// Connects a lasting visit, and returns `route` with the cookie that the peer has accepted.
+    pub(crate) async fn visit_again(&self, route: Route) -> Result<Route, DialError> {
+        let connect = |route: Route| async move {
+            let (stream, address) = route.open().await?;
+            let visit = Visit {
+                route: &route,
+                address,
+                host: self.name().host().to_owned(),
+                challenges: &self.0.common.challenges,
+            };
+            let wire = Wire::new(stream, route.setup_time);
+            let (name, creation) = (self.name().clone(), self.settings().creation);
+            let shaken = visit.shake_hands_as(name, creation, wire, IfAlive::Replace);
+            let (connected, wire) = shaken.await.map_err(|error| visit.failed(error))?;
+            match self.adopt(connected, wire, address) {
+                true => Ok(route),
+                false => Err(DialError::Stopped { peer: route.node }),
+            }
+        };
+        route.with_either_cookie(connect).await
+    }
+
+    fn start_visit(
+        route: &Route,
+        name: NodeName,
+        creation: u32,
+        claim: Claim,
+    ) -> (Runtime, UnboundedReceiver<PeerEvent>) {
+        let (runtime, events) = Runtime::start(RuntimeSettings {
+            name,
+            cookie: route.cookie.clone(),
+            creation,
+            hidden: true,
+            net_ticktime: Duration::from_secs(60),
+            setup_time: route.setup_time,
+        });
+        #[cfg(feature = "tls")]
+        if let Some(tls) = &route.tls {
+            runtime.use_tls(tls.clone());
+        }
+        // For a single answer, busy waiting costs more than it gains.
+        runtime.forbid_busy_wait();
+        let _ = runtime.0.claim.set(claim);
+        (runtime, events)
+    }
+
+    /// Makes an authenticated stream the connection. Returns false if the runtime was stopped.
+    fn adopt(&self, connected: Connected, wire: Wire, address: SocketAddr) -> bool {
+        let DialVerdict::Go(id) = self.table().dial(&connected.peer) else {
+            return false;
+        };
+        let (stream, rest) = wire.into_parts();
+        self.connected(id, connected, stream, rest, address, true)
     }
 }
 
@@ -136,6 +204,20 @@ fn host_for(peer: &NodeName, host: &str, local: Option<IpAddr>) -> String {
         (true, Some(ip)) => ip.to_string(),
         (true, None) => "127.0.0.1".to_owned(),
     }
+}
+
+/// Returns a number that distinguishes a visit from earlier ones with the same name.
+fn new_creation() -> u32 {
+    rand::random_range(4..=u32::MAX)
+}
+
+/// What to do if the peer has a connection under our name.
+#[derive(Clone, Copy, PartialEq)]
+enum IfAlive {
+    /// It is that of another visit.
+    GiveUp,
+    /// It can only be an earlier one of ours, whose end the peer has not noticed.
+    Replace,
 }
 
 struct Visit<'a> {
@@ -191,8 +273,10 @@ impl Visit<'_> {
                     self.route.setup_time,
                 ),
             };
-            refusal = match self.shake_hands_as(name.clone(), wire).await {
-                Ok((creation, connected, wire)) => {
+            let creation = new_creation();
+            let shaken = self.shake_hands_as(name.clone(), creation, wire, IfAlive::GiveUp);
+            refusal = match shaken.await {
+                Ok((connected, wire)) => {
                     return Ok(Established {
                         name,
                         creation,
@@ -219,14 +303,14 @@ impl Visit<'_> {
         Err(self.failed(refusal))
     }
 
-    /// Runs the handshake, and returns our creation. `Alive` means that another node has `name`.
+    /// Runs the handshake. The error `Alive` means that another node has `name`.
     async fn shake_hands_as(
         &self,
         name: NodeName,
+        creation: u32,
         mut wire: Wire,
-    ) -> Result<(u32, Connected, Wire), HandshakeError> {
-        // It distinguishes this visit from earlier ones with the same name.
-        let creation = rand::random_range(4..=u32::MAX);
+        if_alive: IfAlive,
+    ) -> Result<(Connected, Wire), HandshakeError> {
         let local = Local {
             name,
             creation,
@@ -241,33 +325,9 @@ impl Visit<'_> {
             machine.accept_any_host();
         }
         let is_ours = |challenge| self.challenges.contains(challenge);
-        let connected = shake(&mut machine, &first, &mut wire, || false, is_ours).await?;
-        Ok((creation, connected.ok_or(HandshakeError::Alive)?, wire))
-    }
-
-    /// Starts the runtime of the node that was established.
-    fn start_runtime(&self, established: Established) -> (Runtime, UnboundedReceiver<PeerEvent>) {
-        let (runtime, events) = Runtime::start(RuntimeSettings {
-            name: established.name,
-            cookie: self.route.cookie.clone(),
-            creation: established.creation,
-            hidden: true,
-            net_ticktime: Duration::from_secs(60),
-            setup_time: self.route.setup_time,
-        });
-        #[cfg(feature = "tls")]
-        if let Some(tls) = &self.route.tls {
-            runtime.use_tls(tls.clone());
-        }
-        // For a single answer, it costs more than it gains.
-        runtime.forbid_busy_wait();
-        let _ = runtime.0.claim.set(established.claim);
-        let verdict = runtime.table().dial(&established.connected.peer);
-        if let DialVerdict::Go(id) = verdict {
-            let (stream, rest) = established.wire.into_parts();
-            runtime.connected(id, established.connected, stream, rest, self.address, true);
-        }
-        (runtime, events)
+        let replaces = || if_alive == IfAlive::Replace;
+        let connected = shake(&mut machine, &first, &mut wire, replaces, is_ours).await?;
+        Ok((connected.ok_or(HandshakeError::Alive)?, wire))
     }
 }
 

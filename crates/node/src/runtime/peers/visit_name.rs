@@ -2,7 +2,9 @@
 //!
 //! Libraries that also watch hidden nodes (Cachex, libring, Swarm) exclude names that begin with `remsh`, as remote shells
 //! have them. A BEAM keeps the atom of each name forever, so the first 16 are preferred.
+//! A visit that reconnects keeps its name, so it takes a [large number](Claim::lasting).
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::ops::Range;
 
@@ -13,6 +15,9 @@ const NAMES: u16 = 16;
 
 /// The numbers of the other names. Those in between belong to the hidden nodes of guests.
 const OTHERS: Range<u16> = 32..256;
+
+/// The least number of a visit that reconnects, and how many there are.
+const LASTING: u64 = 1_000_000_000_000;
 
 /// Returns the numbers of all names in the order in which a connection from the local port `port` tries them.
 ///
@@ -35,34 +40,59 @@ pub(crate) struct Claim {
 impl Claim {
     /// Claims the name `number` at `peer`. Returns `None` if another visit has it.
     pub(super) fn take(peer: &NodeName, number: u16) -> Option<Claim> {
-        match lock::take(peer, number) {
+        match lock::take(hash(peer.as_str()), number) {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => None,
             // Without a lock, the peer still refuses most names that are in use.
             lock => Some(Claim { _lock: lock.ok() }),
         }
     }
+
+    /// Claims a number that no other visit has, on any machine and at any peer.
+    ///
+    /// A program that restarts gets the same number again, so that a crash loop does not fill the
+    /// peer's atom table. Without a lock, only a random number is safe.
+    pub(super) fn lasting() -> (u64, Claim) {
+        let is_taken = |error: &io::Error| error.kind() == io::ErrorKind::AddrInUse;
+        let locked = lock::scope().and_then(|scope| {
+            let mut locks = (0..=u16::MAX).map(|slot| (slot, lock::take(hash(&scope), slot)));
+            let (slot, lock) = locks.find(|(_, lock)| !lock.as_ref().is_err_and(is_taken))?;
+            Some((hash((scope, slot)), lock.ok()?))
+        });
+        let (number, lock) = locked.unzip();
+        let number = number.unwrap_or_else(rand::random);
+        (LASTING + number % LASTING, Claim { _lock: lock })
+    }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
 }
 
 /// The lock is a socket with an abstract address: only one process can have it, it needs no file, and it ends with the process.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 mod lock {
-    use std::hash::{DefaultHasher, Hash, Hasher};
-    use std::io;
     #[cfg(target_os = "android")]
     use std::os::android::net::SocketAddrExt;
     #[cfg(target_os = "linux")]
     use std::os::linux::net::SocketAddrExt;
     use std::os::unix::net::{SocketAddr, UnixDatagram};
-
-    use crate::NodeName;
+    use std::{fs, io};
 
     pub(super) type Lock = UnixDatagram;
 
-    pub(super) fn take(peer: &NodeName, number: u16) -> io::Result<Lock> {
-        // An address has at most 107 bytes, but a name has up to 255 characters.
-        let mut hasher = DefaultHasher::new();
-        peer.as_str().hash(&mut hasher);
-        let address = format!("beamlink-visit-{:x}-{number}", hasher.finish());
+    /// Returns a text that only the processes have which see the same locks: those of one network
+    /// namespace of one running kernel.
+    pub(super) fn scope() -> Option<String> {
+        let kernel = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+        let namespace = fs::read_link("/proc/thread-self/ns/net").ok()?;
+        Some(format!("{kernel}{}", namespace.display()))
+    }
+
+    /// `key` is a hash, because an address has at most 107 bytes.
+    pub(super) fn take(key: u64, number: u16) -> io::Result<Lock> {
+        let address = format!("beamlink-visit-{key:x}-{number}");
         UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(address)?)
     }
 }
@@ -71,11 +101,13 @@ mod lock {
 mod lock {
     use std::io;
 
-    use crate::NodeName;
-
     pub(super) type Lock = ();
 
-    pub(super) fn take(_: &NodeName, _: u16) -> io::Result<Lock> {
+    pub(super) fn scope() -> Option<String> {
+        None
+    }
+
+    pub(super) fn take(_: u64, _: u16) -> io::Result<Lock> {
         Ok(())
     }
 }

@@ -61,7 +61,7 @@ impl Runtime {
         }
     }
 
-    /// Returns whether [`Runtime::seek`] can make connections. That of a visit cannot.
+    /// Returns whether [`Runtime::seek`] can make connections.
     #[cfg(feature = "eventstore")]
     pub(crate) fn can_seek(&self) -> bool {
         self.0.demand.connector.get().is_some()
