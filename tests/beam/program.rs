@@ -14,7 +14,7 @@ fn program(ground: &Network, at: usize, cookie: &str, secret: &str) -> (Program,
     let address = ENCRYPTED.address;
     let variables = format!(
         "RELEASE_COOKIE={cookie}\nEX_ESDB_CLUSTER_SECRET={secret}\n\
-         EX_ESDB_GOSSIP_MULTICAST_ADDR={address}\nBEAMLINK_STATE_DIR=none\n"
+         EX_ESDB_GOSSIP_MULTICAST_ADDR={address}\nBEAMLINK_STATE_DIR=none\nBEAMLINK_PEERS=\n"
     );
     std::fs::write(directory.path().join(".env.cluster"), variables).unwrap();
     let examples = Path::new(env!("CARGO_BIN_EXE_beamlink")).with_file_name("examples");
@@ -51,6 +51,7 @@ fn a_program_logs_a_wrong_cookie_a_wrong_secret_and_the_defect_of_exesdb() {
         assert!(warning.contains("--env-file=.env.cluster`"), "{warning}");
         expect_warning(&wrong_secret.0, "give its secret");
         expect_warning(&right.0, "erase the store");
+        expect_warning(&right.0, "did you mean BEAMLINK_PEER?");
     });
 }
 

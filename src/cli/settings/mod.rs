@@ -8,7 +8,6 @@ mod doctor;
 mod events;
 mod flags;
 mod gossip;
-mod misspelt;
 mod otlp;
 mod release;
 mod report;

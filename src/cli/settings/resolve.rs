@@ -11,7 +11,7 @@ use tracing_subscriber::EnvFilter;
 use super::error::SettingsError;
 use super::flags::Flags;
 use super::source::{Sources, Surroundings};
-use super::{LogFormat, config, misspelt};
+use super::{LogFormat, config};
 
 pub(super) struct Resolver<'a>(pub(super) resolve::Resolver<'a>);
 
@@ -20,9 +20,8 @@ impl<'a> Resolver<'a> {
         flags: &'a Flags,
         surroundings: &'a Surroundings,
     ) -> Result<Resolver<'a>, SettingsError> {
-        let mut from = resolve::Resolver::new(sources(flags, surroundings)?);
-        from.warnings.extend(misspelt::warnings(&from.sources));
-        Ok(Resolver(from))
+        let sources = sources(flags, surroundings)?;
+        Ok(Resolver(resolve::Resolver::new(sources)))
     }
 }
 

@@ -33,8 +33,9 @@ pub struct Resolver<'a> {
 
 impl<'a> Resolver<'a> {
     pub fn new(sources: Sources<'a>) -> Resolver<'a> {
+        let warnings = sources.faults().chain(super::misspelt::warnings(&sources));
         Resolver {
-            warnings: sources.faults().collect(),
+            warnings: warnings.collect(),
             surroundings: sources.surroundings,
             sources,
             report: Report::default(),

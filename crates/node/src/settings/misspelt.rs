@@ -26,9 +26,30 @@ fn nearest(name: &str) -> Option<&'static str> {
         settings
             .copied()
             .chain(["BEAMLINK_CONFIG", "BEAMLINK_ENV_FILE", table::TLS_PASSWORD]);
-    let distances = known.map(|known| (strsim::osa_distance(known, name), known));
-    let (distance, nearest) = distances.min()?;
-    (1..=MISTAKES).contains(&distance).then_some(nearest)
+    let known = Vec::from_iter(known);
+    let within = |mistakes| {
+        let is_near = |known: &&&str| is_near(known.as_bytes(), name.as_bytes(), mistakes);
+        known.iter().find(is_near).copied()
+    };
+    (0..=MISTAKES)
+        .find_map(within)
+        .filter(|known| *known != name)
+}
+
+/// Returns whether adding, removing, replacing or swapping characters `mistakes` times can turn
+/// one name into the other. A crate for this would have to be built by every client.
+fn is_near(one: &[u8], other: &[u8], mistakes: usize) -> bool {
+    let same = one.iter().zip(other).take_while(|(a, b)| a == b).count();
+    let (one, other) = (&one[same..], &other[same..]);
+    let is_swap = matches!((one, other), ([a, b, ..], [c, d, ..]) if (a, b) == (d, c));
+    let mut skips = [(1, 0), (0, 1), (1, 1)]
+        .into_iter()
+        .chain(is_swap.then_some((2, 2)));
+    let is_near_after = |(here, there)| match (one.get(here..), other.get(there..)) {
+        (Some(one), Some(other)) => is_near(one, other, mistakes - 1),
+        _ => false,
+    };
+    one == other || mistakes > 0 && skips.any(is_near_after)
 }
 
 #[cfg(test)]
@@ -39,6 +60,8 @@ mod tests {
     fn a_misspelt_variable_is_almost_one_of_ours() {
         assert_eq!(nearest("BEAMLINK_GOSIP_PORT"), Some("BEAMLINK_GOSSIP_PORT"));
         assert_eq!(nearest("BEAMLINK_COOKEI"), Some("BEAMLINK_COOKIE"));
+        assert_eq!(nearest("BEAMLINK_PEERS"), Some("BEAMLINK_PEER"));
+        assert_eq!(nearest("BEAMLINK_OCOKEI"), Some("BEAMLINK_COOKIE"));
         for name in [
             "BEAMLINK_GOSSIP_PORT",
             "BEAMLINK_ENV_FILE",
