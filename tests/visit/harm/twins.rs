@@ -11,7 +11,7 @@ use crate::visit::ground::{LIMIT, PEER, Target};
 /// The share of a core, in percent, that a node with the extreme `quota` gets.
 const QUOTA: u32 = 15;
 
-/// What `Fixture.Meter.read/0` returns.
+/// What `Fixture.Meter.read/0` returns, and the number of log events.
 #[derive(Debug, Clone, Copy, Default)]
 struct Reading {
     bytes: i64,
@@ -49,7 +49,7 @@ fn settings(options: BeamOptions<'static>) -> BeamOptions<'static> {
 }
 
 fn read(node: &mut BeamNode) -> Result<Reading, AskError> {
-    let figures = node.ask("Fixture.Meter.read()")?;
+    let figures = node.ask("Fixture.Meter.read() ++ [Fixture.Failing.events()]")?;
     let [bytes, peak_bytes, cpu_millis, hold_millis, events] =
         serde_json::from_str(&figures).unwrap();
     Ok(Reading {
