@@ -120,8 +120,11 @@ export_stores() {
     local container node stores store file events before after
     container=$(running_nodes | sed -n 1p)
     node=$(node_of "$container")
-    stores=$(beamlink_at "$container" rpc "$node" \
-        'IO.puts(Enum.join(:khepri_cluster.get_store_ids(), " "))' </dev/null) || return
+    # `get_store_ids` makes khepri forget a store that is joining, so khepri's list is read instead.
+    stores=$(beamlink_at "$container" rpc "$node" '
+        known = :persistent_term.get({:khepri, :store_ids}, nil)
+        stores = if known, do: Map.keys(known), else: :khepri_cluster.get_store_ids()
+        IO.puts(Enum.join(stores, " "))' </dev/null) || return
     read -ra stores <<<"$stores"
     (umask 077 && mkdir -p "$exports/pending") || return
     for store in "${stores[@]}"; do
