@@ -14,6 +14,7 @@ use crate::survey::{Belonging, Examined, Survey, Wants, Wish, judge};
 
 /// Adds the findings about strategies to `found`, which has all others.
 pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
+    let belonging = judge(survey);
     for node in &survey.nodes {
         let wishes = survey.services.get(&node.node).map(|it| &it.wishes);
         // `unexamined.rs` reports a node that did not say.
@@ -24,7 +25,8 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
             .iter()
             .filter(|wish| !is_known || wish.wants != Wants::Nobody)
         {
-            found.extend(broken(node, wish, is_apart(node, wish, survey)));
+            let is_apart = is_apart(node, wish, survey, &belonging);
+            found.extend(broken(node, wish, is_apart));
             let wrong = missing(node, wish)
                 .filter(|_| wish.runs)
                 .filter_map(|name| Some((name.to_string(), wrong_name(node, wish, name, survey)?)));
@@ -73,7 +75,12 @@ fn missing<'a>(node: &'a Examined, wish: &'a Wish) -> impl Iterator<Item = &'a N
 }
 
 /// Returns whether `node` is alone beside another member, and neither looks for the other.
-fn is_apart(node: &Examined, wish: &Wish, survey: &Survey) -> bool {
+fn is_apart(
+    node: &Examined,
+    wish: &Wish,
+    survey: &Survey,
+    belonging: impl Fn(&NodeName) -> Belonging,
+) -> bool {
     let dials = |from: &Examined, to: &Examined| {
         let mut wishes = from.wishes(&survey.services);
         wishes.any(|wish| wish.runs && wish.nodes().contains(&to.node))
@@ -86,7 +93,7 @@ fn is_apart(node: &Examined, wish: &Wish, survey: &Survey) -> bool {
     let mut others = others.filter(|other| other.node != node.node && other.node.is_of_member());
     // Two applications on one host need not form a cluster, unless one has a topology.
     let belongs = |node: &Examined| {
-        wish.wants != Wants::Nobody || matches!(judge(survey)(&node.node), Belonging::Member(_))
+        wish.wants != Wants::Nobody || matches!(belonging(&node.node), Belonging::Member(_))
     };
     let is_member = |other: &Examined| is_beam(other) && belongs(other);
     node.is_alone()

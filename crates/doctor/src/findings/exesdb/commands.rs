@@ -18,8 +18,12 @@ fn atom(name: &str) -> String {
 
 /// khepri waits without a time limit.
 fn rpc(node: &NodeName, code: &str) -> String {
+    rpc_within(60, node, code)
+}
+
+fn rpc_within(seconds: u32, node: &NodeName, code: &str) -> String {
     let (node, code) = (quoted(node.as_str()), quoted(code));
-    format!("beamlink rpc {node} --timeout 60 {code}")
+    format!("beamlink rpc {node} --timeout {seconds} {code}")
 }
 
 /// Registers the running gateway workers of `store` with Swarm again, under the names they had.
@@ -133,8 +137,7 @@ pub(super) fn wait_for_copy(store: &str, node: &NodeName) -> String {
          try do :khepri.fence({}, 60_000) == :ok catch _, _ -> false end end); :ok",
         atom(store)
     );
-    let (node, code) = (quoted(node.as_str()), quoted(&code));
-    format!("beamlink rpc {node} --timeout 600 {code}")
+    rpc_within(600, node, &code)
 }
 
 pub(super) fn wait(node: &NodeName, replicas: usize) -> String {
