@@ -401,7 +401,10 @@ impl Driver {
                     }
                 }
             }
-            Outcome::Looked(node, Ok(())) => self.membership.found(now, &node),
+            Outcome::Looked(node, Ok(())) => match self.address(&node) {
+                PeerAddress::Port(_) => self.membership.found_without_epmd(now, &node),
+                _ => self.membership.found(now, &node),
+            },
             Outcome::Looked(node, Err(refusal)) => self.membership.dial_failed(now, &node, refusal),
             Outcome::Done => {}
             Outcome::Mesh(by, nodes) => {

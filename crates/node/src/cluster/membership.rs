@@ -285,6 +285,15 @@ impl Membership {
         self.trim(now);
     }
 
+    /// Records a lookup of a node whose port is known without EPMD. It succeeds for a dead node,
+    /// too, so that node must not take a slot from those that have shown signs of life.
+    pub(crate) fn found_without_epmd(&mut self, now: Duration, node: &NodeName) {
+        if let Some(record) = self.records.get_mut(node) {
+            record.has_fixed_port = true;
+        }
+        self.found(now, node);
+    }
+
     /// Records that an inbound connection from a peer that claimed to be `node` was refused. The
     /// refusal is reported, but does not affect dialling, because the name was not verified.
     pub fn refused(&mut self, now: Duration, node: &NodeName, refusal: Refusal) {

@@ -92,6 +92,8 @@ pub(super) struct Record {
     search: Search,
     /// Whether a guest that comes and goes does the node no harm.
     robust: bool,
+    /// Whether its port is known without EPMD. A look-up then succeeds without asking its host.
+    pub(super) has_fixed_port: bool,
     /// Why the last connection ended.
     lost: Option<DownReason>,
     /// Whether [`Event::SortsBefore`](super::Event::SortsBefore) was reported.
@@ -133,6 +135,7 @@ impl Record {
             contact: Contact::Untried,
             search: Search::Nothing,
             robust: false,
+            has_fixed_port: false,
             lost: None,
             told_order: false,
             heard: None,
@@ -174,7 +177,8 @@ impl Record {
     }
 
     pub(super) fn queue(&self) -> Queue {
-        let has_signs = self.state.signs().is_some();
+        let is_evidence = |signs: &Signs| !(signs.looked_up && self.has_fixed_port);
+        let has_signs = self.state.signs().is_some_and(is_evidence);
         let is_expected = match self.contact {
             Contact::Untried => has_signs || self.named,
             Contact::Tried => has_signs || self.lost.is_some_and(DownReason::is_renewal),

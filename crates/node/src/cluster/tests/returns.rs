@@ -38,7 +38,8 @@ const SOURCES: [(&str, Source); 4] = [
 #[test]
 fn a_member_that_returns_waits_neither_behind_silent_nodes_nor_for_its_backoff() {
     for (source, tell) in SOURCES {
-        for outage in [3, 20, 120, 1000] {
+        let outages = [3, 20, 120, 1000].into_iter();
+        for (outage, has_epmd) in outages.flat_map(|outage| [(outage, true), (outage, false)]) {
             let mut bench = Bench::new();
             let pods = (0..60).map(|number| format!("pod{number}"));
             meet_and_lose(&mut bench, &Vec::from_iter(pods.chain(["member".into()])));
@@ -51,6 +52,9 @@ fn a_member_that_returns_waits_neither_behind_silent_nodes_nor_for_its_backoff()
                 bench.run(bench.now + Duration::from_millis(100), |bench, action| {
                     let (Action::Dial(name) | Action::Look(name)) = action;
                     match (*name == node("member"), bench.now >= back) {
+                        _ if !has_epmd && matches!(action, Action::Look(_)) => {
+                            bench.membership.found_without_epmd(bench.now, name);
+                        }
                         (true, true) => there(bench, action),
                         (true, false) => absent(bench, action),
                         (false, _) => silent.add(bench, action),
@@ -59,7 +63,7 @@ fn a_member_that_returns_waits_neither_behind_silent_nodes_nor_for_its_backoff()
                 silent.expire(&mut bench);
             }
             let is_up = bench.membership.is_up(&node("member"));
-            assert!(is_up, "{source}, after {outage} s");
+            assert!(is_up, "{source}, after {outage} s, EPMD: {has_epmd}");
         }
     }
 }
