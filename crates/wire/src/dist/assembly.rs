@@ -33,6 +33,23 @@ struct Unfinished {
     bytes: BytesMut,
 }
 
+impl Unfinished {
+    /// Makes room for a fragment of `length` bytes. The buffer doubles, but not beyond the expected
+    /// end of the signal. glibc reuses no block of 32 MiB or more, and the page faults of a new one
+    /// make the reader slower than a BEAM that sends.
+    fn reserve(&mut self, length: usize) {
+        if self.bytes.capacity() - self.bytes.len() >= length {
+            return;
+        }
+        let fragments = usize::try_from(self.next).unwrap_or(usize::MAX);
+        let expected = fragments.saturating_mul(length.max(FRAGMENT_SIZE));
+        // Only a `Vec` grows by an exact amount. These conversions copy nothing.
+        let mut bytes = Vec::from(std::mem::take(&mut self.bytes));
+        bytes.reserve_exact(expected.min(bytes.len()));
+        self.bytes = Bytes::from(bytes).into();
+    }
+}
+
 /// A fragment whose end has not come.
 #[derive(Debug)]
 struct UnderWay {
@@ -118,7 +135,7 @@ impl Assembly {
 
     /// Adds a whole fragment. The signal, if this was its last one.
     pub(super) fn go_on(&mut self, head: Head, part: &[u8]) -> Result<Option<Bytes>, FrameError> {
-        self.add(head, part)?;
+        self.add(head, part, 0)?;
         self.end(head.sequence)
     }
 
@@ -132,7 +149,7 @@ impl Assembly {
         if left < WORTH_A_READ {
             return Ok(false);
         }
-        self.add(head, part)?;
+        self.add(head, part, left)?;
         self.under_way = Some(UnderWay {
             sequence: head.sequence,
             left,
@@ -167,12 +184,13 @@ impl Assembly {
         }
     }
 
-    fn add(&mut self, head: Head, part: &[u8]) -> Result<(), FrameError> {
+    fn add(&mut self, head: Head, part: &[u8], left: usize) -> Result<(), FrameError> {
         hold(&mut self.held, part.len(), self.limits)?;
         let unfinished = self.unfinished.get_mut(&head.sequence);
         let unfinished = unfinished
             .filter(|unfinished| unfinished.next == head.fragment)
             .ok_or_else(|| head.is_wrong())?;
+        unfinished.reserve(part.len().saturating_add(left));
         append(&mut unfinished.bytes, part);
         Ok(())
     }

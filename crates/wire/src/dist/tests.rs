@@ -319,6 +319,28 @@ fn the_rest_of_a_fragment_may_be_received_where_it_belongs() {
     }
 }
 
+/// A buffer that doubled once more would not be reused by glibc.
+#[test]
+fn a_signal_of_a_little_over_16_mib_gets_little_more_room() {
+    let (frame, _) = large(1, (16 << 20) + 100_000);
+    let (length, mut largest) = (frame.len(), 0);
+    let mut decoder = FrameDecoder::new(Framing::Header, FrameLimits::default());
+    for piece in pieces(frame, 1) {
+        let (begin, rest) = piece.split_at(100);
+        let mut buffer = BytesMut::from(begin);
+        assert_eq!(decoder.next(&mut buffer).unwrap(), None);
+        if let Some((bytes, _)) = decoder.missing() {
+            bytes.extend_from_slice(rest);
+            largest = bytes.capacity();
+            decoder.arrived(rest.len()).unwrap();
+        } else {
+            buffer.extend_from_slice(rest);
+        }
+        assert!(decoder.next(&mut buffer).unwrap().is_some());
+    }
+    assert!(largest.abs_diff(length) <= FRAGMENT_SIZE, "{largest}");
+}
+
 #[test]
 fn fragments_out_of_order_end_the_connection() {
     let (frame, _) = large(1, 300_000);
