@@ -155,6 +155,24 @@ impl EventStore {
         node
     }
 
+    /// Starts a gateway of the real ExESDB on `host`, beside the members of
+    /// [`EventStore::start_on`]. Returns `None` with the stand-in.
+    ///
+    /// # Panics
+    /// Panics if it does not start.
+    pub fn real_gateway_on(&self, name: &str, host: &Namespace) -> Option<BeamNode> {
+        let start = self.start_real(&names(&self.members), None)?;
+        let options = BeamOptions {
+            name: format!("{name}@{}", host.host()),
+            ..self.options.clone().on(host)
+        };
+        let mut node = BeamNode::start(options).expect("the node starts");
+        node.value(&start);
+        let count = self.members.len().to_string();
+        node.wait_until("length(Fixture.EventStore.workers())", &count, LIMIT);
+        Some(node)
+    }
+
     /// Returns whether the nodes run the real ExESDB.
     pub fn is_real(&self) -> bool {
         self.real.is_some()

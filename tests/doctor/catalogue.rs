@@ -172,6 +172,23 @@ fn name_server(network: &Network) -> Program {
     server
 }
 
+/// Adds a node to the two members and the page, and stops it while `doctor --watch` runs.
+fn scale_down(network: &Network, observers: &Observers<'_>) {
+    let name = format!("extra@{}", network.address(1));
+    let mut extra = BeamNode::start(network.named(&name, 1)).unwrap();
+    extra.value(&format!("true = Node.connect(:{:?})", observers.node));
+    let watch = Program::start(
+        Path::new(env!("CARGO_BIN_EXE_beamlink")),
+        network.hosts.last(),
+        &["doctor", &observers.node, "--watch", "--listen", "0.1"],
+        &[("RELEASE_COOKIE", COOKIE)],
+    );
+    watch.wait_line(LONG_LIMIT, |line| line.contains("4 of 4"));
+    extra.value(":init.stop()");
+    watch.wait_line(LONG_LIMIT, |line| line.contains("3 of 3"));
+    assert!(!watch.output().contains("FAULT"), "{}", watch.output());
+}
+
 #[test]
 #[ignore = "system"]
 fn no_fault_is_found_in_a_cluster_that_works() {
@@ -211,6 +228,7 @@ fn no_fault_is_found_in_a_cluster_that_works() {
             }
             observers.find_no_fault(title, 2, "0.1", &hints);
         }
+        scale_down(&network, &observers);
         set_up(r#"start(Strategy.Gossip, multicast_addr: "233.252.1.32", broadcast_only: false)"#);
         observers.find_no_fault("Gossip", 2, "4.7", &[]);
         set_up(HEARTBEATS);

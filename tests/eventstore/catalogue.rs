@@ -47,6 +47,10 @@ fn a_name_that_sorts_before_those_of_a_store_is_no_fault() {
         observers.find_no_fault("two replicas", 2, "4.7", &[]);
         let _application = application(&network);
         observers.find_no_fault("two replicas and an application", 3, "4.7", &[]);
+        let gateway = store.real_gateway_on("admin", &network.hosts[1]);
+        if gateway.is_some() {
+            observers.find_no_fault("two replicas and a gateway", 4, "4.7", &[]);
+        }
 
         // A member that has come back from a crash looks whole until its timer fires.
         store.members[1].value("Fixture.EventStore.pretend_first_join_is_due()");
