@@ -7,8 +7,8 @@ use crate::survey::{Difference, Examined};
 /// Returns the finding that another cluster is there.
 pub(super) fn finding(strangers: &[(Examined, Difference)]) -> Option<Finding> {
     let nodes = Vec::from_iter(strangers.iter().map(|(node, _)| node));
-    let refusing = nodes.iter().filter(|it| it.facts.is_none());
-    let seen = match Vec::from_iter(refusing.map(|it| it.node.as_str())).as_slice() {
+    let refusing = nodes.iter().filter(|node| node.facts.is_none());
+    let seen = match Vec::from_iter(refusing.map(|node| node.node.as_str())).as_slice() {
         _ if nodes.is_empty() => return None,
         [] => "no member lists or wants these nodes".to_owned(),
         some => format!(

@@ -16,7 +16,10 @@ use crate::survey::{Belonging, Examined, Survey, Wants, Wish, judge};
 pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     let belonging = judge(survey);
     for node in &survey.nodes {
-        let wishes = survey.services.get(&node.node).map(|it| &it.wishes);
+        let wishes = survey
+            .services
+            .get(&node.node)
+            .map(|services| &services.wishes);
         // `unexamined.rs` reports a node that did not say.
         let Some(Ok(wishes)) = wishes else { continue };
         // `not-gossiping` says the same, and knows the topology that the node lacks.
@@ -31,33 +34,39 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
                 .filter(|_| wish.runs)
                 .filter_map(|name| Some((name.to_string(), wrong_name(node, wish, name, survey)?)));
             let (names, wrong): (Vec<_>, Vec<_>) = wrong.unzip();
-            let is_about_them = |it: &Finding| {
-                let about = nodes(it);
+            let is_about_them = |finding: &Finding| {
+                let about = nodes(finding);
                 let is_dialled =
                     |(key, name): &(String, String)| key == "node" && names.contains(name);
                 !about.is_empty() && about.iter().all(|name| names.contains(name))
-                    || it.evidence.len() == 1 && it.evidence.iter().any(is_dialled)
+                    || finding.evidence.len() == 1 && finding.evidence.iter().any(is_dialled)
             };
-            found.retain(|it| !is_about_them(it));
+            found.retain(|finding| !is_about_them(finding));
             found.extend(wrong.into_iter().next());
         }
     }
-    for finding in found.iter_mut().filter(|it| is_cause(it)) {
+    for finding in found.iter_mut().filter(|finding| is_cause(finding)) {
         let about = nodes(finding);
         let wanting = survey.nodes.iter().find_map(|node| {
             let is_it = |name: &NodeName| about.contains(&name.to_string());
             let mut wishes = node.wishes(&survey.services);
             Some((node, wishes.find(|wish| missing(node, wish).any(is_it))?))
         });
-        if let Some((node, wish)) = wanting.filter(|it| !about.contains(&it.0.node.to_string())) {
+        if let Some((node, wish)) =
+            wanting.filter(|(node, _)| !about.contains(&node.node.to_string()))
+        {
             let by = format!("{}, by its {wish}", node.node);
             finding.evidence.push(("wanted by".to_owned(), by));
         }
     }
     let has_cause = found.iter().any(is_cause);
     found.extend(never_retrying(survey, has_cause));
-    if !survey.is_from_inside && !found.iter().any(|it| it.severity == Severity::Fault) {
-        found.extend(survey.nodes.iter().filter_map(|it| alone(it, survey)));
+    if !survey.is_from_inside
+        && !found
+            .iter()
+            .any(|finding| finding.severity == Severity::Fault)
+    {
+        found.extend(survey.nodes.iter().filter_map(|node| alone(node, survey)));
     }
 }
 
@@ -70,8 +79,8 @@ fn is_cause(finding: &Finding) -> bool {
 /// is connected without being listed.
 fn missing<'a>(node: &'a Examined, wish: &'a Wish) -> impl Iterator<Item = &'a NodeName> {
     let others = wish.nodes().iter().filter(|name| **name != node.node);
-    let connected = || node.facts.iter().flat_map(|it| &it.connections);
-    others.filter(move |name| !node.lists(name) && connected().all(|it| it.0 != **name))
+    let connected = || node.facts.iter().flat_map(|facts| &facts.connections);
+    others.filter(move |name| !node.lists(name) && connected().all(|(peer, ..)| peer != *name))
 }
 
 /// Returns whether `node` is alone beside another member, and neither looks for the other.
@@ -181,7 +190,7 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
 
 /// Finds out whether the strategy dials `name`, although no node can be reached by that name.
 fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) -> Option<Finding> {
-    let target = survey.nodes.iter().find(|it| it.node == *name)?;
+    let target = survey.nodes.iter().find(|other| other.node == *name)?;
     let (own, facts) = (&node.node, node.facts.as_ref()?);
     if target.is_connected() {
         return None;
@@ -189,7 +198,7 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
     let registered = survey.registered_instead.get(name);
     let has_namesake = match target.real_name() {
         Some(real) => real.name() == own.name() && real.host() == name.host(),
-        None => registered.is_some_and(|all| all.iter().any(|it| it == own.name())),
+        None => registered.is_some_and(|all| all.iter().any(|alive| alive == own.name())),
     };
     let address = name.host().parse::<IpAddr>().ok();
     let proto_dist = match (facts.has_family_of(name), facts.uses_ipv6()) {
@@ -232,15 +241,16 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
 
 /// Finds the nodes that dial only when they start. That is a fault if it alone keeps two apart.
 fn never_retrying(survey: &Survey, has_cause: bool) -> Option<Finding> {
-    let wishes = |node: &Examined| node.wishes(&survey.services).filter(|it| it.runs);
+    let wishes = |node: &Examined| node.wishes(&survey.services).filter(|wish| wish.runs);
     let once = survey.nodes.iter().filter_map(|node| {
-        let has_others = |it: &&Wish| it.nodes().iter().any(|name| *name != node.node);
-        let never = !node.gossips() && wishes(node).all(|it| !it.retries);
+        let has_others = |wish: &&Wish| wish.nodes().iter().any(|name| *name != node.node);
+        let never = !node.gossips() && wishes(node).all(|wish| !wish.retries);
         Some((node, wishes(node).find(has_others).filter(|_| never)?))
     });
     let once: Vec<(&Examined, &Wish)> = once.collect();
-    let answers =
-        |name: &&NodeName| (survey.nodes.iter()).any(|it| it.node == **name && it.facts.is_some());
+    let answers = |name: &&NodeName| {
+        (survey.nodes.iter()).any(|other| other.node == **name && other.facts.is_some())
+    };
     let mut apart = once.iter().filter(|_| !has_cause);
     let apart = apart.find_map(|(node, wish)| Some((node, missing(node, wish).find(answers)?)));
     let (_, wish) = once.first()?;
