@@ -162,6 +162,7 @@ impl Probe {
     /// Fails if the node is not a BEAM or is not connected, if its process table has fewer than
     /// nine free slots, or if it has room for fewer than 3,000 atoms.
     pub async fn start(runtime: &Runtime, node: &NodeName) -> Result<Probe, ProbeError> {
+        let node = &runtime.name_after_reconnecting(node).await;
         let (job, stall) = tokio::select! {
             job = start_job(runtime, node) => (Some(job?), None),
             stall = stall::watch(runtime, node) => (None, Some(stall)),

@@ -190,18 +190,17 @@ fn a_visitor_starts_before_its_node_and_follows_it_with_all_that_it_offers() {
         for name in ["late@localhost", "late@127.0.0.1"] {
             let beam = ground.another(name, COOKIE);
             pause();
+            if name == "late@127.0.0.1" {
+                let probe = ground.run(Probe::start(app.runtime(), app.peer()));
+                assert!(probe.is_ok(), "{probe:?}");
+            }
             let evaluated = ground.run(app.eval_erlang("node()").run()).unwrap();
             assert_eq!(evaluated.value.as_atom(), Some(name));
             assert_eq!((app.peer().as_str(), app.name()), (name, &own_name));
             assert_eq!(app.route().node.as_str(), name);
-            assert_eq!(app.take_down_reason(), None);
-
-            assert!(runtime.disconnect(app.peer()));
-            let probe = ground.run(Probe::start(app.runtime(), app.peer()));
-            assert!(probe.is_ok(), "{probe:?}");
+            assert_eq!(app.take_down_reason().is_some(), name == "late@127.0.0.1");
             beam.kill9();
             ground.until(|| runtime.peers().len(), 0);
-            assert!(app.take_down_reason().is_some());
             assert!(runtime.is_alive(&pid));
         }
     });
@@ -215,6 +214,26 @@ fn a_visitor_that_allows_its_node_to_be_down_refuses_a_wrong_cookie_or_name() {
             assert!(!error.is_transient(), "{error}");
         }
         ground.expect("Fixture.Log.clear()", ":ok");
+    });
+}
+
+/// A BEAM that is dialling a node whose name sorts before its own refuses that node's dial.
+#[test]
+fn a_visitor_reconnects_while_its_node_keeps_sending_to_it() {
+    with_each(|ground| {
+        let mut shop = ground.another("shop@localhost", COOKIE);
+        let app = beamlink::connect("shop@localhost").epmd_port(ground.epmd.port());
+        let app = ground.run(app.reconnect().into_future()).unwrap();
+        let app = app.timeout(LIMIT);
+        let send = format!("fn _ -> send({{:nobody, :{}}}, :hello) end", app.name());
+        shop.value(&format!(
+            "spawn(fn -> Enum.each(Stream.interval(1), {send}) end)"
+        ));
+        for _ in 0..20 {
+            assert!(app.runtime().disconnect(app.peer()));
+            let sum = app.apply::<i64>("erlang", "+", (1, 2));
+            assert_eq!(ground.run(sum.into_future()), Ok(3));
+        }
     });
 }
 

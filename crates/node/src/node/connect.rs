@@ -11,7 +11,8 @@ use beamlink_wire::via::Via;
 use futures_util::future::{BoxFuture, FutureExt as _};
 
 use super::visitor::Visitor;
-use crate::runtime::{ConnectError, Route, ask_name_by, host_addresses};
+use crate::dist::HandshakeError;
+use crate::runtime::{Claim, ConnectError, DialError, Route, ask_name_by, host_addresses};
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 
@@ -123,34 +124,47 @@ impl Connect {
     /// Lets the visitor [reconnect](Connect::reconnect), and start while its node is down, so that
     /// a service can start before the node.
     ///
-    /// If the first attempt fails with a [transient](crate::Error::is_transient) error, that is
-    /// logged, and the next call tries again. Other errors, such as a wrong cookie, are returned.
+    /// The first attempt is awaited. If it fails with a [transient](crate::Error::is_transient)
+    /// error, that is logged, and the next call tries again. Other errors, such as a wrong cookie,
+    /// are returned.
+    ///
+    /// Write a long node name in full. Otherwise the visitor's own name is short, and the node logs
+    /// an error whenever it sends to the visitor between two connections.
     pub fn allow_down(mut self) -> Connect {
         self.allows_down = true;
         self.reconnect()
     }
 
     async fn connect_lasting(self) -> Result<Visitor, ConnectError> {
-        let again = self.clone();
-        let find_route = Box::new(move || again.clone().find_route().boxed());
         // Unless the node may be down, a cookie that is missing is the user's mistake.
         let first = Connect {
             reconnects: self.allows_down,
             ..self.clone()
         };
-        match first.find_route().await {
-            Ok(route) => {
-                let visitor = Visitor::reconnecting(route, find_route)?;
-                if let Err(error) = visitor.connect_first().await {
-                    self.tolerate(error.into())?;
-                }
-                Ok(visitor)
-            }
+        let route = match first.find_route().await {
+            Ok(route) => route,
             Err(error) => {
                 self.tolerate(error)?;
-                Visitor::reconnecting(self.written_route()?, find_route)
+                return self.lasting_visitor(self.written_route()?, Claim::lasting());
             }
+        };
+        let mut visitor = self.lasting_visitor(route.clone(), Claim::lasting())?;
+        let mut connected = visitor.connect_first().await;
+        if let Err(DialError::Handshake(failure)) = &connected
+            && matches!(failure.error, HandshakeError::Alive | HandshakeError::Nok)
+        {
+            // Our previous run has the name, or a clone of this machine.
+            visitor = self.lasting_visitor(route, Claim::random())?;
+            connected = visitor.connect_first().await;
         }
+        connected.or_else(|error| self.tolerate(error.into()))?;
+        Ok(visitor)
+    }
+
+    fn lasting_visitor(&self, route: Route, claim: (u64, Claim)) -> Result<Visitor, ConnectError> {
+        let connect = self.clone();
+        let find_route = Box::new(move || connect.clone().find_route().boxed());
+        Visitor::reconnecting(route, claim, find_route)
     }
 
     /// Returns `error`, unless it only means that the node is down, and that is allowed.
@@ -213,7 +227,9 @@ impl Connect {
                 let (first, second) = match host.cookies(&plan, default) {
                     // The cookie was found in the running node, and comes back with it.
                     Err(_) if self.reconnects && plan.model.is_none() => {
-                        return Err(ConnectError::NoNode(plan.peer.node.host().to_owned()));
+                        let host = plan.peer.node.host();
+                        let place = format!("{host}: without one, a cookie must be set");
+                        return Err(ConnectError::NoNode(place));
                     }
                     cookies => cookies.map_err(invalid)?,
                 };

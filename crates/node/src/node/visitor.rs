@@ -13,8 +13,8 @@ use tokio::task::JoinHandle;
 use crate::dist::Flags;
 use crate::otp::gen_server;
 use crate::runtime::{
-    ConnectError, DialError, DownReason, FindRoute, Item, PeerAddress, PeerEvent, Route, Runtime,
-    Visited,
+    Claim, ConnectError, DialError, DownReason, FindRoute, IfAlive, Item, PeerAddress, PeerEvent,
+    Route, Runtime, Visited,
 };
 use crate::term::Term;
 use crate::tls::Tls;
@@ -154,12 +154,13 @@ impl Visitor {
     }
 
     /// Starts a visitor that connects on demand, by the route that `find_route` finds then. Until
-    /// it has done so, `route` describes its peer.
+    /// it has done so, `route` describes its peer. `claim` gives the number in its name.
     pub(super) fn reconnecting(
         route: Route,
+        claim: (u64, Claim),
         find_route: FindRoute,
     ) -> Result<Visitor, ConnectError> {
-        let started = Runtime::start_lasting_visit(&route);
+        let started = Runtime::start_lasting_visit(&route, claim);
         let (runtime, events) =
             started.map_err(|error| ConnectError::Settings(error.to_string()))?;
         let visitor = Visitor::new(runtime, events, route);
@@ -170,7 +171,8 @@ impl Visitor {
 
     /// Makes the first connection of a visitor that reconnects, by the route that it was given.
     pub(super) async fn connect_first(&self) -> Result<(), DialError> {
-        let route = self.runtime().visit_again(self.route().clone()).await?;
+        let route = self.route().clone();
+        let route = self.runtime().visit_again(route, IfAlive::GiveUp).await?;
         self.shared.visited.connected(self.runtime(), route);
         Ok(())
     }
@@ -206,15 +208,15 @@ impl Visitor {
     }
 
     /// Returns the name of the node at the other end of the newest connection. Before
-    /// [the first](super::Connect::allow_down), it is the name that you gave.
+    /// [the first](super::Connect::allow_down), it is the name that you gave, or `nonode` for `.`.
     pub fn peer(&self) -> &NodeName {
-        &self.shared.visited.newest().peer
+        self.shared.visited.peer.get()
     }
 
     /// Returns the route by which the peer was reached. Use [`Route::to`] to derive a route to
     /// another node of the same cluster.
     pub fn route(&self) -> &Route {
-        &self.shared.visited.newest().route
+        self.shared.visited.route.get()
     }
 
     /// Returns the [`Runtime`] that manages the visitor's processes and its connection.
@@ -238,8 +240,8 @@ impl Visitor {
         self.runtime().close(limit).await && is_connected && is_first
     }
 
-    /// Takes the reason why the connection was closed. Returns `None` if the connection is still
-    /// open, or if the reason was already taken.
+    /// Takes the reason why a connection was last closed. Returns `None` if none was, or if the
+    /// reason was already taken.
     pub fn take_down_reason(&self) -> Option<DownReason> {
         self.shared.visited.take_down_reason()
     }

@@ -39,6 +39,7 @@ pub use connect_error::ConnectError;
 pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
 #[cfg(test)]
 pub(crate) use peers::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
+pub(crate) use peers::{Claim, FindRoute, IfAlive, Visited, ask_name, ask_name_by};
 #[doc(hidden)]
 pub use peers::{
     ConnectionTable, Stream, When, ask_epmd, connect_tcp, host_addresses, reach, resolve,
@@ -46,7 +47,6 @@ pub use peers::{
 pub use peers::{
     DialError, DownReason, HandshakeFailure, Listener, PeerAddress, PeerInfo, Route, VisitSettings,
 };
-pub(crate) use peers::{FindRoute, Visited, ask_name, ask_name_by};
 pub use processes::{
     AliasMode, Body, CallEnd, Caller, Destination, Exit, Item, MailboxLimit, NameError, NodeKinds,
     Overflow, Process, ProcessHandle, Received, SendError, SpawnOptions, Timer,
@@ -66,7 +66,7 @@ use crate::throttle::log_throttled;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 use cookies::Cookies;
-use peers::{Challenges, Claim, Connection, Reconnector, ticker};
+use peers::{Challenges, Connection, Reconnector, ticker};
 use processes::{Budget, Entry, Handles, Lifecycle, Names, shrink};
 use shared::Shared;
 pub(crate) use shared::{Held, Shareable};

@@ -24,6 +24,7 @@ mod table;
 pub(super) mod ticker;
 mod visit;
 mod visit_name;
+mod visited;
 mod watchdog;
 
 pub use accept::Listener;
@@ -36,12 +37,14 @@ pub use dial::{ask_epmd, connect_tcp, host_addresses, reach, resolve};
 pub use handshake_io::HandshakeFailure;
 pub(super) use outbox::Refused;
 pub use outbox::When;
+pub(crate) use reconnect::FindRoute;
 pub(super) use reconnect::Reconnector;
-pub(crate) use reconnect::{FindRoute, Visited};
 pub use route::Route;
 pub use stream::Stream;
 pub use table::ConnectionTable;
 #[cfg(test)]
 pub(crate) use table::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
+pub(crate) use visit::IfAlive;
 pub use visit::VisitSettings;
-pub(super) use visit_name::Claim;
+pub(crate) use visit_name::Claim;
+pub(crate) use visited::Visited;

@@ -1,111 +1,25 @@
-//! The peer of a visit, and how a visit that outlives its connections gets the next one.
+//! Gives a visit that outlives its connections the next one, when something is to be sent.
 
 use std::pin::Pin;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
-use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::{DialError, DownReason, Route};
+use super::{DialError, IfAlive, Route, Visited};
 use crate::NodeName;
 use crate::lock::Lock;
-use crate::runtime::{ConnectError, Connector, PeerEvent, Runtime};
+use crate::runtime::{ConnectError, Connector, Runtime};
 use crate::throttle::log_throttled;
 
 /// The pause between two attempts. A node logs each one with a wrong cookie.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The node at which a visit is.
-pub(crate) struct Visited {
-    first: Reached,
-    events: Mutex<UnboundedReceiver<PeerEvent>>,
-    connections: AtomicUsize,
-}
-
-/// A name of the peer, and the route to it. Callers borrow both for as long as the visit lasts, so
-/// another name or cookie does not replace them, but is appended.
-pub(crate) struct Reached {
-    pub(crate) peer: NodeName,
-    pub(crate) route: Route,
-    next: OnceLock<Box<Reached>>,
-}
-
-impl Visited {
-    /// Describes the peer of `runtime`, or the node of `route` if there is no connection yet.
-    pub(crate) fn new(
-        runtime: &Runtime,
-        events: UnboundedReceiver<PeerEvent>,
-        route: Route,
-    ) -> Visited {
-        let peer = runtime.any_peer();
-        Visited {
-            connections: AtomicUsize::new(peer.iter().count()),
-            first: Reached::new(peer, route),
-            events: Mutex::new(events),
-        }
-    }
-
-    pub(crate) fn newest(&self) -> &Reached {
-        let mut reached = &self.first;
-        while let Some(next) = reached.next.get() {
-            reached = next;
-        }
-        reached
-    }
-
-    /// Returns how many connections there have been.
-    pub(crate) fn connections(&self) -> usize {
-        self.connections.load(Ordering::Relaxed)
-    }
-
-    /// Takes the reason why the newest connection has ended.
-    pub(crate) fn take_down_reason(&self) -> Option<DownReason> {
-        let mut events = self.events.lock().unpoisoned();
-        match std::iter::from_fn(|| events.try_recv().ok()).last()? {
-            PeerEvent::Down { reason, .. } => Some(reason),
-            _ => None,
-        }
-    }
-
-    /// Notes that `runtime` has connected by `route`.
-    pub(crate) fn connected(&self, runtime: &Runtime, route: Route) {
-        self.connections.fetch_add(1, Ordering::Relaxed);
-        // The events would pile up in a program that never asks for the reason.
-        self.take_down_reason();
-        let (old, new) = (self.newest(), Reached::new(runtime.any_peer(), route));
-        if new.peer != old.peer || new.route.cookie != old.route.cookie || self.connections() == 1 {
-            let _ = old.next.set(Box::new(new));
-        }
-    }
-}
-
-impl Reached {
-    fn new(peer: Option<NodeName>, route: Route) -> Reached {
-        Reached {
-            peer: peer.unwrap_or_else(|| route.node.clone()),
-            route,
-            next: OnceLock::new(),
-        }
-    }
-}
-
-impl Drop for Visited {
-    /// Drops the list in a loop, because a long one would overflow the stack.
-    fn drop(&mut self) {
-        let mut next = self.first.next.take();
-        while let Some(mut reached) = next {
-            next = reached.next.take();
-        }
-    }
-}
-
 /// Finds the route to the node anew.
 pub(crate) type FindRoute =
     Box<dyn Fn() -> BoxFuture<'static, Result<Route, ConnectError>> + Send + Sync>;
 
-/// Connects a visit again when something is to be sent.
+/// Makes the connections of a lasting visit.
 pub(in crate::runtime) struct Reconnector {
     visited: Arc<Visited>,
     find_route: FindRoute,
@@ -155,7 +69,17 @@ impl Runtime {
         let _ = self.reconnect(&mut peer, limit).await;
     }
 
-    fn any_peer(&self) -> Option<NodeName> {
+    /// Reconnects if `node` is the peer of a visit that does so, and returns its name afterwards.
+    #[doc(hidden)]
+    pub async fn name_after_reconnecting(&self, node: &NodeName) -> NodeName {
+        let (mut name, reconnector) = (node.clone(), self.0.reconnector.get());
+        if reconnector.is_some_and(|reconnector| reconnector.visited.peer.get() == node) {
+            let _ = self.reconnect(&mut name, self.settings().setup_time).await;
+        }
+        name
+    }
+
+    pub(super) fn any_peer(&self) -> Option<NodeName> {
         let peers = self.0.peers.read().unpoisoned();
         Some(peers.values().next()?.info().name.clone())
     }
@@ -176,7 +100,7 @@ impl Reconnector {
             if let Some((_, error)) = failure.as_ref().filter(|(at, _)| at.elapsed() < PAUSE) {
                 return Err(error.clone());
             }
-            let peer = self.visited.newest().peer.clone();
+            let peer = self.visited.peer.get().clone();
             let stopped = DialError::Stopped { peer: peer.clone() };
             let attempt = tokio::spawn(async move {
                 let result = self.dial(&runtime, &peer).await;
@@ -195,10 +119,11 @@ impl Reconnector {
         let route = (self.find_route)().await?;
         // `.` may stand for another application now.
         if self.visited.connections() > 0 && route.node.name() != old.name() {
-            let found = format!("the host of {old}: only {} runs", route.node);
+            let found = format!("{} under the name {}", old.host(), old.name());
+            let found = format!("{found}: {} runs there", route.node);
             return Err(ConnectError::NoNode(found));
         }
-        let route = runtime.visit_again(route).await?;
+        let route = runtime.visit_again(route, IfAlive::Replace).await?;
         self.visited.connected(runtime, route);
         Ok(())
     }

@@ -20,7 +20,7 @@ use crate::dist::{Connected, Flags, HandshakeError, Initiator, Local};
 use crate::runtime::{PeerEvent, Runtime, RuntimeSettings};
 use crate::{Cookie, NodeName, NodeNameError};
 
-/// The time between two searches for a free name.
+/// The time between two attempts under a name that the peer has refused for now.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The settings for [`Runtime::visit`], which connects to one peer as a hidden node.
@@ -127,32 +127,54 @@ impl Runtime {
     /// Starts a lasting visit to the node of `route`, without connecting to it.
     pub(crate) fn start_lasting_visit(
         route: &Route,
+        (number, claim): (u64, Claim),
     ) -> Result<(Runtime, UnboundedReceiver<PeerEvent>), NodeNameError> {
-        let (number, claim) = Claim::lasting();
         let name = NodeName::new(&format!("remsh{number}@{}", route.node.host()))?;
         Ok(Runtime::start_visit(route, name, new_creation(), claim))
     }
 
     /// Connects a lasting visit, and returns `route` with the cookie that the peer has accepted.
-    pub(crate) async fn visit_again(&self, route: Route) -> Result<Route, DialError> {
+    pub(crate) async fn visit_again(
+        &self,
+        route: Route,
+        if_alive: IfAlive,
+    ) -> Result<Route, DialError> {
         let connect = |route: Route| async move {
-            let (stream, address) = route.open().await?;
-            let visit = Visit {
-                route: &route,
-                address,
-                host: self.name().host().to_owned(),
-                challenges: &self.0.common.challenges,
-            };
-            let wire = Wire::new(stream, route.setup_time);
-            let (name, creation) = (self.name().clone(), self.settings().creation);
-            let shaken = visit.shake_hands_as(name, creation, wire, IfAlive::Replace);
-            let (connected, wire) = shaken.await.map_err(|error| visit.failed(error))?;
-            match self.adopt(connected, wire, address) {
-                true => Ok(route),
-                false => Err(DialError::Stopped { peer: route.node }),
+            let begin = Instant::now();
+            loop {
+                match self.dial_visited(&route, if_alive).await {
+                    // The peer is dialling us, because one of its processes sends to one of ours.
+                    // That fails soon, because a visit has no listener.
+                    Err(DialError::Handshake(failure))
+                        if failure.error == HandshakeError::Nok
+                            && begin.elapsed() < route.setup_time =>
+                    {
+                        tokio::time::sleep(rand::random_range(Duration::ZERO..PAUSE)).await;
+                    }
+                    result => return result.map(|()| route),
+                }
             }
         };
         route.with_either_cookie(connect).await
+    }
+
+    async fn dial_visited(&self, route: &Route, if_alive: IfAlive) -> Result<(), DialError> {
+        let (stream, address) = route.open().await?;
+        let visit = Visit {
+            route,
+            address,
+            host: self.name().host().to_owned(),
+            challenges: &self.0.common.challenges,
+        };
+        let wire = Wire::new(stream, route.setup_time);
+        let (name, creation) = (self.name().clone(), self.settings().creation);
+        let shaken = visit.shake_hands_as(name, creation, wire, if_alive).await;
+        let (connected, wire) = shaken.map_err(|error| visit.failed(error))?;
+        let peer = connected.peer.clone();
+        match self.adopt(connected, wire, address) {
+            true => Ok(()),
+            false => Err(DialError::Stopped { peer }),
+        }
     }
 
     fn start_visit(
@@ -213,10 +235,10 @@ fn new_creation() -> u32 {
 
 /// What to do if the peer has a connection under our name.
 #[derive(Clone, Copy, PartialEq)]
-enum IfAlive {
-    /// It is that of another visit.
+pub(crate) enum IfAlive {
+    /// It may be that of another visit.
     GiveUp,
-    /// It can only be an earlier one of ours, whose end the peer has not noticed.
+    /// It is taken for an earlier one of ours, whose end the peer has not noticed.
     Replace,
 }
 

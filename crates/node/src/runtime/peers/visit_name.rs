@@ -47,20 +47,26 @@ impl Claim {
         }
     }
 
-    /// Claims a number that no other visit has, on any machine and at any peer.
+    /// Claims a number that no other visit has, unless its machine is a running clone of this one.
     ///
     /// A program that restarts gets the same number again, so that a crash loop does not fill the
     /// peer's atom table. Without a lock, only a random number is safe.
-    pub(super) fn lasting() -> (u64, Claim) {
+    pub(crate) fn lasting() -> (u64, Claim) {
         let is_taken = |error: &io::Error| error.kind() == io::ErrorKind::AddrInUse;
         let locked = lock::scope().and_then(|scope| {
             let mut locks = (0..=u16::MAX).map(|slot| (slot, lock::take(hash(&scope), slot)));
             let (slot, lock) = locks.find(|(_, lock)| !lock.as_ref().is_err_and(is_taken))?;
             Some((hash((scope, slot)), lock.ok()?))
         });
-        let (number, lock) = locked.unzip();
-        let number = number.unwrap_or_else(rand::random);
-        (LASTING + number % LASTING, Claim { _lock: lock })
+        locked.map_or_else(Claim::random, |(number, lock)| {
+            (LASTING + number % LASTING, Claim { _lock: Some(lock) })
+        })
+    }
+
+    /// Returns a random number for a lasting visit. It needs no lock.
+    pub(crate) fn random() -> (u64, Claim) {
+        let number = rand::random_range(LASTING..2 * LASTING);
+        (number, Claim { _lock: None })
     }
 }
 
