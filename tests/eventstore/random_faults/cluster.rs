@@ -27,10 +27,10 @@ pub(super) enum Fault {
     Sigkill,
     Pause,
     Partition,
-    /// The leadership moves to a follower, and the processes that serve clients there are killed.
+    /// The leadership moves twice, and the processes that serve clients on the leader are killed.
     Crashes,
     /// No write is committed for longer than the clients wait, and then all of them are. This makes
-    /// sure that each run has appends with an unknown outcome.
+    /// sure that each run has appends with an unknown outcome. Before that, some answers get lost.
     SlowLog,
     FullDisk,
     /// A restart, after which the member can only catch up from a snapshot.
@@ -115,6 +115,10 @@ impl<'a> Cluster<'a> {
                 minority.for_each(|host| host.set_apart(false));
             }
             Fault::Crashes => {
+                // One of two changes comes while a `tail` follows, and not between two of its runs.
+                let third = (0..count).find(|other| *other != at && Some(*other) != leader);
+                self.wait(third.unwrap(), "take_over()");
+                sleep(Duration::from_secs(TIMEOUT / 2));
                 self.wait(at, "take_over()");
                 self.wait(at, "kill_requests() > 0");
                 self.ask(
@@ -123,6 +127,7 @@ impl<'a> Cluster<'a> {
                 );
             }
             Fault::SlowLog => {
+                self.lose_answers(leader.unwrap_or(0));
                 (0..count).for_each(|at| drop(self.ask(at, ":sys.suspend(log())")));
                 sleep(time);
                 (0..count).for_each(|at| drop(self.ask(at, ":sys.resume(log())")));
@@ -130,6 +135,20 @@ impl<'a> Cluster<'a> {
             Fault::FullDisk => self.fill_disk(at, GRACE / 2 + time),
         }
         self.clients.history.note("the fault is over".to_owned());
+    }
+
+    /// Lets the store commit appends whose requests have just been killed, so that the clients must
+    /// find out what became of them.
+    fn lose_answers(&mut self, leader: usize) {
+        let members = (0..self.count()).map(|at| self.clients.member(at));
+        let members = Vec::from_iter(members).join(" ");
+        let logs = format!("for(node <- ~w({members})a, do: {{:ra_khepri_log_wal, node}})");
+        for _ in 0..2 {
+            let suspend = format!("Enum.each({logs}, &:sys.suspend/1); Process.sleep(2000)");
+            let resume = format!("kill_requests(); Enum.each({logs}, &:sys.resume/1)");
+            self.ask(leader, &format!("{suspend}; {resume}"));
+            sleep(Duration::from_secs(1));
+        }
     }
 
     /// Fills a disk until the doctor has named it, and then for `time` or until the store stops.
