@@ -46,7 +46,7 @@ pub(super) struct Attempt {
 /// Why we believe that the node belongs to the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Trust {
-    /// We do not: anybody can send a heartbeat.
+    /// Nothing vouches for it: anybody can send a heartbeat.
     None,
     /// A connected peer knows the node.
     Known,
@@ -177,7 +177,9 @@ impl Record {
     }
 
     pub(super) fn queue(&self) -> Queue {
-        let is_evidence = |signs: &Signs| !(signs.looked_up && self.has_fixed_port);
+        // A look-up that has asked nobody counts only if the node is given or listed, too.
+        let look_ups_count = !self.has_fixed_port || self.is_wanted_always();
+        let is_evidence = |signs: &Signs| look_ups_count || !signs.looked_up;
         let has_signs = self.state.signs().is_some_and(is_evidence);
         let is_expected = match self.contact {
             Contact::Untried => has_signs || self.named,
@@ -309,10 +311,11 @@ impl Record {
         })
     }
 
-    /// Notes a sign of life. It makes the node due if it comes after the node's grace and backoff, and only for a
-    /// moment: a node that was seen a while ago may have crashed since, and be booting again. EPMD knows
-    /// a node from the start of its boot, so being `found` continues only a sign that came
-    /// shortly before.
+    /// Notes a sign of life. The node becomes due once signs have continued for its grace, and its
+    /// backoff is over. It is due only for a moment, because it may crash and boot again.
+    ///
+    /// `found` says that the sign is a look-up. EPMD lists a node that is still booting, so a
+    /// look-up continues only a recent sign.
     pub(super) fn sight(
         &mut self,
         now: Duration,
@@ -578,7 +581,7 @@ impl Record {
         self.robust
     }
 
-    /// Whether its last link was not the first that died young.
+    /// Returns whether at least two connections in a row were short.
     pub(super) fn has_flapped(&self) -> bool {
         self.flaps.attempts() > 1
     }

@@ -69,6 +69,31 @@ fn a_member_that_returns_waits_neither_behind_silent_nodes_nor_for_its_backoff()
 }
 
 #[test]
+fn without_epmd_a_new_pod_does_not_wait_behind_silent_pods_that_are_still_listed() {
+    let (mut bench, mut silent) = (Bench::new(), Unanswered::default());
+    for number in 0..8 {
+        bench
+            .membership
+            .listed(bench.now, &node(&format!("pod{number}")));
+    }
+    while bench.now < seconds(34.0) {
+        if bench.now == seconds(30.0) {
+            bench.membership.listed(bench.now, &node("new"));
+        }
+        bench.run(
+            bench.now + Duration::from_millis(100),
+            |bench, action| match action {
+                Action::Look(name) => bench.membership.found_without_epmd(bench.now, name),
+                Action::Dial(name) if *name == node("new") => there(bench, action),
+                Action::Dial(_) => silent.add(bench, action),
+            },
+        );
+        silent.expire(&mut bench);
+    }
+    assert!(bench.membership.is_up(&node("new")));
+}
+
+#[test]
 fn a_node_that_has_left_gets_one_nodedown_and_no_warning() {
     let mut bench = Bench::new();
     meet_and_lose(&mut bench, &["a".to_owned()]);
