@@ -12,9 +12,9 @@ use beamlink::otp::Raised;
 use beamlink::otp::erpc::RpcError;
 use beamlink::otp::gen_server::{self, Answer, Context, GenServer, ReplyTo};
 use beamlink::probe::Probe;
-use beamlink::runtime::Process;
+use beamlink::runtime::{PeerAddress, Process};
 use beamlink::term::{Atom, Term};
-use beamlink::{Error, Visitor};
+use beamlink::{Error, NodeName, Visitor};
 use futures_util::future::{join_all, try_join_all};
 use interop::{BeamNode, BeamOptions};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -214,6 +214,23 @@ fn a_visitor_that_allows_its_node_to_be_down_refuses_a_wrong_cookie_or_name() {
             assert!(!error.is_transient(), "{error}");
         }
         ground.expect("Fixture.Log.clear()", ":ok");
+    });
+}
+
+#[test]
+fn another_peer_of_its_runtime_gets_no_call_of_a_visitor() {
+    with_each(|ground| {
+        let _other = ground.another("other@localhost", COOKIE);
+        let visit = async {
+            let app = connect(ground).reconnect().await?.timeout(LIMIT);
+            let epmd = PeerAddress::Epmd(ground.epmd.port());
+            app.runtime()
+                .connect(&"other@localhost".parse()?, epmd)
+                .await?;
+            assert!(app.runtime().disconnect(app.peer()));
+            Ok::<NodeName, Error>(app.apply("erlang", "node", ()).await?)
+        };
+        assert_eq!(ground.run(visit).unwrap(), peer());
     });
 }
 

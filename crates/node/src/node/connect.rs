@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{env, fmt};
 
 use beamlink_wire::host::secret_file::{self, Access};
-use beamlink_wire::host::{self, Given, Host, LocateError, Network, Plan, peer};
+use beamlink_wire::host::{self, Given, Host, LocateError, Machine, Network, Plan, peer};
 use beamlink_wire::via::Via;
 use futures_util::future::{BoxFuture, FutureExt as _};
 
@@ -136,9 +136,8 @@ impl Connect {
     }
 
     async fn connect_lasting(self) -> Result<Visitor, ConnectError> {
-        // Unless the node may be down, a cookie that is missing is the user's mistake.
         let first = Connect {
-            reconnects: self.allows_down,
+            reconnects: false,
             ..self.clone()
         };
         let route = match first.find_route().await {
@@ -224,9 +223,11 @@ impl Connect {
                 let [home, config] = ["HOME", "XDG_CONFIG_HOME"]
                     .map(|name| variable(&[name]).map(|(_, path)| PathBuf::from(path)));
                 let default = secret_file::default_cookie(home.as_deref(), config.as_deref());
+                let is_here = plan.machine == Machine::This || host.via.is_some();
+                let is_awaited = self.reconnects || self.allows_down && is_here;
                 let (first, second) = match host.cookies(&plan, default) {
                     // The cookie was found in the running node, and comes back with it.
-                    Err(_) if self.reconnects && plan.model.is_none() => {
+                    Err(_) if is_awaited && plan.model.is_none() => {
                         let host = plan.peer.node.host();
                         let place = format!("{host}: without one, a cookie must be set");
                         return Err(ConnectError::NoNode(place));

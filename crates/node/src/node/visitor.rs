@@ -172,8 +172,8 @@ impl Visitor {
     /// Makes the first connection of a visitor that reconnects, by the route that it was given.
     pub(super) async fn connect_first(&self) -> Result<(), DialError> {
         let route = self.route().clone();
-        let route = self.runtime().visit_again(route, IfAlive::GiveUp).await?;
-        self.shared.visited.connected(self.runtime(), route);
+        let (peer, route) = self.runtime().visit_again(route, IfAlive::GiveUp).await?;
+        self.shared.visited.connected(self.runtime(), peer, route);
         Ok(())
     }
 
@@ -182,9 +182,10 @@ impl Visitor {
         if let Err(error) = otp::install(&runtime, &functions) {
             unreachable!("a new runtime has no names yet: {error}");
         }
+        let visited = Arc::new(Visited::new(&runtime, events, route));
         let shared = Shared {
-            ticktime: task::spawn(follow_ticktime(runtime.clone())),
-            visited: Arc::new(Visited::new(&runtime, events, route)),
+            ticktime: task::spawn(follow_ticktime(runtime.clone(), visited.clone())),
+            visited,
             runtime,
             functions,
         };
@@ -266,15 +267,14 @@ impl Visitor {
 
 /// Asks for the `net_ticktime` of the peer after two seconds, which spares short visits the call,
 /// and then every minute, because it can change. Unlike an rpc, this needs no process there.
-async fn follow_ticktime(runtime: Runtime) {
+async fn follow_ticktime(runtime: Runtime, visited: Arc<Visited>) {
     tokio::time::sleep(Duration::from_secs(2)).await;
     loop {
+        let peer = visited.peer.get();
         // Nodes in C and Java would hand the request to their application.
-        let beam = runtime.peers().pop();
-        if let Some(beam) = beam.filter(|peer| peer.flags.contains(Flags::SPAWN))
-            && let Some(ticktime) = ask_ticktime(&runtime, &beam.name).await
-        {
-            runtime.adopt_ticktime(&beam.name, ticktime);
+        let is_beam = runtime.is_connected(peer) && runtime.peer_can(peer.atom(), Flags::SPAWN);
+        if is_beam && let Some(ticktime) = ask_ticktime(&runtime, peer).await {
+            runtime.adopt_ticktime(peer, ticktime);
         }
         tokio::time::sleep(Duration::from_secs(60)).await;
     }

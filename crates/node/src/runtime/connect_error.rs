@@ -14,8 +14,8 @@ pub enum ConnectError {
     /// The name, the cookie or the certificates are missing, ambiguous or invalid.
     #[error("{0}")]
     Settings(String),
-    /// The node was given as `.`, and none runs on this host. Contains the name of the host, and
-    /// after a colon what runs there.
+    /// No node runs on the host that `.` could mean, or whose cookie could be read. Contains the
+    /// name of the host, and after a colon what runs there.
     #[error("{}", LocateError::NoNode(.0.clone()))]
     NoNode(String),
     /// The command given to [`Connect::via`](crate::node::Connect::via) failed.

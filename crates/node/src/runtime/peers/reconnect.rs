@@ -8,7 +8,6 @@ use futures_util::future::BoxFuture;
 
 use super::{DialError, IfAlive, Route, Visited};
 use crate::NodeName;
-use crate::lock::Lock;
 use crate::runtime::{ConnectError, Connector, Runtime};
 use crate::throttle::log_throttled;
 
@@ -50,16 +49,14 @@ impl Runtime {
         let Some(reconnector) = self.0.reconnector.get() else {
             return Ok(limit);
         };
-        if self.is_lost() {
+        if reconnector.is_lost(self) {
             let begin = Instant::now();
             let attempt = reconnector.clone().attempt(self.clone());
             let attempt = tokio::time::timeout(limit, attempt).await;
             attempt.unwrap_or(Err(ConnectError::Timeout(limit)))?;
             limit = limit.saturating_sub(begin.elapsed());
         }
-        if let Some(connected) = self.any_peer() {
-            *peer = connected;
-        }
+        peer.clone_from(reconnector.visited.peer.get());
         Ok(limit)
     }
 
@@ -78,23 +75,18 @@ impl Runtime {
         }
         name
     }
-
-    pub(super) fn any_peer(&self) -> Option<NodeName> {
-        let peers = self.0.peers.read().unpoisoned();
-        Some(peers.values().next()?.info().name.clone())
-    }
-
-    fn is_lost(&self) -> bool {
-        self.any_peer().is_none() && !self.is_stopped()
-    }
 }
 
 impl Reconnector {
+    fn is_lost(&self, runtime: &Runtime) -> bool {
+        !runtime.is_connected(self.visited.peer.get()) && !runtime.is_stopped()
+    }
+
     /// Makes one attempt for all callers. It runs in a task, because they may give up early.
     fn attempt(self: Arc<Self>, runtime: Runtime) -> BoxFuture<'static, Result<(), ConnectError>> {
         Box::pin(async move {
             let mut failure = self.failure.clone().lock_owned().await;
-            if !runtime.is_lost() {
+            if !self.is_lost(&runtime) {
                 return Ok(());
             }
             if let Some((_, error)) = failure.as_ref().filter(|(at, _)| at.elapsed() < PAUSE) {
@@ -123,8 +115,8 @@ impl Reconnector {
             let found = format!("{found}: {} runs there", route.node);
             return Err(ConnectError::NoNode(found));
         }
-        let route = runtime.visit_again(route, IfAlive::Replace).await?;
-        self.visited.connected(runtime, route);
+        let (peer, route) = runtime.visit_again(route, IfAlive::Replace).await?;
+        self.visited.connected(runtime, peer, route);
         Ok(())
     }
 }

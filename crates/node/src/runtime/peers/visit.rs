@@ -133,12 +133,13 @@ impl Runtime {
         Ok(Runtime::start_visit(route, name, new_creation(), claim))
     }
 
-    /// Connects a lasting visit, and returns `route` with the cookie that the peer has accepted.
+    /// Connects a lasting visit. Returns the name of the peer, and `route` with the cookie that the
+    /// peer has accepted.
     pub(crate) async fn visit_again(
         &self,
         route: Route,
         if_alive: IfAlive,
-    ) -> Result<Route, DialError> {
+    ) -> Result<(NodeName, Route), DialError> {
         let connect = |route: Route| async move {
             let begin = Instant::now();
             loop {
@@ -151,14 +152,14 @@ impl Runtime {
                     {
                         tokio::time::sleep(rand::random_range(Duration::ZERO..PAUSE)).await;
                     }
-                    result => return result.map(|()| route),
+                    result => return result.map(|peer| (peer, route)),
                 }
             }
         };
         route.with_either_cookie(connect).await
     }
 
-    async fn dial_visited(&self, route: &Route, if_alive: IfAlive) -> Result<(), DialError> {
+    async fn dial_visited(&self, route: &Route, if_alive: IfAlive) -> Result<NodeName, DialError> {
         let (stream, address) = route.open().await?;
         let visit = Visit {
             route,
@@ -171,8 +172,9 @@ impl Runtime {
         let shaken = visit.shake_hands_as(name, creation, wire, if_alive).await;
         let (connected, wire) = shaken.map_err(|error| visit.failed(error))?;
         let peer = connected.peer.clone();
-        match self.adopt(connected, wire, address) {
-            true => Ok(()),
+        // The program may have dialled the peer itself meanwhile.
+        match self.adopt(connected, wire, address) || self.is_connected(&peer) {
+            true => Ok(peer),
             false => Err(DialError::Stopped { peer }),
         }
     }

@@ -26,7 +26,7 @@ impl Visited {
         events: UnboundedReceiver<PeerEvent>,
         route: Route,
     ) -> Visited {
-        let peer = runtime.any_peer();
+        let peer = runtime.peers().pop().map(|peer| peer.name);
         Visited {
             connections: AtomicUsize::new(usize::from(peer.is_some())),
             peer: Newest::new(peer.unwrap_or_else(|| route.node.clone())),
@@ -35,10 +35,14 @@ impl Visited {
         }
     }
 
-    /// Notes that `runtime` has connected by `route`.
-    pub(crate) fn connected(&self, runtime: &Runtime, route: Route) {
+    /// Notes that `runtime` has connected to `peer` by `route`.
+    pub(crate) fn connected(&self, runtime: &Runtime, peer: NodeName, route: Route) {
         self.connections.fetch_add(1, Ordering::Relaxed);
-        let peer = runtime.any_peer().unwrap_or_else(|| route.node.clone());
+        // A program may dial other nodes of the cluster with this runtime.
+        runtime.set_cookie(route.cookie.clone());
+        if let Some(tls) = &route.tls {
+            runtime.use_tls(tls.clone());
+        }
         if peer != *self.peer.get() {
             self.peer.set(peer);
         }
