@@ -89,8 +89,8 @@ impl Membership {
                 config.stranger_every.saturating_mul(8),
                 config.stranger_burst,
             ),
-            // Each costs about five attempts. They must not use up the burst: a flood would then
-            // delay the strangers that are heard twice, and all guests would fall into step.
+            // Following a stranger takes about five attempts. Without a limit of its own, a flood
+            // would use up the dials for strangers that are heard twice, and align all guests.
             followed_strangers: Pace::new(
                 config.stranger_every.saturating_mul(8),
                 config.stranger_burst / 4,

@@ -347,7 +347,7 @@ async fn first_registration(settings: &EpmdSettings) -> Result<ActiveRegistratio
     let mut attempts = 1;
     loop {
         match settings.attempt(TAKE_OVER_AFTER).await {
-            Err(error) if attempts < START_ATTEMPTS && may_pass(&error) => {
+            Err(error) if attempts < START_ATTEMPTS && is_transient(&error) => {
                 attempts += 1;
                 sleep(START_PAUSE).await;
             }
@@ -413,8 +413,8 @@ fn nobody_listens(error: &EpmdError) -> bool {
     )
 }
 
-/// Whether an error at the start may be the trace of another node that starts or ends at this moment.
-fn may_pass(error: &EpmdError) -> bool {
+/// Returns whether another node that is just starting or stopping may have caused the error.
+fn is_transient(error: &EpmdError) -> bool {
     matches!(
         error,
         EpmdError::Register(RegisterError::NameTaken { .. })

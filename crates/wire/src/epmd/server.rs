@@ -397,7 +397,7 @@ async fn converse(
         Answer::Taken { reply, name } => {
             log!(debug, name, "EPMD refused a name that is taken");
             stream.write_all(&reply).await?;
-            // epmd leaves it to the refused to close; here they have what is left of the idle limit.
+            // OTP's epmd lets a refused client close the connection. Wait for that, within limits.
             sends_more(stream).await;
             Ok(None)
         }
@@ -452,7 +452,7 @@ async fn accept(listeners: &[TcpListener]) -> io::Result<(TcpStream, SocketAddr)
 #[derive(Debug, PartialEq, Eq)]
 struct Place {
     address: IpAddr,
-    /// Whether serving elsewhere is no substitute.
+    /// Whether the start fails if this address cannot be bound.
     required: bool,
 }
 

@@ -132,6 +132,8 @@ impl ExEsdb {
         is_alone: bool,
         is_steady: bool,
     ) -> Result<Allowance, RpcError> {
+        // The budget of a node with the defect says how many more arrivals and departures it
+        // survives.
         let (budgets, replicas) = tokio::try_join!(
             gateways.ask(&gateways.nodes, Action::Look),
             gateways.replicas(),

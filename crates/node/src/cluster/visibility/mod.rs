@@ -6,9 +6,10 @@
 //! knows what to ask, [`State`] decides what follows from the answers, and this file does the I/O.
 //! In a cluster without ExESDB, the first answer makes the node visible.
 //!
-//! Until then, a BEAM that dials our name is refused. Swarm dials it for ten seconds after a quick
-//! restart. If no peer can be asked, BEAMs may connect once these ten seconds are over, and this
-//! node still asks those that it finds itself. Guests, and nodes in C and Java, may always connect.
+//! Until then, a BEAM that dials our name is refused. After this node has restarted, Swarm on the
+//! BEAMs keeps dialling that name for ten seconds. If no peer can be asked, BEAMs may connect once
+//! these ten seconds are over, and this node still asks those that it finds itself. Guests, and
+//! nodes in C and Java, may always connect.
 
 mod hidden_node;
 mod state;
@@ -50,6 +51,7 @@ pub(crate) trait Admission: Send + Sync {
 
     /// Asks the BEAM `peer`, which `over` is connected to, and claims the turn of `node` if that is
     /// needed. It tells `visibility` at once which nodes [restrict](Visibility::restrict) guests.
+    /// `node` is the guest, and `over` is usually its temporary hidden node.
     fn ask<'a>(
         &'a self,
         visibility: &'a Visibility,
@@ -135,7 +137,7 @@ impl Visibility {
     /// Waits until this node may dial `peer`, which is at `address`.
     ///
     /// There are only two ways to that permission: a BEAM with its form of name has answered, or
-    /// `peer` has shown that it is not a BEAM. An earlier failure changes only the name that asks.
+    /// `peer` has shown that it is not a BEAM. After a refusal, it asks under its own name.
     ///
     /// # Errors
     /// Returns the error of the hidden connection, because a visible one would fail the same way.
@@ -420,8 +422,8 @@ impl Visibility {
         !self.restricting_peers(node).is_empty()
     }
 
-    /// Returns whether one of these connections works now. A guest that was frozen or cut off still
-    /// has connections that its peers gave up long ago.
+    /// Returns whether a peer that restricts guests still answers on its visible connection. A
+    /// guest that was frozen or cut off still has connections that its peers gave up long ago.
     pub(super) async fn is_listed(&self, node: &Runtime) -> bool {
         let peers = self.restricting_peers(node);
         let ping = |peer| {

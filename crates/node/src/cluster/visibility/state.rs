@@ -36,7 +36,7 @@ pub(crate) struct Config {
     pub(crate) seeks: bool,
     /// Whether this node becomes visible when it may, after it has had to hide.
     pub(crate) reappears: bool,
-    /// Whether the owner of this node starts it again if its name has the wrong form.
+    /// Whether `join` restarts this node under another name if its name has the wrong form.
     pub(crate) is_name_open: bool,
 }
 
@@ -125,7 +125,7 @@ pub(super) struct State {
     /// What has kept this node from joining at the last attempt.
     obstacle: Option<String>,
     is_leaving: bool,
-    /// The nodes that restrict guests. Once there is one, no time replaces an answer.
+    /// The nodes that restrict guests. Once one is known, waiting no longer gives permission.
     restricting: HashSet<NodeName>,
     heard: HashSet<NodeName>,
     /// The peers that have refused the hidden node.
@@ -204,9 +204,11 @@ impl State {
             && match self.phase {
                 _ if self.permits(peer) => true,
                 _ if !self.restricting.is_empty() => false,
-                // A BEAM that remembers us would have dialled the hidden node by now, if it can.
                 Phase::Undecided => {
-                    is_free || self.registered.is_ok() && is_idle || !self.config.seeks
+                    // A BEAM that remembers us would have dialled the hidden node by now.
+                    let has_had_its_chance = self.registered.is_ok() && is_idle;
+                    // A node that seeks nobody would never get an answer.
+                    is_free || has_had_its_chance || !self.config.seeks
                 }
                 _ => is_free && is_idle,
             }

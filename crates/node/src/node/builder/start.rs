@@ -202,7 +202,8 @@ impl NodeBuilder {
         let visibility = self.visibility(&runtime, last_life.as_ref());
         let epmd_address = PeerAddress::Epmd(self.epmd_port);
         let address = self.peer_port.map_or(epmd_address, PeerAddress::Port);
-        // The parent of a supervised node holds its calls back until the program serves them.
+        // A supervised node joins at once, because its parent holds calls back until the program
+        // serves them.
         let joined = watch::Sender::new(joins || self.parent.is_some());
         self.check_inbound_beams(&runtime, visibility.clone(), address, joined.subscribe());
         let (alive, ended) = watch::channel(());
