@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use beamlink::eventstore::{Expected, Reader, Store};
+use beamlink::eventstore::{Expected, Position, Reader, Selection, Store};
 use beamlink::term::Term;
 use beamlink::{Cookie, Node};
 use futures_util::future::join_all;
@@ -14,7 +14,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
 
-use super::history::{Append, History, Outcome, Streams};
+use super::history::{Append, History, Outcome, SUBSCRIBER, Streams};
 use crate::eventstore::commands::BEAMLINK;
 use crate::eventstore::ground::events;
 use crate::harness::{COOKIE, Network};
@@ -245,15 +245,19 @@ impl Clients<'_> {
     }
 
     /// Appends and reads by two `Store`s that stay open, and do not take turns with each other.
+    /// A third one has a subscription.
     pub(super) fn open_stores(&self) {
         let clients = async {
             let builder = Node::builder("remsh_store@guest").cookie(Cookie::new(COOKIE));
             let builder = builder.peer(self.member(0).parse().unwrap()).hidden(true);
             let node = builder.start().await.unwrap();
-            let clients = (0..2).map(async |client| {
+            let clients = (0..3).map(async |client| {
                 let store = Store::open(&node, "reg_gh").await.unwrap();
                 let store = store.with_timeout(Duration::from_secs(TIMEOUT));
-                self.use_store(&store, client).await;
+                match client {
+                    2 => self.subscribe(&store).await,
+                    _ => self.use_store(&store, client).await,
+                }
             });
             join_all(clients).await;
             node.stop().await;
@@ -264,6 +268,21 @@ impl Clients<'_> {
             tokio.enable_all().build().unwrap().block_on(clients);
         };
         host.inside_with_names(run).unwrap();
+    }
+
+    /// Follows all streams during the whole run. A `tail` may be between two of its runs when the
+    /// leader changes.
+    async fn subscribe(&self, store: &Store) {
+        let mut subscription = store.subscribe(Selection::all(), Position::default());
+        let (begin, mut events) = (Instant::now(), Vec::new());
+        for _ in self.rounds() {
+            let next = tokio::time::timeout(Duration::from_secs(TIMEOUT), subscription.next());
+            if let Ok(Ok(event)) = next.await {
+                events.push((event.stream, event.version as usize, event.id));
+            }
+        }
+        assert!(events.len() > LONG, "the subscription has stopped");
+        (self.history).add(SUBSCRIBER, begin, Outcome::Followed(events));
     }
 
     async fn use_store(&self, store: &Store, number: usize) {

@@ -27,7 +27,7 @@ pub(super) enum Fault {
     Sigkill,
     Pause,
     Partition,
-    /// The leadership moves twice, and the processes that serve clients on the leader are killed.
+    /// The leadership moves to a follower, and the processes that serve clients there are killed.
     Crashes,
     /// No write is committed for longer than the clients wait, and then all of them are. This makes
     /// sure that each run has appends with an unknown outcome. Before that, some answers get lost.
@@ -115,10 +115,6 @@ impl<'a> Cluster<'a> {
                 minority.for_each(|host| host.set_apart(false));
             }
             Fault::Crashes => {
-                // One of two changes comes while a `tail` follows, and not between two of its runs.
-                let third = (0..count).find(|other| *other != at && Some(*other) != leader);
-                self.wait(third.unwrap(), "take_over()");
-                sleep(Duration::from_secs(TIMEOUT / 2));
                 self.wait(at, "take_over()");
                 self.wait(at, "kill_requests() > 0");
                 self.ask(

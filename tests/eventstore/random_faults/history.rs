@@ -5,6 +5,9 @@ use std::fmt;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+/// The client with a subscription. It stops with the writers, so it may lack the last events.
+pub(super) const SUBSCRIBER: &str = "subscriber";
+
 /// The ids of the events in each stream.
 pub(super) type Streams = BTreeMap<String, Vec<String>>;
 
@@ -174,6 +177,7 @@ pub(super) fn violations(operations: &[Operation], stored: &Streams) -> Vec<Stri
             Outcome::Note(_) | Outcome::Outside(_) => {}
         }
     }
+    followed.remove(SUBSCRIBER);
     for (client, lengths) in followed {
         let has_all =
             |(stream, ids): (&String, &Vec<_>)| lengths.get(&**stream) == Some(&ids.len());
