@@ -40,6 +40,7 @@ impl Visited {
         self.connections.fetch_add(1, Ordering::Relaxed);
         // A program may dial other nodes of the cluster with this runtime.
         runtime.set_cookie(route.cookie.clone());
+        #[cfg(feature = "tls")]
         if let Some(tls) = &route.tls {
             runtime.use_tls(tls.clone());
         }
