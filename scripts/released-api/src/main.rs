@@ -33,7 +33,7 @@ fn main() -> ExitCode {
         return failed("usage: released-api [--write] LIBRARY.json [RE-EXPORTED.json...]");
     }
     let items = match items(files) {
-        Ok(items) => items,
+        Ok(items) => BTreeSet::from_iter(items.iter().map(|item| with_short_paths(item))),
         Err(error) => return failed(&format!("{}: {error}", files.join(", "))),
     };
     if is_release {
@@ -53,6 +53,13 @@ fn main() -> ExitCode {
     }
     println!("{} released items, {} faults", released.len(), faults.len());
     ExitCode::from(u8::from(!faults.is_empty()))
+}
+
+/// Two modules have a second, hidden path. rustdoc names their types by it only if it shows hidden
+/// items, which it does for a check, and not for a release.
+fn with_short_paths(item: &str) -> String {
+    let item = item.replace("protocols::dist::", "dist::");
+    item.replace("protocols::epmd::", "epmd::")
 }
 
 fn failed(message: &str) -> ExitCode {
