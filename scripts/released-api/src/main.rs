@@ -33,7 +33,7 @@ fn main() -> ExitCode {
         return failed("usage: released-api [--write] LIBRARY.json [RE-EXPORTED.json...]");
     }
     let items = match items(files) {
-        Ok(items) => BTreeSet::from_iter(items.iter().map(|item| with_short_paths(item))),
+        Ok(items) => BTreeSet::from_iter(items.iter().map(|item| with_former_paths(item))),
         Err(error) => return failed(&format!("{}: {error}", files.join(", "))),
     };
     if is_release {
@@ -55,11 +55,16 @@ fn main() -> ExitCode {
     ExitCode::from(u8::from(!faults.is_empty()))
 }
 
-/// Two modules have a second, hidden path. rustdoc names their types by it only if it shows hidden
-/// items, which it does for a check, and not for a release.
-fn with_short_paths(item: &str) -> String {
+/// Some items also have a former path, which is hidden. rustdoc writes that one in signatures if it
+/// shows hidden items, which it does for a check, and not for a release.
+fn with_former_paths(item: &str) -> String {
     let item = item.replace("protocols::dist::", "dist::");
-    item.replace("protocols::epmd::", "epmd::")
+    let item = item.replace("protocols::epmd::", "epmd::");
+    if item.starts_with("pub struct ") {
+        return item;
+    }
+    let item = item.replace("node::ServerBuilder<", "node::Starting<");
+    item.replace("gen_server::ReplyTo<", "gen_server::From<")
 }
 
 fn failed(message: &str) -> ExitCode {
