@@ -20,6 +20,7 @@ mod counters;
 pub mod memory;
 mod peers;
 mod processes;
+mod reconnect;
 mod shared;
 mod signals;
 mod usage;
@@ -39,7 +40,7 @@ pub use connect_error::ConnectError;
 pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
 #[cfg(test)]
 pub(crate) use peers::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
-pub(crate) use peers::{Claim, FindRoute, IfAlive, Visited, ask_name, ask_name_by};
+pub(crate) use peers::{Claim, IfAlive, Visited, ask_name, ask_name_by};
 #[doc(hidden)]
 pub use peers::{
     ConnectionTable, Stream, When, ask_epmd, connect_tcp, host_addresses, reach, resolve,
@@ -52,6 +53,7 @@ pub use processes::{
     Overflow, Process, ProcessHandle, Received, SendError, SpawnOptions, Timer,
 };
 pub(crate) use processes::{Phase, RunningCall, catch_panic, is_orderly};
+pub(crate) use reconnect::FindRoute;
 pub(crate) use signals::Line;
 pub(crate) use signals::{Connector, Expectation};
 pub use signals::{
@@ -66,8 +68,9 @@ use crate::throttle::log_throttled;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
 use cookies::Cookies;
-use peers::{Challenges, Connection, Reconnector, ticker};
+use peers::{Challenges, Connection, ticker};
 use processes::{Budget, Entry, Handles, Lifecycle, Names, shrink};
+use reconnect::Reconnector;
 use shared::Shared;
 pub(crate) use shared::{Held, Shareable};
 use signals::Demand;

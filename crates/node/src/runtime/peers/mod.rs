@@ -14,7 +14,6 @@ mod leftovers;
 mod lifetime;
 mod outbox;
 mod reader;
-mod reconnect;
 mod renewal;
 mod route;
 #[cfg(feature = "tls")]
@@ -37,8 +36,6 @@ pub use dial::{ask_epmd, connect_tcp, host_addresses, reach, resolve};
 pub use handshake_io::HandshakeFailure;
 pub(super) use outbox::Refused;
 pub use outbox::When;
-pub(crate) use reconnect::FindRoute;
-pub(super) use reconnect::Reconnector;
 pub use route::Route;
 pub use stream::Stream;
 pub use table::ConnectionTable;

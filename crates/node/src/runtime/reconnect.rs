@@ -6,9 +6,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 
-use super::{DialError, IfAlive, Route, Visited};
+use super::{ConnectError, Connector, DialError, IfAlive, Route, Runtime, Visited};
 use crate::NodeName;
-use crate::runtime::{ConnectError, Connector, Runtime};
 use crate::throttle::log_throttled;
 
 /// The pause between two attempts. A node logs each one with a wrong cookie.
@@ -19,7 +18,7 @@ pub(crate) type FindRoute =
     Box<dyn Fn() -> BoxFuture<'static, Result<Route, ConnectError>> + Send + Sync>;
 
 /// Makes the connections of a lasting visit.
-pub(in crate::runtime) struct Reconnector {
+pub(super) struct Reconnector {
     visited: Arc<Visited>,
     find_route: FindRoute,
     /// Held during an attempt. Contains when the last one has failed, and why.
