@@ -109,7 +109,8 @@ fn guests_that_come(cluster: &mut Cluster) {
     guest.terminate();
     cluster.wait_whole();
     let guest = self::guest(cluster, name);
-    let told = cluster.ask(&[]);
+    // Its first heartbeat may come before the doctor listens, and the next one 5 s later.
+    let told = cluster.ask(PATIENTLY);
     assert!(is_heard(&told));
     assert_eq!(told.findings(), Vec::<String>::new());
     guest.terminate();
