@@ -68,14 +68,21 @@ fn a_guest_that_waits_for_a_frozen_node_names_it() {
             ENCRYPTED.of_beam(options.env("FIXTURE_EXESDB", "on"))
         };
         let mut nodes = BeamNode::start_all(vec![exesdb(0), exesdb(1)]).unwrap();
-        nodes[0].wait_until("length(Node.list())", "1", LONG_LIMIT);
+        // Both dial at once. A node that is frozen before that is settled may not stay listed.
+        for node in &mut nodes {
+            node.wait_until("length(Node.list())", "1", LONG_LIMIT);
+            node.wait_until(":global.sync()", ":ok", LONG_LIMIT);
+        }
         nodes[1].freeze();
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT]));
         let readyz = || get(&ground.hosts[0], "/readyz").body;
         let begin = Instant::now();
         while !readyz().contains("no answer from ex_esdb1@node0") {
-            assert!(begin.elapsed() < LONG_LIMIT, "{}", readyz());
+            if begin.elapsed() > LONG_LIMIT {
+                let events = nodes[0].value("Fixture.Nodes.events()");
+                panic!("{}\nex_esdb0 saw {events}", readyz());
+            }
             std::thread::sleep(Duration::from_millis(100));
         }
         nodes[1].thaw();
