@@ -186,6 +186,10 @@ fn a_hidden_holder_connects_again_to_a_member_that_it_has_lost() {
         let global = hidden.global();
         ground.run(global.register("ours", process.pid())).unwrap();
         let knows = "is_pid(:global.whereis_name(:ours))";
+        // This node is heard last, so it is asked first. It does not list `other`.
+        let mut apart = ground.another("apart@localhost", COOKIE);
+        ground.host.connect(&hidden, "apart");
+        apart.wait_until(knows, "true", LIMIT);
         other.value("Node.disconnect(:hidden@localhost)");
         other.wait_until(knows, "false", LIMIT);
         other.wait_until(knows, "true", 3 * LIMIT);

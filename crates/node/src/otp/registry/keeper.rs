@@ -156,7 +156,7 @@ impl Keeper {
         witnesses.retain(|node| self.members.contains(node) && !self.joined.contains(node));
         match registry.holder(witnesses, &self.name).await {
             Ok(Some((_, pid))) if pid == self.pid => {}
-            Ok(Some((member, _))) if !self.lost.is_empty() => return self.lose(&member),
+            Ok(Some((member, _))) if self.has_lost_member() => return self.lose(&member),
             // It was unregistered or re-registered on purpose. OTP kills nobody then.
             Ok(_) => return false,
             Err(RegistryError::NoMember) => {}
@@ -189,6 +189,12 @@ impl Keeper {
             }
         }
         true
+    }
+
+    /// Returns whether a member has forgotten the name, also if its `nodedown` is still unread.
+    fn has_lost_member(&self) -> bool {
+        let runtime = self.process.runtime();
+        !self.lost.is_empty() || self.members.iter().any(|node| !runtime.is_connected(node))
     }
 
     /// Kills the process, as `global:random_exit_name/3` does. Returns false.

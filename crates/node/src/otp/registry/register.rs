@@ -5,6 +5,8 @@
 //! the name, and the others keep it. Nothing in `global` fixes that. So this node connects to all
 //! members before it registers a process, and asks each of them that comes back.
 
+use std::collections::HashSet;
+
 use futures_util::future::join_all;
 
 use super::keeper::Keeper;
@@ -115,23 +117,24 @@ impl Registry<'_> {
         Ok(answer.as_atom() == Some("yes"))
     }
 
-    /// Returns a member and the visible nodes that it is connected to.
+    /// Returns the members and the visible nodes that they are connected to, or `None` if no member
+    /// answers. It asks one member of each cluster, because this node may be connected to several.
     pub(super) async fn cluster(&self) -> Option<Vec<NodeName>> {
         let (module, function) = (Atom::from_static("erlang"), Atom::from_static("nodes"));
+        let mut cluster = HashSet::new();
         for member in self.members() {
             // A guest would answer `nodes`, but may know only a part of the cluster.
-            if self.at(&member, &Term::nil()).await.is_err() {
+            if cluster.contains(&member) || self.at(&member, &Term::nil()).await.is_err() {
                 continue;
             }
             let request = Request::new(&member, &module, &function, vec![]).timeout(LIMIT);
             if let Ok(nodes) = erpc::call(&self.from, request).await {
-                let mut nodes = NodeName::all_in(&nodes);
-                nodes.retain(|node| node != self.from.runtime.name());
-                nodes.push(member);
-                return Some(nodes);
+                cluster.extend(NodeName::all_in(&nodes));
+                cluster.insert(member);
             }
         }
-        None
+        cluster.remove(self.from.runtime.name());
+        (!cluster.is_empty()).then(|| Vec::from_iter(cluster))
     }
 
     /// Tells `member` the name, unless it knows it.
