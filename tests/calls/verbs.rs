@@ -206,6 +206,18 @@ fn a_visitor_starts_before_its_node_and_follows_it_with_all_that_it_offers() {
     });
 }
 
+/// A running clone of this machine would choose the same name, and only the node can tell of that.
+#[test]
+fn a_visitor_that_starts_before_its_node_does_not_reuse_a_name() {
+    let name = || {
+        let late = beamlink::connect("late@localhost").cookie(COOKIE);
+        let starting = late.epmd_port(1).allow_down().into_future();
+        let tokio = tokio::runtime::Runtime::new().unwrap();
+        tokio.block_on(async { starting.await.unwrap().name().clone() })
+    };
+    assert_ne!(name(), name());
+}
+
 #[test]
 fn a_visitor_that_allows_its_node_to_be_down_refuses_a_wrong_cookie_or_name() {
     with_each(|ground| {
@@ -302,7 +314,8 @@ fn the_rule_for_retries_runs_each_request_once_through_cuts_freezes_and_restarts
     const CLIENTS: usize = 4;
     const FAULTS: usize = 15;
     with_each(|ground| {
-        let file = tempfile::NamedTempFile::new().unwrap();
+        // The other releases run in roots that have their own /tmp, but this host's /dev.
+        let file = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
         let app = ground.run(connect(ground).reconnect().into_future());
         let path = file.path().to_str().unwrap().to_owned();
         let router = Router::new().route("/", axum::routing::post(handler));

@@ -111,7 +111,9 @@ impl Connect {
     /// can live as long as a web server. It finds the node and its cookie anew each time.
     ///
     /// That holds for its [runtime](Visitor::runtime), too, whose processes live on, and so for a
-    /// store that was opened through it.
+    /// store that was opened through it. Leave the connection to this node to the visitor, and do
+    /// not dial it through the runtime. For dials of other nodes, the runtime gets the cookie of
+    /// each new connection, and keeps the certificates of the first.
     ///
     /// No call is repeated. Calls that were under way fail. Those made while the node is down fail
     /// with `NotSent`, which has the error of the last attempt to connect. All callers share one
@@ -136,17 +138,23 @@ impl Connect {
     }
 
     async fn connect_lasting(self) -> Result<Visitor, ConnectError> {
+        match self.connect_first().await {
+            Err(error) if self.allows_down && error.is_transient() => {
+                crate::log!(warn, "cannot connect to {} yet: {error}", self.node);
+                // Only the node could tell whether a clone of this machine has our usual name.
+                self.lasting_visitor(self.written_route()?, Claim::random())
+            }
+            connected => connected,
+        }
+    }
+
+    /// Makes the first connection of a visitor that reconnects.
+    async fn connect_first(&self) -> Result<Visitor, ConnectError> {
         let first = Connect {
             reconnects: false,
             ..self.clone()
         };
-        let route = match first.find_route().await {
-            Ok(route) => route,
-            Err(error) => {
-                self.tolerate(error)?;
-                return self.lasting_visitor(self.written_route()?, Claim::lasting());
-            }
-        };
+        let route = first.find_route().await?;
         let mut visitor = self.lasting_visitor(route.clone(), Claim::lasting())?;
         let mut connected = visitor.connect_first().await;
         if let Err(DialError::Handshake(failure)) = &connected
@@ -156,7 +164,7 @@ impl Connect {
             visitor = self.lasting_visitor(route, Claim::random())?;
             connected = visitor.connect_first().await;
         }
-        connected.or_else(|error| self.tolerate(error.into()))?;
+        connected?;
         Ok(visitor)
     }
 
@@ -164,15 +172,6 @@ impl Connect {
         let connect = self.clone();
         let find_route = Box::new(move || connect.clone().find_route().boxed());
         Visitor::reconnecting(route, claim, find_route)
-    }
-
-    /// Returns `error`, unless it only means that the node is down, and that is allowed.
-    fn tolerate(&self, error: ConnectError) -> Result<(), ConnectError> {
-        if !self.allows_down || !error.is_transient() {
-            return Err(error);
-        }
-        crate::log!(warn, "cannot connect to {} yet: {error}", self.node);
-        Ok(())
     }
 
     /// Returns a route that has only the name of the node, as far as the user has given it.
