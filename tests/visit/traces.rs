@@ -71,14 +71,16 @@ fn is_a_name_of_visits(node: &str) -> bool {
 
 #[test]
 fn visits_have_one_of_sixteen_names() {
-    with_each(|ground| {
+    // The visits of other tests would claim some of the names, if their node had the same name.
+    const PEER: &str = "busy@localhost";
+    with_each_named(PEER, |ground| {
         let shared = &*ground;
         // More than one at a time: two handshakes under one name make the node log an error.
         std::thread::scope(|scope| {
             for _ in 0..6 {
                 scope.spawn(|| {
                     for _ in 0..10 {
-                        shared.expect(&["apply", PEER, "-a", "erlang node"], ":app@localhost\n");
+                        shared.expect(&["apply", PEER, "-a", "erlang node"], ":busy@localhost\n");
                     }
                 });
             }
