@@ -21,7 +21,10 @@ const SHOP: &str = r#"
       def consume, do: every(50, fn -> Enum.sum(Enum.to_list(1..500)) end)
       def prune, do: every(4000, fn -> for _ <- 1..9, do: page() end)
       def page, do: {Enum.sum(Enum.to_list(1..5000)), Process.sleep(100)}
-      def scan, do: every(20, fn -> Enum.sort(Enum.shuffle(1..20_000)) end)
+      def scan, do: every(0, fn -> half_time(fn -> Enum.sort(Enum.shuffle(1..20_000)) end) end)
+
+      # It rests as long as it works, so that it fills no scheduler on any release or machine.
+      def half_time(work), do: :timer.tc(work) |> elem(0) |> div(1000) |> Process.sleep()
 
       def every(pause, work) do
         receive do
