@@ -22,6 +22,8 @@ fn each_remedy_works_without_a_restart() {
         store_that_has_left,
         split,
         removed_member,
+        kept_node_joins_another_side,
+        another_side_joins_the_kept_node,
     ]);
 }
 
@@ -42,6 +44,12 @@ pub(crate) fn commands(finding: &Value) -> Vec<&str> {
 /// Follows the doctor's first fault until there is none, and checks that it has reported `codes`.
 #[track_caller]
 fn follow(ground: &mut OpenStore, codes: &[&str]) {
+    follow_with(ground, codes, |_, _| ());
+}
+
+/// Does the same, and calls `before` with each command before it runs.
+#[track_caller]
+fn follow_with(ground: &mut OpenStore, codes: &[&str], before: impl Fn(&mut OpenStore, &str)) {
     let directory = tempfile::tempdir().unwrap();
     let node = ground.cluster.members[0].name().to_owned();
     for code in codes {
@@ -50,6 +58,7 @@ fn follow(ground: &mut OpenStore, codes: &[&str]) {
         let finding = &report["findings"][0];
         assert_eq!(finding["code"], *code, "{:#}", report["findings"]);
         for command in commands(finding) {
+            before(ground, command);
             run(ground, &directory, command, 0);
         }
     }
@@ -124,4 +133,28 @@ fn removed_member(ground: &mut OpenStore) {
     let remove = format!("{{:ok, _, _}} = :ra.remove_member({{:reg_gh, node()}}, {removed})");
     ground.ask(0, &remove);
     follow(ground, &["store-stopped", "members-differ"]);
+}
+
+fn kept_node_joins_another_side(ground: &mut OpenStore) {
+    join_during_the_rescue(ground, 0, 1);
+}
+
+fn another_side_joins_the_kept_node(ground: &mut OpenStore) {
+    join_during_the_rescue(ground, 1, 0);
+}
+
+/// ExESDB lets a lone node join another one at any time. Here that happens just before the replica
+/// on node 1 is deleted, without which the two would have no quorum.
+fn join_during_the_rescue(ground: &mut OpenStore, joining: usize, joined: usize) {
+    for member in [1, 2] {
+        ground.ask(member, "run_alone()");
+    }
+    let name = |member: usize| ground.cluster.members[member].name();
+    let join = format!(r#":khepri_cluster.join(:reg_gh, :"{}")"#, name(joined));
+    let rpc = format!("rpc {} ", name(1));
+    follow_with(ground, &["split-brain"], |ground, command| {
+        if command.contains(&rpc) && command.contains("force_delete_server") {
+            assert_eq!(ground.ask(joining, &join), ":ok");
+        }
+    });
 }

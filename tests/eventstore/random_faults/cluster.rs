@@ -247,14 +247,19 @@ impl<'a> Cluster<'a> {
     }
 
     /// Runs the commands of a remedy as they are printed.
-    fn follow(&self, fault: &Value) {
+    fn follow(&mut self, fault: &Value) {
         commands(fault).into_iter().for_each(|it| self.run(it));
     }
 
-    fn run(&self, command: &str) {
+    fn run(&mut self, command: &str) {
         let output = self.clients.run(self.count(), command);
         self.clients.history.note(format!("REMEDY {command}"));
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(
+            output.status.success(),
+            "{}{}",
+            said(&output),
+            self.states()
+        );
     }
 
     /// Checks that the guest of the last fault is listed, and replaces it by a new one.

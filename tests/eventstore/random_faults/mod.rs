@@ -54,14 +54,15 @@ fn no_event_is_lost_by_the_real_exesdb() {
     }
 }
 
-/// Each run on the real ExESDB ends with that loss. This one has little else, and is quick.
+/// Each run on the real ExESDB ends with that loss. This one has little else, and is quick. With
+/// five members, the empty one still looks for a store to join while the rescue runs.
 #[test]
 #[ignore = "long"]
 fn the_rescue_restores_all_events_after_the_loss_of_all_nodes() {
     if !EventStore::is_chosen() {
         return EventStore::missing().skip_even_in_ci();
     }
-    if let Err(missing) = run(1, 3, &[SlowLog]) {
+    if let Err(missing) = run(12, 5, &[SlowLog]) {
         missing.skip();
     }
 }

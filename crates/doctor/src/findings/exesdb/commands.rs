@@ -5,10 +5,16 @@
 use beamlink_wire::shell::quoted;
 
 use crate::NodeName;
+use crate::cluster::exesdb::store::Side;
 use crate::term::{Atom, Term};
 
 /// A full disk stops ra's whole system. This does nothing if it runs.
 const START_SYSTEM: &str = ":ra_system.start(:ra_system.fetch(:khepri))";
+
+/// ExESDB can merge a lone replica with another one at any time, even with the one that is kept. So
+/// a lone replica leaves its store before it is deleted. The other one would lose its quorum.
+const LEAVE: &str = "Enum.find(Stream.interval(200), fn _ -> \
+    :ra.remove_member(own, own, 30_000) != {:error, :cluster_change_not_permitted} end); ";
 
 /// Returns `name` as an Elixir atom, in which nothing is interpolated.
 fn atom(name: &str) -> String {
@@ -76,16 +82,23 @@ pub(super) fn remove(store: &str, node: &NodeName, gone: &NodeName) -> String {
 
 /// Deletes the replica on `node`, but only after it has been exported a moment before, and only if
 /// `node` can join `kept` afterwards. `khepri_cluster:reset/1` would wait forever without a leader.
-pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, has_leader: bool) -> String {
+pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, side: &Side) -> String {
     let (export, store, kept) = (export(store, node), atom(store), atom(kept.as_str()));
     let check = format!("{kept} in Node.list() || raise(\"connect the sides first\")");
-    let delete = format!("{check}; :ok = :ra.force_delete_server(:khepri, {{{store}, node()}})");
-    let delete = format!("{export} && {}", rpc(node, &delete));
-    if has_leader {
-        return delete;
+    let delete = |first: &str| {
+        let code = format!(
+            "{check}; own = {{{store}, node()}}; {first}:ok = :ra.force_delete_server(:khepri, own)"
+        );
+        format!("{export} && {}", rpc(node, &code))
+    };
+    match (&side.leader, side.members.len()) {
+        (None, _) => {
+            let lead = rpc(node, &format!("{check}; {}", lead_code(&store)));
+            format!("{lead} && {}", delete(LEAVE))
+        }
+        (Some(_), 1) => delete(LEAVE),
+        (Some(_), _) => delete(""),
     }
-    let lead = format!("{check}; {}", lead_code(&store));
-    format!("{} && {delete}", rpc(node, &lead))
 }
 
 /// Makes a replica the leader of a store of its own. After a crash, its last events can be in its

@@ -374,7 +374,7 @@ fn with_rescue(mut finding: Finding, store: &str, sides: &[Side]) -> Finding {
     steps.extend((all.clone()).map(|node| ("export", commands::export(store, node))));
     // All replicas go first, because a leader that is left would send its log to a new one.
     for side in &sides[1..] {
-        let delete = |node| commands::delete(store, node, kept, side.leader.is_some());
+        let delete = |node| commands::delete(store, node, kept, side);
         steps.extend(side.nodes.iter().map(|node| ("delete", delete(node))));
     }
     steps.extend((others.clone()).map(|node| ("join", commands::join(store, node, kept))));
