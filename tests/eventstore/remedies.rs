@@ -24,6 +24,7 @@ fn each_remedy_works_without_a_restart() {
         removed_member,
         kept_node_joins_another_side,
         another_side_joins_the_kept_node,
+        deletion_that_is_repeated,
     ]);
 }
 
@@ -128,11 +129,15 @@ fn split(ground: &mut OpenStore) {
 }
 
 fn removed_member(ground: &mut OpenStore) {
+    remove_last_member(ground);
+    follow(ground, &["store-stopped", "members-differ"]);
+}
+
+fn remove_last_member(ground: &mut OpenStore) {
     ground.ask(2, ":khepri.stop(:reg_gh)");
     let removed = format!(r#"{{:reg_gh, :"{}"}}"#, ground.cluster.members[2].name());
     let remove = format!("{{:ok, _, _}} = :ra.remove_member({{:reg_gh, node()}}, {removed})");
     ground.ask(0, &remove);
-    follow(ground, &["store-stopped", "members-differ"]);
 }
 
 fn kept_node_joins_another_side(ground: &mut OpenStore) {
@@ -149,12 +154,30 @@ fn join_during_the_rescue(ground: &mut OpenStore, joining: usize, joined: usize)
     for member in [1, 2] {
         ground.ask(member, "run_alone()");
     }
-    let name = |member: usize| ground.cluster.members[member].name();
-    let join = format!(r#":khepri_cluster.join(:reg_gh, :"{}")"#, name(joined));
-    let rpc = format!("rpc {} ", name(1));
+    let rpc = format!("rpc {} ", ground.cluster.members[1].name());
     follow_with(ground, &["split-brain"], |ground, command| {
         if command.contains(&rpc) && command.contains("force_delete_server") {
-            assert_eq!(ground.ask(joining, &join), ":ok");
+            join(ground, joining, joined);
         }
     });
+}
+
+/// The first attempt has only made node 2 a leader, and the kept node has joined it since.
+fn deletion_that_is_repeated(ground: &mut OpenStore) {
+    remove_last_member(ground);
+    let codes = ["store-stopped", "members-differ"];
+    follow_with(ground, &codes, |ground, command| {
+        if let Some((lead, _)) = command.split_once(" && beamlink events export") {
+            run(ground, &tempfile::tempdir().unwrap(), lead, 0);
+            join(ground, 0, 2);
+        } else if command.contains(":khepri_cluster.join") {
+            join(ground, 1, 0);
+        }
+    });
+}
+
+fn join(ground: &mut OpenStore, joining: usize, joined: usize) {
+    let name = ground.cluster.members[joined].name();
+    let join = format!(r#":khepri_cluster.join({{:reg_gh, :"{name}"}}, 10_000)"#);
+    assert_eq!(ground.ask(joining, &join), ":ok");
 }

@@ -11,11 +11,6 @@ use crate::term::{Atom, Term};
 /// A full disk stops ra's whole system. This does nothing if it runs.
 const START_SYSTEM: &str = ":ra_system.start(:ra_system.fetch(:khepri))";
 
-/// ExESDB can merge a lone replica with another one at any time, even with the one that is kept. So
-/// a lone replica leaves its store before it is deleted. The other one would lose its quorum.
-const LEAVE: &str = "Enum.find(Stream.interval(200), fn _ -> \
-    :ra.remove_member(own, own, 30_000) != {:error, :cluster_change_not_permitted} end); ";
-
 /// Returns `name` as an Elixir atom, in which nothing is interpolated.
 fn atom(name: &str) -> String {
     let atom = Atom::new(name).map_or_else(|_| Term::atom("nil"), Term::Atom);
@@ -85,36 +80,48 @@ pub(super) fn remove(store: &str, node: &NodeName, gone: &NodeName) -> String {
 pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, side: &Side) -> String {
     let (export, store, kept) = (export(store, node), atom(store), atom(kept.as_str()));
     let check = format!("{kept} in Node.list() || raise(\"connect the sides first\")");
-    let delete = |first: &str| {
-        let code = format!(
-            "{check}; own = {{{store}, node()}}; {first}:ok = :ra.force_delete_server(:khepri, own)"
-        );
-        format!("{export} && {}", rpc(node, &code))
-    };
+    let step = |code: &str| rpc(node, &format!("{check}; own = {{{store}, node()}}; {code}"));
+    let delete = ":ok = :ra.force_delete_server(:khepri, own)";
+    let leave = step(&format!("{}; {delete}", leave_code(&store)));
     match (&side.leader, side.members.len()) {
-        (None, _) => {
-            let lead = rpc(node, &format!("{check}; {}", lead_code(&store)));
-            format!("{lead} && {}", delete(LEAVE))
-        }
-        (Some(_), 1) => delete(LEAVE),
-        (Some(_), _) => delete(""),
+        (None, _) => format!("{} && {export} && {leave}", step(&lead_code(&store))),
+        (Some(_), 1) => format!("{export} && {leave}"),
+        (Some(_), _) => format!("{export} && {}", step(delete)),
     }
 }
 
-/// Makes a replica the leader of a store of its own. After a crash, its last events can be in its
-/// log only, and a leader applies all of that.
+/// Removes the replica `own` from the members. It was the only one, but ExESDB can join it with
+/// another replica at any time, and that one would have no quorum after the deletion.
+///
+/// khepri's lock keeps a join on this node from interfering. The wait for it is limited, because a
+/// join that waits for a leader never releases it.
+fn leave_code(store: &str) -> String {
+    format!(
+        ":global.set_lock({{{{:khepri, {store}}}, self()}}, [node()], 4); \
+         answer = Stream.interval(200) \
+         |> Stream.map(fn _ -> :ra.remove_member(own, own, 50_000) end) \
+         |> Enum.find(&(&1 != {{:error, :cluster_change_not_permitted}})); \
+         elem(answer, 0) == :ok or answer == {{:error, :not_member}} or raise(inspect(answer))"
+    )
+}
+
+/// Makes the replica `own` the leader of a store of its own. After a crash, its last events can be
+/// in its log only, and a leader applies all of that. A replica that has a quorum again is left as
+/// it is, because the other members may need it.
 ///
 /// ExESDB may be waiting for a leader to delete this replica. So its process is suspended for as
 /// long as the replica runs, and a restart of the server drops the request that it has made.
 fn lead_code(store: &str) -> String {
     format!(
-        "{{caller, own}} = {{self(), {{{store}, node()}}}}; \
+        "has_quorum = elem(:ra.consistent_query(own, &is_atom/1, 2000), 0) == :ok \
+         and own in elem(:ra.members(own), 1); \
+         has_quorum || (caller = self(); \
          name = ExESDB.StoreNaming.genserver_name(ExESDB.StoreCluster, {store}); \
          spawn(fn -> :erlang.suspend_process(Process.whereis(name)); \
          :ra.stop_server(:khepri, own); send(caller, :ra.restart_server(:khepri, own)); \
          down = Process.monitor(own); receive do: ({{_, ^down, _, _, _}} -> :ok) end); \
          receive do: (:ok -> :ok); \
-         :ok = :ra_server_proc.force_shrink_members_to_current_member(own); \
+         :ok = :ra_server_proc.force_shrink_members_to_current_member(own)); \
          :ok = :khepri.fence({store}, 50_000)"
     )
 }
