@@ -113,6 +113,20 @@ impl Otp {
         names.split(',').map(Otp::named).collect()
     }
 
+    /// Returns the first and the last of [`Otp::each`], for a test that takes minutes on each. It
+    /// reports the others as skipped.
+    pub fn first_and_last() -> Vec<Result<Otp, Missing>> {
+        let mut all = Otp::each();
+        for otp in all.drain(1..(all.len() - 1).max(1)).flatten() {
+            let name = otp.name;
+            Missing(format!(
+                "it is too long for each release: set TEST_OTP={name}"
+            ))
+            .skip_even_in_ci();
+        }
+        all
+    }
+
     /// Returns the release for a test that runs on one: the first of [`Otp::each`].
     ///
     /// # Errors

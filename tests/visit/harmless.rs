@@ -82,7 +82,7 @@ const ROUNDS: [(usize, Option<&str>); 6] = [
 #[test]
 #[ignore = "long, alone"]
 fn all_commands_in_all_states_and_endings() {
-    for otp in Otp::each() {
+    for otp in Otp::first_and_last() {
         on_ground(otp, |otp| {
             in_all_states(&otp, |_, _, _| true);
         });

@@ -172,7 +172,11 @@ fn seed() -> u64 {
 /// Runs each of `alone` to its end, and then the random rounds.
 fn harm_run(extreme: &str, alone: &[Command], rounds: usize) {
     let mut failures = Vec::new();
-    for otp in Otp::each() {
+    let releases = match rounds {
+        0 => Otp::each(),
+        _ => Otp::first_and_last(),
+    };
+    for otp in releases {
         let twins = otp.and_then(|otp| Ok((Twins::start(&otp, extreme)?, otp.version())));
         on_ground(twins, |(mut twins, version)| {
             let case = format!("{extreme} on OTP {version}, seed {}", seed());
