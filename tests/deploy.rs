@@ -427,7 +427,7 @@ fn the_stack_s_health_check_knows_the_fixture_and_exesdb() {
             "ex-esdb-cluster.yaml",
             "ex-esdb0",
             include_str!("health_states.exs"),
-            "[false, false, true]",
+            "[false, false, true, true]",
         ),
         (
             "ex-esdb-gater.yaml",

@@ -1,5 +1,6 @@
 # Prints whether a health check (the first argument) accepts a node of ExESDB: while it boots, with
-# a store of its own, and as a member of the store of the others.
+# a store of its own, as a member of the store of the others, and as our stand-in, which lacks
+# khepri's list of stores.
 [check] = System.argv()
 
 Process.register(self(), :reg_gh)
@@ -8,8 +9,12 @@ defmodule :ra do
   def members({:local, {:reg_gh, _} = server}, _timeout), do: {:ok, Process.get(:members), server}
 end
 
+defmodule :khepri_cluster do
+  def get_store_ids, do: [:reg_gh]
+end
+
 healthy? = fn {stores, members} ->
-  :persistent_term.put({:khepri, :store_ids}, Map.new(stores, &{&1, %{}}))
+  :persistent_term.put({:khepri, :store_ids}, stores && Map.new(stores, &{&1, %{}}))
   Process.put(:members, members)
 
   try do
@@ -19,4 +24,5 @@ healthy? = fn {stores, members} ->
   end
 end
 
-IO.inspect(Enum.map([{[], []}, {[:reg_gh], [:own]}, {[:reg_gh], [:own, :other]}], healthy?))
+states = [{[], []}, {[:reg_gh], [:own]}, {[:reg_gh], [:own, :other]}, {nil, [:own, :other]}]
+IO.inspect(Enum.map(states, healthy?))

@@ -28,10 +28,12 @@ x-node: &node
   healthcheck: &health
     # A node starts with a store of its own, and is healthy once it has joined that of the others.
     # Only node0 may be alone, until it sees another node. A brace would end Compose's default value.
-    # khepri's own function to list the stores would forget one whose server is restarting.
-    test: ["CMD", "/beamlink", "rpc", "ex_esdb", "${EX_ESDB_READY:-[store | _] =
-      Enum.filter(Map.keys(:persistent_term.get(List.to_tuple([:khepri, :store_ids]), Map.new())),
-      &Process.whereis/1);
+    # khepri's own function to list the stores would forget one whose server is restarting. So it
+    # is called only where khepri has no list that it could change, as on our stand-in.
+    test: ["CMD", "/beamlink", "rpc", "ex_esdb", "${EX_ESDB_READY:-known =
+      :persistent_term.get(List.to_tuple([:khepri, :store_ids]), nil);
+      [store | _] = known && Enum.filter(Map.keys(known), &Process.whereis/1) ||
+      :khepri_cluster.get_store_ids();
       server = List.to_tuple([:local, List.to_tuple([store, node()])]);
       true = length(elem(:ra.members(server, 3000), 1)) > 1 or (node() == :ex_esdb@node0 and
       not Enum.any?(Node.list(), &String.starts_with?(to_string(&1), ~s(ex_esdb@))))}"]
