@@ -117,12 +117,14 @@ impl Otp {
     /// reports the others as skipped.
     pub fn first_and_last() -> Vec<Result<Otp, Missing>> {
         let mut all = Otp::each();
-        for otp in all.drain(1..(all.len() - 1).max(1)).flatten() {
-            let name = otp.name;
-            Missing(format!(
-                "it is too long for each release: set TEST_OTP={name}"
-            ))
-            .skip_even_in_ci();
+        for otp in all.drain(1..(all.len() - 1).max(1)) {
+            match otp.map(|otp| otp.name) {
+                Ok(name) => Missing(format!(
+                    "it is too long for each release: set TEST_OTP={name}"
+                ))
+                .skip_even_in_ci(),
+                Err(missing) => missing.skip(),
+            }
         }
         all
     }
