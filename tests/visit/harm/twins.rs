@@ -37,6 +37,8 @@ pub(super) struct Twins {
     /// What the manual adds to the peak of `inspect` and `top` on this node.
     pub(super) copied_bytes: i64,
     last: [Reading; 2],
+    /// The heaps of the visited node before its first visit.
+    unvisited_heaps: Vec<Heaps>,
     /// The greatest budget for the peak so far. The kernel remembers the peak of the whole run.
     peak_budget: i64,
 }
@@ -65,15 +67,21 @@ fn heaps(node: &mut BeamNode) -> Result<Vec<Heaps>, AskError> {
     Ok(serde_json::from_str(&node.ask("Fixture.Extreme.heaps()")?).unwrap())
 }
 
-/// Describes the kinds of process that have lost members, or are larger than on the twin. Equal
-/// processes can differ by an old heap, because they collect their garbage at other moments.
-fn changed_kinds(own: &[Heaps], twin: &[Heaps]) -> Vec<String> {
-    let compare = |expected @ (kind, count, sum, largest): &Heaps| {
+/// Equal processes can differ by an old heap, because they collect their garbage at other moments.
+fn is_as_small((.., own_sum, own_largest): &Heaps, (.., sum, largest): &Heaps) -> bool {
+    *own_largest <= 2 * largest + HEAP_STEP && *own_sum <= sum + sum / 4 + largest + HEAP_STEP
+}
+
+/// Describes the kinds of process that have lost members, or are larger than on the twin. A size
+/// that a kind had before the first visit is no harm: a supervisor that has started 20,000 children
+/// has between 590,000 and 1,200,000 words, by chance.
+fn changed_kinds(own: &[Heaps], unvisited: &[Heaps], twin: &[Heaps]) -> Vec<String> {
+    let compare = |expected @ (kind, count, ..): &Heaps| {
         let found = own.iter().find(|heaps| heaps.0 == *kind);
-        let is_same = found.is_some_and(|(_, own_count, own_sum, own_largest)| {
-            let is_as_small = *own_largest <= 2 * largest + HEAP_STEP
-                && *own_sum <= sum + sum / 4 + largest + HEAP_STEP;
-            own_count >= count && is_as_small
+        let before = unvisited.iter().find(|heaps| heaps.0 == *kind);
+        let is_same = found.is_some_and(|found @ (_, own_count, own_sum, _)| {
+            let has_not_grown = before.is_some_and(|(_, _, sum, _)| *own_sum <= sum + HEAP_STEP);
+            own_count >= count && (has_not_grown || is_as_small(found, expected))
         });
         (!is_same).then(|| format!("{found:?}, but the twin has {expected:?}"))
     };
@@ -89,6 +97,8 @@ impl Twins {
                 scope.spawn(move || node.value(&format!("Fixture.Extreme.start(:{extreme})")));
             }
         });
+        // The twin is asked as well, so that both nodes have the same garbage.
+        let [unvisited_heaps, _] = [&mut visited.beam, &mut twin].map(|node| heaps(node).unwrap());
         let size = "length(Process.list()) + length(:ets.all())";
         let (mut quotas, mut sizes) = (Vec::new(), Vec::new());
         for node in [&mut visited.beam, &mut twin] {
@@ -105,6 +115,7 @@ impl Twins {
             copied_bytes: if copies { DICTIONARY } else { 0 },
             _quotas: quotas,
             last: [&mut visited.beam, &mut twin].map(|node| read(node).unwrap()),
+            unvisited_heaps,
             extreme: extreme.to_owned(),
             size: sizes[0],
             peak_budget: 0,
@@ -161,7 +172,7 @@ impl Twins {
                 read(&mut self.twin)?.bytes,
             );
             let (own_heaps, twin_heaps) = (heaps(&mut self.visited.beam)?, heaps(&mut self.twin)?);
-            let changed = changed_kinds(&own_heaps, &twin_heaps);
+            let changed = changed_kinds(&own_heaps, &self.unvisited_heaps, &twin_heaps);
             let is_within = own - twin <= (twin / 20).max(10_000_000) && changed.is_empty();
             if is_within || begin.elapsed() > Duration::from_secs(70) {
                 let text = format!("{} MB, the twin {} MB", own / 1_000_000, twin / 1_000_000);
@@ -169,5 +180,21 @@ impl Twins {
             }
             std::thread::sleep(Duration::from_millis(500));
         }
+    }
+}
+
+#[test]
+fn a_heap_is_harmed_if_it_has_grown_beyond_its_twin() {
+    let (small, large) = (590_619, 1_196_389);
+    let supervisor = |words| [("supervisor".to_owned(), 1, words, words)];
+    for (before, after, twin, is_harmed) in [
+        (small, small, small, false),
+        (large, large, small, false),
+        (small, large, large, false),
+        (small, large, small, true),
+        (large, 2 * large, small, true),
+    ] {
+        let changed = changed_kinds(&supervisor(after), &supervisor(before), &supervisor(twin));
+        assert_eq!(!changed.is_empty(), is_harmed, "{before}, {after}, {twin}");
     }
 }
