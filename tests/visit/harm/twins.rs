@@ -67,21 +67,26 @@ fn heaps(node: &mut BeamNode) -> Result<Vec<Heaps>, AskError> {
     Ok(serde_json::from_str(&node.ask("Fixture.Extreme.heaps()")?).unwrap())
 }
 
-/// Equal processes can differ by an old heap, because they collect their garbage at other moments.
-fn is_as_small((.., own_sum, own_largest): &Heaps, (.., sum, largest): &Heaps) -> bool {
+/// Returns whether a kind's heaps are not clearly larger than on the twin. Equal processes can
+/// differ by an old heap, because they collect their garbage at other moments.
+fn is_like_twin((.., own_sum, own_largest): &Heaps, (.., sum, largest): &Heaps) -> bool {
     *own_largest <= 2 * largest + HEAP_STEP && *own_sum <= sum + sum / 4 + largest + HEAP_STEP
 }
 
-/// Describes the kinds of process that have lost members, or are larger than on the twin. A size
-/// that a kind had before the first visit is no harm: a supervisor that has started 20,000 children
-/// has between 590,000 and 1,200,000 words, by chance.
+fn has_not_grown((.., own_sum, own_largest): &Heaps, (.., sum, largest): &Heaps) -> bool {
+    *own_largest <= largest + HEAP_STEP && *own_sum <= sum + HEAP_STEP
+}
+
+/// Describes the kinds of process that have lost members, or have both grown since before the first
+/// visit and become larger than on the twin. The twin alone is no measure: a supervisor that has
+/// started 20,000 children has between 590,000 and 1,200,000 words, by chance.
 fn changed_kinds(own: &[Heaps], unvisited: &[Heaps], twin: &[Heaps]) -> Vec<String> {
     let compare = |expected @ (kind, count, ..): &Heaps| {
         let found = own.iter().find(|heaps| heaps.0 == *kind);
         let before = unvisited.iter().find(|heaps| heaps.0 == *kind);
-        let is_same = found.is_some_and(|found @ (_, own_count, own_sum, _)| {
-            let has_not_grown = before.is_some_and(|(_, _, sum, _)| *own_sum <= sum + HEAP_STEP);
-            own_count >= count && (has_not_grown || is_as_small(found, expected))
+        let is_same = found.is_some_and(|found @ (_, own_count, ..)| {
+            let is_as_before = before.is_some_and(|before| has_not_grown(found, before));
+            own_count >= count && (is_as_before || is_like_twin(found, expected))
         });
         (!is_same).then(|| format!("{found:?}, but the twin has {expected:?}"))
     };
