@@ -31,8 +31,11 @@ fn the_commands_hear_reckon_db_and_announce_nothing() {
         // The default name is short.
         let guest = join(&ground, &[]);
         let long = format!("zz_maint_beamlink@{}", ground.address(1));
+        guest.wait_event(LIMIT, |it| it["event"] == "ready" && it["node"] == *long);
+        node.wait_until("Node.list()", &format!("[:{long:?}]"), LIMIT);
 
-        // Beside a node, the commands listen only to the groups that it has joined by now.
+        // The commands start after the guest has joined, because beside a node they listen only to
+        // the groups that it is in by then.
         let (listened, examined) = std::thread::scope(|scope| {
             let listen = scope.spawn(|| run(&["gossip", "listen", "--json", "--seconds", "7"]));
             let examined = run(&["doctor", "--json", "--listen", "7"]);
@@ -47,8 +50,6 @@ fn the_commands_hear_reckon_db_and_announce_nothing() {
             "{examined}"
         );
 
-        guest.wait_event(LIMIT, |it| it["event"] == "ready" && it["node"] == *long);
-        node.wait_until("Node.list()", &format!("[:{long:?}]"), LIMIT);
         assert_eq!(node.value("Fixture.Reckon.discovered()"), "[]");
         assert_eq!(node.log(), "[]");
     });
