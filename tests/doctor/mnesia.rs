@@ -29,10 +29,14 @@ impl Rabbits {
     }
 
     fn node(&self, at: usize, cookie: &str) -> Result<BeamNode, Missing> {
+        self.node_with_ticktime(at, cookie, 4)
+    }
+
+    fn node_with_ticktime(&self, at: usize, cookie: &str, secs: u32) -> Result<BeamNode, Missing> {
         let options = BeamOptions::new(&self.otp, NODES[at], cookie, EPMD_PORT);
         let options = options
             .on(&self.hosts[at])
-            .net_ticktime(4)
+            .net_ticktime(secs)
             .erl("-kernel prevent_overlapping_partitions false")
             // RabbitMQ loads a thousand modules, and schedulers that wait busily would slow each other down.
             .erl("+sbwt none +sbwtdcpu none +sbwtdio none");
@@ -87,7 +91,9 @@ fn a_rabbitmq_that_is_split_or_stopped_is_not_healthy() {
 #[ignore = "long"]
 fn inspect_finds_nothing_on_a_busy_rabbitmq() {
     let test = Rabbits::new().and_then(|ground| {
-        let mut nodes = [ground.node(0, COOKIE)?, ground.node(1, COOKIE)?];
+        // Beside these nodes, a debug build can go without a tick for ten seconds.
+        let node = |at| ground.node_with_ticktime(at, COOKIE, 60);
+        let mut nodes = [node(0)?, node(1)?];
         nodes[0].value("Fixture.Rabbit.start([])");
         nodes[1].value("Fixture.Rabbit.start([:rabbit@r1])");
         nodes[0].value("Fixture.Rabbit.declare()");
@@ -97,7 +103,8 @@ fn inspect_finds_nothing_on_a_busy_rabbitmq() {
         }
         for _ in 0..10 {
             let output = ground.beamlink(&["inspect", "--all", NODES[0]]);
-            assert!(output.status.success(), "{output:?}");
+            let mut logs = || nodes.each_mut().map(|node| node.log());
+            assert!(output.status.success(), "{output:?}\n{:?}", logs());
         }
         let published = "elem(elem(Fixture.Rabbit.state(), 2), 1) > 10_000";
         assert_eq!(nodes[0].value(published), "true");
