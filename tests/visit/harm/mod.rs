@@ -33,7 +33,7 @@ const ENDINGS: [Option<&str>; 5] = [None, Some("INT"), Some("KILL"), Some("KILL"
 macro_rules! harm_runs {
     ($($extreme:ident),*) => {$(
         #[test]
-        #[ignore = "long"]
+        #[ignore = "long, alone"]
         fn $extreme() {
             harm_run(stringify!($extreme), &COMMANDS, ROUNDS);
         }
@@ -52,7 +52,7 @@ harm_runs!(
 );
 
 #[test]
-#[ignore = "long"]
+#[ignore = "long, alone"]
 fn errors_and_heap_limits() {
     for extreme in ["errors", "heap_limits"] {
         harm_run(extreme, &FOLLOWERS, ROUNDS);
