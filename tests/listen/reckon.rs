@@ -32,7 +32,8 @@ fn the_commands_hear_reckon_db_and_announce_nothing() {
         let guest = join(&ground, &[]);
         let long = format!("zz_maint_beamlink@{}", ground.address(1));
         guest.wait_event(LIMIT, |it| it["event"] == "ready" && it["node"] == *long);
-        node.wait_until("Node.list()", &format!("[:{long:?}]"), LIMIT);
+        let only_guest = format!("[:{long:?}]");
+        node.wait_until("Node.list()", &only_guest, LIMIT);
 
         // The commands start after the guest has joined, because beside a node they listen only to
         // the groups that it is in by then.
@@ -50,6 +51,7 @@ fn the_commands_hear_reckon_db_and_announce_nothing() {
             "{examined}"
         );
 
+        node.wait_until("Node.list()", &only_guest, LIMIT);
         assert_eq!(node.value("Fixture.Reckon.discovered()"), "[]");
         assert_eq!(node.log(), "[]");
     });
