@@ -6,8 +6,11 @@ network=ex-esdb-net
 own_label=beamlink.stack
 # Longer than a node takes on a loaded machine.
 health_limit=${EX_ESDB_HEALTH_LIMIT:-180}
-# The next start imports the exports in pending/, and then moves them to restored/.
+# The next start imports the exports in pending/, and then moves them to restored/. Copies of
+# volumes are in volumes/.
 exports=${EX_ESDB_EXPORTS:-${XDG_STATE_HOME:-$HOME/.local/state}/beamlink/ex-esdb-exports}
+# See beamlink_at.
+mounted=''
 
 say() { printf '%s\n' "$*"; }
 
@@ -52,10 +55,13 @@ containers() {
     grep -Ex 'beamlink' <<<"$all" || true
 }
 
+# Prints the containers of the ExESDB nodes, running or not.
+node_containers() { containers | grep -E '^ex-esdb[0-9]+$' || true; }
+
 # How many ExESDB nodes there are: the highest number and one.
 node_count() {
     local last
-    last=$(containers | grep -E '^ex-esdb[0-9]+$' | tail -1)
+    last=$(node_containers | tail -1)
     echo $((10#0${last#ex-esdb} + ${last:+1} + 0))
 }
 
@@ -75,86 +81,174 @@ state_of() {
 
 is_running() { [[ $(state_of "$1" 2>/dev/null) == running* ]]; }
 
+# Exits if a node is paused, because it can neither answer nor be started.
+need_no_paused_node() {
+    local container
+    for container in $(node_containers); do
+        [[ $(state_of "$container") != paused* ]] || fail 1 "Nothing was stopped, because \
+$container is paused. Run \`docker unpause $container\`, and then this script again."
+    done
+}
+
+# Succeeds if the container or image $1 runs our stand-in instead of ExESDB.
+is_stand_in() {
+    [ "$(docker inspect --format '{{index .Config.Labels "beamlink.stand-in"}}' "$1")" = ExESDB ]
+}
+
 # Prints the words for a verdict, if any container runs our stand-in instead of ExESDB.
 stand_ins() {
-    local found
-    found=$(docker ps --all --filter label=com.docker.compose.project=ex-esdb \
-        --filter label=beamlink.stand-in --format '{{.Names}}' | sort -V | xargs)
-    [ -z "$found" ] || say " Our stand-in, not the real ExESDB, runs in: $found."
+    local container found=''
+    for container in $(containers); do
+        if is_stand_in "$container"; then found+=" $container"; fi
+    done
+    [ -z "$found" ] || say " Our stand-in, not the real ExESDB, runs in:$found."
 }
 
 # Prints the containers of the ExESDB nodes that run.
 running_nodes() {
     local container
-    for container in $(containers); do
-        if [[ $container == ex-esdb[0-9]* ]] && is_running "$container"; then say "$container"; fi
+    for container in $(node_containers); do
+        if is_running "$container"; then say "$container"; fi
     done
 }
 
+# If the given containers all run one image, tags it as `$1:working`. scripts/images uses that image
+# if no variable names one. The engine keeps the tag, so it holds in each shell and after a stop.
+remember_image() {
+    local image
+    image=$(docker inspect --format '{{.Image}}' "${@:2}" | sort -u)
+    [[ $image == *$'\n'* ]] || docker tag "$image" "$1:working"
+}
+
 # Runs beamlink in the network of a container and with its settings. It is a container of its own,
-# because a node that is about to be replaced may have an older beamlink.
+# because a node that is about to be replaced may have an older beamlink. If `mounted` names a file,
+# beamlink can read it as /mounted.
 beamlink_at() {
     local container=$1 settings
     shift
     settings=$(docker inspect --format '{{range .Config.Env}}{{println .}}{{end}}' "$container")
     docker run --rm --interactive --log-driver none --no-healthcheck \
-        --network "container:$container" \
+        --network "container:$container" ${mounted:+--user 0 --volume "$mounted:/mounted:ro"} \
         --env-file <(grep -E '^(EX_ESDB|RELEASE|GOSSIP|ERL|BEAMLINK)_' <<<"$settings") \
         beamlink "$@"
 }
 
-# Waits up to $1 seconds until the nodes that run are exactly the members of the store. Otherwise it
-# prints the checks that failed.
-wait_for_members() {
-    local running said
-    mapfile -t running < <(running_nodes)
-    said=$(beamlink_at "${running[0]}" validate "$(node_of "${running[0]}")" \
-        --replicas "${#running[@]}" --wait "$1" 2>&1 </dev/null) && return
-    grep FAILED <<<"$said" >&2 || say "$said" >&2
-    return 1
+# Checks once that all nodes are the members of the store, and prints the checks that failed. The
+# arguments go to `beamlink validate`.
+check_members() {
+    local all first said
+    mapfile -t all < <(node_containers)
+    first=$(running_nodes | sed -n 1p)
+    [ -n "$first" ] || { say "no ExESDB node runs" && return 1; }
+    if said=$(beamlink_at "$first" validate "$(node_of "$first")" \
+        --replicas "${#all[@]}" "$@" 2>&1 </dev/null); then
+        remember_image ex-esdb-node "${all[@]}"
+    else
+        grep FAILED <<<"$said" || say "$said"
+        return 1
+    fi
 }
 
-# Exports each store into a new file in pending/. Fails if a stream has grown meanwhile, because the
-# export would then lack events.
-export_stores() {
-    local container node stores store file events before after
-    container=$(running_nodes | sed -n 1p)
-    node=$(node_of "$container")
+# Waits up to $1 seconds until all nodes are the members of the store. `validate --wait` would also
+# wait for a verdict on Swarm, which an export does not need.
+wait_for_members() {
+    local end=$((SECONDS + $1)) failed
+    until failed=$(check_members); do
+        ((SECONDS < end)) || { say "$failed" >&2 && return 1; }
+        sleep 1
+    done
+}
+
+# Evaluates the Elixir code $2 on the node in the container $1, with `stores` bound to their names.
+with_stores() {
     # `get_store_ids` makes khepri forget a store that is joining, so khepri's list is read instead.
-    stores=$(beamlink_at "$container" rpc "$node" '
+    beamlink_at "$1" rpc "$(node_of "$1")" "
         known = :persistent_term.get({:khepri, :store_ids}, nil)
-        stores = if known, do: Map.keys(known), else: :khepri_cluster.get_store_ids()
-        IO.puts(Enum.join(stores, " "))' </dev/null) || return
+        [_ | _] = stores = if known, do: Map.keys(known), else: :khepri_cluster.get_store_ids()
+        $2" </dev/null
+}
+
+# Succeeds if the node in the container $1 shares a working store with a majority of the nodes.
+is_in_majority() {
+    with_stores "$1" "for store <- stores do
+          {:ok, members, _} = :ra.members({:local, {store, node()}}, 3000)
+          true = length(members) * 2 > $(node_containers | wc -l)
+          {:ok, _, _} = :ra.consistent_query({store, node()}, {:erlang, :is_atom, []}, 3000)
+        end" >/dev/null 2>&1
+}
+
+# Exports each store of the container $1 into a new file in pending/. More arguments go to `beamlink
+# events export`. Exits if a store changes meanwhile, because the export would then lack events.
+export_stores() {
+    local container=$1 stores store file part
+    shift
+    stores=$(with_stores "$container" 'IO.puts(Enum.join(stores, " "))') || return
     read -ra stores <<<"$stores"
     (umask 077 && mkdir -p "$exports/pending") || return
     for store in "${stores[@]}"; do
-        file=$exports/pending/$(date -u +%Y%m%dT%H%M%SZ)-$$.$store.export
-        events=(--node "$node" --store "$store")
-        before=$(beamlink_at "$container" events streams "${events[@]}" </dev/null) || return
-        if ! beamlink_at "$container" events export - "${events[@]}" </dev/null >"$file.part" ||
-            ! after=$(beamlink_at "$container" events streams "${events[@]}" </dev/null); then
-            rm -f "$file.part"
+        # The names sort in the order of the exports.
+        printf -v file '%s/pending/%s-%s-%03d-%s.%s.export' "$exports" \
+            "$(date -u +%Y%m%dT%H%M%SZ)" $$ $((++export_count)) "$container" "$store"
+        # Two exports of the same records are identical.
+        for part in "$file".{part,again}; do
+            beamlink_at "$container" events export - --node "$(node_of "$container")" \
+                --store "$store" "$@" </dev/null >"$part" 2>"$file.log" && continue
+            cat "$file.log" >&2
+            rm -f "$file".{part,again,log}
             return 1
-        elif [ "$before" != "$after" ]; then
-            rm -f "$file.part"
-            say "Events were appended to $store during the export: stop the writers first." >&2
-            return 1
-        fi
+        done
+        cat "$file.log" >&2
+        cmp --silent "$file".{part,again} || {
+            rm -f "$file".{part,again,log}
+            fail 1 "Nothing was stopped, because $store changed on $container during the export.
+Stop the applications that write to it, and run this script again."
+        }
+        rm "$file".{again,log}
         sync "$file.part" && mv "$file.part" "$file" || return
         say "Exported: $store to $file"
     done
 }
+export_count=0
 
-# Imports the exports in pending/, the oldest first. An import skips what the store has already.
+# Kills the nodes in the given containers, and copies their volumes to volumes/. Unlike a graceful
+# stop, that leaves their replicas as they are. Exits if a copy fails.
+kill_and_copy() {
+    local container file
+    # Docker refuses to kill a container that has exited.
+    docker kill "$@" >/dev/null 2>&1 || true
+    (umask 077 && mkdir -p "$exports/volumes")
+    for container; do
+        file=$exports/volumes/$(date -u +%Y%m%dT%H%M%SZ)-$$-$container.tar
+        if is_running "$container" || ! docker cp "$container:/data" - >"$file.part" ||
+            ! sync "$file.part"; then
+            rm -f "$file.part"
+            fail 1 "The volume of $container is unchanged, but was not copied to $exports/volumes.
+Remove the cause, such as a full disk, and run start-cluster-multicast.sh."
+        elif [ -z "$(tar -tf "$file.part" | grep -v '/$')" ]; then
+            rm "$file.part"
+        else
+            mv "$file.part" "$file"
+            say "Copied: the volume of $container to $file"
+        fi
+    done
+}
+
+# Imports the exports in pending/, the oldest first. An import skips what the store has already. $1
+# may be --keep-both.
 restore_stores() {
-    local file store
+    local file store import
     for file in "$exports"/pending/*.export; do
         [ -e "$file" ] || continue
         store=${file##*/}
         store=${store#*.}
+        import=(ex-esdb0 events import --node "$(node_of ex-esdb0)" --store "${store%.export}")
         say "Restoring: $file"
-        beamlink_at ex-esdb0 events import - --node "$(node_of ex-esdb0)" \
-            --store "${store%.export}" <"$file" || return
+        if [ $# = 0 ]; then
+            beamlink_at "${import[@]}" - <"$file" || return
+        else
+            # That option needs a regular file.
+            mounted=$(realpath "$file") beamlink_at "${import[@]}" /mounted "$1" </dev/null || return
+        fi
         (umask 077 && mkdir -p "$exports/restored") && mv "$file" "$exports/restored/" || return
     done
 }

@@ -4,16 +4,19 @@
 #
 # An ExESDB node deletes its replica when it stops. So the script exports the store before it stops
 # a node, and waits for each node to become a member again. At the end it imports that export, and
-# those of stop-cluster.sh.
+# those of stop-cluster.sh. A changed node that is down, or outside the store, is replaced first,
+# after its volume has been copied.
 #
 #   --nodes N              the number of ExESDB nodes (default: as many as there are, at least
 #                          five); further ones leave the store and are removed
 #   --gater, --no-gater    with or without the gateway; on a terminal it asks, elsewhere it means --gater
 #   --no-beamlink          without beamlink
+#   --keep-both            import a stream that differs from the store's as STREAM.conflict-N
 #   --no-images            with the images that are there, without a look at what they are made from
 #   --public               images from public bases by Docker alone; else of Debian packages, as root and without a registry
 #
-# Variables: EX_ESDB_IMAGE and EX_ESDB_GATER_IMAGE in place of our stand-in,
+# Variables: EX_ESDB_IMAGE and EX_ESDB_GATER_IMAGE in place of the last images that worked, which at
+# first are our stand-in (ex-esdb-fixture),
 # EX_ESDB_ENV_FILE in place of .env.cluster,
 # BEAMLINK_HTTP_PORT where port 4000 of this host is taken, EX_ESDB_EXPORTS as for stop-cluster.sh,
 # EX_ESDB_MEMORY for the memory limit of each ExESDB node (1g).
@@ -21,7 +24,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/stack.bash
 
-nodes='' gater='' beamlink=yes images=yes public=()
+nodes='' gater='' beamlink=yes images=yes public=() keep_both=()
 while [ $# -gt 0 ]; do
     case $1 in
         --nodes) nodes=${2:?how many nodes?} && shift ;;
@@ -29,6 +32,7 @@ while [ $# -gt 0 ]; do
         --gater) gater=yes ;;
         --no-gater) gater=no ;;
         --no-beamlink) beamlink=no ;;
+        --keep-both) keep_both=(--keep-both) ;;
         --no-images) images=no ;;
         --public) public=(--public) ;;
         -h | --help) help ;;
@@ -42,6 +46,7 @@ if [ -z "$gater" ] && [ -t 0 ]; then
 fi
 
 need_docker
+need_no_paused_node
 there=$(node_count)
 [ -n "$nodes" ] || nodes=$((there > 5 ? there : 5))
 [[ $nodes =~ ^[1-9][0-9]?$ ]] || fail 2 "start-cluster-multicast.sh: --nodes wants a number from 1 to 99, not '$nodes'"
@@ -71,20 +76,37 @@ if ((most > 5)); then
     files+=(--file "$more")
 fi
 
+# Exits with the message $1, and with the ways to go on.
+give_up() {
+    fail 1 "$1
+No further node was stopped. To go on, do one of these:
+- If you have changed the image or the settings, change them back, and run this script again.
+  Without EX_ESDB_IMAGE, it uses the last image with which all nodes were members.
+- Run stop-cluster.sh, which saves each replica, and then this script. That also frees a stuck
+  Swarm, and is the way to another cookie, other gossip settings, or an image whose nodes cannot
+  join the old ones.
+- Repair the running nodes as \`docker exec ex-esdb0 /beamlink doctor\` says, and run this script
+  again."
+}
+
+create() {
+    local said
+    said=$(compose_output "${files[@]}" up --detach --no-deps "$1" 2>&1) || give_up "$said"
+}
+
 # Starts one, and waits until it is healthy.
 up() {
     local container=$1 begin=$SECONDS state
-    compose "${files[@]}" up --detach --no-deps "$container"
+    create "$container"
     while state=$(state_of "$container"); do
         case $state in
             'running healthy') break ;;
             'running starting') ;;
-            *) fail 1 "$container is $state: $(docker logs --tail 20 "$container" 2>&1
+            *) give_up "$container is $state: $(docker logs --tail 20 "$container" 2>&1
                 health_log "$container")" ;;
         esac
-        ((SECONDS - begin < health_limit)) || fail 1 "$container is not healthy after $health_limit s: $(
-            health_log "$container"
-        )"
+        ((SECONDS - begin < health_limit)) ||
+            give_up "$container is not healthy after $health_limit s: $(health_log "$container")"
         sleep 0.2
     done
     say "  $container  $(node_of "$container")  healthy after $((SECONDS - begin)) s"
@@ -94,15 +116,26 @@ health_log() {
     docker inspect --format '{{with .State.Health}}{{range .Log}}{{.Output}}{{end}}{{end}}' "$1"
 }
 
-# Prints the nodes that compose would replace, because their image or their settings have changed.
+# Prints each service with the hash of its settings. Compose 2 leaves `env_file` out of that hash,
+# although the label of a container includes it. So the resolved settings are hashed, too.
+service_hashes() {
+    compose_output "${files[@]}" --profile cluster config --hash '*' || return
+    compose_output "${files[@]}" --profile cluster config |
+        compose_output --file - --profile cluster config --hash '*' 2>/dev/null || true
+}
+
+# Succeeds if compose would replace the container $1, because its image or settings have changed.
+is_changed() {
+    local label='{{index .Config.Labels "com.docker.compose.config-hash"}}' found
+    found=$(docker container inspect --format "{{.Image}} $label" "$1" 2>/dev/null) || return
+    [ "${found% *}" != "$image" ] || ! grep -qFx "$1 ${found#* }" <<<"$hashes"
+}
+
+# Prints the changed nodes among those that stay.
 changed_nodes() {
-    local label='{{index .Config.Labels "com.docker.compose.config-hash"}}' image hashes hash at
-    image=$(docker image inspect --format '{{.Id}}' ex-esdb-node) || return
-    hashes=$(compose_output "${files[@]}" --profile cluster config --hash '*') || return
+    local at
     for ((at = 0; at < there && at < nodes; at++)); do
-        hash=$(sed -n "s/^ex-esdb$at //p" <<<"$hashes")
-        [ "$(docker inspect --format "{{.Image}} $label" "ex-esdb$at")" = "$image $hash" ] ||
-            say "ex-esdb$at"
+        if is_changed "ex-esdb$at"; then say "ex-esdb$at"; fi
     done
 }
 
@@ -111,11 +144,48 @@ pause() { sleep 2.5; }
 
 # Exits unless all nodes become members of the store, so that no further node is stopped.
 need_members() {
-    wait_for_members "$health_limit" || fail 1 "The nodes are not all members of the store.
-\`docker exec ex-esdb0 /beamlink doctor\` says why; see also docs/EXESDB.md, section 6.
-Exports that wait for their import are in $exports/pending.
-If the cookie or the gossip settings have changed: change them back and run this script, then run
-stop-cluster.sh, and start with the new settings."
+    wait_for_members "$health_limit" || give_up "The checks above still fail after $health_limit s."
+}
+
+# Without a majority no node becomes healthy, so those that are down start without waiting for that.
+start_down_nodes() {
+    local at container down=()
+    for ((at = 0; at < there; at++)); do is_running "ex-esdb$at" || down+=("ex-esdb$at"); done
+    # The guest's arrival would be one more event while several nodes come back.
+    if ((${#down[@]} > 1)) && is_running beamlink; then
+        docker stop beamlink >/dev/null
+        say "  beamlink  stopped while the nodes start"
+    fi
+    # Another image, or other settings, may destroy the replica in the volume.
+    for container in ${down[@]+"${down[@]}"}; do
+        if is_changed "$container"; then kill_and_copy "$container"; fi
+    done
+    for container in ${down[@]+"${down[@]}"}; do
+        # All must run before the first one joins the store again, so the pause overlaps the start.
+        pause &
+        create "$container"
+        say "  $container  $(node_of "$container")  started again"
+        wait $!
+    done
+}
+
+# Replaces the changed nodes that are outside the store, such as one whose image did not join.
+replace_outside_nodes() {
+    local container outside=() replaced=()
+    for container in $(node_containers); do
+        is_in_majority "$container" && continue
+        outside+=("$container")
+        if is_changed "$container"; then replaced+=("$container"); fi
+    done
+    ((${#replaced[@]} > 0)) || give_up "The checks above still fail after $health_limit s."
+    # Each may have acknowledged events of its own, and gives them up when it joins another node.
+    for container in "${outside[@]}"; do
+        export_stores "$container" --replica && continue
+        say "Not exported: the replica of $container. Only the copy of its volume will have it."
+        is_changed "$container" || kill_and_copy "$container"
+    done
+    docker kill "${replaced[@]}" >/dev/null 2>&1 || true
+    start_down_nodes
 }
 
 if [ "$images" = yes ]; then
@@ -130,31 +200,23 @@ docker network inspect "$network" >/dev/null 2>&1 || make_network --subnet 172.2
 say "Network: $network $(docker network inspect --format '{{range .IPAM.Config}}{{.Subnet}}{{end}}' "$network")"
 
 say "Nodes:"
-# The guest's arrival would be one more event while several nodes come back.
-if ((there - $(running_nodes | wc -l) > 1)) && is_running beamlink; then
-    docker stop beamlink >/dev/null
-    say "  beamlink  stopped while the nodes start"
-fi
-# Without a majority no node becomes healthy, so those that are down start without waiting for that.
-for ((at = 0; at < there; at++)); do
-    is_running "ex-esdb$at" && continue
-    # All must run before the first one joins the store again, so the pause overlaps the start.
-    pause &
-    compose "${files[@]}" up --detach --no-deps "ex-esdb$at"
-    say "  ex-esdb$at  $(node_of "ex-esdb$at")  started again"
-    wait $!
-done
-changed=()
 if ((there > 0)); then
-    list=$(changed_nodes) || fail 1 "Docker does not say which nodes have changed; none was stopped."
-    [ -z "$list" ] || mapfile -t changed <<<"$list"
+    { image=$(docker image inspect --format '{{.Id}}' ex-esdb-node) && hashes=$(service_hashes); } ||
+        fail 1 "Nothing was stopped, because Docker does not say which nodes have changed.
+Correct what it reports above, and run this script again without --no-images."
 elif ! compgen -G "$exports/pending/*.export" >/dev/null; then
     say "  no export to restore in $exports/pending"
 fi
+start_down_nodes
 # A single node may join the empty store of a new one, and give up its own.
-if ((${#changed[@]} > 0 || there > nodes || (there == 1 && nodes > 1))); then
+is_export_due() { ((there > nodes || (there == 1 && nodes > 1))) || [ -n "$(changed_nodes)" ]; }
+if is_export_due && ! wait_for_members "$health_limit"; then
+    replace_outside_nodes
     need_members
-    export_stores || fail 1 "No node was stopped, because the events are not exported."
+fi
+if is_export_due; then
+    export_stores ex-esdb0 || fail 1 "Nothing was stopped, because the events are not exported.
+Remove the cause above, and run this script again."
 fi
 for ((at = there - 1; at >= nodes; at--)); do
     docker stop "ex-esdb$at" >/dev/null
@@ -163,7 +225,7 @@ for ((at = there - 1; at >= nodes; at--)); do
     need_members
     pause
 done
-for container in ${changed[@]+"${changed[@]}"}; do
+for container in $(changed_nodes); do
     up "$container"
     need_members
 done
@@ -173,9 +235,14 @@ for ((at = there; at < nodes; at++)); do
     up "ex-esdb$at"
 done
 need_members
-restore_stores || fail 1 "The export is not restored, and stays in $exports/pending.
-Run this script again to continue, or move the file away to go on without it."
-[ "$gater" = no ] || up ex-esdb-gater
+restore_stores ${keep_both[@]+"${keep_both[@]}"} ||
+    fail 1 "The export is not restored, and stays in $exports/pending.
+Run this script again to continue, or move the file away to go on without it.
+After a conflict, add --keep-both: the store's stream stays, and the exported one gets a new name."
+if [ "$gater" != no ]; then
+    up ex-esdb-gater
+    remember_image ex-esdb-gater-node ex-esdb-gater
+fi
 [ "$beamlink" = no ] || up beamlink
 
 say "The cluster is up.$(stand_ins) To go on:"

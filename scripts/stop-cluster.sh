@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Stops the stack that start-cluster-multicast.sh started, and removes its containers and its own
-# network. It also removes the volumes of the nodes whose data it has exported.
+# network. It also removes the volumes of the nodes whose data it has saved.
 #
 # An ExESDB node deletes its replica when it stops. So this script first exports the events and
-# snapshots, and the next start imports them. If the export fails, it stops nothing.
+# snapshots, and the next start imports them. If the nodes are not all members of one store, it
+# exports each replica, kills the nodes, and copies their volumes. Without any export, it stops
+# nothing.
 #
-#   --volumes   delete the data: export nothing, and remove the volumes and all earlier exports
+#   --volumes   delete the data: export nothing, and remove the volumes, exports and copies
 #
 # Variable: EX_ESDB_EXPORTS, the directory of the exports (~/.local/state/beamlink/ex-esdb-exports).
 set -euo pipefail
@@ -21,30 +23,69 @@ for argument; do
     esac
 done
 
+refuse() {
+    fail 1 "Nothing was stopped, because $1. A node deletes its replica when it stops.
+$2
+--volumes deletes the data and all exports."
+}
+
+# Exports the replica of each node, and then kills the nodes and copies their volumes.
+save_replicas() {
+    local container majority=() outside=() failed=()
+    for container in "${saved[@]}"; do
+        if is_in_majority "$container"; then majority+=("$container"); else outside+=("$container"); fi
+    done
+    # If two streams of one name differ, the one that is imported first keeps the name.
+    for container in ${majority[@]+"${majority[@]}"} ${outside[@]+"${outside[@]}"}; do
+        export_stores "$container" --replica || failed+=("$container")
+    done
+    ((${#failed[@]} < ${#saved[@]})) || refuse "no replica could be exported" \
+        "Run start-cluster-multicast.sh with an image and settings that work, and try again."
+    kill_and_copy "${saved[@]}"
+    ((${#failed[@]} == 0)) || say "Not exported: the replicas of ${failed[*]}. If they had events \
+of their own, only the copies of their volumes have these; see docs/EXESDB.md, section 8."
+}
+
 need_docker
 mapfile -t all < <(containers | tac)
-exported=()
-# Nodes that are paused or were killed hold replicas, too.
-if [ "$volumes" = no ] && [[ " ${all[*]-}" == *" ex-esdb"[0-9]* ]]; then
-    mapfile -t exported < <(running_nodes)
-    # A node outside the store would export its own empty one.
-    { [ ${#exported[@]} -gt 0 ] && wait_for_members 5 && export_stores; } || fail 1 "Nothing was \
-stopped: the events are not exported, and a node deletes its replica when it stops.
-Run start-cluster-multicast.sh to start missing nodes, and try again.
---volumes deletes the data and all exports."
+saved=()
+[ "$volumes" = yes ] || mapfile -t saved < <(node_containers)
+if [ ${#saved[@]} -gt 0 ]; then
+    need_no_paused_node
+    for container in "${saved[@]}"; do
+        [[ $(state_of "$container") =~ ^(running|restarting) ]] ||
+            refuse "$container is down" "Run start-cluster-multicast.sh to start it, and try again."
+    done
+    # Nodes that have just started need 30 s to count as members.
+    if wait_for_members $((health_limit / 4)); then
+        export_stores "${saved[0]}" ||
+            refuse "the events are not exported" "Remove the cause above, and try again."
+    else
+        save_replicas
+    fi
 fi
+mapfile -t running < <(running_nodes)
 if [ ${#all[@]} -gt 0 ]; then
     # All at once: nodes that go one after the other make those that are left restart their stores.
     docker stop "${all[@]}" >/dev/null
+    # The export of a stand-in lacks the replica that ExESDB may have left in the same volume.
+    for container in ${running[@]+"${running[@]}"}; do
+        if [ "$volumes" = no ] && is_stand_in "$container"; then kill_and_copy "$container"; fi
+    done
     # Volumes without a name too; a named one may hold a replica that was not exported.
     docker rm --force --volumes "${all[@]}" >/dev/null
     say "Removed: ${all[*]}"
 fi
-# A node that Docker had to kill has kept its replica, and would stay outside the next store.
-for container in ${exported[@]+"${exported[@]}"}; do
+# A node that was killed has kept its replica, and would stay outside the next store.
+for container in ${saved[@]+"${saved[@]}"}; do
     volume=$(docker volume ls --quiet --filter "label=$own_label" \
         --filter "name=^ex-esdb_$container-data\$")
-    [ -z "$volume" ] || docker volume rm "$volume" >/dev/null
+    [ -n "$volume" ] || continue
+    # If Compose is interrupted while it replaces a container, it leaves one under another name.
+    for left in $(docker ps --all --quiet --filter "volume=$volume" --filter "name=_$container\$"); do
+        docker rm --force "$left" >/dev/null
+    done
+    docker volume rm "$volume" >/dev/null
 done
 if docker network inspect "$network" >/dev/null 2>&1; then
     if [ -z "$(docker network ls --quiet --filter "name=^$network\$" --filter "label=$own_label")" ]; then
@@ -58,7 +99,7 @@ fi
 if [ "$volumes" = yes ]; then
     mapfile -t kept < <(docker volume ls --quiet --filter "label=$own_label")
     [ ${#kept[@]} -eq 0 ] || say "Removed: volumes $(docker volume rm "${kept[@]}" | tr '\n' ' ')"
-    for file in "$exports"/{pending,restored}/*.export{,.part}; do
+    for file in "$exports"/{pending,restored}/*.export{,.*} "$exports"/volumes/*.tar{,.part}; do
         [ ! -e "$file" ] || { rm "$file" && say "Removed: export $file"; }
     done
 fi

@@ -2,7 +2,8 @@
 # Checks the stack: each container is healthy, each node lists all others, and `beamlink validate`
 # passes, which includes the store and the gossip port. The status is 1 if anything is wrong.
 #
-#   --wait SECONDS   how long nodes that run may take to find each other and their store (45)
+#   --wait SECONDS   how long nodes that run may take to find each other and their store (45). The
+#                    verdict on a Swarm that has just started takes up to 30 s more
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/stack.bash
@@ -60,7 +61,7 @@ if [ -z "$(running_nodes)" ]; then
     broken=yes
     say "  no ExESDB node runs"
 elif [ "$broken" = no ]; then
-    wait_for_members $((wait > SECONDS ? wait - SECONDS : 1)) || broken=yes
+    check_members --wait $((wait > SECONDS ? wait - SECONDS : 1)) >&2 || broken=yes
 fi
 [ "$broken" = no ] || fail 1 "The cluster is not whole: ${#all[@]} nodes, see above."
 say "The cluster is whole: ${#all[@]} nodes, each lists the $((${#all[@]} - 1)) others."

@@ -173,9 +173,8 @@ fn the_package_is_complete_and_can_be_upgraded_and_removed(release: &Release) {
 }
 
 fn the_image_has_the_settings_of_the_stack(release: &Release) {
-    release.bash(&format!(
-        r#"docker build --tag stack --build-arg BINARY=beamlink:{VERSION} - <"$CHECKOUT/interop/ex-esdb/images/beamlink.Dockerfile""#
-    ));
+    let last_stage = r#"sed -n '/^COPY/d; /^FROM scratch/,$p' "$CHECKOUT/Dockerfile""#;
+    release.bash(&format!("{last_stage} | docker build --tag stack -"));
     let filter = r#".[0].Config | [.User, .Healthcheck, .ExposedPorts, .Entrypoint, .Cmd, (.Env[] | select(startswith("PATH=") | not))]"#;
     let settings = |image: &str| release.bash(&format!("docker inspect {image} | jq '{filter}'"));
     assert_eq!(settings(&format!("beamlink:{VERSION}")), settings("stack"));
