@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use beamlink::NodeName;
 use beamlink::doctor::validation::{
     Check, Outcome, connections_check, gossip_check, guests_check, members, members_check,
-    mnesia_check, replicas_check, store_check, swarm_check, unsupported_version,
+    mnesia_check, replicas_check, store_check, swarm_check, swarm_too_young, unsupported_version,
 };
 use beamlink::doctor::{Examined, Report, Section};
 use beamlink::gossip::Gossip;
@@ -23,6 +23,8 @@ use super::{console, foreign};
 
 /// The pause between two rounds of `--wait`.
 const PAUSE: Duration = Duration::from_secs(1);
+/// The longest time for which Swarm is too young to be judged.
+const SWARM_START: Duration = Duration::from_secs(30);
 /// The time limit for the answer of a health endpoint.
 const HEALTH_LIMIT: Duration = Duration::from_secs(3);
 /// The health endpoint in the guide of ExESDB.
@@ -58,7 +60,8 @@ pub(crate) struct ValidateArgs {
     /// Each member must have a health endpoint at http://<its address>:PORT/PATH [default: 4000/health, where there is one]
     #[arg(long, value_name = "PORT/PATH")]
     health: Option<String>,
-    /// Retry every second until the checks pass, for this time at most
+    /// Retry every second until the checks pass, for this time at most. If they pass while Swarm is
+    /// too young to be judged, wait up to 30 s more for that
     #[arg(long, value_name = "TIME", value_parser = time)]
     wait: Option<Duration>,
     #[command(flatten)]
@@ -99,10 +102,20 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
     }
     let until = Instant::now() + args.wait.unwrap_or_default();
     let validated = block_on(Builder::new_multi_thread().worker_threads(2), async {
+        let mut swarm_judged_at = None;
         loop {
+            let began = Instant::now();
             let report = settings.doctor.round_with(&settings.sources).await;
             let checks = checks(&report, &settings, args, &health).await;
-            if is_valid(&checks) || Instant::now() >= until {
+            let is_young = swarm_too_young(&report.nodes, &report.services).is_some();
+            let is_final = match is_valid(&checks) {
+                true if is_young && args.wait.is_some() => {
+                    began >= *swarm_judged_at.get_or_insert(Instant::now() + SWARM_START)
+                }
+                true => true,
+                false => Instant::now() >= until,
+            };
+            if is_final {
                 return (checks, not_examined(&report));
             }
             tokio::time::sleep(PAUSE).await;
@@ -136,6 +149,7 @@ fn not_examined(report: &Report) -> Vec<String> {
     silent
         .into_iter()
         .chain(unsupported_version(&report.services))
+        .chain(swarm_too_young(&report.nodes, &report.services))
         .collect()
 }
 

@@ -8,7 +8,9 @@ use serde::Serialize;
 
 use super::code::Code;
 use super::finding::Finding;
-use super::findings::{judgements, of_defect, of_mnesia, of_stores, of_swarm, of_version};
+use super::findings::{
+    judgements, of_defect, of_mnesia, of_stores, of_swarm, of_version, starting_swarm,
+};
 use super::severity::Severity;
 use super::survey::{Examined, Services, Topic};
 use crate::NodeName;
@@ -21,7 +23,8 @@ pub enum Outcome {
     Passed,
     /// Something is wrong.
     Failed,
-    /// There is nothing to check, or the check does not apply to this version of ExESDB.
+    /// There is nothing to check, the check does not apply to this version of ExESDB, or it is too
+    /// early for it.
     Absent,
 }
 
@@ -289,8 +292,22 @@ pub fn replicas_check(members: &[&Examined], expected: usize) -> Check {
     Check::new("replicas", &faults, format!("{expected} of {expected}"))
 }
 
+/// Returns a sentence that says so, if Swarm cannot be judged yet, because one of its nodes has
+/// run for less than 30 s.
+pub fn swarm_too_young(
+    nodes: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> Option<String> {
+    let young = starting_swarm(nodes, services).filter(|_| of_version(services).is_none())?;
+    Some(format!(
+        "whether Swarm works is unknown, because {} started less than 30 s ago",
+        young.node
+    ))
+}
+
 /// Checks that the Swarm process registry works, and that each node with a store has an ExESDB
-/// gateway worker.
+/// gateway worker. The outcome is [`Outcome::Absent`] while [Swarm is too young](swarm_too_young),
+/// unless a tracker does not answer.
 pub fn swarm_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) -> Check {
     if let Some(unsupported) = unsupported_version(services) {
         return Check::absent("swarm", unsupported);
@@ -309,6 +326,9 @@ pub fn swarm_check(nodes: &[Examined], services: &BTreeMap<NodeName, Services>) 
     }
     if count == 0 && faults.is_empty() {
         return Check::absent("swarm", "no node runs Swarm");
+    }
+    if let (Some(young), []) = (swarm_too_young(nodes, services), faults.as_slice()) {
+        return Check::absent("swarm", young);
     }
     faults.extend(of_swarm(nodes, services).iter().map(shown));
     Check::new("swarm", &faults, format!("works on {tracking} of {count}"))

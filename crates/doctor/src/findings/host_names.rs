@@ -5,11 +5,12 @@ use std::net::IpAddr;
 use beamlink_wire::shell::quoted;
 
 use crate::NodeName;
+use crate::cluster::unresolved::{container_command, hosts_command};
 use crate::code::Code;
 use crate::dist::HandshakeError;
 use crate::finding::{Finding, Subject};
 use crate::survey::host;
-use crate::survey::{Examined, Obstacle, Probe, ProbeOutcome};
+use crate::survey::{Examined, Obstacle, Probe, ProbeOutcome, Survey};
 
 /// Finds nodes that resolve the host of another one to an address that cannot be right.
 pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
@@ -80,6 +81,40 @@ fn only_for_its_host(node: &NodeName) -> Finding {
 pub(super) fn unresolved(node: &NodeName, seen: String) -> Finding {
     let host = Subject::Host(node.host().to_owned());
     Finding::new(Code::HostUnresolved, host, seen)
+}
+
+/// Adds the commands that cure hosts which have no address here, but whose heartbeats arrive.
+pub(super) fn add_cures(survey: &Survey, found: &mut [Finding]) {
+    let is_about = |finding: &Finding, node: &NodeName| {
+        finding.code == Code::HostUnresolved
+            && number_for_host(node).is_none()
+            && matches!(&finding.subject, Subject::Host(host) if host == node.host())
+    };
+    let heard = survey.heartbeats.nodes().iter();
+    let heard = heard.map(|row| (&row.node, row.source.ip()));
+    let heard = heard.filter(|(node, _)| found.iter().any(|finding| is_about(finding, node)));
+    let heard = Vec::from_iter(heard);
+    let Some(hosts) = hosts_command(heard.iter().copied()) else {
+        return;
+    };
+    for finding in found {
+        let Some((_, source)) = heard.iter().find(|(node, _)| is_about(finding, node)) else {
+            continue;
+        };
+        let add = "check the addresses of the heartbeats in the command `hosts`, and run it";
+        finding.remedy = add.to_owned();
+        if let Some(network) = survey.docker_networks.get(source) {
+            finding.remedy = format!(
+                "it runs in Docker, so run `docker build -t beamlink .` in a checkout of beamlink, \
+                 and use the commands `doctor` and `join` below with your env file. To work from \
+                 this host instead, {add}"
+            );
+            let commands = ["doctor", "join"].map(|run| (run, container_command(network, run)));
+            let commands = commands.map(|(run, command)| (run.to_owned(), command));
+            finding.evidence.extend(commands);
+        }
+        finding.evidence.push(("hosts".to_owned(), hosts.clone()));
+    }
 }
 
 /// The node `from` has no address for the host of `to`, or none of the family that it uses.

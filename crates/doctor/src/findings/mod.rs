@@ -61,7 +61,7 @@ pub(super) use reckon::findings as of_reckon;
 pub(super) use secrets::{open_files, weak_secrets};
 pub(super) use stores::findings as of_stores;
 pub use stores::judgements;
-pub(super) use swarm::findings as of_swarm;
+pub(super) use swarm::{findings as of_swarm, starting as starting_swarm};
 pub(super) use version::finding as of_version;
 
 /// Returns what is wrong with a cluster, the likeliest cause first.
@@ -81,6 +81,7 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
         found.extend(stores::unasked(&survey.nodes, &found));
     }
     let mut found = consequences::without_consequences(found);
+    host_names::add_cures(survey, &mut found);
     cookies::blame_odd_node(survey, &mut found);
     // A partition must not explain these: they are its cause.
     let of_probes = probes::findings(survey, &found).into_iter();

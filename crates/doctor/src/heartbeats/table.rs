@@ -1,12 +1,13 @@
 //! Records which nodes sent heartbeats, and which datagrams cannot be read, in bounded memory.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use super::secrets::{Candidates, Key, Reading, Reason};
 use crate::NodeName;
 use crate::cluster::SourceView;
+use crate::cluster::unresolved::docker_network;
 use crate::gossip::{Malformed, Verdict, is_of_reckon_db};
 
 /// The highest number of rows of each kind. Addresses and names can be forged, so there must be a limit.
@@ -101,6 +102,13 @@ pub struct Table {
 }
 
 impl Table {
+    /// Returns the id of the Docker network of each source that is a container of this host.
+    pub(crate) fn docker_networks(&self) -> BTreeMap<IpAddr, String> {
+        let sources = self.nodes().iter().map(|row| row.source.ip());
+        let networks = sources.filter_map(|source| Some((source, docker_network(source)?)));
+        networks.collect()
+    }
+
     /// Makes a table of what a running node has received lately: for each address only the last datagram, and only if the
     /// node ignored it.
     pub(crate) fn of_sources<'a>(sources: impl IntoIterator<Item = &'a SourceView>) -> Table {

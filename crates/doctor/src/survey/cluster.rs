@@ -54,6 +54,8 @@ pub struct Survey {
     pub(crate) own_addresses: Vec<IpAddr>,
     /// The heartbeats and other datagrams that arrived.
     pub(crate) heartbeats: Table,
+    /// The id of the Docker network of each source of heartbeats that is a container of this host.
+    pub(crate) docker_networks: BTreeMap<IpAddr, String>,
     /// Whether a running node made it. Such a node does not visit the senders of heartbeats that it ignores: those under
     /// another secret, and plain ones if it has a secret.
     pub(crate) is_from_inside: bool,

@@ -167,6 +167,7 @@ impl Visits {
             }
             secrets = visits.secrets();
             survey.heartbeats = recording.table(&secrets);
+            survey.docker_networks = survey.heartbeats.docker_networks();
             survey.not_listening = recording.take_errors();
             survey.settings = Some(visits.scope.gossip.clone());
         }

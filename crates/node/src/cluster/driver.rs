@@ -6,6 +6,7 @@
 mod appearing;
 mod discovering;
 mod reporting;
+mod unresolved;
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
@@ -19,6 +20,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
 use self::discovering::Discovering;
+use self::unresolved::Unresolved;
 use super::libraries::{self, LibrariesInUse, LibrariesOfPeers, Library};
 use super::notice::{Notice, Wording};
 use super::visibility::{Visibility, is_hidden_node};
@@ -119,6 +121,7 @@ pub(crate) struct Driver {
     is_defect_logged: bool,
     /// When to check that discovery has found somebody.
     silence_ends: Option<Instant>,
+    unresolved: Unresolved,
 }
 
 impl Driver {
@@ -161,6 +164,7 @@ impl Driver {
             is_supervised: settings.is_supervised,
             is_defect_logged: false,
             silence_ends: None,
+            unresolved: Unresolved::default(),
         }
     }
 
@@ -232,6 +236,7 @@ impl Driver {
                     self.silence_ends = None;
                     self.warn_of_silence();
                 }
+                () = until(self.unresolved.due) => self.warn_of_unresolved(),
                 // The last three only wake the loop, whose beginning does their work.
                 () = until(wakeup) => {}
                 () = visibility_changed => {}
@@ -273,6 +278,11 @@ impl Driver {
             }
         }
         while let Some(event) = self.membership.next_event() {
+            if let Event::Refused { refusal, .. } = &event
+                && refusal.kind == RefusalKind::Unresolvable
+            {
+                self.unresolved.note();
+            }
             self.tell(event);
         }
     }

@@ -135,6 +135,8 @@ mod shared;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod unresolved;
 mod visibility;
 
 #[doc(hidden)]

@@ -10,6 +10,18 @@ use crate::finding::Finding;
 use crate::findings::majority::subject;
 use crate::survey::{Examined, Services};
 
+/// Returns a node whose Swarm has just started. No tracker can be judged then, because the others
+/// may wait for that one.
+pub(crate) fn starting<'a>(
+    nodes: &'a [Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> Option<&'a Examined> {
+    nodes.iter().find(|node| {
+        let swarm = services.get(&node.node).map(|services| &services.swarm);
+        node.is_starting() && matches!(swarm, Some(Ok(Some(_))))
+    })
+}
+
 pub(crate) fn findings(
     nodes: &[Examined],
     services: &BTreeMap<NodeName, Services>,
@@ -18,9 +30,7 @@ pub(crate) fn findings(
         let services = services.get(&node.node)?;
         Some((node, services, services.swarm.as_ref().ok()?.as_ref()?))
     }));
-    // The trackers of the others may wait for that of a node which starts.
-    let is_starting = answers.iter().any(|(node, ..)| node.is_starting());
-    if is_starting || version::finding(services).is_some() {
+    if starting(nodes, services).is_some() || version::finding(services).is_some() {
         return Vec::new();
     }
     let (mut waiting, mut unregistered) = (Vec::new(), Vec::new());

@@ -1,0 +1,97 @@
+//! The cures for nodes whose heartbeats arrive, but whose host names do not resolve. That is how
+//! the host of Docker sees its containers. `join` and the doctor print the same ones.
+//!
+//! Neither dials the source of a heartbeat instead, because anybody can replay a heartbeat.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use if_addrs::IfAddr;
+
+use crate::NodeName;
+
+/// The most hosts in one command, because a flood of heartbeats can name any number.
+const MOST: usize = 16;
+
+/// Returns the command that adds the hosts of `heard` to `/etc/hosts`, each with the source of its
+/// heartbeats. It omits names that would be more than text in that file or in a shell.
+pub fn hosts_command<'a>(heard: impl Iterator<Item = (&'a NodeName, IpAddr)>) -> Option<String> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    let plain = heard.filter(|(node, _)| node.host().bytes().all(is_plain));
+    let hosts = BTreeSet::from_iter(plain.map(|(node, source)| (node.host(), source)));
+    let lines = hosts.iter().take(MOST);
+    let lines = String::from_iter(lines.map(|(host, source)| format!(" '{source} {host}'")));
+    (!lines.is_empty()).then(|| format!("printf '%s\\n'{lines} | sudo tee -a /etc/hosts"))
+}
+
+/// Returns the command that runs the subcommand `run` in a container of Docker's `network`.
+pub fn container_command(network: &str, run: &str) -> String {
+    // The doctor must be able to run beside the guest, and nobody dials it.
+    let guest = match run {
+        "join" => " --name guest --hostname guest -v guest:/state",
+        _ => "",
+    };
+    format!(
+        "docker run --rm -i --network {network}{guest} beamlink {run} \
+         --env-file /dev/stdin <.env.cluster"
+    )
+}
+
+/// Returns the id of the Docker network to which `source` belongs, if this host has its bridge.
+pub fn docker_network(source: IpAddr) -> Option<String> {
+    let interfaces = if_addrs::get_if_addrs().ok()?;
+    interfaces
+        .iter()
+        .find_map(|interface| match (&interface.addr, source) {
+            (IfAddr::V4(own), IpAddr::V4(source))
+                if own.ip & own.netmask == source & own.netmask =>
+            {
+                network_of_bridge(&interface.name).map(str::to_owned)
+            }
+            _ => None,
+        })
+}
+
+/// Docker names a bridge by the first twelve digits of its network's id.
+fn network_of_bridge(bridge: &str) -> Option<&str> {
+    let is_id = |id: &&str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    bridge.strip_prefix("br-").filter(is_id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn command(heard: &[(&str, u8)]) -> Option<String> {
+        let nodes = heard.iter().filter_map(|(name, last)| {
+            Some((
+                name.parse::<NodeName>().ok()?,
+                IpAddr::from([10, 0, 0, *last]),
+            ))
+        });
+        let nodes = Vec::from_iter(nodes);
+        hosts_command(nodes.iter().map(|(node, source)| (node, *source)))
+    }
+
+    #[test]
+    fn each_host_has_one_line() {
+        let expected = r"printf '%s\n' '10.0.0.2 node0' '10.0.0.3 node1' | sudo tee -a /etc/hosts";
+        let heard = [("a@node1", 3), ("a@node0", 2), ("b@node0", 2)];
+        assert_eq!(command(&heard).as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn a_name_from_a_heartbeat_cannot_add_a_command_or_an_alias() {
+        for name in ["a@h';id;'", "a@h example.org", "a@$(id)", "a@h\nb", "a@h#"] {
+            assert_eq!(command(&[(name, 2)]), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn only_the_bridge_of_a_docker_network_names_one() {
+        assert_eq!(network_of_bridge("br-0123456789ab"), Some("0123456789ab"));
+        for other in ["docker0", "br-lan", "br-0123456789a;", "eth0"] {
+            assert_eq!(network_of_bridge(other), None, "{other}");
+        }
+    }
+}
