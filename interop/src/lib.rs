@@ -43,7 +43,7 @@ pub use foreign::ForeignNode;
 pub use impairment::Impairment;
 pub use link::{BlackHole, Link};
 pub use net::{Bridge, Namespace};
-pub use otp::{Otp, kubernetes};
+pub use otp::{Otp, compose2, gcc_root, kubernetes};
 pub use ports::{tcp, tcp_and_udp, udp, wait_until_free, wait_until_udp_free};
 pub use postgres::Postgres;
 pub use program::Program;

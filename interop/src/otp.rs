@@ -22,16 +22,16 @@ fn cache() -> PathBuf {
     cache.map_or_else(|| PathBuf::from("/var/cache/beamlink-otp"), PathBuf::from)
 }
 
+/// Returns the directory or file `path` of the cache, if it has the file `proof`.
+fn cached(what: &str, path: &str, proof: &str) -> Result<PathBuf, Missing> {
+    let missing = || Missing(format!("no {what}: run scripts/install-test-tools --all"));
+    let is_installed = cache().join(proof).exists();
+    is_installed.then(|| cache().join(path)).ok_or_else(missing)
+}
+
 /// The folder with RabbitMQ, which runs on this host's own OTP.
 pub(crate) fn rabbitmq() -> Result<PathBuf, Missing> {
-    let root = cache().join("rabbitmq");
-    if root.join("usr/lib/rabbitmq").exists() {
-        Ok(root)
-    } else {
-        Err(Missing(
-            "no RabbitMQ: run scripts/install-test-tools --all".to_owned(),
-        ))
-    }
+    cached("RabbitMQ", "rabbitmq", "rabbitmq/usr/lib/rabbitmq")
 }
 
 /// Returns the directory with the programs of Kubernetes, etcd and CoreDNS.
@@ -39,13 +39,28 @@ pub(crate) fn rabbitmq() -> Result<PathBuf, Missing> {
 /// # Errors
 /// Fails if they are not installed.
 pub fn kubernetes() -> Result<PathBuf, Missing> {
-    let programs = cache().join("kubernetes/bin");
-    let missing = || Missing("no Kubernetes: run scripts/install-test-tools --all".to_owned());
-    programs
-        .join("kube-apiserver")
-        .exists()
-        .then_some(programs)
-        .ok_or_else(missing)
+    cached(
+        "Kubernetes",
+        "kubernetes/bin",
+        "kubernetes/bin/kube-apiserver",
+    )
+}
+
+/// Returns the program of Docker's Compose 2.
+///
+/// # Errors
+/// Fails if it is not installed.
+pub fn compose2() -> Result<PathBuf, Missing> {
+    let program = "compose2/bin/docker-compose";
+    cached("Compose 2", program, program)
+}
+
+/// Returns the root directory of a Debian with gcc and make.
+///
+/// # Errors
+/// Fails if it is not installed.
+pub fn gcc_root() -> Result<PathBuf, Missing> {
+    cached("Debian root with gcc", "gcc", "gcc/usr/bin/make")
 }
 
 /// Returns the root directory of the `erl` in `PATH`.
@@ -95,13 +110,20 @@ impl Otp {
         }
     }
 
-    /// Returns the OTP of this name: `host`, or a suite for [`Otp::of`].
+    /// Returns the OTP of this name: `host`, `otp25` to `otp29`, or a suite for [`Otp::of`].
     ///
     /// # Errors
     /// Fails if it is not installed.
     pub fn named(name: &str) -> Result<Otp, Missing> {
         match name {
             "host" => Otp::host(),
+            // Debian bookworm, which scripts/install-test-tools needs, has OTP 25.
+            "otp25" => match Otp::host()? {
+                host if host.version().starts_with("25") => Ok(host),
+                _ => Err(Missing("no OTP 25: this host has another one".to_owned())),
+            },
+            "otp27" => Otp::of("trixie"),
+            "otp29" => Otp::of("sid"),
             suite => Otp::of(suite),
         }
     }

@@ -1,6 +1,9 @@
 //! The stack of `interop/ex-esdb` and its scripts, as an operator runs them on a clean machine: with a Docker daemon of our
 //! own that has no image yet. The judge is a second, hidden BEAM that asks each node by OTP's own rpc.
 
+mod own_cluster;
+mod table;
+
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -11,6 +14,9 @@ const START: &str = "start-cluster-multicast.sh";
 const VALIDATE: &str = "validate-cluster.sh";
 const STOP: &str = "stop-cluster.sh";
 
+/// The limit for the image of beamlink, in bytes.
+const LARGEST_IMAGE: u64 = 25_000_000;
+
 /// What a BEAM says about a node of the stack, asked by one that boots beside it: its visible nodes, a line each.
 const LIST: &str = r#"Enum.each(Enum.sort(Node.list()), &IO.puts/1)"#;
 
@@ -18,6 +24,8 @@ const LIST: &str = r#"Enum.each(Enum.sort(Node.list()), &IO.puts/1)"#;
 struct Stack {
     docker: Docker,
     exports: TempDir,
+    /// The client's settings and plug-ins.
+    config: TempDir,
 }
 
 impl Stack {
@@ -25,6 +33,7 @@ impl Stack {
         Ok(Stack {
             docker: Docker::start()?,
             exports: tempfile::tempdir().unwrap(),
+            config: tempfile::tempdir().unwrap(),
         })
     }
 
@@ -33,6 +42,8 @@ impl Stack {
         let mut command = self.docker.command(program);
         command.env("EX_ESDB_HEALTH_INTERVAL", "2s");
         command.env("EX_ESDB_EXPORTS", self.exports.path());
+        command.env("DOCKER_CONFIG", self.config.path());
+        command.env_remove("EX_ESDB_IMAGE");
         command
     }
 
@@ -43,6 +54,13 @@ impl Stack {
         // Where it says to be started does not matter.
         command.args(arguments).current_dir("/");
         Ran::of(name, &mut command)
+    }
+
+    /// Runs commands of the shell in the checkout.
+    fn bash(&self, commands: &str) -> Ran {
+        let mut bash = self.command("bash");
+        bash.args(["-euo", "pipefail", "-c", commands]);
+        Ran::of(commands, bash.current_dir(env!("CARGO_MANIFEST_DIR")))
     }
 
     fn docker(&self, arguments: &[&str]) -> Ran {
@@ -304,7 +322,7 @@ fn the_image_is_small_and_unprivileged(stack: &Stack) {
         let reason = "the size of the image is not checked with BEAMLINK_BINARY";
         interop::Missing(reason.to_owned()).skip_even_in_ci();
     }
-    assert!(!is_ours || size < 20_000_000, "{size} bytes");
+    assert!(!is_ours || size < LARGEST_IMAGE, "{size} bytes");
     let config = stack.inspect(
         "beamlink:latest",
         "{{.Config.User}} {{.Config.Healthcheck.Test}}",

@@ -1,0 +1,224 @@
+//! No script loses an event. The stack is put into each state, and each script runs there, with and
+//! without `EX_ESDB_IMAGE`. An operator who does what the messages say then has all events.
+
+use std::io::{BufRead as _, BufReader};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+
+use super::{Ran, START, STOP, Stack};
+
+/// The operator's own image. It runs the stand-in, but the scripts take it for the real ExESDB.
+const GOOD: &str = r#"FROM ex-esdb-fixture
+LABEL beamlink.stand-in="""#;
+
+/// Its nodes run, but cannot read the heartbeats of the others.
+const BAD: &str = r#"FROM good
+CMD ["env", "EX_ESDB_CLUSTER_SECRET=another", "/opt/ex_esdb/bin/ex_esdb", "start"]"#;
+
+/// Its nodes exit at once, so their replicas cannot be exported.
+const CRASHING: &str = r#"FROM good
+CMD ["false"]"#;
+
+const NODES: [&str; 3] = ["ex-esdb0", "ex-esdb1", "ex-esdb2"];
+
+#[derive(Debug, Clone, Copy)]
+enum State {
+    Running,
+    OneKilled,
+    AllKilled,
+    OneOnBadImage,
+    OneOnCrashingImage,
+    StartInterrupted,
+    StopInterrupted,
+}
+
+const STATES: [State; 7] = [
+    State::Running,
+    State::OneKilled,
+    State::AllKilled,
+    State::OneOnBadImage,
+    State::OneOnCrashingImage,
+    State::StartInterrupted,
+    State::StopInterrupted,
+];
+
+/// A stack of three nodes, and the streams in which it has acknowledged an event.
+struct Operator {
+    stack: Stack,
+    streams: Vec<String>,
+}
+
+impl Operator {
+    fn new(stack: Stack) -> Operator {
+        let version = "docker compose version --short || docker-compose version --short";
+        let version = stack.bash(version).succeeds();
+        interop::used(&format!("Compose {}", version.trim()));
+        stack.script("images", &[]).succeeds();
+        for (name, dockerfile) in [("good", GOOD), ("bad", BAD), ("crashing", CRASHING)] {
+            let build = format!("docker build --tag {name} - <<'END'\n{dockerfile}\nEND");
+            stack.bash(&build).succeeds();
+        }
+        let streams = Vec::new();
+        let operator = Operator { stack, streams };
+        operator.run(START, Some("good")).succeeds();
+        operator
+    }
+
+    fn command(&self, script: &str, image: Option<&str>) -> Command {
+        let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts");
+        let mut command = self.stack.command(scripts.join(script));
+        if script == START {
+            command.args(["--nodes", "3", "--no-gater", "--no-beamlink"]);
+        }
+        command.env("EX_ESDB_HEALTH_LIMIT", "30");
+        command.envs(image.map(|image| ("EX_ESDB_IMAGE", image)));
+        command
+    }
+
+    fn run(&self, script: &str, image: Option<&str>) -> Ran {
+        Ran::of(script, &mut self.command(script, image))
+    }
+
+    /// Runs a script, and presses Ctrl+C when it has printed `words` and `then` has returned.
+    fn interrupt(&self, script: &str, words: &str, then: impl FnOnce()) {
+        let mut command = self.command(script, Some("good"));
+        let command = command.process_group(0).stdout(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        assert!(lines.any(|line| line.unwrap().contains(words)), "{words}");
+        then();
+        // A test that runs in the background ignores SIGINT, and so would the script.
+        let group = Pid::from_raw(child.id().try_into().unwrap());
+        killpg(group, Signal::SIGTERM).unwrap();
+        child.wait().unwrap();
+    }
+
+    /// Appends an event to a new stream, through the first node.
+    fn append(&mut self) {
+        let stream = format!("order-{}", self.streams.len());
+        self.stack.events(&["append", &stream, "placed", "1"]);
+        self.streams.push(stream);
+    }
+
+    fn enter(&mut self, state: State) {
+        self.append();
+        let kill = |nodes: &[&str]| self.stack.docker(&[&["kill"], nodes].concat()).succeeds();
+        let upgrade = |image| {
+            let said = self.run(START, Some(image)).fails(1);
+            assert!(said.contains("Without EX_ESDB_IMAGE"), "{said}");
+        };
+        match state {
+            State::Running => {}
+            State::OneKilled => drop(kill(&NODES[..1])),
+            State::AllKilled => drop(kill(&NODES)),
+            State::OneOnBadImage => {
+                upgrade("bad");
+                // The node outside the store acknowledges an event, too.
+                self.append();
+            }
+            State::OneOnCrashingImage => upgrade("crashing"),
+            State::StartInterrupted => {
+                self.run(STOP, None).succeeds();
+                self.interrupt(START, "ex_esdb@node1  healthy", || ());
+            }
+            State::StopInterrupted => self.interrupt(STOP, "Exported", || {
+                self.stack.docker(&["wait", NODES[0]]);
+            }),
+        }
+    }
+
+    /// Runs `script`, and does what its message says if it fails. Then starts the stack.
+    fn follow(&self, script: &str, image: Option<&str>) {
+        let ran = self.run(script, image);
+        if script == STOP && ran.status != Some(0) {
+            let said = ran.fails(1);
+            assert!(said.contains(&format!("Run {START}")), "{said}");
+            self.run(START, image).succeeds();
+            self.run(STOP, image).succeeds();
+        } else {
+            ran.succeeds();
+        }
+        if script == STOP {
+            assert_eq!(self.stack.containers(), Vec::<String>::new());
+            self.run(START, image).succeeds();
+        }
+    }
+
+    fn has_all_events(&self, cell: &str) {
+        let listed = self.stack.events(&["streams"]);
+        let is_listed = |stream: &&String| listed.split_whitespace().any(|word| word == *stream);
+        let lost = Vec::from_iter(self.streams.iter().filter(|stream| !is_listed(stream)));
+        assert!(lost.is_empty(), "{cell}: {lost:?} are not in {listed}");
+        for node in NODES {
+            let image = "{{index .Config.Labels \"beamlink.stand-in\"}}{{.Config.Cmd}}";
+            let image = self.stack.inspect(node, image);
+            assert_eq!(image, "[/opt/ex_esdb/bin/ex_esdb start]", "{cell}: {node}");
+        }
+    }
+
+    /// An application appends to an exported stream before the start script has imported it.
+    fn survives_a_write_before_the_import(&mut self) {
+        self.run(STOP, None).succeeds();
+        self.interrupt(START, "ex_esdb@node1  healthy", || ());
+        self.stack.events(&["append", "order-0", "early", "2"]);
+        let said = self.run(START, None).fails(1);
+        assert!(said.contains("add --keep-both"), "{said}");
+        Ran::of(START, self.command(START, None).arg("--keep-both")).succeeds();
+        self.streams.push("order-0.conflict-1".to_owned());
+        self.has_all_events("a write before the import");
+    }
+
+    /// A script that takes an unchanged node for a changed one fails while an application writes.
+    fn leaves_an_unchanged_cluster_alone(&self) {
+        let before = self.stack.containers();
+        for image in [Some("good"), None] {
+            let said = self.run(START, image).succeeds();
+            assert!(!said.contains("Exported"), "{said}");
+        }
+        assert_eq!(self.stack.containers(), before);
+    }
+}
+
+fn no_event_is_lost(stack: Stack) {
+    let mut operator = Operator::new(stack);
+    operator.leaves_an_unchanged_cluster_alone();
+    for state in STATES {
+        for script in [START, STOP] {
+            for image in [None, Some("good")] {
+                let cell = format!("{state:?}, {script}, EX_ESDB_IMAGE={image:?}");
+                println!("{cell}");
+                operator.enter(state);
+                operator.follow(script, image);
+                operator.has_all_events(&cell);
+            }
+        }
+    }
+    operator.survives_a_write_before_the_import();
+}
+
+#[test]
+#[ignore = "long, alone"]
+fn no_script_loses_an_event_with_compose_1() {
+    match Stack::new() {
+        Ok(stack) => no_event_is_lost(stack),
+        Err(missing) => missing.skip(),
+    }
+}
+
+#[test]
+#[ignore = "long, alone"]
+fn no_script_loses_an_event_with_compose_2() {
+    let found = interop::compose2().and_then(|compose| Ok((compose, Stack::new()?)));
+    let (compose, stack) = match found {
+        Ok(found) => found,
+        Err(missing) => return missing.skip(),
+    };
+    let plugins = stack.config.path().join("cli-plugins");
+    std::fs::create_dir(&plugins).unwrap();
+    std::os::unix::fs::symlink(compose, plugins.join("docker-compose")).unwrap();
+    no_event_is_lost(stack);
+}
