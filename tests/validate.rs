@@ -220,7 +220,7 @@ fn guests_are_no_members() {
 
 #[test]
 #[ignore = "long"]
-fn the_same_with_other_releases_of_otp() {
+fn guests_are_no_members_on_otp_27_and_29() {
     for suite in ["trixie", "sid"] {
         match Otp::of(suite).and_then(|otp| Network::of(otp, &["n0", "n1"])) {
             Ok(ground) => guests(ground),

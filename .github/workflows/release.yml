@@ -29,7 +29,7 @@ jobs:
       - name: The repository has the variables DEBFULLNAME and DEBEMAIL
         run: 'echo "Maintainer: ${DEBFULLNAME:?} <${DEBEMAIL:?}>"'
       - run: ./scripts/prepare-release
-      - run: cargo install --locked cargo-deny
+      - run: cargo install --locked cargo-deny@0.22.3
       - run: cargo deny check
       - run: ./scripts/check-crate --test
 

@@ -34,11 +34,33 @@ jobs:
       - run: ./scripts/test
       - run: rustup target add aarch64-apple-darwin && ./scripts/check-macos
 
-  # The higher tiers need Debian's packages, and root for namespaces. The third one runs weekly,
-  # on request, and for pull requests with the label "all tests".
-  higher-tiers:
+  # `scripts/test --all` runs weekly, on request, and for pull requests with the label "all tests".
+  # Its parts include the tiers of `.ci/run`, which runs otherwise.
+  parts:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v6
+      - id: list
+        env:
+          ALL_TESTS: >-
+            ${{ github.event_name != 'pull_request'
+            || contains(github.event.pull_request.labels.*.name, 'all tests') }}
+        run: |
+          names=ci
+          [ "$ALL_TESTS" != true ] || names=$(./scripts/test --all --list)
+          echo "names=$(jq -Rnc '[inputs]' <<<"$names")" >>"$GITHUB_OUTPUT"
+
+  # The higher tiers need Debian's packages, and root for namespaces.
+  higher-tiers:
+    needs: parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
     container:
       image: rust:1.95.0-bookworm
       # Without --init, nothing reaps the daemons that the tests kill.
@@ -48,9 +70,7 @@ jobs:
     env:
       # The image sets no locale, and Elixir needs one with UTF-8.
       LANG: C.UTF-8
-      ALL_TESTS: >-
-        ${{ github.event_name != 'pull_request'
-        || contains(github.event.pull_request.labels.*.name, 'all tests') }}
+      PART: ${{ matrix.part }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -63,12 +83,14 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
-      - run: ./scripts/install-test-tools
-      - run: mix local.hex --force && mix local.rebar --force
-      - run: ./.ci/run
-      - if: env.ALL_TESTS == 'true'
+      - if: matrix.part == 'ci'
+        run: |
+          ./scripts/install-test-tools
+          mix local.hex --force && mix local.rebar --force
+          ./.ci/run
+      - if: matrix.part != 'ci'
         # The roots with the other OTP releases have no Hex.
         run: |
           unset FIXTURE_HEX
           ./scripts/install-test-tools --all
-          ./scripts/test --all
+          ./scripts/test --all "$PART"

@@ -6,7 +6,7 @@ use crate::doctor::ground::Cluster;
 
 #[test]
 #[ignore = "long"]
-fn the_same_with_other_releases_of_otp() {
+fn faults_are_found_on_otp_27_and_29() {
     for suite in ["trixie", "sid"] {
         let mut cluster = match Otp::of(suite).and_then(|otp| Cluster::of(&otp)) {
             Ok(cluster) => cluster,

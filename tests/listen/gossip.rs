@@ -248,7 +248,7 @@ fn who_is_announced_is_dialled() {
 
 #[test]
 #[ignore = "long"]
-fn the_same_with_other_releases_of_otp() {
+fn heartbeats_of_otp_27_and_29_are_shown() {
     for suite in ["trixie", "sid"] {
         let ground = match Otp::of(suite).and_then(|otp| Network::of(otp, &["n0", "n1", "n2"])) {
             Ok(ground) => ground,
