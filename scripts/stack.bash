@@ -70,7 +70,7 @@ node_of() {
     case $1 in
         beamlink) echo zz_maint_beamlink@beamlink0 ;;
         ex-esdb-gater) echo ex_esdb_gater@gater00 ;;
-        *) echo "ex_esdb@node${1#ex-esdb}" ;;
+        *) echo "ex_esdb@node${1//[^0-9]/}" ;;
     esac
 }
 
@@ -120,13 +120,16 @@ remember_image() {
     [[ $image == *$'\n'* ]] || docker tag "$image" "$1:working"
 }
 
+# Prints the environment of the container $1, in the format of `docker run --env-file`.
+settings_of() { docker inspect --format '{{range .Config.Env}}{{println .}}{{end}}' "$1"; }
+
 # Runs beamlink in the network of a container and with its settings. It is a container of its own,
 # because a node that is about to be replaced may have an older beamlink. If `mounted` names a file,
 # beamlink can read it as /mounted.
 beamlink_at() {
     local container=$1 settings
     shift
-    settings=$(docker inspect --format '{{range .Config.Env}}{{println .}}{{end}}' "$container")
+    settings=$(settings_of "$container")
     docker run --rm --interactive --log-driver none --no-healthcheck \
         --network "container:$container" ${mounted:+--user 0 --volume "$mounted:/mounted:ro"} \
         --env-file <(grep -E '^(EX_ESDB|RELEASE|GOSSIP|ERL|BEAMLINK)_' <<<"$settings") \
@@ -168,14 +171,19 @@ with_stores() {
         $2" </dev/null
 }
 
-# Succeeds if the node in the container $1 shares a working store with a majority of the nodes.
-is_in_majority() {
+# The Elixir expression that tells whether `store` has a leader with a quorum.
+is_led='match?({:ok, _, _}, :ra.consistent_query({store, node()}, {:erlang, :is_atom, []}, 3000))'
+
+# Succeeds if the stores in the container $1 have a leader, and at least $2 members.
+has_leader() {
     with_stores "$1" "for store <- stores do
           {:ok, members, _} = :ra.members({:local, {store, node()}}, 3000)
-          true = length(members) * 2 > $(node_containers | wc -l)
-          {:ok, _, _} = :ra.consistent_query({store, node()}, {:erlang, :is_atom, []}, 3000)
+          true = length(members) >= ${2:-1} and $is_led
         end" >/dev/null 2>&1
 }
+
+# Succeeds if the node in the container $1 shares a working store with a majority of the nodes.
+is_in_majority() { has_leader "$1" $(($(node_containers | wc -l) / 2 + 1)); }
 
 # Exports each store of the container $1 into a new file in pending/. More arguments go to `beamlink
 # events export`. Exits if a store changes meanwhile, because the export would then lack events.
@@ -188,7 +196,7 @@ export_stores() {
     for store in "${stores[@]}"; do
         # The names sort in the order of the exports.
         printf -v file '%s/pending/%s-%s-%03d-%s.%s.export' "$exports" \
-            "$(date -u +%Y%m%dT%H%M%SZ)" $$ $((++export_count)) "$container" "$store"
+            "$(date -u +%Y%m%dT%H%M%SZ)" $$ "$export_count" "$container" "$store"
         # Two exports of the same records are identical.
         for part in "$file".{part,again}; do
             beamlink_at "$container" events export - --node "$(node_of "$container")" \
@@ -205,15 +213,17 @@ Stop the applications that write to it, and run this script again."
         }
         rm "$file".{again,log}
         sync "$file.part" && mv "$file.part" "$file" || return
+        export_count=$((export_count + 1))
         say "Exported: $store to $file"
     done
 }
 export_count=0
 
 # Kills the nodes in the given containers, and copies their volumes to volumes/. Unlike a graceful
-# stop, that leaves their replicas as they are. Exits if a copy fails.
+# stop, that leaves their replicas as they are. Sets `copies` to the files. Exits if a copy fails.
 kill_and_copy() {
     local container file
+    copies=()
     # Docker refuses to kill a container that has exited.
     docker kill "$@" >/dev/null 2>&1 || true
     (umask 077 && mkdir -p "$exports/volumes")
@@ -223,14 +233,54 @@ kill_and_copy() {
             ! sync "$file.part"; then
             rm -f "$file.part"
             fail 1 "The volume of $container is unchanged, but was not copied to $exports/volumes.
-Remove the cause, such as a full disk, and run start-cluster-multicast.sh."
+Remove the cause, such as a full disk, and run this script again."
         elif [ -z "$(tar -tf "$file.part" | grep -v '/$')" ]; then
             rm "$file.part"
         else
             mv "$file.part" "$file"
+            copies+=("$file")
             say "Copied: the volume of $container to $file"
         fi
     done
+}
+
+# Removes the container and the network of export_copy.
+remove_copy_runner() {
+    local container
+    for container in $(docker ps --all --quiet --filter "label=$own_label.copy"); do
+        docker rm --force --volumes "$container" >/dev/null
+    done
+    docker network prune --force --filter "label=$own_label.copy" >/dev/null
+}
+
+# Exports the replica in the copy $1 of a node's volume. It runs that node once more, with the
+# settings of its container, in a network of its own. There it makes the replica a leader, because
+# one without a leader may have its last events only in its log.
+export_copy() {
+    local node=ex-esdb${1##*-ex-esdb} end=$((SECONDS + health_limit)) image status=1
+    node=${node%.tar}
+    # The node's own image may be the reason why it does not work.
+    image=ex-esdb-node:working
+    if ! docker image inspect "$image" >/dev/null 2>&1 || is_stand_in "$image"; then
+        image=$(docker inspect --format '{{.Image}}' "$node")
+    fi
+    remove_copy_runner
+    docker network create --label "$own_label.copy" "$node-copy" >/dev/null &&
+        docker create --name "$node-copy" --label "$own_label.copy" --network "$node-copy" \
+            --hostname "node${node#ex-esdb}" --init --interactive --ulimit nofile=4096 \
+            --env-file <(settings_of "$node" | grep .) "$image" >/dev/null &&
+        docker cp - "$node-copy:/" <"$1" && docker start "$node-copy" >/dev/null
+    while is_running "$node-copy" && ((SECONDS < end)); do
+        if has_leader "$node-copy"; then
+            export_stores "$node-copy" --replica && status=0
+            break
+        fi
+        with_stores "$node-copy" "for store <- stores, not $is_led,
+            do: :ra_server_proc.force_shrink_members_to_current_member({store, node()})" \
+            >/dev/null 2>&1 || sleep 1
+    done
+    remove_copy_runner
+    return "$status"
 }
 
 # Imports the exports in pending/, the oldest first. An import skips what the store has already. $1

@@ -156,9 +156,10 @@ start_down_nodes() {
         docker stop beamlink >/dev/null
         say "  beamlink  stopped while the nodes start"
     fi
-    # Another image, or other settings, may destroy the replica in the volume.
+    # Another image or other settings may destroy a replica, and so may a start without a majority.
     for container in ${down[@]+"${down[@]}"}; do
-        if is_changed "$container"; then kill_and_copy "$container"; fi
+        state_of "$container" >/dev/null 2>&1 || continue
+        if ((${#down[@]} > 1)) || is_changed "$container"; then kill_and_copy "$container"; fi
     done
     for container in ${down[@]+"${down[@]}"}; do
         # All must run before the first one joins the store again, so the pause overlaps the start.
@@ -181,7 +182,8 @@ replace_outside_nodes() {
     # Each may have acknowledged events of its own, and gives them up when it joins another node.
     for container in "${outside[@]}"; do
         export_stores "$container" --replica && continue
-        say "Not exported: the replica of $container. Only the copy of its volume will have it."
+        say "Not exported: the replica of $container. Only the copy of its volume will have it; \
+see docs/EXESDB.md, section 8."
         is_changed "$container" || kill_and_copy "$container"
     done
     docker kill "${replaced[@]}" >/dev/null 2>&1 || true

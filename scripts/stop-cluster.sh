@@ -4,7 +4,7 @@
 #
 # An ExESDB node deletes its replica when it stops. So this script first exports the events and
 # snapshots, and the next start imports them. If the nodes are not all members of one store, it
-# exports each replica, kills the nodes, and copies their volumes. Without any export, it stops
+# exports each replica, kills the nodes, and copies their volumes. Without any export, it removes
 # nothing.
 #
 #   --volumes   delete the data: export nothing, and remove the volumes, exports and copies
@@ -29,35 +29,42 @@ $2
 --volumes deletes the data and all exports."
 }
 
-# Exports the replica of each node, and then kills the nodes and copies their volumes.
+# Exports the replica of each node that runs, kills the nodes, and copies their volumes. A replica
+# that had no leader, or was not exported, is then exported from that copy.
 save_replicas() {
-    local container majority=() outside=() failed=()
-    for container in "${saved[@]}"; do
+    local container copy majority=() outside=() complete=' '
+    for container in $(running_nodes); do
         if is_in_majority "$container"; then majority+=("$container"); else outside+=("$container"); fi
     done
     # If two streams of one name differ, the one that is imported first keeps the name.
     for container in ${majority[@]+"${majority[@]}"} ${outside[@]+"${outside[@]}"}; do
-        export_stores "$container" --replica || failed+=("$container")
+        if export_stores "$container" --replica && has_leader "$container"; then
+            complete+="$container "
+        fi
     done
-    ((${#failed[@]} < ${#saved[@]})) || refuse "no replica could be exported" \
-        "Run start-cluster-multicast.sh with an image and settings that work, and try again."
+    # The cause may be on this side, and the nodes may work.
+    ((export_count > 0 || ${#majority[@]} + ${#outside[@]} == 0)) ||
+        refuse "no replica could be exported" "Remove the cause above, and try again. If the nodes \
+do not work, run \`docker kill ${saved[*]}\` first."
     kill_and_copy "${saved[@]}"
-    ((${#failed[@]} == 0)) || say "Not exported: the replicas of ${failed[*]}. If they had events \
-of their own, only the copies of their volumes have these; see docs/EXESDB.md, section 8."
+    for copy in ${copies[@]+"${copies[@]}"}; do
+        container=ex-esdb${copy##*-ex-esdb}
+        [[ $complete == *" ${container%.tar} "* ]] || export_copy "$copy" || unexported+=("$copy")
+    done
+    ((export_count > 0 || ${#unexported[@]} == 0)) || fail 1 "No replica could be exported, so the \
+nodes and their volumes are still there. Run start-cluster-multicast.sh with an image and settings \
+that work, and try again. --volumes deletes the data and all exports."
 }
 
 need_docker
+remove_copy_runner
 mapfile -t all < <(containers | tac)
-saved=()
+saved=() unexported=()
 [ "$volumes" = yes ] || mapfile -t saved < <(node_containers)
 if [ ${#saved[@]} -gt 0 ]; then
     need_no_paused_node
-    for container in "${saved[@]}"; do
-        [[ $(state_of "$container") =~ ^(running|restarting) ]] ||
-            refuse "$container is down" "Run start-cluster-multicast.sh to start it, and try again."
-    done
     # Nodes that have just started need 30 s to count as members.
-    if wait_for_members $((health_limit / 4)); then
+    if [ "$(running_nodes)" = "$(node_containers)" ] && wait_for_members $((health_limit / 4)); then
         export_stores "${saved[0]}" ||
             refuse "the events are not exported" "Remove the cause above, and try again."
     else
@@ -103,3 +110,6 @@ if [ "$volumes" = yes ]; then
         [ ! -e "$file" ] || { rm "$file" && say "Removed: export $file"; }
     done
 fi
+((${#unexported[@]} == 0)) || fail 1 "The stack is stopped, but these copies were not exported:
+$(printf '  %s\n' "${unexported[@]}")
+The next start lacks the events that only they have. docs/EXESDB.md, section 8, says how to get them."

@@ -216,11 +216,6 @@ fn an_operator_starts_validates_scales_breaks_and_mends_a_cluster() {
     );
     assert_eq!(said.matches("ex_esdb@node3").count(), 1, "{said}");
 
-    let running = stack.containers();
-    let refused = stack.script(STOP, &[]).fails(1);
-    assert!(refused.contains("Nothing was stopped"), "{refused}");
-    assert_eq!(stack.containers(), running);
-
     stack.script(START, &["--no-images"]).succeeds();
     stack.script(VALIDATE, &["--wait", "60"]).succeeds();
     assert_eq!(stack.listed("ex-esdb3", &nine[3]), others(&nine, &nine[3]));

@@ -28,9 +28,10 @@ networks:
 /// Makes an image like `rust:1.95-bookworm` of the Debian root in `$root`, and of this host's Rust
 /// with its crates.
 const RUST_IMAGE: &str = r#"cargo fetch --locked
-tar -c --transform 's,^\(bin\|lib\),usr/local/&,S' -C "$root" . \
+tar -c --transform 's,^\(bin\|lib\),rust/&,S' -C "$root" . \
     -C "$(rustc --print sysroot)" bin lib -C "${CARGO_HOME:-$HOME/.cargo}" registry |
-    docker import --change 'ENV CARGO_HOME=/ CARGO_NET_OFFLINE=true' - local-rust"#;
+    docker import --change 'ENV PATH=/rust/bin:/usr/bin CARGO_HOME=/ CARGO_NET_OFFLINE=true' \
+        - local-rust"#;
 
 /// Returns the first command in the README that begins with `start`, without a comment.
 fn of_readme(start: &str) -> String {

@@ -1,5 +1,5 @@
 //! No script loses an event. The stack is put into each state, and each script runs there, with and
-//! without `EX_ESDB_IMAGE`. An operator who does what the messages say then has all events.
+//! without `EX_ESDB_IMAGE`. Each succeeds, and the running stack then has all events.
 
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::CommandExt as _;
@@ -131,17 +131,9 @@ impl Operator {
         }
     }
 
-    /// Runs `script`, and does what its message says if it fails. Then starts the stack.
-    fn follow(&self, script: &str, image: Option<&str>) {
-        let ran = self.run(script, image);
-        if script == STOP && ran.status != Some(0) {
-            let said = ran.fails(1);
-            assert!(said.contains(&format!("Run {START}")), "{said}");
-            self.run(START, image).succeeds();
-            self.run(STOP, image).succeeds();
-        } else {
-            ran.succeeds();
-        }
+    /// Runs `script`, and starts the stack if that has stopped it.
+    fn run_and_start(&self, script: &str, image: Option<&str>) {
+        self.run(script, image).succeeds();
         if script == STOP {
             assert_eq!(self.stack.containers(), Vec::<String>::new());
             self.run(START, image).succeeds();
@@ -192,7 +184,7 @@ fn no_event_is_lost(stack: Stack) {
                 let cell = format!("{state:?}, {script}, EX_ESDB_IMAGE={image:?}");
                 println!("{cell}");
                 operator.enter(state);
-                operator.follow(script, image);
+                operator.run_and_start(script, image);
                 operator.has_all_events(&cell);
             }
         }
