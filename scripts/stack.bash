@@ -257,17 +257,20 @@ remove_copy_runner() {
 # settings of its container, in a network of its own. There it makes the replica a leader, because
 # one without a leader may have its last events only in its log.
 export_copy() {
-    local node=ex-esdb${1##*-ex-esdb} end=$((SECONDS + health_limit)) image status=1
+    local node=ex-esdb${1##*-ex-esdb} end=$((SECONDS + health_limit)) image hosts status=1
     node=${node%.tar}
     # The node's own image may be the reason why it does not work.
     image=ex-esdb-node:working
     if ! docker image inspect "$image" >/dev/null 2>&1 || is_stand_in "$image"; then
         image=$(docker inspect --format '{{.Image}}' "$node")
     fi
+    # A BEAM accepts no connection while it looks up a host, so the other members must fail at once.
+    mapfile -t hosts < <(printf -- '--add-host=node%s:255.255.255.255\n' {0..98} |
+        grep -v "=node${node#ex-esdb}:")
     remove_copy_runner
     docker network create --label "$own_label.copy" "$node-copy" >/dev/null &&
         docker create --name "$node-copy" --label "$own_label.copy" --network "$node-copy" \
-            --hostname "node${node#ex-esdb}" --init --interactive --ulimit nofile=4096 \
+            --hostname "node${node#ex-esdb}" "${hosts[@]}" --init -i --ulimit nofile=4096 \
             --env-file <(settings_of "$node" | grep .) "$image" >/dev/null &&
         docker cp - "$node-copy:/" <"$1" && docker start "$node-copy" >/dev/null
     while is_running "$node-copy" && ((SECONDS < end)); do

@@ -164,7 +164,10 @@ start_down_nodes() {
     for container in ${down[@]+"${down[@]}"}; do
         # All must run before the first one joins the store again, so the pause overlaps the start.
         pause &
-        create "$container"
+        # Compose can take seconds on a busy machine.
+        if is_changed "$container" || ! docker start "$container" >/dev/null 2>&1; then
+            create "$container"
+        fi
         say "  $container  $(node_of "$container")  started again"
         wait $!
     done
