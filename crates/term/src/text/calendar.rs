@@ -1,4 +1,4 @@
-//! Dates and times of Elixir's ISO calendar, as its sigils hold them.
+//! Parses and formats the dates and times of Elixir's ISO calendar, in the syntax of its sigils.
 
 use jiff::civil;
 
@@ -7,7 +7,8 @@ use crate::{Map, Term};
 
 type Fields = Vec<(&'static str, Term)>;
 
-/// The value of `~D[…]`, `~T[…]`, `~N[…]` or `~U[…]`; `None` for a date or time that does not exist.
+/// Parses the contents of `~D[…]`, `~T[…]`, `~N[…]` or `~U[…]`. Returns `None` if the text is
+/// malformed, or if the date or time does not exist.
 pub(super) fn read(sigil: &str, text: &str) -> Option<Term> {
     let (module, mut fields) = match sigil {
         "D" => ("Elixir.Date", date(text)?),
@@ -79,7 +80,8 @@ fn time(text: &str) -> Option<Fields> {
     ])
 }
 
-/// Three numbers of these lengths.
+/// Parses three decimal numbers with `separator` between them. `lengths` gives the number of digits
+/// of each.
 fn three(text: &str, separator: char, lengths: [usize; 3]) -> Option<[i16; 3]> {
     let mut parts = text.split(separator);
     let mut numbers = [0; 3];
@@ -91,8 +93,9 @@ fn three(text: &str, separator: char, lengths: [usize; 3]) -> Option<[i16; 3]> {
     parts.next().is_none().then_some(numbers)
 }
 
-/// The date or time that `map` is, as IEx shows it. `None` unless it is one that a sigil can hold, or a `DateTime` of
-/// another time zone (`#DateTime<…>`, which not even Elixir reads).
+/// Formats a date or time struct as IEx does. Returns `None` unless a sigil can express it or it is
+/// a `DateTime` in a zone other than UTC. The latter is written as `#DateTime<…>`, which even
+/// Elixir cannot parse.
 pub(super) fn write(map: &Map) -> Option<String> {
     let number = |name| map.get_atom(name)?.as_int();
     let date = || {
@@ -126,7 +129,8 @@ pub(super) fn write(map: &Map) -> Option<String> {
         "Elixir.DateTime" => ("U", format!("{} {}Z", date()?, time()?)),
         _ => return None,
     };
-    // An impossible date such as 30 February is an error, and so is a struct with other fields.
+    // Parse the text back and compare, so that an impossible date such as 30 February, or a struct
+    // with other fields, is not shown as a sigil.
     let read = read(sigil, &text)?;
     if is(map, &read) {
         return Some(format!("~{sigil}[{text}]"));
@@ -134,7 +138,8 @@ pub(super) fn write(map: &Map) -> Option<String> {
     zoned(map, &read, text.strip_suffix('Z')?)
 }
 
-/// A `DateTime` of another time zone than `utc`, which is the same time of the day in UTC.
+/// Formats a `DateTime` in a zone other than UTC. `local` is its date and time as text, and `utc`
+/// is the struct with the same date and time but with the zone fields of UTC.
 fn zoned(map: &Map, utc: &Term, local: &str) -> Option<String> {
     let text = |name| std::str::from_utf8(map.get_atom(name)?.as_binary()?).ok();
     let (zone, abbreviation) = (text("time_zone")?, text("zone_abbr")?);

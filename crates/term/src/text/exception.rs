@@ -1,7 +1,8 @@
-//! Exit reasons and exceptions in the words of Elixir: those of `Exception.format_banner/3`, in one line and without the stack.
+//! Formats exit reasons and exceptions in the words of Elixir's `Exception.format_banner/3`, on one
+//! line and without the stacktrace.
 //!
-//! Only its module knows the message of an exception. Here, the message is the field `message`, or is derived from the fields if
-//! the exception belongs to Elixir itself.
+//! The real message of an exception comes from its module, whose code we cannot run. So the message
+//! here is the field `message`, or is derived from the fields for some of Elixir's own exceptions.
 
 use std::fmt;
 
@@ -14,7 +15,7 @@ pub struct ExitReason<'a>(pub &'a Term);
 
 impl fmt::Display for ExitReason<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // A reason can contain others without end, so this is a loop.
+        // Reasons can be nested to any depth, so this loops instead of recursing.
         let mut reason = self.0;
         while let Some(inner) = next(reason, f)? {
             f.write_str(" ** (EXIT) ")?;
@@ -24,7 +25,7 @@ impl fmt::Display for ExitReason<'_> {
     }
 }
 
-/// Writes `reason` up to the reason that it contains, which is returned.
+/// Writes `reason` up to the reason that is nested in it, and returns that one if there is any.
 fn next<'a>(reason: &'a Term, f: &mut fmt::Formatter<'_>) -> Result<Option<&'a Term>, fmt::Error> {
     if let Some([head, rest]) = reason.as_tuple() {
         if is_stack(rest) {
@@ -111,14 +112,14 @@ impl fmt::Display for Exception<'_> {
     }
 }
 
-/// Returns the name of an exception, and `None` if the map is none.
+/// Returns the name of the exception, or `None` if the map is not an exception.
 fn name(fields: &Map) -> Option<&str> {
     let is_exception = fields.get_atom("__exception__")?.as_atom() == Some("true");
     let name = fields.get_atom("__struct__")?.as_atom()?;
     is_exception.then(|| elixir_alias(name).unwrap_or(name))
 }
 
-/// Writes an exception of Elixir.
+/// Writes an Elixir exception struct.
 fn raised(f: &mut fmt::Formatter<'_>, name: &str, fields: &Map, whole: &Term) -> fmt::Result {
     write!(f, "** ({}) ", Escaped(name))?;
     let message = fields.get_atom("message").and_then(Term::as_binary);
@@ -154,7 +155,8 @@ fn raised(f: &mut fmt::Formatter<'_>, name: &str, fields: &Map, whole: &Term) ->
 const BAD_ARITHMETIC: &str = "bad argument in arithmetic expression";
 const NO_FUNCTION_CLAUSE: &str = "no function clause matching in";
 
-/// The reasons of Erlang that have a value, the exceptions that Elixir makes of them, and their messages.
+/// The Erlang error reasons of the form `{Tag, Value}`. Each row has the tag, the exception that
+/// Elixir converts it to, and the start of the message.
 const ABOUT_TERM: [(&str, &str, &str); 6] = [
     (
         "badmatch",
@@ -173,7 +175,7 @@ fn about_term(exception: &str) -> Option<&'static str> {
     row.map(|(_, _, words)| *words)
 }
 
-/// Writes an error of Erlang as the exception that Elixir makes of it.
+/// Writes an Erlang error as the exception that Elixir converts it to.
 fn converted(f: &mut fmt::Formatter<'_>, reason: &Term, stack: &Term) -> fmt::Result {
     if let Some([head, value, rest @ ..]) = reason.as_tuple() {
         let head = head.as_atom().unwrap_or_default();
@@ -222,7 +224,7 @@ fn no_key(f: &mut fmt::Formatter<'_>, key: &Term, map: Option<&Term>) -> fmt::Re
     }
 }
 
-/// A function, as a stack names it: `{Module, Function, ArityOrArguments, Location}`.
+/// The function in a stacktrace entry, `{Module, Function, ArityOrArguments, Location}`.
 struct Frame<'a> {
     module: &'a Term,
     function: &'a Atom,
@@ -295,7 +297,8 @@ fn shown(term: &Term) -> super::Text<'_> {
     term.to_elixir().as_in_shell()
 }
 
-/// A text of a peer in one line: each line break becomes a space, and what a terminal would act on is escaped.
+/// Displays a peer's string on one line. Line breaks become spaces, and characters that a terminal
+/// would interpret or hide are escaped.
 struct Escaped<'a>(&'a str);
 
 impl fmt::Display for Escaped<'_> {

@@ -1,4 +1,4 @@
-//! Characters that are not seen where they are written.
+//! Detects and escapes control characters and invisible characters.
 
 use std::borrow::Cow;
 

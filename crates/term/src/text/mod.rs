@@ -1,4 +1,4 @@
-//! Terms as text, in the syntax of Erlang and of Elixir, both ways.
+//! Prints and parses terms in Erlang and Elixir syntax.
 //!
 //! Terms without syntax in either language are written in a form of our own that can be read back:
 //! `#Pid<'node@host',Id,Serial,Creation>`, `#Port<'node@host',Id,Creation>`, `#Ref<'node@host',Creation,Word,…>`, and
@@ -22,10 +22,10 @@ use std::fmt;
 
 use super::{Pid, Term};
 
-/// Stands before a native record that its module does not export.
+/// The word that marks a printed native record as not exported by its module.
 const PRIVATE: &str = "private ";
 
-/// Which language.
+/// The language whose syntax is printed or parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Syntax {
     Erlang,
@@ -183,7 +183,7 @@ impl Term {
         parse::parse(text, Syntax::Erlang, Some(pids))
     }
 
-    /// Does the same for [`Term::parse_elixir`].
+    /// Like [`Term::parse_elixir`], but also accepts pids as `parse_erlang_with` does.
     #[doc(hidden)]
     pub fn parse_elixir_with(
         text: &str,
@@ -231,7 +231,8 @@ macro_rules! debug_as_term {
     ($($name:ident),*) => {
         $(impl fmt::Debug for super::$name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                // Each part in itself: deep ones need no stack here.
+                // This recurses only one level, because `Term` prints each part in a loop, however
+                // deep it is.
                 f.debug_list().entries(self.iter()).finish()
             }
         })*
@@ -261,7 +262,7 @@ const ERLANG_RESERVED: &[&str] = &[
     "orelse", "receive", "rem", "try", "when", "xor",
 ];
 
-/// Whether `text` is an atom in Erlang without quotes.
+/// Returns whether Erlang can write the atom `text` without quotes.
 fn is_plain_erlang_atom(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_lowercase())
         && text
@@ -270,7 +271,7 @@ fn is_plain_erlang_atom(text: &str) -> bool {
         && !ERLANG_RESERVED.contains(&text)
 }
 
-/// Whether `text` is an atom in Elixir behind a colon without quotes, and a key before one.
+/// Returns whether Elixir can write the atom `text` without quotes, as `:text` and as `text:`.
 fn is_plain_elixir_atom(text: &str) -> bool {
     let stem = text.strip_suffix(['?', '!']).unwrap_or(text);
     stem.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
@@ -279,14 +280,14 @@ fn is_plain_elixir_atom(text: &str) -> bool {
             .all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '@')
 }
 
-/// Whether `text` is the name of a function in Elixir without quotes, behind a module and a dot.
+/// Returns whether Elixir can write the function name `text` without quotes in `Module.text`.
 fn is_elixir_function(text: &str) -> bool {
     is_plain_elixir_atom(text)
         && !text.contains('@')
         && !text.starts_with(|first: char| first.is_ascii_uppercase())
 }
 
-/// `Foo.Bar` for the atom `Elixir.Foo.Bar`.
+/// Returns the alias for an atom, such as `Foo.Bar` for `Elixir.Foo.Bar`, if it has one.
 fn elixir_alias(text: &str) -> Option<&str> {
     let path = text.strip_prefix("Elixir.")?;
     let is_segment = |segment: &str| {
@@ -295,7 +296,8 @@ fn elixir_alias(text: &str) -> Option<&str> {
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || c == '_')
     };
-    // `Elixir.Foo` is the atom of `Foo`.
+    // The atom `Elixir.Elixir.Foo` is excluded, because the alias `Elixir.Foo` would be read back
+    // as the atom of `Foo`.
     let is_alias = path.split('.').all(is_segment) && path.split('.').next() != Some("Elixir");
     is_alias.then_some(path)
 }

@@ -22,7 +22,7 @@ pub struct ParseError {
     pub expected: &'static str,
 }
 
-/// Levels of nesting. Text is typed by people, and the parser recurses.
+/// The most levels of nesting. The parser recurses, and text that people type needs no more.
 const DEEPEST: usize = 128;
 
 /// Returns the pid for the three numbers that a BEAM prints.
@@ -51,7 +51,8 @@ pub(super) fn parse(
     }
 }
 
-/// Operators that may follow a colon without quotes. Of two that begin alike, the longer one comes first.
+/// The operators that may follow the colon of an atom without quotes. The first match wins, so an
+/// operator must come before any that is a prefix of it.
 const ELIXIR_OPERATORS: &[&str] = &[
     "%{}", "<<<", "<<>>", "<<~", "<|>", "<~>", "<~", "<>", "<=", "<-", "<", ">>>", ">=", ">",
     "===", "==", "=~", "=>", "=", "!==", "!=", "!", "&&&", "&&", "&", "|||", "||", "|>", "|",
@@ -83,7 +84,7 @@ impl<'a> Parser<'a> {
         ParseError { offset, expected }
     }
 
-    /// Passes white space and comments.
+    /// Skips white space and comments.
     fn blank(&mut self) {
         let comment = if self.syntax == Syntax::Erlang {
             '%'
@@ -171,7 +172,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// What is no container. It is apart from [`Parser::any`] because each level of nesting has that function on the stack.
+    /// Parses the terms that [`Parser::any`] does not treat as containers. It is a separate
+    /// function to keep the stack frame of `any` small, because each level of nesting has one.
     fn flat(&mut self, first: char) -> Result<Term, ParseError> {
         let elixir = self.syntax == Syntax::Elixir;
         match first {
@@ -205,7 +207,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Elements, with commas between, up to `close`.
+    /// Parses comma-separated elements with `element`, up to and including `close`.
     fn until<T>(
         &mut self,
         close: &'static str,
@@ -285,14 +287,15 @@ impl<'a> Parser<'a> {
         Ok(Term::Map(map))
     }
 
-    /// `key: ` of Elixir, if that is what comes.
+    /// Parses an Elixir keyword key, `key:`. Returns `None` if something else follows.
     fn key(&mut self) -> Result<Option<Atom>, ParseError> {
         if self.syntax == Syntax::Erlang {
             return Ok(None);
         }
         self.blank();
         let start = self.at;
-        // It may be a binary, which need not be UTF-8.
+        // Read bytes, because a quoted string may turn out to be a binary instead of a key, and a
+        // binary need not be UTF-8.
         let text = if self.rest().starts_with('"') {
             self.quoted_bytes('"')?
         } else {
@@ -346,7 +349,8 @@ impl<'a> Parser<'a> {
         self.atom_of(&text)
     }
 
-    /// An atom of Erlang, `fun m:f/a`; or `nil`, `true`, `false` and aliases of Elixir.
+    /// Parses a term that begins with a bare word: an atom or `fun m:f/a` in Erlang, and `nil`,
+    /// `true`, `false`, an alias or `MapSet.new(…)` in Elixir.
     fn word(&mut self) -> Result<Term, ParseError> {
         let start = self.at;
         let path = self.syntax == Syntax::Elixir;
@@ -377,7 +381,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The atom of a module, as Elixir writes it without quotes.
+    /// Returns the atom for a name that Elixir writes without colon or quotes. An alias gets the
+    /// prefix `Elixir.` unless it already has it.
     fn module(&self, path: &str) -> Result<Atom, ParseError> {
         let is_whole = !path.starts_with(|first: char| first.is_ascii_uppercase())
             || path == "Elixir"
@@ -404,7 +409,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// `&Module.function/arity`
+    /// Parses `&Module.function/arity`.
     fn elixir_export(&mut self) -> Result<Term, ParseError> {
         self.want("&")?;
         let module = if self.eat(":") {
@@ -499,7 +504,8 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// The text of a binary in Erlang: a byte for each character.
+    /// Appends `text` to `bytes` as Latin-1, one byte per character, as Erlang does for
+    /// `<<"text">>`.
     fn latin1(&self, text: &[u8], bytes: &mut Vec<u8>) -> Result<(), ParseError> {
         for letter in String::from_utf8_lossy(text).chars() {
             let byte = u8::try_from(u32::from(letter));
@@ -515,8 +521,8 @@ fn is_word(c: char) -> bool {
     c.is_alphanumeric() || c == '_' || c == '@'
 }
 
-/// Whether `path` is a module that Elixir writes without quotes: `Foo.Bar`, or `nil`, `true` and `false`, which are atoms
-/// like others there.
+/// Returns whether Elixir writes the module name `path` without colon or quotes: an alias such as
+/// `Foo.Bar`, or `nil`, `true` or `false`, which are ordinary atoms there.
 fn is_module(path: &str) -> bool {
     let is_part = |part: &str| {
         part.starts_with(|first: char| first.is_ascii_uppercase())

@@ -13,13 +13,14 @@ use super::{
 };
 use crate::{Atom, Bits, Decoder, Map, Opaque, Term};
 
-/// A container whose rest is still to be written.
+/// A container whose remaining parts are still to be written.
 struct Level<'a> {
     parts: &'a [Term],
     next: usize,
     /// Whether a part was written.
     begun: bool,
-    /// Where the key `__struct__` of a struct is, whose value stands before the fields.
+    /// For a struct, the index of the key `__struct__` in `parts`. That pair is skipped, because
+    /// the module has been written before the fields.
     module: Option<usize>,
     shape: Shape,
     close: &'static str,
@@ -29,24 +30,24 @@ struct Level<'a> {
 /// How the parts of a term are written.
 #[derive(Clone, Copy)]
 struct Style {
-    /// As the shell does.
+    /// Whether terms are written as Erlang's shell or IEx shows them.
     shell: bool,
-    /// Lists of characters as text.
+    /// Whether lists of printable characters are written as text.
     charlists: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shape {
     Plain,
-    /// The last part stands behind a bar.
+    /// An improper list, whose last part is written after `|`.
     Improper,
-    /// Keys and values in turn, with `=>`.
+    /// Alternating keys and values, written as `key => value`.
     Pairs,
-    /// Keys and values in turn, with `key: value`.
+    /// Alternating keys and values, written as `key: value`.
     Keys,
-    /// Tuples of an atom and a value, as `key: value`.
+    /// Tuples of an atom and a value, written as `key: value`.
     Keywords,
-    /// The keys of a map.
+    /// The members of a set. They are the keys of a map, whose values are skipped.
     Members,
 }
 
@@ -123,7 +124,7 @@ fn separate(level: &mut Level<'_>, syntax: Syntax, f: &mut Formatter<'_>) -> fmt
     }
 }
 
-/// Writes a simple term, or the begin of a container.
+/// Writes a simple term, or opens a container and pushes it onto `levels`.
 fn begin<'a>(
     term: &'a Term,
     syntax: Syntax,
@@ -235,7 +236,8 @@ fn print_fun(fun: &Opaque, syntax: Syntax, f: &mut Formatter<'_>) -> fmt::Result
     }
 }
 
-/// Writes a struct that has a syntax of its own, or the begin of one; `false` for other maps.
+/// Writes a struct in the syntax that Elixir has for it, or opens it and pushes it onto `levels`.
+/// Returns `false` if it must be written as a plain map.
 fn begin_struct<'a>(
     map: &'a Map,
     style: Style,
@@ -291,8 +293,8 @@ fn begin_struct<'a>(
     Ok(true)
 }
 
-/// Whether the shell shows `list` as text: by `List.ascii_printable?/1` in Elixir, by `io_lib:printable_latin1_list/1` in
-/// Erlang.
+/// Returns whether the shell shows `list` as text. This follows `List.ascii_printable?/1` for
+/// Elixir, and `io_lib:printable_latin1_list/1` for Erlang.
 fn is_text(list: &[Term], syntax: Syntax) -> bool {
     let is_letter = |term: &Term| {
         matches!(
@@ -336,8 +338,9 @@ fn print_key(key: &Atom, f: &mut Formatter<'_>) -> fmt::Result {
     }
 }
 
-/// Integers of more bits are written to the base 16: to the base 10 the time grows with the square of their length,
-/// and 1 MiB from a stranger would take more than a second.
+/// The most bits of an integer that is written in decimal. Larger ones are written in hexadecimal,
+/// because the time for decimal grows with the square of the length: 1 MiB from an untrusted peer
+/// would take more than a second.
 const MOST_DECIMAL_BITS: u64 = 4096;
 
 fn print_big(value: &BigInt, syntax: Syntax, f: &mut Formatter<'_>) -> fmt::Result {
@@ -384,14 +387,15 @@ fn print_quoted(text: &str, quote: char, syntax: Syntax, f: &mut Formatter<'_>) 
     f.write_char(quote)
 }
 
-/// Text in double quotes, in which control characters have their names.
+/// Writes `text` in double quotes, with named escapes such as `\e` for control characters.
 fn print_text(text: &str, syntax: Syntax, f: &mut Formatter<'_>) -> fmt::Result {
     f.write_char('"')?;
     print_letters(text, '"', syntax, |letter| control_name(letter, syntax), f)?;
     f.write_char('"')
 }
 
-/// What stands behind a backslash for a control character that the shells of both languages print.
+/// Returns the letter that follows the backslash in the escape for a control character, such as `e`
+/// for ESC. It covers those that the shells print by name, except `\n`, `\r` and `\t`.
 fn control_name(letter: char, syntax: Syntax) -> Option<char> {
     Some(match letter {
         '\u{7}' if syntax == Syntax::Elixir => 'a',

@@ -1,8 +1,8 @@
-//! The structs of Elixir that have a syntax of their own.
+//! Builds and recognizes the Elixir structs that have a syntax of their own.
 
 use crate::{Map, Term};
 
-/// The struct of `module` with these fields.
+/// Builds a struct of `module` with these fields.
 pub(super) fn structure(
     module: &'static str,
     fields: impl IntoIterator<Item = (&'static str, Term)>,
@@ -17,7 +17,7 @@ pub(super) fn structure(
     )
 }
 
-/// `first..last//step`; `None` unless they are integers and `step` is not 0.
+/// Builds `first..last//step`. Returns `None` unless all three are integers and `step` is not 0.
 pub(super) fn range(first: Term, last: Term, step: Term) -> Option<Term> {
     let is_integer = |term: &Term| matches!(term, Term::Int(_) | Term::Big(_));
     let is_range = [&first, &last, &step].into_iter().all(is_integer) && step != Term::from(0);
@@ -25,13 +25,13 @@ pub(super) fn range(first: Term, last: Term, step: Term) -> Option<Term> {
     is_range.then(|| structure("Elixir.Range", fields))
 }
 
-/// The `MapSet` whose members are the keys of `members`, as Elixir has it since 1.17. Older releases take it, too: they
-/// write a field `version` beside.
+/// Builds the `MapSet` whose members are the keys of `members`, in the form of Elixir 1.17 and
+/// later. Older releases accept it too, although their own sets also have a `version` field.
 pub(super) fn set(members: Map) -> Term {
     structure("Elixir.MapSet", [("map", Term::Map(members))])
 }
 
-/// The bounds and the step of a range.
+/// Returns the first, last and step of `map` if it is a valid `Range`.
 pub(super) fn as_range(map: &Map) -> Option<[&Term; 3]> {
     let parts = [
         map.get_atom("first")?,
@@ -42,7 +42,7 @@ pub(super) fn as_range(map: &Map) -> Option<[&Term; 3]> {
     is(map, &range(first, last, step)?).then_some(parts)
 }
 
-/// The members of a set, as keys of a map.
+/// Returns the inner map, whose keys are the members, if `map` is a valid `MapSet`.
 pub(super) fn as_set(map: &Map) -> Option<&Map> {
     let is_set = map.get_atom("__struct__").and_then(Term::as_atom) == Some("Elixir.MapSet");
     let fields = match map.get_atom("version") {
@@ -59,7 +59,7 @@ pub(super) fn as_set(map: &Map) -> Option<&Map> {
     }
 }
 
-/// Whether `map` is the map `term`.
+/// Returns whether `term` is a map that equals `map`.
 pub(super) fn is(map: &Map, term: &Term) -> bool {
     matches!(term, Term::Map(other) if map.len() == other.len() && map.iter().eq(other.iter()))
 }

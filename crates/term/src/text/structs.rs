@@ -13,7 +13,7 @@ use crate::{Atom, Map, Pid, Term};
 #[derive(Debug, Default)]
 pub struct StructTexts {
     texts: HashMap<usize, String>,
-    /// The name and the creation of the node that has the term.
+    /// The name and the creation of the node that the term came from.
     node: Option<(Atom, u32)>,
 }
 
@@ -55,7 +55,7 @@ impl StructTexts {
         texts
     }
 
-    /// Does the same, for other terms from our node.
+    /// Like `opaque`, but keeps the node of `self`, because `terms` come from the same node.
     pub(super) fn hiding(&self, terms: &[Term]) -> StructTexts {
         StructTexts {
             node: self.node.clone(),

@@ -1,4 +1,4 @@
-//! The forms of our own, for what has no syntax in either language.
+//! Parses our own notation for the terms that have no syntax in Erlang or Elixir.
 
 use super::{ParseError, Parser};
 use crate::text::Syntax;
@@ -6,7 +6,7 @@ use crate::value::Opaque;
 use crate::{Atom, Pid, Port, Reference, Term, skip};
 
 impl Parser<'_> {
-    /// One of our own forms, `#Pid<…>` and the like.
+    /// Parses a term in our own notation, such as `#Pid<…>`.
     pub(super) fn form(&mut self) -> Result<Term, ParseError> {
         let start = self.at;
         let close = self.rest().find('>').map(|end| start + end + 1);
@@ -23,7 +23,7 @@ impl Parser<'_> {
         })
     }
 
-    /// `#PID<0.85.0>` or `<0.85.0>`.
+    /// Parses a pid as a BEAM prints it: `#PID<0.85.0>` or `<0.85.0>`.
     pub(super) fn printed_pid(&mut self) -> Result<Term, ParseError> {
         let Some(pids) = self.pids else {
             return Err(self.expected(

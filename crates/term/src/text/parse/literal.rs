@@ -1,4 +1,4 @@
-//! Numbers, and the letters and escapes of what is quoted.
+//! Parses numbers, and the characters and escape sequences of quoted text.
 
 use num_bigint::BigInt;
 
@@ -37,7 +37,7 @@ impl Parser<'_> {
         Ok(Term::integer(if negative { -value } else { value }))
     }
 
-    /// Digits, with underscores between.
+    /// Reads decimal digits that may have single underscores between them, and returns the digits.
     fn digits(&mut self) -> Result<String, ParseError> {
         let digits = self.take_while(|c| c.is_ascii_digit() || c == '_');
         let is_number = digits.starts_with(|c: char| c.is_ascii_digit())
@@ -79,7 +79,7 @@ impl Parser<'_> {
         value.ok_or_else(|| self.expected("a finite float"))
     }
 
-    /// The text of an atom, a key or a charlist.
+    /// Reads the quoted text of an atom, a key or a charlist, which must be valid UTF-8.
     pub(super) fn quoted(&mut self, quote: char) -> Result<String, ParseError> {
         let text = String::from_utf8(self.quoted_bytes(quote)?);
         text.map_err(|_| ParseError {
@@ -88,13 +88,14 @@ impl Parser<'_> {
         })
     }
 
-    /// The same in UTF-8, but for single bytes that Elixir writes as `\xFF`.
+    /// Reads quoted text as bytes. They are UTF-8, except that an Elixir escape such as `\xFF`
+    /// stands for a single byte.
     pub(super) fn quoted_bytes(&mut self, quote: char) -> Result<Vec<u8>, ParseError> {
         self.at += quote.len_utf8();
         self.bytes_until(quote)
     }
 
-    /// What stands before `close`, which is passed.
+    /// Reads the text before `close` and resolves its escapes. It also consumes `close`.
     pub(super) fn bytes_until(&mut self, close: char) -> Result<Vec<u8>, ParseError> {
         let mut text = Vec::new();
         loop {
@@ -118,7 +119,7 @@ impl Parser<'_> {
         }
     }
 
-    /// One character, or one escape.
+    /// Reads one character or one escape sequence.
     pub(super) fn letter(&mut self) -> Result<char, ParseError> {
         let letter = self.rest().chars().next();
         let letter = letter.ok_or_else(|| self.expected("the closing quote"))?;
@@ -149,7 +150,7 @@ impl Parser<'_> {
         })
     }
 
-    /// Behind `\^`.
+    /// Reads the letter after `\^`, and returns the control character that it stands for.
     fn control_letter(&mut self) -> Result<char, ParseError> {
         let letter = self.rest().bytes().next();
         let letter = letter.filter(|letter| matches!(letter, b'@'..=b'_' | b'a'..=b'z'));
@@ -158,7 +159,7 @@ impl Parser<'_> {
         Ok(char::from(letter & 31))
     }
 
-    /// Up to three octal digits, of which `first` is the first.
+    /// Reads an octal escape of up to three digits. The digit `first` has already been read.
     fn octal_letter(&mut self, first: char) -> char {
         let rest = self.rest().bytes();
         let more = rest
@@ -168,11 +169,12 @@ impl Parser<'_> {
         self.at += digits.len();
         let first = first.to_digit(8).unwrap_or(0);
         let value = digits.iter().fold(first, |value, digit| value * 8 + digit);
-        // At most 511, which is not a surrogate.
+        // This cannot fail: the value is at most 511, which is below the surrogates.
         char::from_u32(value).unwrap_or_default()
     }
 
-    /// Behind `\x` or `\u`: so many digits, or any number in braces.
+    /// Reads the hexadecimal code after `\x` or `\u`: `count` digits, or any number of digits in
+    /// braces.
     fn hex_letter(&mut self, count: usize) -> Result<char, ParseError> {
         let digits = if self.eat("{") {
             let digits = self.take_while(|c| c.is_ascii_hexdigit());
@@ -190,11 +192,12 @@ impl Parser<'_> {
     }
 }
 
-/// Digits that are parsed at once. Beyond that, halves are put together by multiplication, so that the time does not grow
-/// with the square of the length.
+/// The most digits that are parsed in one step. A longer number is split into chunks, which are
+/// combined in pairs by multiplication, so that the time does not grow with the square of the
+/// length.
 const DIGITS_AT_ONCE: usize = 512;
 
-/// The number that `digits` are to the base `radix`, without a sign.
+/// Parses `digits` as an unsigned integer in base `radix`.
 fn integer(digits: &str, radix: u32) -> Option<BigInt> {
     let is_digit = |digit: &u8| char::from(*digit).is_digit(radix);
     if digits.is_empty() || !digits.as_bytes().iter().all(is_digit) {
@@ -203,7 +206,7 @@ fn integer(digits: &str, radix: u32) -> Option<BigInt> {
     if radix.is_power_of_two() {
         return BigInt::parse_bytes(digits.as_bytes(), radix);
     }
-    // The last digits come first.
+    // `rchunks` starts at the end, so the least significant chunk comes first.
     let parts = digits.as_bytes().rchunks(DIGITS_AT_ONCE);
     let mut parts: Vec<BigInt> = parts
         .map(|part| BigInt::parse_bytes(part, radix))

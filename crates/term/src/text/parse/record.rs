@@ -11,7 +11,7 @@ use crate::{Atom, Opaque, Term, tag};
 const OPEN: &str = "#Record<";
 
 impl Parser<'_> {
-    /// Returns whether such a record comes, and not one in hexadecimal.
+    /// Returns whether a record with its fields follows, as opposed to one in hexadecimal.
     pub(super) fn is_at_record(&self) -> bool {
         self.rest().strip_prefix(OPEN).is_some_and(|rest| {
             let after_digits = rest.trim_start_matches(|c: char| c.is_ascii_hexdigit());
@@ -32,7 +32,7 @@ impl Parser<'_> {
         encoded(is_exported, [module, name], fields).ok_or(wrong)
     }
 
-    /// `name = ` or `name: `.
+    /// Parses the name of a field: `name =` in Erlang, or `name:` in Elixir.
     fn field(&mut self) -> Result<Atom, ParseError> {
         if self.syntax == Syntax::Elixir {
             return self.key()?.ok_or_else(|| self.expected("a field"));
@@ -41,7 +41,8 @@ impl Parser<'_> {
         self.want("=").map(|()| name)
     }
 
-    /// The module and the name are Erlang's atoms in either syntax.
+    /// Parses the module or the name of a record. Both are written as Erlang atoms in either
+    /// syntax.
     fn record_atom(&mut self) -> Result<Atom, ParseError> {
         let syntax = std::mem::replace(&mut self.syntax, Syntax::Erlang);
         let atom = self.erlang_atom();

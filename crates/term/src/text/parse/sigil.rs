@@ -1,11 +1,11 @@
-//! Elixir sigils that are values by themselves.
+//! Parses the Elixir sigils that stand for literal values.
 
 use super::{ParseError, Parser};
 use crate::text::calendar;
 use crate::{Atom, Term};
 
 impl Parser<'_> {
-    /// `~c"text"`, `~w(some words)a`, `~D[2026-01-02]` and the like.
+    /// Parses a sigil such as `~c"text"`, `~w(some words)a` or `~D[2026-01-02]`.
     pub(super) fn sigil(&mut self) -> Result<Term, ParseError> {
         let start = self.at;
         self.at += 1;
@@ -40,7 +40,8 @@ impl Parser<'_> {
         })
     }
 
-    /// What stands before `close`: only a backslash before `close` itself means something.
+    /// Reads the text before `close`, and consumes `close`. The only escape that it resolves is a
+    /// backslash before `close`.
     fn raw_until(&mut self, close: char) -> Result<String, ParseError> {
         let mut text = String::new();
         let mut letters = self.rest().char_indices();
@@ -64,9 +65,10 @@ impl Parser<'_> {
     }
 }
 
-/// The words of `text`: binaries, or what the modifier of `~w` says.
+/// Splits `text` into words as `~w` does. They are binaries, unless `modifier` asks for atoms or
+/// charlists.
 fn words(text: &str, modifier: &str) -> Option<Term> {
-    // Blanks that do not break a line do not end a word.
+    // Non-breaking spaces do not separate words.
     let is_blank = |c: char| c.is_whitespace() && !matches!(c, '\u{a0}' | '\u{2007}' | '\u{202f}');
     let words = text.split(is_blank).filter(|word| !word.is_empty());
     let word = |word: &str| match modifier {

@@ -1,11 +1,12 @@
-//! What Elixir writes in a form of its own though it is a map: structs, ranges and sets.
+//! Parses the maps for which Elixir has a special syntax: structs, ranges and sets.
 
 use super::{ParseError, Parser};
 use crate::text::{Syntax, special};
 use crate::{Atom, Map, Term};
 
 impl Parser<'_> {
-    /// `%{…}` or `%Module{…}`. A struct has the fields that are written and no others: only the module knows the defaults.
+    /// Parses `%{…}` or `%Module{…}`. A struct gets only the fields that are written, because only
+    /// its module knows the defaults.
     pub(super) fn map_or_struct(&mut self) -> Result<Term, ParseError> {
         let start = self.at;
         self.at += 1;
@@ -20,7 +21,7 @@ impl Parser<'_> {
         })
     }
 
-    /// `Module{`
+    /// Parses the `Module{` of a struct, and returns the module.
     fn struct_module(&mut self) -> Result<Atom, ParseError> {
         let start = self.at;
         let path = self.take_while(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.'));
@@ -36,7 +37,8 @@ impl Parser<'_> {
         }
     }
 
-    /// `first`, or the range that begins with it: `1..3`, `1..9//2`.
+    /// Parses the rest of a range that begins with `first`, such as `1..3` or `1..9//2`. Returns
+    /// `first` itself if no range follows.
     pub(super) fn maybe_range(&mut self, first: Term) -> Result<Term, ParseError> {
         let end = self.at;
         self.blank();
@@ -67,7 +69,7 @@ impl Parser<'_> {
         self.number()
     }
 
-    /// Behind `MapSet.new`.
+    /// Parses the parentheses and the list after `MapSet.new`, and returns the set.
     pub(super) fn map_set(&mut self) -> Result<Term, ParseError> {
         if !self.eat("(") {
             return Err(self.expected("( and a list"));

@@ -8,7 +8,8 @@ use super::{print, print_atom, print_key};
 use crate::text::{PRIVATE, Syntax, Text};
 use crate::{Atom, Decoder, Opaque, Term};
 
-/// Records inside of more records are left out, because each one takes a call of [`print()`].
+/// The most levels of nested records that are written. A deeper record is shown as `#Record<...>`,
+/// because each level is a recursive call of [`print()`].
 const DEEPEST: u8 = 100;
 
 struct Record {
@@ -41,7 +42,7 @@ fn read(record: &Opaque) -> Option<Record> {
     })
 }
 
-/// Writes `record` in the way of `text`, which it is a part of.
+/// Writes `record` with the options of `text`, whose term is or contains the record.
 pub(super) fn print_record(record: &Opaque, text: &Text<'_>, f: &mut Formatter<'_>) -> fmt::Result {
     let Some(record) = read(record).filter(|_| text.records < DEEPEST) else {
         return f.write_str("#Record<...>");
@@ -52,7 +53,8 @@ pub(super) fn print_record(record: &Opaque, text: &Text<'_>, f: &mut Formatter<'
     f.write_str(":")?;
     print_atom(&record.name, Syntax::Erlang, f)?;
     f.write_str("{")?;
-    // Nobody has asked the node which fields of these structs are secret.
+    // Hide the fields of the structs inside the record, because the node has not been asked which
+    // of them are secret.
     let structs = text.structs.map(|outer| outer.hiding(&record.values));
     for (at, (key, term)) in record.keys.iter().zip(&record.values).enumerate() {
         f.write_str(if at == 0 { "" } else { ", " })?;
