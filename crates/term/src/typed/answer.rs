@@ -1,4 +1,5 @@
-//! Shows the answer of a call that does not fit its type: the call has run all the same.
+//! Describes a call's answer that does not match the Rust type. The error shows the answer, because
+//! the call has run nevertheless.
 
 use std::fmt::{self, Write};
 
@@ -7,7 +8,7 @@ use crate::Term;
 /// The most characters of an answer that an error prints.
 const MOST_SHOWN: usize = 300;
 
-/// Writes the end of the message: the answer, and a type that would take the part at `path`.
+/// Writes the end of the error message: the answer, and a type that can hold the part at `path`.
 pub(super) fn describe(
     answer: &Term,
     reason: &str,
@@ -42,7 +43,7 @@ pub(super) fn describe(
     )
 }
 
-/// Fails once it is full, which ends the printing of a large term.
+/// A writer that fails once it is full, which stops the printing of a large term.
 struct Bounded(String);
 
 impl Write for Bounded {

@@ -1,4 +1,4 @@
-//! What can be wrong with a value that should be a term, and with a term that should be a value.
+//! The errors of deserializing a Rust value from a term.
 
 use std::fmt::{self, Write};
 
@@ -63,10 +63,12 @@ impl DeserializeError {
     }
 }
 
-/// Not known yet where; the reader fills it in when the error passes by.
+/// The offset of an error whose position is not known yet. The reader fills it in as the error
+/// propagates.
 const NOWHERE: usize = usize::MAX;
 
-/// The error inside the readers. They return it at every step, so it is only as large as a pointer.
+/// The error type inside the readers. Every step returns it, so it is boxed to the size of a
+/// pointer.
 #[derive(Debug)]
 pub(super) struct Failed(Box<DeserializeError>);
 
@@ -80,13 +82,13 @@ impl Failed {
         }))
     }
 
-    /// Says that it was somewhere else.
+    /// Replaces the offset, even if it is already known.
     pub(super) fn moved(mut self, offset: usize) -> Failed {
         self.0.offset = offset;
         self
     }
 
-    /// Says where it was, unless that is known.
+    /// Sets the offset, unless it is already known.
     #[cold]
     pub(super) fn at(mut self, offset: usize) -> Failed {
         if self.0.offset == NOWHERE {
@@ -95,7 +97,7 @@ impl Failed {
         self
     }
 
-    /// Says that it was the value of a key.
+    /// Prepends a map's `key` to the path.
     #[cold]
     pub(super) fn under_key(mut self, key: &str) -> Failed {
         let dot = if self.0.path.is_empty() || self.0.path.starts_with('[') {
@@ -107,7 +109,7 @@ impl Failed {
         self
     }
 
-    /// Says that it was an element.
+    /// Prepends an element's `index` to the path.
     #[cold]
     pub(super) fn under_index(mut self, index: u64) -> Failed {
         let dot = if self.0.path.is_empty() || self.0.path.starts_with('[') {
@@ -167,7 +169,7 @@ impl serde::de::Error for Failed {
     }
 }
 
-/// A peer's text has no place in a log.
+/// Replaces the contents of a string with "a string", because a peer's text must not reach a log.
 fn without_text(found: Unexpected<'_>) -> Unexpected<'_> {
     match found {
         Unexpected::Str(_) => Unexpected::Other("a string"),
@@ -175,7 +177,8 @@ fn without_text(found: Unexpected<'_>) -> Unexpected<'_> {
     }
 }
 
-/// What a term is, for the same reason without what is in it. An atom is short, and a name.
+/// Displays the type of a term without its contents, which must not reach a log. An atom is shown
+/// in full, because it is short and only a name.
 pub(crate) struct Kind<'a>(pub(crate) &'a Term);
 
 impl fmt::Display for Kind<'_> {
@@ -203,7 +206,7 @@ impl fmt::Display for DeserializeError {
         write!(f, "{}, ", self.fault)?;
         if !self.path.is_empty() {
             f.write_str("in ")?;
-            // Keys are a stranger's text, and this may go to a log.
+            // Escape control characters, because the keys come from a peer and this may be logged.
             for letter in self.path.chars() {
                 if letter.is_control() {
                     write!(f, "{}", letter.escape_default())?
@@ -223,7 +226,8 @@ impl fmt::Display for DeserializeError {
     }
 }
 
-/// `unwrap` prints this form, and an answer can have megabytes.
+/// Abbreviates an answer as `Display` does, because `unwrap` prints this form and an answer can
+/// have megabytes.
 impl fmt::Debug for DeserializeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.answer().is_some() {

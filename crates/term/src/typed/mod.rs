@@ -1,4 +1,4 @@
-//! Typed values from and to the wire by serde, without a tree of terms in between.
+//! Converts Rust values to and from encoded terms with serde, without building a `Term` in between.
 
 mod answer;
 mod error;
@@ -27,32 +27,33 @@ pub(crate) use with::Inner;
 pub use error::{DeserializeError, DeserializeFault};
 pub use with::{as_atom, as_binary, as_integer, atom_keys, charlist, keyword, undefined};
 
-/// How deep a typed value may be nested: it is read by recursion.
+/// The most levels of nesting in a typed value. The limit exists because deserializing recurses.
 const DEEPEST: u32 = 128;
 
-/// The key by which a map is an Elixir struct.
+/// The key that makes a map an Elixir struct.
 const STRUCT: &str = "__struct__";
 
-/// How the name of an Elixir module begins.
+/// The prefix of the name of an Elixir module.
 const ELIXIR: &str = "Elixir.";
 
-/// In front of the bytes of a term that serde keeps for later among binaries: no text begins so.
+/// The prefix of an encoded term that is handed to serde as bytes, to be buffered. It tells such a
+/// term from a binary. No UTF-8 string begins with these bytes.
 const MARK: [u8; 2] = [255, super::tag::VERSION];
 
-/// Names of newtypes, by which what serde has no word for passes through it.
+/// The newtype names that carry through serde what its data model cannot express.
 pub(crate) mod name {
     pub(super) const TERM: &str = "$beamlink::Term";
     pub(super) const ATOM: &str = "$beamlink::Atom";
     pub(super) const CHARLIST: &str = "$beamlink::charlist";
     pub(super) const UNDEFINED: &str = "$beamlink::undefined";
     pub(super) const KEYWORD: &str = "$beamlink::keyword";
-    /// As `KEYWORD`, but a map gets the first value of a key.
+    /// Like `KEYWORD`, but a map gets the first value of a duplicate key.
     pub(crate) const OPTIONS: &str = "$beamlink::Keyword";
     pub(crate) const RECORD: &str = "$beamlink::Record";
     pub(super) const ATOM_KEYS: &str = "$beamlink::atom_keys";
 }
 
-/// What a helper for keyword lists takes.
+/// The description, for error messages, of the types that the `keyword` helper accepts.
 const KEYWORD: &str = "a list of pairs, a map or a struct (keyword)";
 
 /// A wrapper that implements [`Encode`] for a value that implements serde's `Serialize`.
@@ -128,7 +129,8 @@ pub fn to_term<T: Serialize + ?Sized>(value: &T) -> Result<Term, SerializeError>
     let mut buffer = BytesMut::new();
     serialize(value, &mut buffer)?;
     let term = Decoder::new(buffer.freeze()).term();
-    // A `Serialize` of others could hand over bytes under the name that terms pass by.
+    // Decoding can fail, because another crate's `Serialize` could pass arbitrary bytes under the
+    // newtype name of `Term`.
     term.map_err(serde::ser::Error::custom)
 }
 
@@ -145,7 +147,7 @@ pub fn from_term<T: DeserializeOwned>(term: &Term) -> Result<T, DeserializeError
 }
 
 impl Term {
-    /// Converts the answer of a call. If it does not fit, the error keeps it.
+    /// Converts the answer of a call to a `T`. If it does not match, the error keeps the answer.
     #[doc(hidden)]
     pub fn into_answer<T: DeserializeOwned>(self) -> Result<T, DeserializeError> {
         from_term(&self).map_err(|error| error.with_answer(self))

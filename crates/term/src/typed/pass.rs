@@ -1,7 +1,8 @@
-//! Terms, atoms, pids, ports and references as themselves in a typed value.
+//! Implements serde's traits for terms, atoms, pids, ports and references, so that they pass
+//! through a typed value unchanged.
 //!
-//! They say what they are by the name of a newtype, which only the serializer and deserializer beside this know; to
-//! others they are a text or bytes.
+//! They identify themselves by a special newtype name, which only our serializer and deserializer
+//! know. Other serde formats see a string or bytes.
 
 use std::fmt;
 
@@ -14,7 +15,8 @@ use super::source::{is_reading, share};
 use super::{MARK, name};
 use crate::{Atom, Decoder, Fields, Map, Pid, Port, Reference, Term};
 
-/// A term as others see it.
+/// Serializes a term as a string in Elixir syntax for a human-readable serializer, and otherwise as
+/// its encoded bytes.
 struct Carried<'a>(&'a Term);
 
 impl Serialize for Carried<'_> {
@@ -58,7 +60,7 @@ fn decoded<E: de::Error>(bytes: &[u8]) -> Result<Term, E> {
     }
 }
 
-/// What our reader, or another format, hands over.
+/// Builds a `Term` from what our reader or another serde format provides.
 struct TermVisitor;
 
 impl<'de> Visitor<'de> for TermVisitor {
@@ -85,7 +87,8 @@ impl<'de> Visitor<'de> for TermVisitor {
     }
 }
 
-/// What serde kept of what our reader said to a visitor that took anything.
+/// Rebuilds a `Term` from a value that serde has buffered from our reader's `deserialize_any`, as
+/// it does for an untagged enum. A borrowed string was an atom, and an owned string was a binary.
 struct KeptVisitor;
 
 impl<'de> Visitor<'de> for KeptVisitor {
@@ -158,9 +161,10 @@ impl<'de> Visitor<'de> for KeptVisitor {
     }
 }
 
-/// As [`TermVisitor`], for a term of one kind.
+/// Like [`TermVisitor`], but accepts only one type of term: a pid, a port or a reference.
 struct KindVisitor<T> {
-    /// Reads it without making a term of it, if it is as nodes of today send it.
+    /// The fast path, which reads the value without building a `Term` if it has the encoding that
+    /// current nodes send.
     at_once: fn(&mut Fields<'_>) -> Option<T>,
     of: fn(Term) -> Result<T, Term>,
     what: &'static str,
@@ -245,7 +249,8 @@ impl<'de> Deserialize<'de> for Atom {
     }
 }
 
-/// As [`AtomVisitor`], for an [`Atom`]: most are known by their bytes.
+/// Like [`AtomVisitor`], but for an [`Atom`]. It takes bytes without validating them first, because
+/// most atoms are found in the cache by their bytes.
 struct OwnAtomVisitor;
 
 impl OwnAtomVisitor {
@@ -274,7 +279,7 @@ impl<'de> Visitor<'de> for OwnAtomVisitor {
     }
 }
 
-/// Makes something of the text of an atom.
+/// Passes the text of an atom to the function `F`, which builds the value.
 pub(super) struct AtomVisitor<F>(pub(super) F);
 
 impl<'de, T, F: FnOnce(&str) -> Result<T, String>> Visitor<'de> for AtomVisitor<F> {
@@ -302,7 +307,8 @@ impl<'de, T, F: FnOnce(&str) -> Result<T, String>> Visitor<'de> for AtomVisitor<
     }
 }
 
-/// As [`KeptVisitor`]: an atom is what is borrowed.
+/// Like [`KeptVisitor`], but accepts only atoms. In a buffered value a borrowed string is an atom,
+/// and an owned string is not.
 struct KeptAtomVisitor<F>(F);
 
 impl<'de, T, F: FnOnce(&str) -> Result<T, String>> Visitor<'de> for KeptAtomVisitor<F> {

@@ -1,4 +1,4 @@
-//! The term ahead, in the pieces that `visit` makes values of.
+//! Reads the next term in the pieces from which the module `visit` builds Rust values.
 
 mod keyword;
 mod parts;
@@ -19,16 +19,17 @@ pub(super) use keyword::KeywordReader;
 pub(super) use parts::{Name, Variant};
 pub(super) use record::RecordReader;
 
-/// A term becomes what a `Deserialize` wants.
+/// The serde deserializer for encoded terms.
 pub(super) struct Reader<'de> {
     bytes: &'de [u8],
     pub(super) cursor: Cursor<'de>,
-    /// The number of terms that the containers around still promise, each of which needs at least one byte. So a
-    /// `Deserialize` that allocates by the announced lengths stays in proportion to the received bytes.
+    /// The number of terms that the enclosing containers still expect. Each needs at least one
+    /// byte, so a length is refused if more terms would be owed than bytes remain. A `Deserialize`
+    /// that allocates by the announced lengths thus stays in proportion to the input.
     owed: u64,
-    /// How many levels more are allowed.
+    /// The number of further levels of nesting that are allowed.
     levels: u32,
-    /// Whether keys of the next map are atoms that are wanted as texts.
+    /// Whether the keys of the next map must be atoms, and are read as strings.
     pub(super) atom_keys: bool,
     /// The position of the last key of a map.
     pub(super) key: Option<usize>,
@@ -36,7 +37,8 @@ pub(super) struct Reader<'de> {
 
 pub(super) enum Number<'de> {
     Int(i64),
-    /// Whether it is negative, and its magnitude, the lowest byte first, without zeros at the end.
+    /// An integer that does not fit in an `i64`: whether it is negative, and its magnitude in
+    /// little-endian order, without trailing zero bytes.
     Large(bool, &'de [u8]),
     Float(f64),
 }
@@ -55,7 +57,8 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// A reader of `bytes`, which are a part of what this one reads.
+    /// Returns a reader of `bytes`, which stand for a part of this reader's input. It inherits the
+    /// remaining levels of nesting.
     pub(super) fn within(&self, bytes: &'de [u8]) -> Reader<'de> {
         Reader {
             levels: self.levels,
@@ -63,7 +66,7 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// A reader of what is at a place behind.
+    /// Returns a second reader of the same input, which starts at the offset `at`.
     pub(super) fn reread(&self, at: usize) -> Reader<'de> {
         Reader {
             cursor: Cursor::new(self.bytes, at),
@@ -76,7 +79,7 @@ impl<'de> Reader<'de> {
         self.cursor.position()
     }
 
-    /// How many bytes are ahead.
+    /// Returns the number of bytes that have not been read yet.
     #[inline]
     pub(super) fn ahead(&self) -> usize {
         self.cursor.rest().len()
@@ -86,7 +89,7 @@ impl<'de> Reader<'de> {
         Failed::new(self.position(), fault)
     }
 
-    /// The term ahead is not what is wanted.
+    /// Returns the error for a next term that is not what the caller `wanted`.
     pub(super) fn mismatch(&self, wanted: &dyn Expected) -> Failed {
         let mut ahead = self.cursor;
         let error = |found: &dyn Display| {
@@ -137,7 +140,7 @@ impl<'de> Reader<'de> {
         )
     }
 
-    /// Passes the atom `text` (ASCII), if it is ahead.
+    /// Skips the next term if it is the atom `text`, which must be ASCII. Returns whether it did.
     #[inline]
     pub(super) fn take_atom(&mut self, text: &str) -> bool {
         if !self.is_atom() {
@@ -153,7 +156,8 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// The text of the atom ahead, if it is ASCII, as almost all are, and what is behind it.
+    /// Peeks at the next term. If it is an ASCII atom with the tag `SMALL_ATOM_UTF8`, as almost all
+    /// atoms are, returns its text and a cursor after it.
     #[inline]
     pub(super) fn ascii_atom(&self) -> Option<(&'de [u8], Cursor<'de>)> {
         let [tag::SMALL_ATOM_UTF8, length, rest @ ..] = self.cursor.rest() else {
@@ -165,7 +169,7 @@ impl<'de> Reader<'de> {
         text.is_ascii().then_some((text, behind))
     }
 
-    /// The text of an atom.
+    /// Reads an atom, and returns its text.
     #[inline]
     pub(super) fn atom(&mut self, wanted: &dyn Expected) -> Result<Cow<'de, str>> {
         if !self.is_atom() {
@@ -200,7 +204,7 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// A binary's text.
+    /// Reads a binary as a string, and replaces any invalid UTF-8 in it.
     pub(super) fn text(&mut self) -> Result<Cow<'de, str>> {
         self.binary(&"").map(String::from_utf8_lossy)
     }
@@ -289,7 +293,8 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// Whether the input ahead can hold `parts` more, which are owed from now on; and one level down.
+    /// Enters a container of `parts` terms, which are owed from now on. Fails if the remaining
+    /// input cannot hold them, or if the nesting is too deep.
     #[inline]
     pub(super) fn enter(&mut self, start: usize, parts: u64) -> Result<()> {
         if self.owed + parts > self.ahead() as u64 {
@@ -309,13 +314,13 @@ impl<'de> Reader<'de> {
         self.levels += 1;
     }
 
-    /// One that was owed is here.
+    /// Notes that one of the owed terms is being read.
     #[inline]
     pub(super) fn paid(&mut self) {
         self.owed = self.owed.saturating_sub(1);
     }
 
-    /// How many elements the tuple ahead has.
+    /// Reads the head of a tuple, and returns its arity.
     pub(super) fn arity(&mut self, wanted: &dyn Expected) -> Result<u32> {
         let mut ahead = self.cursor;
         let arity = match ahead.u8()? {
@@ -327,7 +332,7 @@ impl<'de> Reader<'de> {
         Ok(arity)
     }
 
-    /// Passes the head of a tuple of two.
+    /// Reads the head of a tuple, which must have two elements.
     pub(super) fn pair(&mut self, wanted: &dyn Expected) -> Result<()> {
         let start = self.position();
         match self.arity(wanted)? {
@@ -361,13 +366,13 @@ impl<'de> Reader<'de> {
         matches!(self.tag(), Some(tag::NIL | tag::LIST | tag::STRING))
     }
 
-    /// Reads the elements of the list ahead by `read`.
+    /// Reads a list by calling `read` with its elements. Fails if `read` leaves any unread.
     pub(super) fn list<T>(
         &mut self,
         read: impl FnOnce(&mut Elements<'_, 'de>) -> Result<T>,
     ) -> Result<T> {
         let start = self.position();
-        // It is read as the tail of nothing.
+        // The list is read as the tail of a list without elements, so one term is owed.
         self.enter(start, 1)?;
         let mut elements = Elements::of_list(self)?;
         let value = read(&mut elements).map_err(|error| error.at(start))?;
@@ -376,8 +381,8 @@ impl<'de> Reader<'de> {
         Ok(value)
     }
 
-    /// Passes the tail of a list, or a list itself, and returns how many elements follow before the next tail, or those
-    /// of a list of bytes, which has no tail.
+    /// Reads the start of a list, or of a list's tail. Returns the number of elements before the
+    /// next tail, or all remaining elements for `[]` and for a list of bytes, which have no tail.
     pub(super) fn tail(&mut self) -> Result<Tail<'de>> {
         let start = self.position();
         let mut ahead = self.cursor;
@@ -426,13 +431,14 @@ impl<'de> Reader<'de> {
         Ok(value)
     }
 
-    /// The bytes of the term ahead, whatever it is.
+    /// Skips the next term, whatever its type, and returns its encoded bytes.
     pub(super) fn raw(&mut self) -> Result<&'de [u8]> {
         let end = skip_from(self.bytes, self.position(), self.owed)?;
         Ok(self.cursor.take(end - self.position())?)
     }
 
-    /// The term ahead for a visitor that may keep it for a type that knows it later.
+    /// Reads the next term as its encoded bytes, prefixed with `MARK`. A visitor can buffer them
+    /// until a type that knows the mark, such as `Term`, decodes them.
     pub(super) fn marked(&mut self) -> Result<Vec<u8>> {
         Ok([&MARK, self.raw()?].concat())
     }

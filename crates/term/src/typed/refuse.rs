@@ -1,6 +1,7 @@
-//! What serializers that take only one kind of value refuse.
+//! A macro for serializers that accept only a few kinds of value and refuse all others.
 
-/// The associated types of a serializer, and the methods named, which refuse.
+/// Generates a serializer's associated types, and for each listed kind of value a method that fails
+/// with `SerializeError::Helper`.
 macro_rules! refuse {
     (@ bool $wanted:expr) => { refuse!(@@ serialize_bool(bool) $wanted); };
     (@ i8 $wanted:expr) => { refuse!(@@ serialize_i8(i8) $wanted); };

@@ -1,5 +1,6 @@
-//! The bytes that a typed read of this thread reads. serde carries slices only; here a slice of them becomes `Bytes` that
-//! share their memory, so that no binary is copied.
+//! Remembers the input that this thread is deserializing. serde passes only slices to visitors.
+//! This module turns a slice of the input into `Bytes` that share its memory, so that binaries are
+//! not copied.
 
 use std::cell::RefCell;
 
@@ -9,32 +10,33 @@ thread_local! {
     static SOURCE: RefCell<Option<Bytes>> = const { RefCell::new(None) };
 }
 
-/// Puts the source back that was there before.
+/// A guard that restores the previous source when it is dropped.
 struct Before(Option<Bytes>);
 
 impl Drop for Before {
     fn drop(&mut self) {
         let before = self.0.take();
-        // Without the thread's table there is nothing to put back.
+        // If the thread-local has already been destroyed, there is nothing to restore.
         let _ = SOURCE.try_with(|source| *source.borrow_mut() = before);
     }
 }
 
-/// Runs `read`, which reads `bytes`.
+/// Runs `read` with `bytes` as this thread's source.
 pub(super) fn reading<T>(bytes: Bytes, read: impl FnOnce() -> T) -> T {
     let before = SOURCE.try_with(|source| source.borrow_mut().replace(bytes));
     let _before = Before(before.ok().flatten());
     read()
 }
 
-/// Whether a typed read is going on in this thread.
+/// Returns whether our deserializer is running on this thread.
 pub(super) fn is_reading() -> bool {
     SOURCE
         .try_with(|source| source.borrow().is_some())
         .unwrap_or_default()
 }
 
-/// `part` as bytes of its own, or as a part of the source if it is one.
+/// Returns `part` as `Bytes`. They share the source's memory if `part` lies within it, and are a
+/// copy otherwise.
 pub(super) fn share(part: &[u8]) -> Bytes {
     let shared = SOURCE.try_with(|source| {
         let source = source.borrow();

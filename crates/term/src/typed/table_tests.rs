@@ -27,7 +27,8 @@ types! {
     struct Pairs(#[serde(with = "crate::keyword")] Vec<(String, u8)>);
 }
 
-/// The rows that are still to be checked: the Rust type, and whether it is also read from more.
+/// The rows that are still to be checked. Each has the Rust type, and whether the column "read also
+/// from" is filled in.
 struct Table(Vec<(&'static str, bool)>);
 
 impl Table {

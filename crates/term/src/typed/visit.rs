@@ -1,4 +1,5 @@
-//! What each wish of a `Deserialize` makes of the term ahead.
+//! Implements serde's `Deserializer` for `Reader`: how the next term is read for each type that a
+//! `Deserialize` can ask for.
 
 use std::borrow::Cow;
 
@@ -22,7 +23,8 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
             Some(tag::SMALL_TUPLE | tag::LARGE_TUPLE) => self.tuple(None, visitor),
             Some(tag::NIL | tag::LIST | tag::STRING) => self.deserialize_seq(visitor),
             Some(tag::MAP) => self.map(None, &[], visitor),
-            // This distinguishes values that serde keeps for later: an atom is borrowed, a binary is not (see `Term`).
+            // A string is owned if it was a binary, and borrowed if it was an atom. That is how
+            // `Term` tells them apart after serde has buffered them (see `KeptVisitor`).
             _ if self.is_binary() => {
                 let bytes = self.binary(&visitor)?;
                 match std::str::from_utf8(bytes) {
@@ -37,7 +39,8 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
                     Cow::Borrowed("false") => visitor.visit_bool(false),
                     Cow::Borrowed("nil") => visitor.visit_unit(),
                     Cow::Borrowed(text) => visitor.visit_borrowed_str(text),
-                    // In Latin-1: its text cannot be borrowed.
+                    // The text of a non-ASCII Latin-1 atom cannot be borrowed, and an owned string
+                    // would be taken for a binary. So pass the atom as a marked term.
                     Cow::Owned(_) => {
                         self.cursor = start;
                         let marked = self.marked()?;
@@ -136,8 +139,8 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        // Any atom but a key or a node name, such as `nil` or `not_found`, means that there is no
-        // string.
+        // An atom is read as a string only if it is a map key or a node name. Any other atom, such
+        // as `nil` or `not_found`, means that there is no string.
         let atom =
             || <String as serde::Deserialize>::deserialize(Name(&mut self.reread(self.position())));
         let is_key = self.key == Some(self.position());
@@ -147,7 +150,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
         let bytes = self.binary(&visitor)?;
         match std::str::from_utf8(bytes) {
             Ok(text) => visitor.visit_borrowed_str(text),
-            // A visitor that takes no bytes says what it wants.
+            // A visitor that does not accept bytes fails with a message that says what it expects.
             Err(_) => visitor.visit_borrowed_bytes(bytes),
         }
     }
@@ -278,7 +281,8 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
         visitor: V,
     ) -> Result<V::Value> {
         let start = self.position();
-        // An enum of one's own may have that name, and other variants.
+        // A user's own enum may also be called `Result` but have other variants, so `Variant` needs
+        // their names.
         let of_result = if name == "Result" { variants } else { &[] };
         if self.is_atom() {
             let variant = Variant::new(self, None, of_result);
@@ -310,7 +314,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
                     Err(_) => visitor.visit_borrowed_bytes(bytes),
                 }
             }
-            // No name of a field is like this; what is flattened may want it as a key.
+            // Such a key cannot be the name of a field, but a flattened map may still want it.
             _ => visitor.visit_byte_buf(self.marked()?),
         }
     }

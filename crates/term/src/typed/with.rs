@@ -1,4 +1,5 @@
-//! What is put on a field as `#[serde(with = "…")]`, for what the field's type alone does not say.
+//! Helpers for `#[serde(with = "…")]`, which select a representation that the field's type alone
+//! does not imply.
 
 use std::fmt;
 
@@ -45,7 +46,8 @@ pub mod undefined {
 
     struct Maybe<T>(std::marker::PhantomData<T>);
 
-    /// What serde kept for later cannot be looked at twice, save by this.
+    /// Tries `undefined` first, and then `T`. An untagged enum is the only way to look twice at a
+    /// value that serde has buffered.
     #[derive(serde::Deserialize)]
     #[serde(untagged)]
     enum Kept<T> {
@@ -213,7 +215,7 @@ pub mod atom_keys {
     }
 }
 
-/// What is inside a newtype.
+/// A visitor that deserializes the contents of a newtype as a `T`.
 pub(crate) struct Inner<T>(std::marker::PhantomData<T>);
 
 impl<T> Inner<T> {
@@ -315,7 +317,8 @@ pub mod as_binary {
             Ok(text.into())
         }
 
-        /// Other formats may have lists of numbers for them.
+        /// Accepts a list of numbers, but only from other serde formats, which may write bytes that
+        /// way.
         fn visit_seq<A: SeqAccess<'de>>(self, mut numbers: A) -> Result<Bytes, A::Error> {
             if is_reading() {
                 return Err(de::Error::invalid_type(de::Unexpected::Seq, &self));

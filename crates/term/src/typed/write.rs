@@ -1,4 +1,4 @@
-//! Values onto the wire.
+//! Serializes Rust values as encoded terms.
 
 mod compound;
 mod keyword;
@@ -19,14 +19,14 @@ use keyword::KeywordWriter;
 use record::RecordWriter;
 use scalar::{Scalar, ScalarWriter};
 
-/// The value of a `Serialize` becomes a term at the end of `out`.
+/// The serde serializer that appends a value to `out` as an encoded term.
 pub(super) struct Writer<'b> {
     pub(super) out: &'b mut BytesMut,
-    /// Where the keys are of the maps being written, those of the innermost last.
+    /// The ranges in `out` of the keys of all open maps, those of the innermost map last.
     pub(super) keys: SmallVec<[Range<usize>; 16]>,
-    /// Whether texts that are keys of the next map become atoms.
+    /// Whether the string keys of the next map are written as atoms.
     atom_keys: bool,
-    /// Where the last `()` was written.
+    /// The offset in `out` at which the last `()` was written.
     unit: Option<usize>,
 }
 
@@ -42,7 +42,7 @@ impl<'b> Writer<'b> {
 
     pub(super) fn atom(&mut self, text: &str) -> Result<(), SerializeError> {
         if text.len() > u8::MAX.into() {
-            // It may be an atom all the same, if its characters are long.
+            // The limit is 255 characters, not bytes, so the text may still be a valid atom.
             Atom::new(text).map(drop)?;
         }
         put_atom_text(text, self.out);
@@ -103,7 +103,7 @@ impl<'b> Writer<'b> {
         let keys = self.keys.get_mut(open.keys..).unwrap_or_default();
         let out = &*self.out;
         let key = |range: &Range<usize>| out.get(range.clone()).unwrap_or_default();
-        // What is equal has equal bytes here.
+        // Comparing the encoded keys is enough, because this writer encodes equal values alike.
         let duplicate = match keys {
             [] | [_] => false,
             [before @ .., _] if before.len() < 8 => (1..keys.len()).any(|at| {
@@ -125,7 +125,8 @@ impl<'b> Writer<'b> {
         }
     }
 
-    /// `Ok` and `Err` of a `Result` are what Erlang and Elixir call them.
+    /// Writes the tag of a variant. `Ok` and `Err` of a `Result` become `ok` and `error`, as in
+    /// Erlang and Elixir. Returns whether the variant is one of those two.
     fn tag(&mut self, name: &str, variant: &str) -> Result<bool, SerializeError> {
         let (tag, is_result) = match (name, variant) {
             ("Result", "Ok") => ("ok", true),
@@ -144,7 +145,7 @@ pub(super) struct Open {
     at: usize,
     /// How many elements or pairs it has so far.
     pub(super) count: usize,
-    /// How many keys there are of the maps around.
+    /// The number of entries in `Writer::keys` that belong to the enclosing maps.
     keys: usize,
 }
 
@@ -300,7 +301,7 @@ impl<'a, 'b> ser::Serializer for &'a mut Writer<'b> {
         self.unit = None;
         value.serialize(&mut *self)?;
         if is_result && self.unit == Some(at) {
-            // Ok(()) is ok, not {ok, nil}.
+            // `Ok(())` is written as `ok`, not as `{ok, nil}`, and likewise `Err(())` as `error`.
             self.out.truncate(begin);
             self.tag(name, variant)?;
         }

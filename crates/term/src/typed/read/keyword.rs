@@ -9,7 +9,7 @@ use super::Reader;
 use super::parts::{Elements, Name};
 use crate::typed::{Failed, KEYWORD as WANTED};
 
-/// Reads a list of pairs as such, or as a map.
+/// Reads a keyword list as a sequence of pairs, a map or a struct.
 pub(in crate::typed) struct KeywordReader<'a, 'de> {
     pub(in crate::typed) reader: &'a mut Reader<'de>,
     /// Whether a map gets only the first value of a key. A struct always does.

@@ -1,4 +1,5 @@
-//! What containers are read through: elements, pairs, and the variants of enums.
+//! The types through which serde reads the elements of a list or tuple, the pairs of a map, and the
+//! variant of an enum.
 
 use std::borrow::Cow;
 
@@ -11,7 +12,8 @@ use crate::typed::{Failed, STRUCT};
 
 type Result<T> = std::result::Result<T, Failed>;
 
-/// Every small integer as a term: the elements of a list of bytes.
+/// The encoded terms for the integers 0 to 255. The elements of a list of bytes are read from here,
+/// because they have no tags in the input.
 static INTEGERS: [[u8; 2]; 256] = {
     let mut all = [[tag::SMALL_INTEGER, 0]; 256];
     let mut value = 0;
@@ -25,13 +27,13 @@ static INTEGERS: [[u8; 2]; 256] = {
 /// The elements of a list or tuple.
 pub(in crate::typed) struct Elements<'a, 'de> {
     reader: &'a mut Reader<'de>,
-    /// How many come before the tail, or the end of a tuple.
+    /// The number of elements before the next tail, or before the end of a tuple.
     left: u32,
-    /// Whether there is a tail.
+    /// Whether a tail is still to be read.
     tail: bool,
-    /// Elements that came as bytes.
+    /// The remaining elements of a list that is encoded as bytes (`STRING_EXT`).
     bytes: &'de [u8],
-    /// How many were taken.
+    /// The number of elements read so far.
     taken: u64,
 }
 
@@ -46,7 +48,8 @@ impl<'a, 'de> Elements<'a, 'de> {
         }
     }
 
-    /// Of the list ahead, whose first elements are counted already, for who makes room for them.
+    /// Starts to read a list. It reads the first length at once, so that the caller can reserve
+    /// room.
     pub(in crate::typed) fn of_list(reader: &'a mut Reader<'de>) -> Result<Elements<'a, 'de>> {
         let mut elements = Elements {
             tail: true,
@@ -56,7 +59,7 @@ impl<'a, 'de> Elements<'a, 'de> {
         Ok(elements)
     }
 
-    /// Passes tails until there is an element, if there is one.
+    /// Reads tails until an element follows or the list ends. Returns whether an element follows.
     fn advance(&mut self) -> Result<bool> {
         while self.tail && self.left == 0 {
             match self.reader.tail()? {
@@ -70,7 +73,7 @@ impl<'a, 'de> Elements<'a, 'de> {
         Ok(self.left > 0 || !self.bytes.is_empty())
     }
 
-    /// Reads the next element by `read`.
+    /// Reads the next element with `read`. Returns `None` if there are no more.
     #[inline]
     pub(in crate::typed) fn next<T>(
         &mut self,
@@ -88,7 +91,7 @@ impl<'a, 'de> Elements<'a, 'de> {
         self.next_byte(read)
     }
 
-    /// Reads an element that came as a byte.
+    /// Reads the next element of a list that is encoded as bytes.
     fn next_byte<T>(
         &mut self,
         read: impl FnOnce(&mut Reader<'de>) -> Result<T>,
@@ -104,7 +107,7 @@ impl<'a, 'de> Elements<'a, 'de> {
         read.map(Some)
     }
 
-    /// Reads on by `read` in the element that was begun.
+    /// Continues to read the current element with `read`, and adds its index to any error.
     #[inline]
     pub(in crate::typed) fn again<T>(
         &mut self,
@@ -114,7 +117,7 @@ impl<'a, 'de> Elements<'a, 'de> {
         read(self.reader).map_err(|error| error.at(start).under_index(index))
     }
 
-    /// Whether all were taken.
+    /// Fails if any elements have not been read.
     pub(in crate::typed) fn finish(&mut self, start: usize) -> Result<()> {
         if self.advance()? {
             Err(too_many(self.taken, start))
@@ -139,7 +142,7 @@ impl<'de> de::SeqAccess<'de> for Elements<'_, 'de> {
         if self.left == 0 {
             return self.next(|reader| seed.deserialize(reader));
         }
-        // As `next`, in a form that compilers make one loop of.
+        // This repeats the work of `next`, in a form that the compiler can turn into a single loop.
         self.taken += 1;
         self.left -= 1;
         self.reader.paid();
@@ -160,11 +163,11 @@ pub(in crate::typed) struct Pairs<'a, 'de> {
     reader: &'a mut Reader<'de>,
     pairs: u32,
     left: u32,
-    /// Where the last key is.
+    /// The offset of the key that was read last.
     key: usize,
-    /// The Elixir struct that it must be, until that is known.
+    /// The name of the Elixir struct that the map must be. It is cleared once `__struct__` matches.
     elixir: Option<&'static str>,
-    /// Those of the struct that it becomes.
+    /// The field names of the Rust struct that is being read, if they are known.
     fields: &'static [&'static str],
     atom_keys: bool,
 }
@@ -188,7 +191,7 @@ impl<'a, 'de> Pairs<'a, 'de> {
         }
     }
 
-    /// Whether all were taken, and it was the struct that it must be.
+    /// Fails if any pairs have not been read, or if the expected `__struct__` key was missing.
     pub(in crate::typed) fn finish(&mut self, start: usize) -> Result<()> {
         if self.left > 0 {
             return Err(too_many(u64::from(self.pairs - self.left), start));
@@ -202,7 +205,7 @@ impl<'a, 'de> Pairs<'a, 'de> {
         }
     }
 
-    /// The last key as text, for an error.
+    /// Returns the last key as text, for the path in an error.
     fn key_text(&self) -> String {
         let mut key = self.reader.reread(self.key);
         let text = key.atom(&"").or_else(|_| key.text());
@@ -237,7 +240,8 @@ impl<'de> de::MapAccess<'de> for Pairs<'_, 'de> {
         if let Some((text, behind)) = self.reader.ascii_atom()
             && let Some(field) = self.fields.iter().find(|field| field.as_bytes() == text)
         {
-            // It is known to be a text: to find that out takes longer than to find it.
+            // Pass the field's name, which is known to be UTF-8. Validating the key's bytes would
+            // take longer than finding the field.
             self.reader.cursor = behind;
             return seed
                 .deserialize(BorrowedStrDeserializer::new(field))
@@ -271,7 +275,7 @@ impl<'de> de::MapAccess<'de> for Pairs<'_, 'de> {
     }
 }
 
-/// An atom that is wanted as a text.
+/// A deserializer that reads an atom as a string.
 pub(in crate::typed) struct Name<'a, 'de>(pub(in crate::typed) &'a mut Reader<'de>);
 
 impl<'de> de::Deserializer<'de> for Name<'_, 'de> {
@@ -318,11 +322,12 @@ impl<'de> de::Deserializer<'de> for Name<'_, 'de> {
 /// The variant of an enum: an atom, or a tuple that begins with one.
 pub(in crate::typed) struct Variant<'a, 'de> {
     reader: &'a mut Reader<'de>,
-    /// Whether it is a tuple.
+    /// Whether the variant is a tuple instead of a bare atom.
     tagged: bool,
-    /// How many elements come behind the tag.
+    /// The number of elements after the tag.
     values: u32,
-    /// Those of a `Result`, of which `Ok` and `Err` have tags of their own.
+    /// The names of the variants if the enum is called `Result`, and otherwise empty. Its `Ok` and
+    /// `Err` have the tags `ok` and `error`.
     of_result: &'static [&'static str],
     is_ok: bool,
 }

@@ -1,4 +1,4 @@
-//! What containers are written through.
+//! Writes the contents of lists, tuples and maps.
 
 use serde::ser::{self, Serialize};
 
@@ -7,11 +7,11 @@ use super::{Open, Writer};
 use crate::SerializeError;
 use crate::typed::STRUCT;
 
-/// What a container is written through.
+/// The serializer for the contents of a list, a tuple or a map.
 pub(in crate::typed) struct Compound<'a, 'b> {
     pub(in crate::typed) writer: &'a mut Writer<'b>,
     pub(in crate::typed) open: Open,
-    /// Of a tuple, how many elements were announced.
+    /// The number of elements that a tuple has announced. Lists and maps do not use it.
     pub(in crate::typed) announced: usize,
     pub(in crate::typed) atom_keys: bool,
 }
@@ -33,7 +33,7 @@ impl Compound<'_, '_> {
         }
     }
 
-    /// Writes a key by `write`.
+    /// Writes a key with `write`, and records its position for the check for duplicates.
     fn key(
         &mut self,
         write: impl FnOnce(&mut Writer<'_>) -> Result<(), SerializeError>,
@@ -56,7 +56,8 @@ impl Compound<'_, '_> {
     ) -> Result<(), SerializeError> {
         self.named(key)?;
         match key {
-            // The tag of an enum whose variants are Elixir's structs.
+            // This is the tag of an enum whose variants are Elixir structs. serde passes it as a
+            // string, but it must be an atom.
             STRUCT => value.serialize(ScalarWriter(self.writer, Scalar::Atom)),
             _ => value.serialize(&mut *self.writer),
         }

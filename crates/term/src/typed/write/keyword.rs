@@ -9,7 +9,7 @@ use crate::typed::KEYWORD as WANTED;
 use crate::typed::refuse::refuse;
 use crate::{SerializeError, tag};
 
-/// Takes pairs, a map or a struct.
+/// A serializer that writes a sequence of pairs, a map or a struct as a keyword list.
 pub(in crate::typed) struct KeywordWriter<'a, 'b>(pub(super) &'a mut Writer<'b>);
 
 pub(in crate::typed) struct KeywordList<'a, 'b> {
@@ -123,7 +123,7 @@ impl ser::SerializeStruct for KeywordList<'_, '_> {
     }
 }
 
-/// Takes one pair.
+/// A serializer that writes one pair of a keyword list.
 struct PairWriter<'l, 'a, 'b>(&'l mut KeywordList<'a, 'b>);
 
 struct Pair<'l, 'a, 'b> {

@@ -9,7 +9,7 @@ use crate::typed::refuse::refuse;
 
 const WANTED: &str = "a struct that skips no field (Record)";
 
-/// Takes a struct.
+/// A serializer that writes a struct as a record.
 pub(in crate::typed) struct RecordWriter<'a, 'b>(pub(super) &'a mut Writer<'b>);
 
 pub(in crate::typed) struct Fields<'a, 'b>(Compound<'a, 'b>);
@@ -68,7 +68,7 @@ impl ser::SerializeStruct for Fields<'_, '_> {
         self.0.serialize_element(value)
     }
 
-    /// The fields after a skipped one would take its position.
+    /// Fails, because the fields after a skipped one would move into its position.
     fn skip_field(&mut self, _key: &'static str) -> Result<(), SerializeError> {
         Err(SerializeError::Helper(WANTED))
     }

@@ -1,4 +1,5 @@
-//! What serde has no word for, and is one text or some bytes: atoms, charlists, and terms as they are.
+//! Writes the values that serde's data model lacks and that pass through it as a string or as
+//! bytes: atoms, charlists and encoded terms.
 
 use bytes::BufMut;
 use serde::ser::{self, Serialize};
@@ -8,16 +9,16 @@ use crate::SerializeError;
 use crate::encode::put_integer;
 use crate::typed::refuse::refuse;
 
-/// What a text or bytes become.
+/// The kind of term that a string or bytes are written as.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::typed) enum Scalar {
     Atom,
     Charlist,
-    /// The bytes are a term.
+    /// The bytes are an encoded term, and are copied unchanged.
     Term,
 }
 
-/// Takes the one text, or bytes, that a [`Scalar`] is made of.
+/// A serializer that takes one string or byte slice, and writes it as the given [`Scalar`].
 pub(in crate::typed) struct ScalarWriter<'a, 'b>(pub(super) &'a mut Writer<'b>, pub(super) Scalar);
 
 impl ScalarWriter<'_, '_> {
@@ -84,7 +85,7 @@ impl ser::Serializer for ScalarWriter<'_, '_> {
         value.serialize(self)
     }
 
-    /// So that a term comes as its bytes.
+    /// Returns `false`, so that a `Term` serializes as its encoded bytes instead of a string.
     fn is_human_readable(&self) -> bool {
         false
     }
