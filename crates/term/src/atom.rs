@@ -1,4 +1,4 @@
-//! Atoms: names that compare by text and clone for the price of a reference count.
+//! Atoms: names that are compared by their text. Cloning one only increments a reference count.
 
 use std::cell::RefCell;
 use std::cmp::Ordering;
@@ -37,11 +37,12 @@ pub enum AtomError {
 pub struct Atom(Arc<Text>);
 
 struct Text {
-    /// The first eight bytes, so that most comparisons are one of integers.
+    /// The first eight bytes of the name, so that most comparisons need only compare two integers.
     prefix: u64,
-    /// Tag, length and text of a short one, which are a text themselves: so it goes to the wire in one piece.
+    /// The name, preceded by its tag and length if it has at most 127 bytes, so that the atom can
+    /// be encoded with a single copy. Those two bytes are then ASCII, so a `str` can hold them.
     wire: Box<str>,
-    /// Where in that the text begins.
+    /// The offset in `wire` at which the name begins.
     at: usize,
 }
 
@@ -62,10 +63,11 @@ impl Text {
     }
 }
 
-/// Bytes of tag and length.
+/// The size in bytes of the tag and the length before a short name.
 const HEAD: usize = 2;
 
-/// Atoms seen lately by this thread are not made anew. The table has a fixed size, so strangers cannot make it grow.
+/// The number of slots in each thread's cache of recent atoms, which saves allocating them again.
+/// The size is fixed, so that a peer cannot make the cache grow.
 const CACHE_SIZE: usize = 1024;
 
 thread_local! {
@@ -82,7 +84,8 @@ impl Atom {
         Atom::from_utf8(text.as_bytes())
     }
 
-    /// Makes an atom of UTF-8 bytes, without an allocation when this thread has seen it lately.
+    /// Creates an atom from UTF-8 bytes. It does not allocate if the atom is in this thread's
+    /// cache.
     pub(crate) fn from_utf8(bytes: &[u8]) -> Result<Atom, AtomError> {
         let slot = slot(bytes);
         CACHE
@@ -95,7 +98,7 @@ impl Atom {
                 }
                 None => Atom::fresh(bytes),
             })
-            // The thread is ending, and its table is gone.
+            // The thread is exiting, and its cache has already been destroyed.
             .unwrap_or_else(|_| Atom::fresh(bytes))
     }
 
@@ -132,13 +135,13 @@ impl Atom {
         self.0.wire.get(self.0.at..).unwrap_or_default()
     }
 
-    /// With its tag, if it is kept so.
+    /// Returns the encoded atom, including its tag, if the name is short enough to be stored so.
     pub(super) fn wire(&self) -> Option<&[u8]> {
         (self.0.at == HEAD).then(|| self.0.wire.as_bytes())
     }
 }
 
-/// The first eight bytes as a number that sorts as they do.
+/// Returns the first eight bytes, padded with zeros, as an integer that sorts as they do.
 fn prefix(bytes: &[u8]) -> u64 {
     match bytes.first_chunk::<8>() {
         Some(first) => u64::from_be_bytes(*first),
@@ -148,8 +151,9 @@ fn prefix(bytes: &[u8]) -> u64 {
     }
 }
 
-/// Where in the cache an atom would stand: by its length and some of its bytes, which read in two or three steps
-/// whatever the length. Atoms that share a place push each other out, no more.
+/// Returns the cache slot for an atom. It hashes only the length and a few bytes from the start,
+/// the middle and the end, so the cost does not grow with the length. Atoms that share a slot
+/// merely evict each other.
 fn slot(bytes: &[u8]) -> usize {
     const FACTOR: u64 = 0x9E37_79B9_7F4A_7C15;
     let (begin, end) = match (bytes.first_chunk::<8>(), bytes.last_chunk::<8>()) {
@@ -179,7 +183,8 @@ impl PartialEq for Atom {
     fn eq(&self, other: &Atom) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
             || (self.0.prefix == other.0.prefix
-                // A long text may begin as a short one is kept.
+                // A long name may begin with the bytes of a short atom's tag and length, so equal
+                // `wire`s are not enough.
                 && self.0.at == other.0.at
                 && self.0.wire == other.0.wire)
     }
@@ -194,7 +199,7 @@ impl Hash for Atom {
 }
 
 impl Ord for Atom {
-    // UTF-8 sorts by code points.
+    // Comparing the bytes is correct, because UTF-8 sorts in the order of its code points.
     fn cmp(&self, other: &Atom) -> Ordering {
         let prefixes = self.0.prefix.cmp(&other.0.prefix);
         prefixes.then_with(|| self.as_str().cmp(other.as_str()))

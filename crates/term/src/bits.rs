@@ -51,8 +51,8 @@ impl Bits {
     }
 }
 
-/// Compares bit by bit; the shorter of two with the same begin is the lesser. The bits behind the end of the last byte
-/// are 0.
+/// Compares two bitstrings bit by bit. Each is given as its bytes and its length in bits, and the
+/// unused bits of its last byte are 0. If one is a prefix of the other, the shorter is less.
 pub(super) fn compare(one: (&[u8], usize), other: (&[u8], usize)) -> Ordering {
     let ((one, one_bits), (other, other_bits)) = (one, other);
     let common = one_bits.min(other_bits);

@@ -1,4 +1,4 @@
-//! Copies of terms, without recursion.
+//! Clones terms without recursion.
 
 use std::{iter, mem};
 
@@ -79,7 +79,8 @@ macro_rules! clone_by_term {
     ($($name:ident),*) => {
         $(impl Clone for $name {
             fn clone(&self) -> $name {
-                // The parts are cloned one by one; each is deep in itself, not here.
+                // This recurses only one level, because `Term::clone` copies each part in a loop,
+                // however deep it is.
                 $name::of(self.iter().cloned().collect())
             }
         })*

@@ -1,12 +1,12 @@
-//! A position in bytes from outside, and readers for the small values there. Nothing here allocates, except for the text of
-//! a Latin-1 atom.
+//! A position in untrusted input, with methods that read the small values there. Nothing here
+//! allocates, except to convert the text of a Latin-1 atom.
 
 use std::borrow::Cow;
 
 use super::atom::MAX_ATOM_CHARS;
 use super::{DecodeError, Fault, Float, tag};
 
-/// A place in the input.
+/// A position in the input.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cursor<'a> {
     rest: &'a [u8],
@@ -14,17 +14,17 @@ pub(super) struct Cursor<'a> {
     end: usize,
 }
 
-/// The text of an atom as it came.
+/// The text of an atom as it was received.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum AtomBytes<'a> {
-    /// As all nodes of today send it; not yet checked.
+    /// UTF-8, which all current nodes send. It has not been validated yet.
     Utf8(&'a [u8]),
-    /// As OTP 25 still writes it where the text allows.
+    /// Latin-1, which OTP 25 still writes if the text can be represented in it.
     Latin1(&'a [u8]),
 }
 
 impl<'a> Cursor<'a> {
-    /// The place `at` of `bytes`.
+    /// Creates a cursor at the offset `at` of `bytes`.
     pub(super) fn new(bytes: &'a [u8], at: usize) -> Cursor<'a> {
         Cursor {
             rest: bytes.get(at..).unwrap_or_default(),
@@ -32,17 +32,17 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// How many bytes are behind.
+    /// Returns the offset from the start of the input, in bytes.
     pub(super) fn position(&self) -> usize {
         self.end - self.rest.len()
     }
 
-    /// The bytes ahead.
+    /// Returns the bytes that have not been read yet.
     pub(super) fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
-    /// Goes on where `rest`, an end of what was ahead, begins.
+    /// Advances to the start of `rest`, which must be a suffix of the unread bytes.
     pub(super) fn move_to(&mut self, rest: &'a [u8]) {
         self.rest = rest;
     }
@@ -55,13 +55,14 @@ impl<'a> Cursor<'a> {
         DecodeError { offset, fault }
     }
 
-    /// As [`Cursor::run`], and tells how many they were.
+    /// Skips the chunks that [`Cursor::run`] would return, and returns their number.
     pub(super) fn pass_run<const N: usize>(&mut self, most: u64) -> u64 {
         let most = u32::try_from(most).unwrap_or(u32::MAX);
         self.run::<N>(most).len() as u64
     }
 
-    /// Takes pieces of `N` bytes that begin as the first one does, `most` of them at most.
+    /// Takes up to `most` consecutive chunks of `N` bytes that all begin with the same byte (the
+    /// tag).
     pub(super) fn run<const N: usize>(&mut self, most: u32) -> &'a [[u8; N]] {
         let (pieces, _) = self.rest.as_chunks::<N>();
         let first = self.rest.first();
@@ -82,7 +83,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Takes `count` bytes to be read on their own.
+    /// Takes `count` bytes, and returns a separate cursor over them.
     pub(super) fn part(&mut self, count: usize) -> Result<Cursor<'a>, DecodeError> {
         self.take(count).map(|part| Cursor::new(part, 0))
     }
@@ -117,14 +118,15 @@ impl<'a> Cursor<'a> {
         self.array().map(u64::from_be_bytes)
     }
 
-    /// Behind the tag of a float of eight bytes.
+    /// Reads a float of eight bytes. The tag has already been read.
     pub(super) fn float(&mut self) -> Result<Float, DecodeError> {
         let start = self.position();
         let value = f64::from_bits(self.u64()?);
         Float::new(value).ok_or_else(|| self.fault_at(start, Fault::Float))
     }
 
-    /// Behind the tag of a float as text, filled up with zeros to 31 bytes.
+    /// Reads a float that is encoded as text, padded with zero bytes to a length of 31. The tag has
+    /// already been read.
     pub(super) fn float_text(&mut self) -> Result<Float, DecodeError> {
         let start = self.position();
         let text = self.take(31)?;
@@ -136,13 +138,14 @@ impl<'a> Cursor<'a> {
             .ok_or_else(|| self.fault_at(start, Fault::Float))
     }
 
-    /// Behind the tag and length of a large integer: whether it is negative, and its magnitude, the lowest byte first.
+    /// Reads a big integer whose tag and `length` have already been read. Returns whether it is
+    /// negative, and its magnitude in little-endian order.
     pub(super) fn integer(&mut self, length: usize) -> Result<(bool, &'a [u8]), DecodeError> {
         let sign = self.u8()?;
         Ok((sign != 0, self.take(length)?))
     }
 
-    /// The number of words of a reference.
+    /// Reads the number of ID words of a reference, which must be 1 to 5.
     pub(super) fn words(&mut self) -> Result<usize, DecodeError> {
         let start = self.position();
         match self.u16()? {
@@ -151,7 +154,8 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// The bytes of a bitstring, and how many bits of the last one count.
+    /// Reads a bitstring after its tag. Returns the number of bits that are used in the last byte,
+    /// and the bytes.
     pub(super) fn bits(&mut self) -> Result<(u8, &'a [u8]), DecodeError> {
         let length = self.u32()?;
         let start = self.position();
@@ -161,7 +165,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Behind the function's name in `fun Module:Function/Arity`.
+    /// Reads the arity that follows the function's name in `fun Module:Function/Arity`.
     pub(super) fn arity(&mut self) -> Result<u8, DecodeError> {
         let start = self.position();
         match self.array()? {
@@ -170,7 +174,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// An atom with its tag.
+    /// Reads an atom, including its tag.
     pub(super) fn atom(&mut self) -> Result<AtomBytes<'a>, DecodeError> {
         let start = self.position();
         match self.u8()? {
@@ -181,7 +185,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// An atom behind its tag.
+    /// Reads an atom whose `tag` has already been read.
     pub(super) fn atom_behind(&mut self, tag: u8) -> Result<AtomBytes<'a>, DecodeError> {
         let length = match tag {
             tag::SMALL_ATOM_UTF8 | tag::SMALL_ATOM => usize::from(self.u8()?),
@@ -194,28 +198,29 @@ impl<'a> Cursor<'a> {
         })
     }
 
-    /// Behind the tag of a fun: where it ends by its own word, and how many terms it has.
+    /// Reads the header of a fun after its tag. Returns the offset at which the fun ends according
+    /// to its size field, and the number of terms that follow the header.
     pub(super) fn fun(&mut self) -> Result<(usize, u64), DecodeError> {
         let begin = self.position();
         let size = self.u32()?;
-        // Arity, unique value, index.
+        // Skip the fields Arity, Uniq and Index.
         self.pass(1 + 16 + 4)?;
         let free = self.u32()?;
-        // Module, old index, old unique value, pid, and the environment.
+        // The terms are Module, OldIndex, OldUniq and Pid, followed by the free variables.
         Ok((begin.saturating_add(size as usize), 4 + u64::from(free)))
     }
 
-    /// Behind the tag of a record: how many terms it has.
+    /// Reads the header of a record after its tag, and returns the number of terms that follow.
     pub(super) fn record(&mut self) -> Result<u64, DecodeError> {
         let fields = self.u32()?;
         self.pass(1)?;
-        // Module, name, the names of the fields, their values.
+        // The terms are the module, the name, the names of the fields, and their values.
         Ok(2 + 2 * u64::from(fields))
     }
 }
 
 impl<'a> AtomBytes<'a> {
-    /// The text, if it is that of an atom.
+    /// Returns the text, or `None` if it is invalid UTF-8 or too long for an atom.
     pub(super) fn text(self) -> Option<Cow<'a, str>> {
         match self {
             AtomBytes::Latin1(text) if !text.is_ascii() => {
@@ -230,18 +235,19 @@ impl<'a> AtomBytes<'a> {
         }
     }
 
-    /// Whether they are the text of an atom.
+    /// Returns whether the bytes are the text of a valid atom.
     pub(super) fn are_valid(self) -> bool {
         match self {
             AtomBytes::Latin1(text) => text.len() <= MAX_ATOM_CHARS,
-            // Most are ASCII, which is found out several times as fast.
+            // Most atoms are ASCII, which is several times faster to check than UTF-8.
             AtomBytes::Utf8(text) if text.is_ascii() => text.len() <= MAX_ATOM_CHARS,
             AtomBytes::Utf8(text) => std::str::from_utf8(text).is_ok_and(is_short),
         }
     }
 }
 
-/// Whether an atom may have this text. Most are short, and then no more need be counted.
+/// Returns whether `text` is short enough for an atom. Most atoms have so few bytes that their
+/// characters need not be counted.
 fn is_short(text: &str) -> bool {
     text.len() <= MAX_ATOM_CHARS || text.chars().count() <= MAX_ATOM_CHARS
 }

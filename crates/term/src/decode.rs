@@ -1,4 +1,4 @@
-//! Bytes into terms: whole ones, with or without the version byte, compressed or not.
+//! Decodes whole terms, with or without the version byte, compressed or not.
 
 use std::io::Read;
 
@@ -9,10 +9,12 @@ use super::reading::Reading;
 use super::skip::count;
 use super::{DecodeError, Fault, Term, tag};
 
-/// Bytes that each byte of a compressed term may expand to, whatever they hold. Deflate reaches a thousand.
+/// The factor by which a compressed term may expand by default, whatever it contains. Deflate can
+/// reach a factor of about 1,000.
 const INFLATED_PER_BYTE: usize = 64;
 
-/// Memory that a term may take which expands to more: its bytes and the terms that are made of them.
+/// The memory, in bytes, that a compressed term may use by default if it expands by more than that
+/// factor. Both the expanded bytes and the terms that are decoded from them count.
 const INFLATED: usize = 64 << 20;
 
 /// Decodes exactly one term from `bytes`, which must begin with the version byte (131).
@@ -110,7 +112,7 @@ impl Decoder {
         Ok(term)
     }
 
-    /// 131, 80, the size that it expands to, and a zlib stream.
+    /// Decodes a compressed term: the bytes 131 and 80, the uncompressed size, and a zlib stream.
     fn compressed(&mut self, limit: Option<usize>) -> Result<Term, DecodeError> {
         let mut cursor = Cursor::new(&self.bytes, self.at);
         cursor.pass(2)?;

@@ -1,6 +1,6 @@
-//! Terms of the crate `eetf` from and to ours (the feature `eetf`).
+//! Converts between our terms and those of the crate `eetf` (with the feature `eetf`).
 //!
-//! Both ways are recursive, as `eetf` itself is, and stop at [`DEEPEST`] levels.
+//! Both conversions are recursive, as `eetf` itself is, and fail beyond [`DEEPEST`] levels.
 
 use ::eetf::{
     self, BigInteger, BitBinary, ExternalFun, FixInteger, ImproperList, InternalFun,
@@ -83,7 +83,7 @@ fn theirs(term: &Term, levels: u32) -> Result<eetf::Term, EetfError> {
             Ok(value) => FixInteger { value }.into(),
             Err(_) => BigInteger::from(*value).into(),
         },
-        // Its own reader makes the integer, of a release of num-bigint that is not ours.
+        // Let `eetf` decode the integer, because it uses another version of num-bigint than we do.
         Term::Big(_) => {
             let bytes = term.to_external()?;
             eetf::Term::decode(&bytes[..]).map_err(|_| EetfError::Fun)?
@@ -129,7 +129,8 @@ fn theirs(term: &Term, levels: u32) -> Result<eetf::Term, EetfError> {
             EetfMap { map: pairs }.into()
         }
         Term::Binary(bytes) => eetf::Binary::from(&bytes[..]).into(),
-        // The last byte's bits are the lowest ones there.
+        // `eetf` keeps the used bits at the low end of the last byte, and we keep them at the high
+        // end.
         Term::Bits(bits) => {
             let mut bytes = bits.bytes().to_vec();
             if let Some(last) = bytes.last_mut() {
@@ -229,7 +230,7 @@ fn our_bits(mut bytes: Vec<u8>, bits: u8) -> Result<Term, EetfError> {
 }
 
 fn their_fun(fun: &Opaque, levels: u32) -> Result<InternalFun, EetfError> {
-    // Tag, size, arity, unique value, index, number of free variables; then terms.
+    // The header has the tag, Size, Arity, Uniq, Index and NumFree. The terms follow it.
     let head: [u8; 30] = *fun.bytes().first_chunk().ok_or(EetfError::Fun)?;
     let [_, _, _, _, _, arity, head @ ..] = head;
     let (uniq, numbers) = head.split_first_chunk::<16>().ok_or(EetfError::Fun)?;
@@ -296,7 +297,7 @@ fn our_fun(fun: &InternalFun, levels: u32) -> Result<Term, EetfError> {
     for term in free_vars {
         ours(term, levels)?.encode(&mut inside)?;
     }
-    // Its size counts itself.
+    // The size field includes its own four bytes.
     let size = u32::try_from(inside.len() + 4);
     let mut bytes = BytesMut::with_capacity(inside.len() + 5);
     bytes.put_u8(tag::NEW_FUN);

@@ -1,4 +1,4 @@
-//! Terms into bytes.
+//! Encodes terms in the External Term Format.
 
 mod pieces;
 
@@ -31,9 +31,9 @@ pub trait Encode: Sync {
     }
 }
 
-/// Where terms are written.
+/// A destination for encoded terms.
 pub(super) trait Out {
-    /// Where all is written but large binaries.
+    /// Returns the buffer for all output except the contents of large binaries.
     fn buffer(&mut self) -> &mut BytesMut;
 
     /// Adds the bytes of a binary.
@@ -86,7 +86,7 @@ impl Term {
         self.encode_into(out)
     }
 
-    /// As [`Term::encode`], for any place.
+    /// Like [`Term::encode`], but writes to any `Out`.
     pub(super) fn encode_into(&self, out: &mut impl Out) -> Result<(), EncodeError> {
         let mut outer: SmallVec<[Level<'_>; 8]> = SmallVec::new();
         let Some(mut level) = put(self, out)? else {
@@ -116,11 +116,12 @@ impl Term {
 }
 
 thread_local! {
-    /// Whether a record of OTP 29 was written. The sender must know it, whichever `Encode` or `Serialize` wrote it.
+    /// Whether this thread has encoded an OTP 29 native record. It is a thread-local because the
+    /// sender must find out, whichever `Encode` or `Serialize` implementation wrote the record.
     static RECORD: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether this thread has written a record since it was last asked.
+/// Returns whether this thread has encoded a native record since the last call.
 pub fn has_written_record() -> bool {
     RECORD.take()
 }
@@ -131,7 +132,7 @@ struct Level<'a> {
     proper_list: bool,
 }
 
-/// Writes a simple term, or the head of a container.
+/// Writes a simple term, or writes the head of a container and returns its parts.
 fn put<'a>(term: &'a Term, place: &mut impl Out) -> Result<Option<Level<'a>>, EncodeError> {
     let out = place.buffer();
     match term {
@@ -238,7 +239,7 @@ fn put_big(value: &BigInt, out: &mut BytesMut) -> Result<(), EncodeError> {
     Ok(())
 }
 
-/// An integer of up to 128 bits that is beyond 64.
+/// Writes an integer that does not fit in an `i64` and whose magnitude has at most 128 bits.
 pub(super) fn put_wide(negative: bool, magnitude: u128, out: &mut BytesMut) {
     let length = 16 - magnitude.leading_zeros() as usize / 8;
     out.put_slice(&[tag::SMALL_BIG, length as u8, u8::from(negative)]);
@@ -268,7 +269,8 @@ fn put_pid(pid: &Pid, out: &mut BytesMut) {
     out.put_slice(numbers.as_flattened());
 }
 
-/// The parts of a message around its own terms, which are written without building a term.
+/// A piece of a message. A sequence of parts encodes the structure around the message's own terms
+/// without building a `Term` for it.
 #[derive(Debug, Clone, Copy)]
 pub enum Part<'a> {
     /// An integer.
@@ -285,9 +287,9 @@ pub enum Part<'a> {
     Reference(&'a Reference),
     /// Any term.
     Term(&'a Term),
-    /// A tuple of this many of the following parts.
+    /// The head of a tuple with this arity. Its elements follow as further parts.
     Tuple(u8),
-    /// `[Head | Tail]`, which follow.
+    /// The start of `[Head | Tail]`. `Head` and `Tail` follow as further parts.
     Cons,
 }
 
@@ -295,7 +297,7 @@ impl Part<'_> {
     /// Writes `parts`, one after the other.
     ///
     /// # Errors
-    /// When a term among them cannot be expressed.
+    /// Fails if a length in one of the terms exceeds the format's 32-bit limit.
     pub fn write(parts: &[Part<'_>], out: &mut BytesMut) -> Result<(), EncodeError> {
         const ONE: [u8; 4] = [0, 0, 0, 1];
         for part in parts {
@@ -328,14 +330,14 @@ fn put_atom(atom: &Atom, out: &mut BytesMut) {
     }
 }
 
-/// An atom of `text`, which is known to be short enough for one.
+/// Writes `text` as an atom. The caller must ensure that it has at most 255 characters.
 pub(super) fn put_atom_text(text: &str, out: &mut BytesMut) {
     let text = text.as_bytes();
     match u8::try_from(text.len()) {
         Ok(length) => out.put_slice(&[tag::SMALL_ATOM_UTF8, length]),
         Err(_) => {
             out.put_u8(tag::ATOM_UTF8);
-            // At most 255 characters of four bytes.
+            // The length fits: an atom has at most 255 characters of up to four bytes each.
             out.put_u16(text.len() as u16);
         }
     }

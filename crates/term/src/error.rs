@@ -1,4 +1,4 @@
-//! What can be wrong with bytes that should be a term, and with a term that should be bytes.
+//! The errors of decoding bytes as a term, and of encoding a term or a Rust value.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The parts of a small term of a known form, read one after the other without making the term.
+//! Reads the parts of a small term of a known shape one by one, without building a `Term`.
 
 use super::cursor::{AtomBytes, Cursor};
 use super::{Atom, Pid, Reference, tag};
@@ -17,17 +17,17 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// How many bytes are behind.
+    /// Returns the number of bytes read so far.
     pub fn position(&self) -> usize {
         self.cursor.position()
     }
 
-    /// How many elements the tuple has whose first one is next.
+    /// Reads the head of a small tuple, and returns its arity. The elements follow.
     pub fn tuple(&mut self) -> Option<u8> {
         self.behind(tag::SMALL_TUPLE)?.u8().ok()
     }
 
-    /// An integer of one byte.
+    /// Reads an integer from 0 to 255.
     pub fn integer(&mut self) -> Option<u8> {
         self.behind(tag::SMALL_INTEGER)?.u8().ok()
     }
@@ -40,7 +40,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Passes an atom of this text.
+    /// Skips an atom, which must have the name `text`.
     pub fn word(&mut self, text: &str) -> Option<()> {
         let cursor = self.behind(tag::SMALL_ATOM_UTF8)?;
         match cursor.atom_behind(tag::SMALL_ATOM_UTF8).ok()? {
@@ -49,7 +49,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Passes the head of `[Head | Tail]`.
+    /// Skips the start of `[Head | Tail]`, so that `Head` is read next.
     pub fn cons(&mut self) -> Option<()> {
         let length = self.behind(tag::LIST)?.u32().ok()?;
         (length == 1).then_some(())
@@ -81,7 +81,7 @@ impl<'a> Fields<'a> {
         Reference::from_words(node, creation, words)
     }
 
-    /// The place behind this tag.
+    /// Skips the next byte if it is `tag`, and returns the cursor after it.
     fn behind(&mut self, tag: u8) -> Option<&mut Cursor<'a>> {
         match self.cursor.rest() {
             [first, rest @ ..] if *first == tag => {

@@ -1,4 +1,4 @@
-//! What names processes, ports and calls across nodes: pids, ports and references.
+//! Pids, ports and references, which identify processes, ports and calls across nodes.
 
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
@@ -30,7 +30,8 @@ pub struct Port {
     pub creation: u32,
 }
 
-/// How many words a reference has. As a type of five values it leaves [`Term`](super::Term) room for its own tag.
+/// The number of words in a reference. Unlike a `u8`, this enum has unused values, in which
+/// [`Term`](super::Term) can store its own discriminant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[repr(u8)]
 enum Words {
@@ -95,7 +96,7 @@ impl Reference {
 
 impl PartialEq for Reference {
     fn eq(&self, other: &Reference) -> bool {
-        // Words that are not there are zeros.
+        // Unused words are zero, so the lengths need not be compared.
         self.words == other.words && self.creation == other.creation && self.node == other.node
     }
 }
@@ -110,7 +111,7 @@ impl Hash for Reference {
     }
 }
 
-// The orders of erts_cmp_compound() in erts/emulator/beam/utils.c.
+// These orders follow `erts_cmp_compound()` in `erts/emulator/beam/utils.c`.
 
 impl Ord for Pid {
     fn cmp(&self, other: &Pid) -> Ordering {
@@ -132,7 +133,7 @@ impl Ord for Port {
 
 impl Ord for Reference {
     fn cmp(&self, other: &Reference) -> Ordering {
-        // The last word weighs most; a missing one counts as 0.
+        // The last word is the most significant, and a missing word counts as 0.
         let words = self.words.iter().rev().cmp(other.words.iter().rev());
         self.node
             .cmp(&other.node)

@@ -47,7 +47,7 @@ impl PartialOrd for Float {
     }
 }
 
-/// Compares by value, to the last bit.
+/// Compares an integer with a float by value, without rounding either.
 pub(super) fn integer_with_float(integer: i64, float: Float) -> Ordering {
     const LIMIT: f64 = 9_223_372_036_854_775_808.0;
     let float = float.get();
@@ -58,12 +58,13 @@ pub(super) fn integer_with_float(integer: i64, float: Float) -> Ordering {
         return Ordering::Greater;
     }
     let whole = float.trunc();
-    // -0.0 is no less than 0 here, so the fraction is compared as floats are, not by bits.
+    // Use `partial_cmp` for the fraction, not an order by bits: -0.0 must not be less than 0 here.
     let fraction = whole.partial_cmp(&float).unwrap_or(Ordering::Equal);
     integer.cmp(&(whole as i64)).then(fraction)
 }
 
-/// Compares by value, to the last bit. `big` is beyond 64 bits, so a smaller float cannot equal it.
+/// Compares a big integer with a float by value, without rounding either. `big` does not fit in an
+/// `i64`, so its sign alone decides against a float whose magnitude is below 2^52.
 pub(super) fn big_with_float(big: &BigInt, float: Float) -> Ordering {
     let float = float.get();
     let exponent = (float.to_bits() >> 52 & 0x7ff) as i32 - 1075;

@@ -1,8 +1,10 @@
 //! Equality, order and hashing of terms, without recursion.
 //!
-//! Exact (`=:=`, and the order of a map's keys) for Rust's operators; numeric (`==`, `<`) by name. The order of the
-//! types is number < atom < reference < fun < port < pid < tuple < map < list < bitstring ("Term Comparisons" in the
-//! Erlang Reference Manual; `erts_cmp_compound()` in `erts/emulator/beam/utils.c`).
+//! Rust's operators compare exactly, like Erlang's `=:=` and the order of a map's keys.
+//! `eq_numeric` and `cmp_numeric` compare like Erlang's `==` and `<`. The order of the types is
+//! `number < atom < reference < fun < port < pid < tuple < map < list < bitstring` ("Term
+//! Comparisons" in the Erlang Reference Manual; `erts_cmp_compound()` in
+//! `erts/emulator/beam/utils.c`).
 
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
@@ -60,7 +62,7 @@ impl Ord for Term {
     }
 }
 
-/// Where a type stands among the others.
+/// Returns the position of the term's type in the order of types.
 fn rank(term: &Term) -> u8 {
     match term {
         Term::Int(_) | Term::Big(_) | Term::Float(_) => 0,
@@ -82,10 +84,10 @@ fn rank(term: &Term) -> u8 {
 struct Pending<'a> {
     one: &'a [Term],
     other: &'a [Term],
-    /// 2 for the keys or the values of a map.
+    /// The distance from one compared part to the next: 2 for a map's keys or values, otherwise 1.
     step: usize,
     exact: bool,
-    /// What counts when the parts are equal.
+    /// The result if all pairs of parts are equal.
     then: Ordering,
 }
 
@@ -118,7 +120,8 @@ fn compare(one: &Term, other: &Term, exact: bool) -> Ordering {
     Ordering::Equal
 }
 
-/// Compares what can be seen of two terms at once; the rest is added to `pending`.
+/// Compares two terms without looking at their parts. If that does not decide, the parts are added
+/// to `pending`.
 fn compare_heads<'a>(
     one: &'a Term,
     other: &'a Term,
@@ -132,7 +135,8 @@ fn compare_heads<'a>(
         (Term::Port(one), Term::Port(other)) => one.cmp(other),
         (Term::Pid(one), Term::Pid(other)) => one.cmp(other),
         (Term::Binary(one), Term::Binary(other)) => one.cmp(other),
-        // Funs with an environment come before those without; among themselves any fixed order does.
+        // Local funs sort before external funs (`Export`). Among local funs, and among records, any
+        // fixed order will do.
         (Term::Fun(one), Term::Fun(other)) | (Term::Record(one), Term::Record(other)) => {
             one.cmp(other)
         }
@@ -207,7 +211,8 @@ fn lists<'a>(
     let tail = |tail: Option<&Term>| tail.map_or(NIL, rank);
     let mut elements = parts(one_elements, other_elements, exact);
     match one_elements.len().cmp(&other_elements.len()) {
-        // What is left of the longer one is a list, which its place decides against the other's tail.
+        // The rest of the longer list is a non-empty list, and the shorter list's tail is not, so
+        // the ranks of their types decide.
         Ordering::Less => elements.then = tail(one_tail).cmp(&LIST),
         Ordering::Greater => elements.then = LIST.cmp(&tail(other_tail)),
         Ordering::Equal => match (one_tail, other_tail) {
@@ -279,7 +284,7 @@ impl Hash for Term {
     }
 }
 
-/// All of a simple term, and the kind and size of a container.
+/// Hashes a simple term completely, or only the type and size of a container.
 fn hash_head<H: Hasher>(term: &Term, state: &mut H) {
     std::mem::discriminant(term).hash(state);
     match term {

@@ -1,5 +1,5 @@
-//! One term is read, without recursion. Every length is the word of a stranger: none is believed before the input can
-//! hold it.
+//! Decodes one term, without recursion. Lengths come from an untrusted peer, so each one is checked
+//! against the remaining input before it is used.
 
 use std::iter;
 use std::mem;
@@ -15,32 +15,34 @@ use super::{
     Atom, Bits, DecodeError, Fault, ImproperList, List, Map, Pid, Port, Reference, Term, Tuple, tag,
 };
 
-/// One term under way.
+/// The state of the decoder while it reads one term.
 pub(super) struct Reading<'a> {
     bytes: &'a Bytes,
     cursor: Cursor<'a>,
-    /// Terms that are still to come in the containers around the one being filled. Each needs a byte at least, so no
-    /// container is opened when more would be owed than there are bytes: what is allocated stays in proportion to
-    /// what was received, however deep lengths lie within lengths.
+    /// The number of terms that the containers around the one being filled still expect. Each term
+    /// needs at least one byte, so a container is not opened if more terms would be owed than bytes
+    /// remain. This keeps allocations in proportion to the input, however deeply the containers are
+    /// nested.
     owed: u64,
 }
 
-/// What an open container will be.
+/// The type of a container that is being filled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Tuple,
-    /// Keys and values in turn.
+    /// A map, whose parts are alternating keys and values.
     Map,
-    /// Elements; their tail is still to come.
+    /// A list whose tail has not been read yet.
     List,
-    /// Elements; their tail, a tuple or map, is the next part.
+    /// An improper list whose elements have all been read. Its tail becomes the last part; if the
+    /// tail is a tuple or a map, it is added when it is complete.
     Improper,
 }
 
 #[derive(Debug)]
 struct Open {
     parts: Vec<Term>,
-    /// How many parts are still to come, without the tail of a list.
+    /// The number of parts that are still to be read, not counting the tail of a list.
     left: u32,
     kind: Kind,
 }
@@ -59,7 +61,7 @@ impl Open {
         u64::from(self.left) + u64::from(self.kind == Kind::List)
     }
 
-    /// The term that it is, complete.
+    /// Converts the complete container to a term.
     fn close(self) -> Term {
         match self.kind {
             Kind::Tuple => Term::Tuple(Tuple::of(self.parts)),
@@ -70,11 +72,11 @@ impl Open {
     }
 }
 
-/// A container of at least one part, and how many it has (a list beside its tail).
+/// The type of a non-empty container and the number of its parts, not counting the tail of a list.
 type Head = (Kind, u32);
 
-/// Where a term is put. It is made where it will stay: to make it first and to move it then takes several times as
-/// long.
+/// A destination for a decoded term. `put` takes a closure so that the term is built in place:
+/// building it first and then moving it takes several times as long.
 trait Place {
     fn put(&mut self, make: impl FnOnce() -> Term);
 }
@@ -93,7 +95,7 @@ impl Place for Option<Term> {
 }
 
 impl<'a> Reading<'a> {
-    /// Begins at a place in `bytes`.
+    /// Starts to read at the offset `at` of `bytes`.
     pub(super) fn new(bytes: &'a Bytes, at: usize) -> Reading<'a> {
         Reading {
             bytes,
@@ -102,13 +104,13 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// How many bytes are behind.
+    /// Returns the offset from the start of the input, in bytes.
     pub(super) fn position(&self) -> usize {
         self.cursor.position()
     }
 
     pub(super) fn term(&mut self) -> Result<Term, DecodeError> {
-        // The containers around the one being filled, the outermost first.
+        // This stack holds the containers around the one being filled, the outermost first.
         let mut outer: SmallVec<[Open; 8]> = SmallVec::new();
         let mut simple = None;
         let mut open = match self.begin(&mut simple, 0)? {
@@ -131,7 +133,8 @@ impl<'a> Reading<'a> {
             if let Some(head) = child {
                 self.owed += open.owed();
                 if outer.len() == outer.capacity() {
-                    // By a half, not to the double: a level may have come in two bytes.
+                    // Grow by half, because doubling would cost too much memory per byte of input:
+                    // a level of nesting can be encoded in two bytes.
                     outer.grow(outer.len() + outer.len() / 2);
                 }
                 outer.push(mem::replace(&mut open, Open::new(head)));
@@ -149,7 +152,8 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Whether the input ahead can hold `parts` more beside what is owed to the containers `around`.
+    /// Checks that the remaining input can hold `parts` terms, in addition to the `around` terms
+    /// that the enclosing containers still expect.
     fn can_hold(&self, parts: u64, around: u64, start: usize) -> Result<(), DecodeError> {
         if around + parts > self.cursor.rest().len() as u64 {
             Err(self.cursor.fault_at(start, Fault::Length(parts)))
@@ -158,7 +162,8 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Adds parts until there are all, or one is a container itself. What is frequent has a way of its own here.
+    /// Adds parts to `open` until it has all of them. Stops early if a part is itself a non-empty
+    /// container, and returns its head. The most frequent types have fast paths here.
     fn fill(&mut self, open: &mut Open) -> Result<Option<Head>, DecodeError> {
         while open.left > 0 {
             let start = self.cursor.position();
@@ -203,7 +208,7 @@ impl<'a> Reading<'a> {
         Ok(None)
     }
 
-    /// Reads what stands behind the elements of a list.
+    /// Reads the tail that follows the elements of a list.
     fn tail(&mut self, open: &mut Open) -> Result<Tail, DecodeError> {
         let mut ahead = self.cursor;
         match ahead.u8()? {
@@ -211,7 +216,8 @@ impl<'a> Reading<'a> {
                 self.cursor = ahead;
                 Ok(Tail::None)
             }
-            // [1 | [2]] is [1, 2]: a chain of such tails is one list, not one in the other.
+            // `[1 | [2]]` is `[1, 2]`, so a tail that is a list extends the open list instead of
+            // being nested in it.
             tag::LIST => {
                 let start = self.cursor.position();
                 let more = ahead.u32()?;
@@ -237,8 +243,9 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Reads a simple term and puts it into its place, or reads the head of a container and finds that the input can
-    /// hold it, beside what is owed to those `around`.
+    /// Reads a simple term or an empty container into `place`, or returns the head of a non-empty
+    /// container. Fails if the input cannot hold that container's parts in addition to the `around`
+    /// terms that the enclosing containers still expect.
     fn begin(&mut self, place: &mut impl Place, around: u64) -> Result<Option<Head>, DecodeError> {
         let start = self.cursor.position();
         let cursor = &mut self.cursor;
@@ -286,7 +293,7 @@ impl<'a> Reading<'a> {
                     if length > 0 {
                         return Ok(Some((Kind::List, length)));
                     }
-                    // What remains of [ | tail] is the tail.
+                    // A list without elements, `[ | tail]`, is the same term as its tail.
                     if self.cursor.rest().first() != Some(&tag::LIST) {
                         return self.begin(place, around);
                     }
@@ -413,7 +420,8 @@ impl<'a> Reading<'a> {
         Ok(())
     }
 
-    /// What began at `start`, as it is.
+    /// Checks the fun or record that begins at `start`, and returns its bytes without decoding
+    /// them.
     fn opaque(&mut self, start: usize, around: u64) -> Result<Opaque, DecodeError> {
         let end = skip_from(self.bytes, start, around)?;
         self.cursor = Cursor::new(self.bytes, end);
@@ -421,26 +429,27 @@ impl<'a> Reading<'a> {
     }
 }
 
-/// What stands behind the elements of a list.
+/// The kind of tail that follows the elements of a list.
 enum Tail {
-    /// The list is complete, and a proper one.
+    /// The list is complete and proper.
     None,
-    /// More elements.
+    /// The tail is another list, whose elements are still to be read.
     More,
-    /// A simple term, which was added.
+    /// The tail is a simple term, which has been added as the last part.
     Simple,
     Container(Head),
 }
 
-/// Makes room for `more` terms: by a half at least, so that many tails in a row are not copied again and again, and
-/// not to the double, which would be more than a term of one byte may take.
+/// Reserves room for `more` terms. The vector grows by at least half, so that a long chain of tails
+/// does not copy it again and again. It does not double, because elements that are encoded in one
+/// byte would then exceed the limit of 64 bytes of memory per byte of input.
 fn reserve(parts: &mut Vec<Term>, more: usize) {
     if parts.capacity() - parts.len() < more {
         parts.reserve_exact(more.max(parts.len() / 2));
     }
 }
 
-/// The atom that `text` is, if it is one.
+/// Converts `text` to an atom. Returns `None` if it is invalid UTF-8 or too long.
 fn atom(text: AtomBytes<'_>) -> Option<Atom> {
     match text {
         AtomBytes::Latin1(text) if !text.is_ascii() => {
@@ -451,14 +460,14 @@ fn atom(text: AtomBytes<'_>) -> Option<Atom> {
     }
 }
 
-/// An atom with its tag: a node, or a name.
+/// Reads an atom, including its tag: the name of a node, a module or a function.
 fn node(cursor: &mut Cursor<'_>) -> Result<Atom, DecodeError> {
     let start = cursor.position();
     let text = cursor.atom()?;
     atom(text).ok_or_else(|| cursor.fault_at(start, Fault::Atom))
 }
 
-/// How many bytes tell the boot of a node.
+/// Returns the size in bytes of the creation in a pid, port or reference with this tag.
 fn boot_width(tag: u8) -> usize {
     match tag {
         tag::PID | tag::PORT | tag::REFERENCE | tag::NEW_REFERENCE => 1,
@@ -466,7 +475,7 @@ fn boot_width(tag: u8) -> usize {
     }
 }
 
-/// Reads the creation, the last part.
+/// Reads the creation, which takes up all the remaining bytes of `left`.
 fn boot(mut left: Cursor<'_>) -> Result<u32, DecodeError> {
     match left.rest().len() {
         1 => left.u8().map(u32::from),

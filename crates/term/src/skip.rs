@@ -33,7 +33,7 @@ pub fn count(bytes: &[u8]) -> Result<u64, DecodeError> {
         owed -= 1;
         let start = cursor.position();
         match *cursor.rest() {
-            // It stays as it is, whatever is in it.
+            // A fun stays encoded, so it counts as one term whatever it contains.
             [tag::NEW_FUN, ..] => {
                 let end = skip_from(bytes, start, 0)?;
                 cursor.pass(end - start)?;
@@ -52,17 +52,18 @@ pub fn count(bytes: &[u8]) -> Result<u64, DecodeError> {
     Ok(counted)
 }
 
-/// Where the term ends that begins `at` a place, when behind it `around` terms more must come.
+/// Checks the term that begins at the offset `at`, and returns the offset of its end. `around` is
+/// the number of terms that must follow it, for which the input must also have room.
 pub(super) fn skip_from(bytes: &[u8], at: usize, around: u64) -> Result<usize, DecodeError> {
     let mut cursor = Cursor::new(bytes, at);
-    // Terms that are still to come, in all containers that are open.
+    // `owed` counts the terms that all open containers still expect.
     let mut owed = around + 1;
     let mut funs: SmallVec<[OpenFun; 4]> = SmallVec::new();
-    // How many terms are owed when the innermost fun is complete.
+    // The innermost open fun is complete when `owed` has dropped to this value.
     let mut behind_fun = u64::MAX;
     while owed > around {
         owed -= 1;
-        // What is frequent has a way of its own here.
+        // The most frequent types have fast paths here, which avoid the call of `head`.
         match *cursor.rest() {
             [tag::SMALL_INTEGER, _, tag::SMALL_INTEGER, ..] if owed < behind_fun => {
                 owed -= cursor.pass_run::<2>(owed - around + 1) - 1;
@@ -119,16 +120,16 @@ pub(super) fn skip_from(bytes: &[u8], at: usize, around: u64) -> Result<usize, D
     Ok(cursor.position())
 }
 
-/// A fun whose terms are being passed.
+/// A fun whose terms are being skipped.
 struct OpenFun {
     start: usize,
-    /// Where it ends by its own word.
+    /// The offset at which the fun ends according to its size field.
     end: usize,
-    /// Terms that are to come behind it.
+    /// The number of terms that are still expected after the fun.
     owed: u64,
 }
 
-/// What is owed with `parts` more, each of which needs a byte at least.
+/// Returns `owed + parts`. Fails if fewer bytes remain, because each term needs at least one.
 fn owe(owed: u64, parts: u64, start: usize, cursor: &Cursor<'_>) -> Result<u64, DecodeError> {
     if owed + parts > cursor.rest().len() as u64 {
         Err(cursor.fault_at(start, Fault::Length(parts)))
@@ -137,7 +138,7 @@ fn owe(owed: u64, parts: u64, start: usize, cursor: &Cursor<'_>) -> Result<u64, 
     }
 }
 
-/// Passes a simple term, or the head of a container, and returns how many parts follow.
+/// Skips a simple term or the head of a container, and returns the number of parts that follow.
 fn head(cursor: &mut Cursor<'_>) -> Result<u64, DecodeError> {
     let start = cursor.position();
     match cursor.u8()? {
@@ -195,7 +196,8 @@ fn head(cursor: &mut Cursor<'_>) -> Result<u64, DecodeError> {
     Ok(0)
 }
 
-/// A node or name, and what follows it.
+/// Checks and skips an atom (the name of a node, a module or a function), and then skips `rest`
+/// more bytes.
 fn id(cursor: &mut Cursor<'_>, rest: usize) -> Result<(), DecodeError> {
     let start = cursor.position();
     if !cursor.atom()?.are_valid() {

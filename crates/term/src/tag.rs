@@ -1,9 +1,9 @@
 //! The tags of the External Term Format.
 
-/// Begins every term that is not part of another one.
+/// The version byte, which begins every term that is not part of another one.
 pub(super) const VERSION: u8 = 131;
 
-// What is sent, and accepted.
+// These tags are both sent and accepted.
 
 pub(super) const NEW_FLOAT: u8 = 70;
 pub(super) const BIT_BINARY: u8 = 77;
@@ -24,7 +24,7 @@ pub(super) const ATOM_UTF8: u8 = 118;
 pub(super) const SMALL_ATOM_UTF8: u8 = 119;
 pub(super) const V4_PORT: u8 = 120;
 
-// What is accepted, and sent only as part of what is opaque.
+// These tags are accepted, but sent only as part of an opaque term (a fun or a record).
 
 pub(super) const RECORD: u8 = 67;
 pub(super) const COMPRESSED: u8 = 80;

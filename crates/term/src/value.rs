@@ -1,4 +1,4 @@
-//! A term.
+//! The type `Term`, with its constructors, accessors and conversions.
 
 mod map;
 mod seq;
@@ -198,7 +198,7 @@ impl Term {
         }
     }
 
-    /// Whether other terms may be in it.
+    /// Returns whether the term is a tuple, a map or a list, and so can contain other terms.
     pub(super) fn is_container(&self) -> bool {
         matches!(
             self,
@@ -206,7 +206,8 @@ impl Term {
         )
     }
 
-    /// The terms in it: elements, a tail last, keys and values in turn.
+    /// Returns the terms directly inside this one: the elements, followed by the tail of an
+    /// improper list, or the alternating keys and values of a map.
     pub(super) fn parts(&self) -> &[Term] {
         match self {
             Term::Tuple(tuple) => tuple,

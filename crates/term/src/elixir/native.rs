@@ -1,4 +1,4 @@
-//! Lets types of other crates travel as their counterparts in Elixir.
+//! Serializes and deserializes types of other crates as their Elixir counterparts.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

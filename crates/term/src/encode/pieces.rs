@@ -1,4 +1,4 @@
-//! Where terms are written: a buffer, and large binaries beside it that are not copied into it.
+//! An output buffer that keeps large binaries beside the encoded bytes instead of copying them.
 
 use std::mem;
 
@@ -6,14 +6,17 @@ use bytes::{Bytes, BytesMut};
 
 use super::Out;
 
-/// A binary of so many bytes stands beside the buffer: to copy a smaller one costs less than a piece of its own.
+/// The size in bytes from which a binary is shared instead of copied. Copying a smaller one costs
+/// less than handling a separate piece.
 const LARGE: usize = 16 * 1024;
 
-/// AMD's Zen 3 copies some twenty times slower where `rep movsb` writes to up to 63 bytes behind (modulo a page) what it
-/// reads, as behind a short head; glibc takes that instruction from 2 to 8 KiB on.
+/// The most bytes that `append` copies at once, which keeps glibc from using `rep movsb`. glibc
+/// uses that instruction from a threshold of 2 to 8 KiB. On AMD's Zen 3 it is about twenty times
+/// slower if the destination is up to 63 bytes after the source (modulo the page size), as happens
+/// when the bytes follow a short header.
 const STRIDE: usize = 2 * 1024 - 1;
 
-/// Adds `bytes`, of any number.
+/// Appends `bytes` to `out`. A long slice is copied in chunks, which is faster on some CPUs.
 pub fn append(out: &mut BytesMut, bytes: &[u8]) {
     if bytes.len() <= STRIDE {
         return out.extend_from_slice(bytes);
@@ -28,14 +31,14 @@ pub fn append(out: &mut BytesMut, bytes: &[u8]) {
 #[derive(Debug, Default)]
 pub struct Pieces {
     buffer: BytesMut,
-    /// Binaries, each with the place in the buffer where it stands.
+    /// The shared binaries, each with the offset in `buffer` at which it belongs.
     shared: Vec<(usize, Bytes)>,
-    /// Whether all is copied.
+    /// Whether large binaries are also copied into `buffer`, so that none is shared.
     copies: bool,
 }
 
 impl Pieces {
-    /// Writes by `write` to the end of `out`, all in one piece.
+    /// Calls `write` with a `Pieces` that appends all output to `out` and shares no binaries.
     #[doc(hidden)]
     pub fn whole<T>(out: &mut BytesMut, write: impl FnOnce(&mut Pieces) -> T) -> T {
         let mut pieces = Pieces {
@@ -66,14 +69,14 @@ impl Pieces {
         self.shared.clear();
     }
 
-    /// Forgets what was written behind a place in the buffer.
+    /// Shortens the buffer to `length` bytes, and drops the shared binaries that came after that.
     #[doc(hidden)]
     pub fn truncate(&mut self, length: usize) {
         self.buffer.truncate(length);
         self.shared.retain(|(at, _)| *at <= length);
     }
 
-    /// All of it, piece by piece; nothing is left.
+    /// Removes all output, and returns its pieces in order.
     #[doc(hidden)]
     pub fn take(&mut self) -> Vec<Bytes> {
         let mut rest = mem::take(&mut self.buffer).freeze();

@@ -1,4 +1,4 @@
-//! Maps: pairs in the order of their keys, so that equal maps are made of equal parts.
+//! Maps. The pairs are sorted by key, so that equal maps have equal parts in the same order.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -17,12 +17,12 @@ use super::seq::release;
 /// ```
 #[derive(Default)]
 pub struct Map {
-    /// Key, value, key, value…
+    /// The keys and values, alternating and sorted by key.
     flat: Vec<Term>,
 }
 
 impl Map {
-    /// Brings keys and values, in turn, into the order that they have in a map; `false` when a key is there twice.
+    /// Sorts alternating keys and values by key. Returns `false` if a key occurs twice.
     pub(crate) fn sort(flat: &mut [Term]) -> bool {
         let (pairs, _) = flat.as_chunks_mut::<2>();
         if pairs.is_sorted_by(|[before, _], [after, _]| before < after) {
@@ -32,12 +32,12 @@ impl Map {
         pairs.is_sorted_by(|[before, _], [after, _]| before < after)
     }
 
-    /// A map of keys and values, in turn, which are in their order.
+    /// Creates a map from alternating keys and values that are already sorted by key.
     pub(crate) fn of_sorted(flat: Vec<Term>) -> Map {
         Map { flat }
     }
 
-    /// Keys and values in turn.
+    /// Returns the keys and values, alternating.
     pub(crate) fn flat(&self) -> &[Term] {
         &self.flat
     }
@@ -103,7 +103,8 @@ impl FromIterator<(Term, Term)> for Map {
     /// Collects pairs into a map. If a key occurs more than once, its last value is kept.
     fn from_iter<I: IntoIterator<Item = (Term, Term)>>(pairs: I) -> Map {
         let mut pairs: Vec<(Term, Term)> = pairs.into_iter().collect();
-        // Stable, and reversed: the last of equal ones comes first and is the one that stays.
+        // The last of equal keys must win. Reversing before the stable sort puts it first, and
+        // `dedup_by` keeps the first.
         pairs.reverse();
         pairs.sort_by(|(one, _), (other, _)| one.cmp(other));
         pairs.dedup_by(|(later, _), (earlier, _)| later == earlier);

@@ -1,4 +1,4 @@
-//! What terms are made of: tuples, lists and improper lists, each one allocation.
+//! Tuples, lists and improper lists. Each keeps its elements in one allocation.
 
 use std::cell::{Cell, RefCell};
 use std::mem;
@@ -6,11 +6,11 @@ use std::ops::Deref;
 
 use super::Term;
 
-/// Terms nested deeper than this are dropped from a list, not by recursion.
+/// The deepest recursion in dropping a term. Containers below it are queued and dropped later.
 const DEEPEST_DROP: u32 = 100;
 
 thread_local! {
-    /// How deep the thread is in dropping.
+    /// The number of nested calls of `release` that are running on this thread.
     static DEPTH: Cell<u32> = const { Cell::new(0) };
     /// Whether there is anything in [`DEFERRED`].
     static ANY_DEFERRED: Cell<bool> = const { Cell::new(false) };
@@ -37,7 +37,8 @@ pub(crate) fn release(terms: Vec<Term>) {
 #[cold]
 fn defer(terms: Vec<Term>) {
     let mut terms = Some(terms);
-    // When the thread is ending there is no list; then recursion must do.
+    // If the thread is exiting and the queue is already destroyed, the terms are dropped by
+    // recursion instead.
     let deferred = DEFERRED.try_with(|deferred| deferred.borrow_mut().extend(terms.take()));
     ANY_DEFERRED.set(deferred.is_ok());
 }
