@@ -33,7 +33,7 @@ pub trait Encode: Sync {
 
 /// A destination for encoded terms.
 pub(super) trait Out {
-    /// Returns the buffer for all output except the contents of large binaries.
+    /// Returns the buffer for all output, except large binaries that are shared instead of copied.
     fn buffer(&mut self) -> &mut BytesMut;
 
     /// Adds the bytes of a binary.

@@ -58,7 +58,7 @@ pub(super) fn integer_with_float(integer: i64, float: Float) -> Ordering {
         return Ordering::Greater;
     }
     let whole = float.trunc();
-    // Use `partial_cmp` for the fraction, not an order by bits: -0.0 must not be less than 0 here.
+    // The fraction is compared by value, not by bits, because -0.0 is not less than 0 here.
     let fraction = whole.partial_cmp(&float).unwrap_or(Ordering::Equal);
     integer.cmp(&(whole as i64)).then(fraction)
 }

@@ -162,8 +162,8 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Adds parts to `open` until it has all of them. Stops early if a part is itself a non-empty
-    /// container, and returns its head. The most frequent types have fast paths here.
+    /// Adds parts to `open` until it has all of them. Stops early if a part is itself a container
+    /// that must be filled, and returns its head. The most frequent types have fast paths here.
     fn fill(&mut self, open: &mut Open) -> Result<Option<Head>, DecodeError> {
         while open.left > 0 {
             let start = self.cursor.position();
@@ -243,9 +243,10 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Reads a simple term or an empty container into `place`, or returns the head of a non-empty
-    /// container. Fails if the input cannot hold that container's parts in addition to the `around`
-    /// terms that the enclosing containers still expect.
+    /// Reads a whole term into `place`, unless it is a container whose parts follow as separate
+    /// terms. In that case it returns the container's head. Fails if the input cannot hold that
+    /// container's parts in addition to the `around` terms that the enclosing containers still
+    /// expect.
     fn begin(&mut self, place: &mut impl Place, around: u64) -> Result<Option<Head>, DecodeError> {
         let start = self.cursor.position();
         let cursor = &mut self.cursor;

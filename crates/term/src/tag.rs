@@ -1,6 +1,6 @@
 //! The tags of the External Term Format.
 
-/// The version byte, which begins every term that is not part of another one.
+/// The version byte, which begins a standalone encoded term, but not the terms inside it.
 pub(super) const VERSION: u8 = 131;
 
 // These tags are both sent and accepted.
@@ -24,7 +24,7 @@ pub(super) const ATOM_UTF8: u8 = 118;
 pub(super) const SMALL_ATOM_UTF8: u8 = 119;
 pub(super) const V4_PORT: u8 = 120;
 
-// These tags are accepted, but sent only as part of an opaque term (a fun or a record).
+// These tags are accepted, but never sent except inside an opaque term (a fun or a record).
 
 pub(super) const RECORD: u8 = 67;
 pub(super) const COMPRESSED: u8 = 80;

@@ -10,10 +10,10 @@ use super::Out;
 /// less than handling a separate piece.
 const LARGE: usize = 16 * 1024;
 
-/// The most bytes that `append` copies at once, which keeps glibc from using `rep movsb`. glibc
-/// uses that instruction from a threshold of 2 to 8 KiB. On AMD's Zen 3 it is about twenty times
-/// slower if the destination is up to 63 bytes after the source (modulo the page size), as happens
-/// when the bytes follow a short header.
+/// The maximum number of bytes that `append` copies at once, which keeps glibc from using
+/// `rep movsb`. glibc uses that instruction from a threshold of 2 to 8 KiB. On AMD's Zen 3 it is
+/// about twenty times slower if the destination is up to 63 bytes after the source (modulo the page
+/// size), as happens when the bytes follow a short header.
 const STRIDE: usize = 2 * 1024 - 1;
 
 /// Appends `bytes` to `out`. A long slice is copied in chunks, which is faster on some CPUs.

@@ -155,8 +155,8 @@ fn raised(f: &mut fmt::Formatter<'_>, name: &str, fields: &Map, whole: &Term) ->
 const BAD_ARITHMETIC: &str = "bad argument in arithmetic expression";
 const NO_FUNCTION_CLAUSE: &str = "no function clause matching in";
 
-/// The Erlang error reasons of the form `{Tag, Value}`. Each row has the tag, the exception that
-/// Elixir converts it to, and the start of the message.
+/// The Erlang error reasons `{Tag, Value}` whose message ends with the value. Each row has the tag,
+/// the exception that Elixir converts it to, and the start of the message.
 const ABOUT_TERM: [(&str, &str, &str); 6] = [
     (
         "badmatch",

@@ -231,8 +231,8 @@ macro_rules! debug_as_term {
     ($($name:ident),*) => {
         $(impl fmt::Debug for super::$name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                // This recurses only one level, because `Term` prints each part in a loop, however
-                // deep it is.
+                // Deep nesting cannot overflow the stack here, because each part is a `Term`, which
+                // prints itself with a bounded amount of stack.
                 f.debug_list().entries(self.iter()).finish()
             }
         })*
@@ -262,7 +262,7 @@ const ERLANG_RESERVED: &[&str] = &[
     "orelse", "receive", "rem", "try", "when", "xor",
 ];
 
-/// Returns whether Erlang can write the atom `text` without quotes.
+/// Returns whether the atom `text` is printed without quotes in Erlang syntax.
 fn is_plain_erlang_atom(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_lowercase())
         && text
@@ -271,7 +271,8 @@ fn is_plain_erlang_atom(text: &str) -> bool {
         && !ERLANG_RESERVED.contains(&text)
 }
 
-/// Returns whether Elixir can write the atom `text` without quotes, as `:text` and as `text:`.
+/// Returns whether the atom `text` is printed without quotes in Elixir syntax, as `:text` or as the
+/// key `text:`.
 fn is_plain_elixir_atom(text: &str) -> bool {
     let stem = text.strip_suffix(['?', '!']).unwrap_or(text);
     stem.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
@@ -280,7 +281,7 @@ fn is_plain_elixir_atom(text: &str) -> bool {
             .all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '@')
 }
 
-/// Returns whether Elixir can write the function name `text` without quotes in `Module.text`.
+/// Returns whether the function name `text` is printed without quotes in Elixir's `Module.text`.
 fn is_elixir_function(text: &str) -> bool {
     is_plain_elixir_atom(text)
         && !text.contains('@')

@@ -22,7 +22,7 @@ pub struct ParseError {
     pub expected: &'static str,
 }
 
-/// The most levels of nesting. The parser recurses, and text that people type needs no more.
+/// The maximum depth of nesting. The parser recurses, and text that people type needs no more.
 const DEEPEST: usize = 128;
 
 /// Returns the pid for the three numbers that a BEAM prints.
@@ -382,7 +382,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Returns the atom for a name that Elixir writes without colon or quotes. An alias gets the
-    /// prefix `Elixir.` unless it already has it.
+    /// prefix `Elixir.` unless its first segment is `Elixir`.
     fn module(&self, path: &str) -> Result<Atom, ParseError> {
         let is_whole = !path.starts_with(|first: char| first.is_ascii_uppercase())
             || path == "Elixir"

@@ -338,9 +338,9 @@ fn print_key(key: &Atom, f: &mut Formatter<'_>) -> fmt::Result {
     }
 }
 
-/// The most bits of an integer that is written in decimal. Larger ones are written in hexadecimal,
-/// because the time for decimal grows with the square of the length: 1 MiB from an untrusted peer
-/// would take more than a second.
+/// The maximum number of bits of an integer that is written in decimal. Larger ones are written in
+/// hexadecimal, because the time for decimal grows with the square of the length: 1 MiB from an
+/// untrusted peer would take more than a second.
 const MOST_DECIMAL_BITS: u64 = 4096;
 
 fn print_big(value: &BigInt, syntax: Syntax, f: &mut Formatter<'_>) -> fmt::Result {
@@ -387,7 +387,8 @@ fn print_quoted(text: &str, quote: char, syntax: Syntax, f: &mut Formatter<'_>) 
     f.write_char(quote)
 }
 
-/// Writes `text` in double quotes, with named escapes such as `\e` for control characters.
+/// Writes `text` in double quotes, with named escapes such as `\e` for the control characters that
+/// have one.
 fn print_text(text: &str, syntax: Syntax, f: &mut Formatter<'_>) -> fmt::Result {
     f.write_char('"')?;
     print_letters(text, '"', syntax, |letter| control_name(letter, syntax), f)?;

@@ -27,7 +27,7 @@ pub(crate) use with::Inner;
 pub use error::{DeserializeError, DeserializeFault};
 pub use with::{as_atom, as_binary, as_integer, atom_keys, charlist, keyword, undefined};
 
-/// The most levels of nesting in a typed value. The limit exists because deserializing recurses.
+/// The maximum depth of nesting in a typed value. The limit exists because deserializing recurses.
 const DEEPEST: u32 = 128;
 
 /// The key that makes a map an Elixir struct.

@@ -1,7 +1,7 @@
 //! A macro for serializers that accept only a few kinds of value and refuse all others.
 
-/// Generates a serializer's associated types, and for each listed kind of value a method that fails
-/// with `SerializeError::Helper`.
+/// Generates a serializer's types `Ok` and `Error`. For each listed kind of value, it adds a method
+/// that fails with `SerializeError::Helper`, and the associated type that the method needs.
 macro_rules! refuse {
     (@ bool $wanted:expr) => { refuse!(@@ serialize_bool(bool) $wanted); };
     (@ i8 $wanted:expr) => { refuse!(@@ serialize_i8(i8) $wanted); };

@@ -1,6 +1,6 @@
-//! Remembers the input that this thread is deserializing. serde passes only slices to visitors.
-//! This module turns a slice of the input into `Bytes` that share its memory, so that binaries are
-//! not copied.
+//! Remembers the input that this thread is deserializing. serde can lend it to a visitor only as
+//! slices. This module turns a slice of the input into `Bytes` that share its memory, so that
+//! binaries are not copied.
 
 use std::cell::RefCell;
 

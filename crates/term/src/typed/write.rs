@@ -103,7 +103,7 @@ impl<'b> Writer<'b> {
         let keys = self.keys.get_mut(open.keys..).unwrap_or_default();
         let out = &*self.out;
         let key = |range: &Range<usize>| out.get(range.clone()).unwrap_or_default();
-        // Comparing the encoded keys is enough, because this writer encodes equal values alike.
+        // The keys are compared by their bytes, which relies on equal keys being encoded alike.
         let duplicate = match keys {
             [] | [_] => false,
             [before @ .., _] if before.len() < 8 => (1..keys.len()).any(|at| {

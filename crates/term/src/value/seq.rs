@@ -6,7 +6,8 @@ use std::ops::Deref;
 
 use super::Term;
 
-/// The deepest recursion in dropping a term. Containers below it are queued and dropped later.
+/// The maximum depth of recursion in dropping a term. Deeper containers are queued and dropped
+/// later.
 const DEEPEST_DROP: u32 = 100;
 
 thread_local! {

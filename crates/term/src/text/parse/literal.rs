@@ -192,9 +192,9 @@ impl Parser<'_> {
     }
 }
 
-/// The most digits that are parsed in one step. A longer number is split into chunks, which are
-/// combined in pairs by multiplication, so that the time does not grow with the square of the
-/// length.
+/// The maximum number of digits that are parsed in one step, unless the base is a power of two. A
+/// longer number is split into chunks, which are combined in pairs by multiplication, so that the
+/// time does not grow with the square of the length.
 const DIGITS_AT_ONCE: usize = 512;
 
 /// Parses `digits` as an unsigned integer in base `radix`.

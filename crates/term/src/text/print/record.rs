@@ -8,7 +8,7 @@ use super::{print, print_atom, print_key};
 use crate::text::{PRIVATE, Syntax, Text};
 use crate::{Atom, Decoder, Opaque, Term};
 
-/// The most levels of nested records that are written. A deeper record is shown as `#Record<...>`,
+/// The maximum depth of nested records that is written. A deeper record is shown as `#Record<...>`,
 /// because each level is a recursive call of [`print()`].
 const DEEPEST: u8 = 100;
 

@@ -48,8 +48,8 @@ impl<'a, 'de> Elements<'a, 'de> {
         }
     }
 
-    /// Starts to read a list. It reads the first length at once, so that the caller can reserve
-    /// room.
+    /// Starts to read a list. It reads the first length at once, so that a visitor can reserve room
+    /// by `size_hint`.
     pub(in crate::typed) fn of_list(reader: &'a mut Reader<'de>) -> Result<Elements<'a, 'de>> {
         let mut elements = Elements {
             tail: true,

@@ -56,8 +56,8 @@ impl Compound<'_, '_> {
     ) -> Result<(), SerializeError> {
         self.named(key)?;
         match key {
-            // This is the tag of an enum whose variants are Elixir structs. serde passes it as a
-            // string, but it must be an atom.
+            // The value of `__struct__` must be an atom, but serde passes a string if it is the tag
+            // of an enum whose variants are Elixir structs.
             STRUCT => value.serialize(ScalarWriter(self.writer, Scalar::Atom)),
             _ => value.serialize(&mut *self.writer),
         }
