@@ -12,6 +12,8 @@
 //! nodes in C and Java, may always connect.
 
 mod hidden_node;
+#[cfg(test)]
+mod histories;
 mod state;
 #[cfg(test)]
 mod tests;

@@ -1,0 +1,176 @@
+//! Nothing in its past keeps a node out of its cluster.
+//!
+//! A guest lives through a generated [`History`], in which the real state machines decide: the
+//! membership, the visibility and the form of the name. Then nothing changes any more, and three
+//! things must hold. The first one wins over the others.
+//!
+//! 1. The [witness](witness::Witness) has seen no rule of docs/SAFETY.md broken.
+//! 2. Each peer lists the guest about as soon as it lists one that has just started.
+//! 3. Each peer lists the guest if it would list a BEAM of that name.
+//!
+//! `HISTORIES=100000` sets the number of histories. `HISTORY=N` runs only the one with that seed,
+//! and prints what happens.
+
+mod guest;
+mod history;
+mod witness;
+mod world;
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use self::guest::Guest;
+use self::history::{History, Millis, Source};
+use self::world::World;
+
+/// How much later than a new guest it may be listed.
+const SOON: Millis = 10_000;
+/// The same, if nothing shows that a peer which refused the guest or kept losing it has changed.
+const UNNOTICED: Millis = 60_000;
+/// A guest that is not listed after this time stays out.
+const NEVER: Millis = 280_000;
+
+static TRACED: LazyLock<Option<u64>> = LazyLock::new(|| variable("HISTORY"));
+
+fn variable(name: &str) -> Option<u64> {
+    Some(std::env::var(name).ok()?.parse().unwrap())
+}
+
+fn is_traced() -> bool {
+    TRACED.is_some()
+}
+
+#[test]
+fn nothing_in_its_past_keeps_a_node_out_of_its_cluster() {
+    let seeds = match *TRACED {
+        Some(seed) => seed..seed + 1,
+        None => 0..variable("HISTORIES").unwrap_or(1_000),
+    };
+    let mut failures = BTreeMap::<_, Vec<u64>>::new();
+    for seed in seeds {
+        let history = History::generate(seed);
+        if is_traced() {
+            history.peers.iter().for_each(|peer| eprintln!("{peer:?}"));
+            eprintln!(
+                "fixed port: {}, {:?}",
+                history.has_fixed_port, history.before
+            );
+        }
+        if let Err(failure) = judge(&history) {
+            failures.entry(failure).or_default().push(seed);
+        }
+    }
+    let lines = failures.iter().map(|(failure, seeds)| {
+        let first = &seeds[..seeds.len().min(8)];
+        format!("{failure}: {} histories, such as {first:?}\n", seeds.len())
+    });
+    assert!(failures.is_empty(), "{}", String::from_iter(lines));
+}
+
+fn judge(history: &History) -> Result<(), &'static str> {
+    let mut guest = Guest::start(World::new(history), history.is_long, history.is_name_open);
+    for (pause, change) in &history.changes {
+        guest.run(guest.world.now + pause, |_| false);
+        guest.suffer(*change);
+    }
+    let last_change = guest.world.clone();
+    // The guest may still have to hide, or to change its name, so it runs for a while in any case.
+    guest.run(last_change.now + SOON, |_| false);
+    let is_in = |guest: &Guest<'_>| (0..history.peers.len()).all(|at| !is_missed(guest, at));
+    guest.run(last_change.now + NEVER, is_in);
+    if let Some(rule) = guest.witness.broken_rule {
+        return Err(rule);
+    }
+    if let Some(at) = (0..history.peers.len()).find(|at| is_missed(&guest, *at)) {
+        return Err(match listed_if_new(&guest, &last_change, at) {
+            Some(_) => "it stays out, although a new guest gets in",
+            None => "it stays out, although a BEAM gets in",
+        });
+    }
+    // A guest that has changed its name since then has no past.
+    for at in (0..history.peers.len()).filter(|_| guest.started <= last_change.now) {
+        let Some(link) = guest.world.links[at].filter(|link| !link.is_hidden) else {
+            continue;
+        };
+        if link.since > last_change.now + SOON
+            && !is_excused(&guest, at)
+            && let Some(new) = listed_if_new(&guest, &last_change, at)
+            && link.since > deadline(&guest, at, new)
+        {
+            return Err("it is listed later than a new guest");
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether the peer `at` does not list the guest, although it would list a BEAM.
+fn is_missed(guest: &Guest<'_>, at: usize) -> bool {
+    let (world, peer) = (&guest.world, &guest.world.history.peers[at]);
+    let lists_beam = world.has_cookie(at) && (peer.is_reachable || can_dial(guest, at));
+    lists_beam && !world.is_visible_to(at) && !is_excused(guest, at)
+}
+
+fn can_dial(guest: &Guest<'_>, at: usize) -> bool {
+    let peer = &guest.world.history.peers[at];
+    peer.dials && peer.name.is_long() == guest.own.is_long()
+}
+
+/// Returns whether a rule lets the guest stay away from the peer `at`.
+fn is_excused(guest: &Guest<'_>, at: usize) -> bool {
+    let (world, history) = (&guest.world, guest.world.history);
+    let can_be_asked = |at: usize| {
+        let peer = &history.peers[at];
+        let dials_hidden_node =
+            can_dial(guest, at) && peer.source == Source::Heard && !history.has_fixed_port;
+        !peer.closes_hidden && (peer.is_reachable || dials_hidden_node)
+    };
+    if guest.state.why_hidden().is_some() {
+        // The guest hides until a node with the defect, to which it is connected, admits it.
+        let is_exesdb = |at: &usize| history.peers[*at].has_defect && world.has_cookie(*at);
+        let objects = |at: usize| {
+            world.clusters[history.peers[at].cluster]
+                .objection
+                .is_some()
+        };
+        let mut exesdb = (0..history.peers.len()).filter(is_exesdb);
+        return exesdb.clone().any(objects) || exesdb.all(|at| world.links[at].is_none());
+    }
+    let (peer, past) = (&history.peers[at], &guest.witness.peers[at]);
+    // A stranger that has failed keeps its long wait, unless it dials the guest.
+    let is_stranger = match world.links[at] {
+        Some(_) => past.was_stranger,
+        None => past.is_stranger(),
+    };
+    let waits_long = is_stranger && peer.source == Source::Heard;
+    waits_long && (!can_dial(guest, at) || peer.closes_hidden)
+        || guest.witness.has_met_exesdb() && !can_be_asked(at)
+}
+
+/// Returns when the peer `at` lists a guest of the same name that starts at the `last_change`.
+fn listed_if_new(guest: &Guest<'_>, last_change: &World<'_>, at: usize) -> Option<Millis> {
+    if is_traced() {
+        eprintln!("a new guest, for the peer {at}:");
+    }
+    let mut new = Guest::start(last_change.clone(), guest.own.is_long(), false);
+    new.run(last_change.now + NEVER, |new| new.world.is_visible_to(at));
+    new.world.is_visible_to(at).then_some(new.world.now)
+}
+
+/// Returns by when the peer `at` must list the guest, if it lists a new one at the time `new`.
+fn deadline(guest: &Guest<'_>, at: usize, new: Millis) -> Millis {
+    let (peers, past) = (&guest.world.history.peers, &guest.witness.peers[at]);
+    // A lost connection stops dials of that peer, and all heartbeats, for up to 11 s.
+    let guards = guest.witness.peers.iter().map(|past| past.lost_at + 11_000);
+    let admissions = guest
+        .world
+        .clusters
+        .iter()
+        .filter_map(|cluster| cluster.admitted_at);
+    // A peer that cannot be asked is accepted only 10 s after the start.
+    let guards = guards.chain([guest.started + 10_000]);
+    let waits_end = guards.chain(admissions).chain([past.changed_at, new]).max();
+    // A new guest dials a given peer at once. A lost one must first be found for the whole grace.
+    let slowest = peers.iter().map(|peer| peer.latency).max().unwrap_or(0);
+    let is_unnoticed = past.was_refusing || past.short_connections > 3;
+    waits_end.unwrap_or(new) + 5 * slowest + if is_unnoticed { UNNOTICED } else { SOON }
+}

@@ -1,0 +1,311 @@
+//! The tasks of [`Visibility`](crate::cluster::Visibility), step by step. The methods have the
+//! names of those that they stand in for.
+
+use rand::RngExt as _;
+use tokio::time::Instant;
+
+use super::Guest;
+use crate::cluster::visibility::histories::history::Millis;
+use crate::cluster::visibility::state::{AskAs, Next, PeerAnswer};
+use crate::cluster::visibility::{ANSWER, ATTEMPTS, is_refusal, kind_of};
+use crate::cluster::{Direction, RefusalKind};
+use crate::dist::HandshakeError;
+use crate::runtime::{DialError, HandshakeFailure};
+
+const ANSWER_MS: Millis = ANSWER.as_millis() as Millis;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Dial,
+    Accept,
+    Discovered,
+    Caller,
+}
+
+/// What happens when the task is due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    /// The hidden connection comes up, or fails.
+    Connect,
+    Ask,
+    /// The wait for a peer that cannot be asked is over.
+    Assume,
+    /// The guest's own connection comes up, or fails.
+    Handshake,
+}
+
+#[derive(Debug)]
+pub(super) struct Task {
+    peer: usize,
+    purpose: Purpose,
+    name: AskAs,
+    step: Step,
+    at: Millis,
+    /// When a peer that has dialled gets its decision at the latest.
+    deadline: Millis,
+    /// When the hidden connection came up.
+    connected: (Millis, Instant),
+    closings: usize,
+    is_asking: bool,
+    was_hidden: bool,
+}
+
+impl Task {
+    pub(super) fn due(&self) -> Millis {
+        self.at.min(self.deadline)
+    }
+
+    pub(super) fn is(&self, peer: usize, purpose: Purpose) -> bool {
+        (self.peer, self.purpose) == (peer, purpose)
+    }
+}
+
+impl Guest<'_> {
+    fn task(&self, peer: usize, purpose: Purpose) -> Task {
+        let now = self.world.now;
+        Task {
+            peer,
+            purpose,
+            name: match purpose {
+                Purpose::Dial => self.state.ask_as(&self.peer(peer).name),
+                _ => AskAs::HiddenNode,
+            },
+            step: Step::Connect,
+            at: now,
+            deadline: match purpose {
+                Purpose::Accept => now + ANSWER_MS,
+                _ => Millis::MAX,
+            },
+            connected: (now, self.instant()),
+            closings: 0,
+            is_asking: false,
+            was_hidden: self.is_hidden(),
+        }
+    }
+
+    fn wait(&mut self, task: Task, delay: Millis, step: Step) {
+        let at = self.world.now + delay;
+        self.tasks.push(Task { at, step, ..task });
+    }
+
+    pub(super) fn begin(&mut self, peer: usize, purpose: Purpose) {
+        let task = self.task(peer, purpose);
+        match purpose {
+            Purpose::Caller => self.hidden_connection_up(task),
+            _ => self.dial_and_ask(task),
+        }
+    }
+
+    pub(super) fn permit(&mut self, peer: usize) {
+        self.confirm_admission();
+        let name = &self.peer(peer).name;
+        if !self.state.permits(name)
+            && let Some(error) = self.state.take_unreported(name)
+        {
+            return self.fail(peer, kind_of(&error));
+        }
+        self.begin(peer, Purpose::Dial);
+    }
+
+    pub(super) fn accept(&mut self, peer: usize) {
+        self.confirm_admission();
+        if self.state.accepts(self.instant(), &self.peer(peer).name) {
+            self.begin(peer, Purpose::Accept);
+        }
+    }
+
+    fn dial_and_ask(&mut self, task: Task) {
+        let peer = self.peer(task.peer);
+        match self.state.permits(&peer.name) {
+            true => self.finish(task, Ok(())),
+            false => self.wait(task, peer.latency, Step::Connect),
+        }
+    }
+
+    fn hidden_connection_up(&mut self, mut task: Task) {
+        if !std::mem::replace(&mut task.is_asking, true) {
+            self.state.begin_asking();
+        }
+        task.connected = (self.world.now, self.instant());
+        self.wait(task, 5, Step::Ask);
+    }
+
+    pub(super) fn finish_permitted(&mut self) {
+        while let Some(at) = self.tasks.iter().position(|task| {
+            task.step != Step::Handshake && self.state.permits(&self.peer(task.peer).name)
+        }) {
+            let task = self.tasks.swap_remove(at);
+            self.finish(task, Ok(()));
+        }
+    }
+
+    pub(super) fn abandon_dial(&mut self, peer: usize) {
+        if let Some(at) = self
+            .tasks
+            .iter()
+            .position(|task| task.is(peer, Purpose::Dial))
+        {
+            if self.tasks.swap_remove(at).is_asking {
+                self.state.end_asking();
+            }
+            self.fail(peer, RefusalKind::AlreadyConnected);
+        }
+    }
+
+    pub(super) fn resume(&mut self, mut task: Task) {
+        let peer = self.peer(task.peer);
+        let pause = self.rng.random_range(300..600);
+        let is_running = self.world.runs[task.peer].is_some_and(|run| run.since < task.connected.0);
+        match task.step {
+            _ if self.world.now >= task.deadline => self.finish(task, Ok(())),
+            Step::Connect => match self.reach(task.peer) {
+                Ok(()) => self.hidden_connection_up(task),
+                Err(error) => self.finish(task, Err(error)),
+            },
+            Step::Handshake => match self.reach(task.peer) {
+                Ok(()) => self.connect(task.peer, Direction::Outbound),
+                Err(error) => self.fail(task.peer, kind_of(&error)),
+            },
+            Step::Ask if peer.closes_hidden || !is_running => {
+                task.closings += 1;
+                match task.purpose {
+                    Purpose::Caller => self.finish(task, Ok(())),
+                    _ if task.closings < ATTEMPTS => {
+                        self.wait(task, pause + peer.latency, Step::Connect);
+                    }
+                    _ => self.finish(task, Err(handshake_error(HandshakeError::NotAllowed))),
+                }
+            }
+            Step::Ask | Step::Assume => match self.ask_once(task.peer, task.connected.1) {
+                Next::Repeat => self.wait(task, pause, Step::Ask),
+                _ => self.finish(task, Ok(())),
+            },
+        }
+    }
+
+    fn reach(&self, at: usize) -> Result<(), DialError> {
+        let peer = self.peer(at);
+        match self.world.runs[at].filter(|_| peer.is_reachable) {
+            None => Err(DialError::NoPort {
+                peer: peer.name.clone(),
+            }),
+            Some(run) if run.has_cookie => Ok(()),
+            Some(_) => Err(handshake_error(HandshakeError::CookieRefused)),
+        }
+    }
+
+    /// Ends the question of `task`, and does what its caller does with the result.
+    fn finish(&mut self, task: Task, result: Result<(), DialError>) {
+        let (at, name) = (task.peer, &self.peer(task.peer).name);
+        // A question that is still under way counts in the decision about a peer that has dialled.
+        let is_late = self.world.now >= task.deadline;
+        if task.is_asking && !is_late {
+            self.state.end_asking();
+        }
+        if let Err(error) = &result {
+            self.state.dial_failed(error);
+            if is_refusal(error) {
+                self.state.refused(name);
+            }
+        }
+        let kind = result.as_ref().err().map(kind_of);
+        match (task.purpose, result) {
+            (Purpose::Dial, Ok(())) => {
+                self.check_arrival(at);
+                self.wait(
+                    self.task(at, Purpose::Dial),
+                    self.peer(at).latency,
+                    Step::Handshake,
+                );
+            }
+            (Purpose::Dial, Err(_))
+                if (task.name, kind) == (AskAs::HiddenNode, Some(RefusalKind::NotAllowed)) =>
+            {
+                self.begin(at, Purpose::Dial);
+            }
+            (Purpose::Dial, Err(error)) => self.fail(at, kind_of(&error)),
+            (Purpose::Accept, Err(error)) if is_refusal(&error) => self.state.call_back(name),
+            (Purpose::Accept, _) => {
+                let is_waiting = self.world.links[at].is_none() && self.world.has_cookie(at);
+                let is_accepted = self.state.accepts(self.instant(), name);
+                if is_accepted && is_waiting && task.was_hidden == self.is_hidden() {
+                    self.check_arrival(at);
+                    self.connect(at, Direction::Inbound);
+                }
+            }
+            (Purpose::Discovered, Err(error)) if kind == Some(RefusalKind::Cookie) => {
+                self.state.keep_unreported(name, error);
+            }
+            (Purpose::Discovered | Purpose::Caller, _) => {}
+        }
+        if task.is_asking && is_late {
+            self.state.end_asking();
+        }
+    }
+
+    fn check_arrival(&mut self, peer: usize) {
+        if !self.is_hidden() {
+            self.witness
+                .arrives(&self.world, peer, self.state.is_decided());
+        }
+    }
+
+    /// Asks `peer` what [`ExEsdb`](crate::cluster::exesdb::ExEsdb) asks, and notes the answer.
+    pub(super) fn ask_once(&mut self, at: usize, begun: Instant) -> Next {
+        let (peer, now) = (self.peer(at), self.world.now);
+        self.state.asks(&self.own, &peer.name);
+        if self.state.renames_like().is_some() {
+            return Next::Repeat;
+        }
+        let mut gateways = self.world.listed_by(at);
+        gateways.retain(|node| self.peer(*node).has_defect);
+        self.restrict(&gateways);
+        let cluster = &self.world.clusters[peer.cluster];
+        let answer = match cluster.objection.clone() {
+            _ if gateways.is_empty() => PeerAnswer::Unrestricted,
+            _ if self.is_listed() => PeerAnswer::Admitted,
+            Some(objection) => PeerAnswer::Hide(objection),
+            None if now < cluster.quiet_at => PeerAnswer::Wait(String::new()),
+            None => {
+                self.world.reserve(peer.cluster);
+                self.world.clusters[peer.cluster].admitted_at = Some(now);
+                PeerAnswer::Admitted
+            }
+        };
+        self.note(format_args!("{} answers {answer:?}", peer.name));
+        self.state
+            .answered(self.instant(), begun, &peer.name, answer)
+    }
+
+    pub(super) fn restrict(&mut self, peers: &[usize]) {
+        self.witness.met_exesdb(peers);
+        self.state.restrict(&self.world.names(peers), |_| true);
+    }
+
+    fn is_listed(&self) -> bool {
+        let restricts = |at: usize| self.state.restricts(&self.peer(at).name);
+        (0..self.world.links.len()).any(|at| self.world.is_visible_to(at) && restricts(at))
+    }
+
+    fn confirm_admission(&mut self) {
+        let admission = self.state.doubtful_admission(self.instant());
+        if admission.is_some() && !self.is_listed() {
+            self.state.unlisted(self.instant(), admission);
+        }
+    }
+
+    pub(super) fn connection_lost(&mut self) {
+        if !self.is_listed() {
+            self.state.unlisted(self.instant(), None);
+        }
+    }
+}
+
+fn handshake_error(error: HandshakeError) -> DialError {
+    let (address, peer) = (([192, 0, 2, 1], 4370).into(), None);
+    DialError::Handshake(HandshakeFailure {
+        address,
+        peer,
+        error,
+    })
+}

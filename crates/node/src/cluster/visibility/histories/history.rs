@@ -1,0 +1,143 @@
+//! Generates the peers of a guest, and what happens to them.
+
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
+
+use crate::NodeName;
+
+/// A time or a duration in milliseconds.
+pub(super) type Millis = u64;
+
+/// The first cluster gets most peers. The others are outside it, and have the same cookie.
+pub(super) const CLUSTERS: usize = 3;
+
+/// How the guest learns of a peer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    /// The peer gossips, and dials the names that it hears.
+    Heard,
+    /// A strategy lists the peer while it runs, as DNS does.
+    Listed,
+    /// A strategy lists the peer also while it is down, as a file of hosts does.
+    AlwaysListed,
+    Given,
+}
+
+/// A BEAM. It is connected to the others of its cluster that run with the right cookie.
+#[derive(Debug)]
+pub(super) struct Peer {
+    pub(super) name: NodeName,
+    pub(super) cluster: usize,
+    pub(super) source: Source,
+    pub(super) is_reachable: bool,
+    /// Whether it can dial the guest. Unless it gossips, it knows only the guest's own name.
+    pub(super) dials: bool,
+    /// How long a look-up or a dial takes, in either direction.
+    pub(super) latency: Millis,
+    pub(super) has_defect: bool,
+    pub(super) closes_hidden: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Change {
+    /// The peer starts or restarts.
+    Start {
+        peer: usize,
+        has_cookie: bool,
+    },
+    Stop {
+        peer: usize,
+    },
+    /// Another guest becomes visible in the cluster if it may, or the cluster's store splits.
+    Object {
+        cluster: usize,
+        is_split: bool,
+    },
+    /// The other guest leaves, and the split is repaired.
+    Relent {
+        cluster: usize,
+    },
+}
+
+#[derive(Debug)]
+pub(super) struct History {
+    pub(super) seed: u64,
+    pub(super) is_long: bool,
+    pub(super) is_name_open: bool,
+    /// With a fixed port, no peer can dial the temporary hidden node.
+    pub(super) has_fixed_port: bool,
+    pub(super) peers: Vec<Peer>,
+    /// What has happened long before the guest starts.
+    pub(super) before: Vec<Change>,
+    /// Each change, with the pause before it.
+    pub(super) changes: Vec<(Millis, Change)>,
+}
+
+pub(super) fn name(name: &str, is_long: bool) -> NodeName {
+    let host = if is_long { "host.lan" } else { "host" };
+    format!("{name}@{host}").parse().unwrap()
+}
+
+impl History {
+    pub(super) fn generate(seed: u64) -> History {
+        let rng = &mut SmallRng::seed_from_u64(seed);
+        // Each cluster has one form of name, and runs ExESDB or does not.
+        let clusters = [(); CLUSTERS].map(|()| (rng.random_bool(0.3), rng.random_bool(0.3)));
+        let peers = Vec::from_iter((0..rng.random_range(1..=5)).map(|number| {
+            let cluster = [0, 0, 0, 0, 1, 2][rng.random_range(0..6)];
+            let (is_long, has_exesdb) = clusters[cluster];
+            let sources = [
+                Source::Heard,
+                Source::Listed,
+                Source::AlwaysListed,
+                Source::Given,
+            ];
+            let ways = [(true, true), (true, false), (false, true)];
+            let (is_reachable, dials) = ways[rng.random_range(0..3)];
+            let slowest = if rng.random_bool(0.2) { 7_000 } else { 50 };
+            Peer {
+                name: name(&format!("app{number}"), is_long),
+                cluster,
+                source: sources[rng.random_range(0..5) % 4],
+                is_reachable,
+                dials,
+                latency: rng.random_range(1..=slowest),
+                has_defect: has_exesdb && rng.random_bool(0.8),
+                closes_hidden: rng.random_bool(0.05),
+            }
+        }));
+        let mut before = Vec::new();
+        for peer in 0..peers.len() {
+            let has_cookie = rng.random_bool(0.9);
+            before.extend(
+                rng.random_bool(0.7)
+                    .then_some(Change::Start { peer, has_cookie }),
+            );
+        }
+        before.push(change(rng, peers.len()));
+        let changes = Vec::from_iter((0..rng.random_range(0..=8)).map(|_| {
+            let longest = [2_000, 2_000, 15_000, 15_000, 15_000, 90_000][rng.random_range(0..6)];
+            (rng.random_range(0..longest), change(rng, peers.len()))
+        }));
+        History {
+            seed,
+            is_long: rng.random_bool(0.3),
+            is_name_open: rng.random_bool(0.5),
+            has_fixed_port: rng.random_bool(0.2),
+            peers,
+            before,
+            changes,
+        }
+    }
+}
+
+fn change(rng: &mut SmallRng, peers: usize) -> Change {
+    let (peer, cluster) = (rng.random_range(0..peers), rng.random_range(0..2));
+    let (has_cookie, is_split) = (rng.random_bool(0.7), rng.random_bool(0.3));
+    match rng.random_range(0..10) {
+        0..6 => Change::Start { peer, has_cookie },
+        6..8 => Change::Stop { peer },
+        8 => Change::Object { cluster, is_split },
+        _ => Change::Relent { cluster },
+    }
+}

@@ -1,0 +1,129 @@
+//! Watches a guest from outside: it checks the rules of docs/SAFETY.md, and notes what may delay
+//! the guest later.
+
+use super::history::Millis;
+use super::world::World;
+use crate::cluster::RefusalKind;
+
+/// How long an admission is valid unless a node lists the guest.
+const ARRIVAL: Millis = 7_000;
+/// The wait after the start if a peer cannot be asked, and after a lost connection.
+const GUARD: Millis = 10_000;
+
+/// The past of the guest with one peer.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Past {
+    pub(super) was_connected: bool,
+    /// Whether the peer [was a stranger](Past::is_stranger) until its last connection.
+    pub(super) was_stranger: bool,
+    /// Whether the guest was told that the peer runs ExESDB.
+    pub(super) is_exesdb: bool,
+    pub(super) lost_at: Millis,
+    /// How many connections in a row have lasted for less than a minute, with no sign that the
+    /// peer was down between them.
+    pub(super) short_connections: usize,
+    /// Whether an attempt has ever failed.
+    pub(super) has_failed: bool,
+    /// Whether the peer has refused the guest, and nothing has shown since that it has changed.
+    pub(super) is_refusing: bool,
+    /// Whether that was so when the last connection was made.
+    pub(super) was_refusing: bool,
+    /// When something last showed that a refusing peer has changed.
+    pub(super) changed_at: Millis,
+    /// When a connected peer last listed it.
+    pub(super) reported_at: Option<Millis>,
+}
+
+impl Past {
+    /// Returns whether an attempt has failed, and no connection or peer has spoken for the peer.
+    pub(super) fn is_stranger(&self) -> bool {
+        self.has_failed && !self.was_connected && self.reported_at.is_none()
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Witness {
+    started: Millis,
+    pub(super) peers: Vec<Past>,
+    pub(super) broken_rule: Option<&'static str>,
+}
+
+impl Witness {
+    pub(super) fn new(peers: usize, started: Millis) -> Witness {
+        Witness {
+            started,
+            peers: vec![Past::default(); peers],
+            broken_rule: None,
+        }
+    }
+
+    pub(super) fn check(&mut self, holds: bool, rule: &'static str) {
+        self.broken_rule = self.broken_rule.or((!holds).then_some(rule));
+    }
+
+    /// Checks the guest's decision to make or accept a visible connection with the peer `at`.
+    pub(super) fn arrives(&mut self, world: &World<'_>, at: usize, is_decided: bool) {
+        let (peer, now) = (&world.history.peers[at], world.now);
+        let admitted_at = world.clusters[peer.cluster].admitted_at;
+        let is_admitted = world.lists_guest(peer.cluster)
+            || admitted_at.is_some_and(|admitted_at| now <= admitted_at + ARRIVAL);
+        let can_be_asked = peer.is_reachable && peer.latency < 1_990 && !peer.closes_hidden;
+        // A BEAM that remembers the last run would have dialled the temporary hidden node.
+        let has_waited =
+            now >= self.started + GUARD || !is_decided && !world.history.has_fixed_port;
+        let is_excused = !can_be_asked && has_waited && !self.peers[at].is_exesdb;
+        let is_safe = !peer.has_defect || is_admitted || is_excused;
+        self.check(is_safe, "it is visible to ExESDB without an admission");
+    }
+
+    pub(super) fn was_connected(&self) -> bool {
+        self.peers.iter().any(|past| past.was_connected)
+    }
+
+    pub(super) fn has_met_exesdb(&self) -> bool {
+        self.peers.iter().any(|past| past.is_exesdb)
+    }
+
+    pub(super) fn met_exesdb(&mut self, peers: &[usize]) {
+        peers.iter().for_each(|at| self.peers[*at].is_exesdb = true);
+    }
+
+    pub(super) fn connected(&mut self, at: usize) {
+        let past = &mut self.peers[at];
+        past.was_refusing = std::mem::take(&mut past.is_refusing);
+        past.was_stranger = past.is_stranger();
+        past.was_connected = true;
+    }
+
+    pub(super) fn lost(&mut self, at: usize, since: Millis, now: Millis) {
+        let past = &mut self.peers[at];
+        past.lost_at = now;
+        past.short_connections = match now - since {
+            0..60_000 => past.short_connections + 1,
+            _ => 1,
+        };
+    }
+
+    pub(super) fn failed(&mut self, at: usize, kind: RefusalKind) {
+        if kind == RefusalKind::NameUnknown {
+            self.peers[at].short_connections = 0;
+        }
+        if kind != RefusalKind::AlreadyConnected {
+            (self.peers[at].has_failed, self.peers[at].is_refusing) = (true, kind.wants_quiet());
+        }
+    }
+
+    pub(super) fn entered_list(&mut self, at: usize, now: Millis) {
+        let past = &mut self.peers[at];
+        if std::mem::take(&mut past.is_refusing) || past.has_failed && !past.was_connected {
+            past.changed_at = now;
+        }
+    }
+
+    pub(super) fn reported(&mut self, at: usize, now: Millis, is_connected: bool) {
+        let before = self.peers[at].reported_at.replace(now);
+        if before.is_none_or(|before| now > before + GUARD) && !is_connected {
+            self.entered_list(at, now);
+        }
+    }
+}

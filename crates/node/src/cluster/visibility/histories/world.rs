@@ -1,0 +1,135 @@
+//! The peers at one moment, and the rules of ExESDB as they see them.
+
+use super::history::{CLUSTERS, Change, History, Millis, name};
+use crate::NodeName;
+use crate::cluster::Event;
+
+/// The time at which the guest starts. The peers of [`History::before`] start at zero.
+pub(super) const START: Millis = 100_000;
+/// How long a peer needs to meet the others of its cluster.
+const MEETING: Millis = 1_000;
+/// A guest arrives only if no node has come or gone for so long.
+const QUIET: Millis = 6_000;
+/// The place of a guest stays reserved for so long after its admission, and after it has left.
+const RESERVED: Millis = 10_000;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Run {
+    pub(super) since: Millis,
+    pub(super) has_cookie: bool,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Cluster {
+    /// Why a guest must hide.
+    pub(super) objection: Option<Event>,
+    /// A guest must wait until then.
+    pub(super) quiet_at: Millis,
+    pub(super) admitted_at: Option<Millis>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct World<'a> {
+    pub(super) history: &'a History,
+    pub(super) now: Millis,
+    pub(super) runs: Vec<Option<Run>>,
+    pub(super) clusters: [Cluster; CLUSTERS],
+    /// For each peer, whether the guest is connected, and whether it is hidden.
+    pub(super) links: Vec<Option<Link>>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Link {
+    pub(super) since: Millis,
+    pub(super) is_hidden: bool,
+}
+
+impl<'a> World<'a> {
+    pub(super) fn new(history: &'a History) -> World<'a> {
+        let mut world = World {
+            history,
+            now: 0,
+            runs: vec![None; history.peers.len()],
+            clusters: Default::default(),
+            links: vec![None; history.peers.len()],
+        };
+        for change in &history.before {
+            world.apply(*change);
+        }
+        world.now = START;
+        world
+    }
+
+    pub(super) fn apply(&mut self, change: Change) {
+        let now = self.now;
+        match change {
+            Change::Start { peer, has_cookie } => {
+                let since = now;
+                self.runs[peer] = Some(Run { since, has_cookie });
+                self.delay(self.history.peers[peer].cluster, MEETING + QUIET);
+            }
+            Change::Stop { peer } => {
+                self.runs[peer] = None;
+                self.delay(self.history.peers[peer].cluster, QUIET);
+            }
+            Change::Object { cluster, is_split } => {
+                let (node, guest) = (name("store", false), Some(name("zz_maint_other", false)));
+                let is_free = !self.lists_guest(cluster) && now >= self.clusters[cluster].quiet_at;
+                match is_split {
+                    true => self.clusters[cluster].objection = Some(Event::HiddenBySplit { node }),
+                    false if is_free => {
+                        self.clusters[cluster].objection = Some(Event::Hidden { guest });
+                    }
+                    false => {}
+                }
+            }
+            Change::Relent { cluster } => {
+                if self.clusters[cluster].objection.take().is_some() {
+                    self.delay(cluster, RESERVED);
+                }
+            }
+        }
+    }
+
+    fn delay(&mut self, cluster: usize, wait: Millis) {
+        let quiet_at = &mut self.clusters[cluster].quiet_at;
+        *quiet_at = (*quiet_at).max(self.now + wait);
+    }
+
+    /// Reserves the place in `cluster`, because the guest was admitted or has left.
+    pub(super) fn reserve(&mut self, cluster: usize) {
+        self.delay(cluster, RESERVED);
+    }
+
+    pub(super) fn has_cookie(&self, peer: usize) -> bool {
+        self.runs[peer].is_some_and(|run| run.has_cookie)
+    }
+
+    pub(super) fn is_visible_to(&self, peer: usize) -> bool {
+        self.links[peer].is_some_and(|link| !link.is_hidden)
+    }
+
+    /// Returns whether a node of `cluster` that has the defect lists the guest.
+    pub(super) fn lists_guest(&self, cluster: usize) -> bool {
+        let mut peers = self.history.peers.iter().enumerate();
+        peers.any(|(at, peer)| peer.cluster == cluster && peer.has_defect && self.is_visible_to(at))
+    }
+
+    /// Returns `peer` and the peers that it lists.
+    pub(super) fn listed_by(&self, peer: usize) -> Vec<usize> {
+        let peers = &self.history.peers;
+        let has_met = |at: usize| {
+            self.runs[at].is_some_and(|run| run.has_cookie && self.now >= run.since + MEETING)
+        };
+        let is_listed = |at: &usize| {
+            *at == peer
+                || peers[*at].cluster == peers[peer].cluster && has_met(*at) && has_met(peer)
+        };
+        (0..peers.len()).filter(is_listed).collect()
+    }
+
+    pub(super) fn names(&self, peers: &[usize]) -> Vec<NodeName> {
+        let name = |at: &usize| self.history.peers[*at].name.clone();
+        peers.iter().map(name).collect()
+    }
+}
