@@ -78,7 +78,8 @@ pub enum Event {
     /// A BEAM with our cookie has a long name, and this node a short one, or the other way round.
     ///
     /// Such a BEAM lists this node, but cannot dial it. So this node makes all connections itself,
-    /// and its heartbeats contain no name. This is reported once.
+    /// and its heartbeats contain no name unless it knows of a node with its own form. This is
+    /// reported once, and only if no BEAM with its own form is connected.
     OtherNameForm {
         /// The BEAM.
         node: NodeName,

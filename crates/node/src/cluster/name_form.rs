@@ -25,7 +25,7 @@ pub(crate) enum NameForm {
     Fits(NodeName),
     /// This node takes a name in the form of that BEAM's, before anybody lists it.
     Rename(NodeName),
-    /// This node keeps its name, dials the BEAMs itself, and announces no name to them.
+    /// This node keeps its name, and dials the BEAMs itself.
     DialOnly(NodeName),
 }
 
@@ -37,10 +37,10 @@ impl NameForm {
         let (same, other) = (with_form(own.is_long()), with_form(!own.is_long()));
         match (same, other, is_open) {
             (None, None, _) => None,
-            (Some(same), None, _) => Some(NameForm::Fits(same)),
+            // If the BEAMs have both forms, no name suits all of them, so ours stays.
+            (Some(same), _, _) => Some(NameForm::Fits(same)),
             (None, Some(other), true) => Some(NameForm::Rename(other)),
-            // If the BEAMs have both forms, no name suits all of them.
-            (_, Some(other), _) => Some(NameForm::DialOnly(other)),
+            (None, Some(other), false) => Some(NameForm::DialOnly(other)),
         }
     }
 }
@@ -66,7 +66,8 @@ pub(super) fn warn(f: &mut fmt::Formatter<'_>, own: &NodeName, beam: &NodeName) 
     write!(
         f,
         "{beam} has a {theirs} name, and this node ({own}) a {ours} one, so BEAMs cannot dial it, \
-         and it dials them instead; to change that, set --name or BEAMLINK_NAME to {}@{host}",
+         and it dials them instead; a BEAM that joins later misses the global names of its \
+         processes; to change that, set --name or BEAMLINK_NAME to {}@{host}",
         own.name()
     )
 }
@@ -94,8 +95,8 @@ mod tests {
             ("own@10.0.0.2", true, &[short], Some(Rename(name(short)))),
             ("own@h", false, &[address], Some(DialOnly(name(address)))),
             ("own@h.lan", false, &[short], Some(DialOnly(name(short)))),
-            ("own@h", true, &[long, short], Some(DialOnly(name(long)))),
-            ("own@h", true, &[short, long], Some(DialOnly(name(long)))),
+            ("own@h", true, &[long, short], Some(Fits(name(short)))),
+            ("own@h", true, &[short, long], Some(Fits(name(short)))),
         ];
         for (own, is_open, beams, expected) in cases {
             let proven = Vec::from_iter(beams.iter().copied().map(name));

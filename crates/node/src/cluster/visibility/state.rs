@@ -135,6 +135,8 @@ pub(super) struct State {
     unreported: HashMap<NodeName, DialError>,
     /// `None` until a BEAM has proven the cookie.
     form: Option<NameForm>,
+    /// For short and for long names, whether a member with that form was ever heard or met.
+    is_form_seen: [bool; 2],
     is_form_reported: bool,
     actions: VecDeque<Action>,
 }
@@ -216,9 +218,15 @@ impl State {
 
     /// Returns the name that our heartbeats may contain.
     pub(super) fn announced<'a>(&'a self, own: &'a NodeName) -> Option<&'a NodeName> {
+        // A BEAM logs an error at each heartbeat that names a node of the other form. That is the
+        // smaller harm if a member of our own form may need the heartbeat to find us.
+        let is_useless = match self.form {
+            Some(NameForm::Rename(_)) => true,
+            Some(NameForm::DialOnly(_)) => !self.is_form_seen[usize::from(own.is_long())],
+            Some(NameForm::Fits(_)) | None => false,
+        };
         match (&self.phase, &self.registered) {
-            // A BEAM would log an error at each heartbeat that names a node of the other form.
-            _ if matches!(self.form, Some(NameForm::Rename(_) | NameForm::DialOnly(_))) => None,
+            _ if is_useless => None,
             (Phase::Visible | Phase::Hidden(_), _) | (Phase::Unasked, Err(_)) => Some(own),
             (_, registered) => registered.as_ref().ok(),
         }
@@ -275,6 +283,7 @@ impl State {
             refusing: HashSet::new(),
             unreported: HashMap::new(),
             form: None,
+            is_form_seen: [false; 2],
             is_form_reported: false,
             actions: VecDeque::new(),
         }
@@ -302,12 +311,13 @@ impl State {
     /// Notes a heartbeat. Returns whether its sender must be asked. We do not wait for it to dial
     /// the hidden node, because it may be unable to.
     pub(super) fn heard(&mut self, node: &NodeName) -> bool {
+        self.is_form_seen[usize::from(node.is_long())] |= node.is_of_member();
         let is_wanted = !self.permits(node) && node.is_of_member();
         is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
     }
 
     /// Notes that `beam` has proven the cookie, and is about to be asked. Only the first one
-    /// decides the form of our name: later, it must suit all that are [connected](State::met).
+    /// decides the form of our name: later, those that are [connected](State::met) do.
     pub(super) fn asks(&mut self, own: &NodeName, beam: &NodeName) {
         if self.form.is_none() {
             self.met(own, std::slice::from_ref(beam));
@@ -316,6 +326,9 @@ impl State {
 
     /// Notes the connected `beams`, which have proven the cookie.
     pub(super) fn met(&mut self, own: &NodeName, beams: &[NodeName]) {
+        for beam in beams {
+            self.is_form_seen[usize::from(beam.is_long())] = true;
+        }
         let is_open = self.config.is_name_open && self.form.is_none();
         if self.renames_like().is_none()
             && let Some(form) = NameForm::decide(own, is_open, beams)

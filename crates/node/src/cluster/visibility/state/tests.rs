@@ -202,16 +202,16 @@ fn a_doubt_about_an_earlier_admission_does_not_count() {
 }
 
 #[test]
-fn no_name_is_announced_while_a_beam_of_the_other_form_is_connected() {
+fn no_name_is_announced_while_only_beams_of_the_other_form_were_seen() {
     let ((mut state, now), own) = (restarted(), name("own"));
     let (short, long) = (name("a"), "b@host.lan".parse::<NodeName>().unwrap());
     state.answered(now, now, &name("p"), PeerAnswer::Unrestricted);
     for (beams, announced) in [
         (vec![long.clone()], None),
         (vec![], None),
-        (vec![short.clone(), long.clone()], None),
+        (vec![short.clone(), long.clone()], Some(&own)),
         (vec![short], Some(&own)),
-        (vec![long.clone()], None),
+        (vec![long.clone()], Some(&own)),
     ] {
         state.met(&own, &beams);
         state.asks(&own, &name("another"));
