@@ -54,6 +54,11 @@ impl Backoff {
         self.next_delay(rng)
     }
 
+    /// Returns a delay from the shorter half of those that the first one can have.
+    pub(super) fn short_delay(self, rng: &mut impl Rng) -> Duration {
+        self.first + (self.first_delay(rng) - self.first) / 2
+    }
+
     /// Starts again with the shortest delays.
     pub fn reset(&mut self) {
         self.attempts = 0;

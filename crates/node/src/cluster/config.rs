@@ -40,10 +40,14 @@ pub struct MembershipConfig {
     /// `nodeup` on every peer. The default is zero.
     pub quiet_start: Duration,
     /// The delays between attempts after a temporary failure. The default is 1 s to 60 s. They do
-    /// not grow while a configured peer is absent, or a lost one that a strategy still lists.
+    /// not grow while a configured peer is absent, or a lost one that a strategy still lists. For
+    /// another listed node that is absent, they grow only to 5 s.
     pub retry: Backoff,
     /// The delays between attempts after a failure that logs an error each time, such as a wrong
     /// cookie. They also apply to strangers that were not found. The default is 30 s to 10 min.
+    ///
+    /// They grow only for strangers. Any other node is tried again after at most one and a half
+    /// times the shortest delay, or as soon as a peer or a strategy newly lists it.
     pub quiet_retry: Backoff,
     /// The maximum number of concurrent dials and EPMD lookups. The default is 8.
     ///

@@ -115,7 +115,7 @@ impl Membership {
             record.source.get_or_insert(from.ip());
             // A guest is never stuck in a dial, so its next heartbeat will come.
             let is_first = record.is_unseen() && node.is_of_member();
-            record.sight(now, false, &self.config, &mut self.rng);
+            record.sight(now, None, &self.config, &mut self.rng);
             if is_first && (record.is_trusted() || self.followed_strangers.take(now)) {
                 record.follow(&mut self.rng);
             }
@@ -147,7 +147,7 @@ impl Membership {
         }
         let record = self.records.entry(node.clone());
         let record = record.or_insert_with(|| Record::new(now, None, &self.config));
-        record.enter_list();
+        record.enter_list(now);
         self.settle(node);
     }
 
@@ -273,13 +273,13 @@ impl Membership {
     /// Records that a lookup found `node` registered with EPMD. The node is dialled once lookups
     /// have found it for the whole [`grace`](MembershipConfig::grace) period.
     pub fn found(&mut self, now: Duration, node: &NodeName) {
-        if self.end_attempt(node).is_none() {
+        let Some(attempt) = self.end_attempt(node) else {
             return;
-        }
+        };
         if let Some(record) = self.records.get_mut(node)
             && !record.is_connected()
         {
-            record.sight(now, true, &self.config, &mut self.rng);
+            record.sight(now, Some(attempt.since), &self.config, &mut self.rng);
         }
         self.settle(node);
         self.trim(now);

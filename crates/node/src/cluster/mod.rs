@@ -102,7 +102,9 @@
 //!   look for peers.
 //! - A failed attempt is retried after at least 1 s. The minimum is 30 s for failures that log an
 //!   error on every attempt: a wrong cookie, missing flags, a node that is not allowed, a name that
-//!   is taken, a TLS mismatch, or a peer that is not an Erlang node. A new cookie ends that wait.
+//!   is taken, a TLS mismatch, or a peer that is not an Erlang node. A new cookie ends that wait,
+//!   and so does a peer or a strategy that newly lists the node. It is at most 45 s, except for
+//!   strangers.
 //! - At most 8 dials run concurrently. Strangers get fewer than half of these slots, and are
 //!   dialled at most 4 times a second after a burst of 16 dials. A peer that is configured or shows
 //!   signs of life never waits for the slot of one that is only listed or remembered.

@@ -23,6 +23,12 @@ const MOMENT: Duration = Duration::from_secs(1);
 /// The time after which a connected node has started its applications.
 const BOOTED: Duration = Duration::from_secs(5);
 
+/// The longest pause between two look-ups of a listed node. libcluster polls as often.
+const POLL: Duration = Duration::from_secs(5);
+
+/// If no peer has listed a node for so long, the next report is news. Peers are asked every 3 s.
+const UNREPORTED: Duration = Duration::from_secs(10);
+
 /// What is to be done about a node when its time has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
@@ -102,6 +108,8 @@ pub(super) struct Record {
     pub(super) source: Option<IpAddr>,
     /// When there was last a sign of the node.
     touched: Duration,
+    /// When a peer last listed the node, unless that was before its last connection.
+    known_at: Option<Duration>,
     /// The waits after connections that did not last.
     flaps: Backoff,
     /// The waits after attempts that failed.
@@ -141,6 +149,7 @@ impl Record {
             heard: None,
             source,
             touched: now,
+            known_at: None,
             flaps: config.retry,
             backoff: config.retry,
             quiet: false,
@@ -314,24 +323,32 @@ impl Record {
     /// Notes a sign of life. The node becomes due once signs have continued for its grace, and its
     /// backoff is over. It is due only for a moment, because it may crash and boot again.
     ///
-    /// `found` says that the sign is a look-up. EPMD lists a node that is still booting, so a
-    /// look-up continues only a recent sign.
+    /// If the sign is a look-up, `look_up` says when that began.
     pub(super) fn sight(
         &mut self,
         now: Duration,
-        found: bool,
+        look_up: Option<Duration>,
         config: &MembershipConfig,
         rng: &mut impl Rng,
     ) {
-        let gap = match (found, self.state.signs()) {
-            (false, _) => config.expiry,
-            (true, Some(signs)) if !signs.looked_up => MOMENT + MOMENT / 4,
-            (true, _) => config.grace.saturating_add(MOMENT).min(config.expiry),
+        let found = look_up.is_some();
+        let is_continued = |signs: &Signs| {
+            let is_within = |gap| now <= signs.last.saturating_add(gap);
+            // EPMD lists a node that has crashed and is booting again. So a look-up continues only
+            // a sign of the last moment, or the look-up before it. How long it has taken itself
+            // does not count, or else a slow resolver would prevent each dial.
+            let follows = |begun: Duration| {
+                let pause = config.grace.saturating_add(MOMENT);
+                let is_next = |found: Duration| begun <= found.saturating_add(pause);
+                is_within(MOMENT + MOMENT / 4) || signs.found.is_some_and(is_next)
+            };
+            is_within(config.expiry) && look_up.is_none_or(follows)
         };
         let signs = match self.state.signs() {
-            Some(signs) if now <= signs.last.saturating_add(gap) => Signs {
+            Some(signs) if is_continued(signs) => Signs {
                 last: now,
                 looked_up: signs.looked_up && found,
+                found: found.then_some(now).or(signs.found),
                 ..*signs
             },
             earlier => {
@@ -341,6 +358,7 @@ impl Record {
                     first: now,
                     last: now,
                     looked_up: found,
+                    found: found.then_some(now),
                     followed_every,
                 }
             }
@@ -384,9 +402,21 @@ impl Record {
         }
     }
 
+    /// Ends the long wait after a failure, because the node may be another one by now. That one
+    /// may be booting, so its grace begins anew.
+    fn end_long_wait(&mut self, now: Duration) {
+        let soon = now.saturating_add(MOMENT).max(self.guarded_until);
+        if self.quiet && self.not_before > soon && !self.is_connected() {
+            (self.not_before, self.soonest) = (soon, soon);
+            self.state = State::Unseen;
+        }
+    }
+
     /// A strategy lists the node. It is looked up until it leaves the list.
-    pub(super) fn enter_list(&mut self) {
-        self.listed = true;
+    pub(super) fn enter_list(&mut self, now: Duration) {
+        if !std::mem::replace(&mut self.listed, true) {
+            self.end_long_wait(now);
+        }
         self.has_left = false;
         self.not_before = self.soonest;
     }
@@ -416,7 +446,11 @@ impl Record {
         if !self.is_trusted() {
             self.state.give_up_turn();
         }
-        self.sight(now, false, config, rng);
+        let known_at = self.known_at.replace(now);
+        if known_at.is_none_or(|at| now > at.saturating_add(UNREPORTED)) {
+            self.end_long_wait(now);
+        }
+        self.sight(now, None, config, rng);
         // The backoff and the refusal of a failed dial must last until the next report.
         self.keep(now.saturating_add(config.expiry));
         if self.trust == Trust::None {
@@ -479,9 +513,19 @@ impl Record {
         let growing = self.backoff.next_delay(rng);
         let wait_after_sign = match is_unnoticed {
             true => growing.min(config.retry.first_delay(rng)),
+            // A member may be corrected at any time, and nothing need show that.
+            false if quiet && self.is_trusted() => config.quiet_retry.short_delay(rng),
             false => growing,
         };
-        let wait = if is_awaited { wait_after_sign } else { growing };
+        let wait = match is_unnoticed && !is_awaited {
+            true if self.listed => growing.min(POLL).max(wait_after_sign),
+            true => growing,
+            false => wait_after_sign,
+        };
+        // The node was down, so its short connections were no objection to us.
+        if is_unnoticed {
+            self.flaps.reset();
+        }
         // An attempt may fail after a link came and went meanwhile: the guard stands.
         self.soonest = self.not_before.max(now.saturating_add(wait_after_sign));
         self.not_before = self.not_before.max(now.saturating_add(wait));
@@ -512,6 +556,7 @@ impl Record {
         self.state = State::Connected(link);
         self.trust = Trust::Proven;
         self.has_left = false;
+        self.known_at = None;
         self.contact = Contact::Tried;
         self.refusal = None;
         self.reported = None;

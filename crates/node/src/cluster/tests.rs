@@ -373,19 +373,30 @@ fn nodes_that_failed_before_leave_slots_for_others() {
     assert_eq!(bench.members(), ["b@h"]);
 }
 
+/// A resolver whose first name server is down takes 5 s for each name.
+#[test]
+fn slow_look_ups_in_a_row_are_a_grace() {
+    let mut bench = Bench::new();
+    bench.membership.listed(bench.now, &node("a"));
+    for at in [5.0, 11.0] {
+        bench.run(seconds(at), |_, _| {});
+        bench.membership.found(bench.now, &node("a"));
+    }
+    bench.run(seconds(11.0), there);
+    assert_eq!((looks(&bench), dials(&bench)), (vec![0.0, 6.0], vec![11.0]));
+}
+
 #[test]
 fn being_found_now_and_then_is_no_grace() {
     let mut bench = Bench::new();
-    bench.name(&node("a"));
-    bench.run(seconds(0.0), absent);
-    let mut at = 0.0;
+    bench.membership.listed(bench.now, &node("a"));
     for _ in 0..10 {
-        bench.run(seconds(at), |_, _| {});
-        bench.membership.found(bench.now, &node("a"));
-        at += 8.0;
+        bench.run(bench.now, there);
+        // The next look-up begins late, as if it had to wait for a slot.
+        bench.now += seconds(8.0);
     }
-    assert_eq!(dials(&bench), [0.0]);
-    bench.run(seconds(at), there);
+    assert_eq!((looks(&bench).len(), dials(&bench)), (10, vec![]));
+    bench.run(bench.now + seconds(4.0), there);
     assert_eq!(bench.members(), ["a@h"]);
 }
 

@@ -48,6 +48,8 @@ pub(super) struct Signs {
     pub(super) last: Duration,
     /// Whether all of them are from look-ups.
     pub(super) looked_up: bool,
+    /// When a look-up last found the node.
+    pub(super) found: Option<Duration>,
     /// The pause between the look-ups that follow a heartbeat, if any do.
     pub(super) followed_every: Option<Duration>,
 }

@@ -67,6 +67,8 @@ struct Onlooker {
     listed: BTreeSet<NodeName>,
     named_dialled: BTreeSet<NodeName>,
     failed: BTreeMap<NodeName, (Duration, RefusalKind)>,
+    /// The nodes that a peer or a strategy has listed since their last failure.
+    listed_since: BTreeSet<NodeName>,
     refused: BTreeMap<NodeName, (RefusalKind, Duration)>,
     told_order: BTreeSet<NodeName>,
     under_way: Vec<Action>,
@@ -92,7 +94,8 @@ impl Onlooker {
             assert!(now >= *lost + seconds(10.0), "{action:?} within the guard");
         }
         if let Some((at, kind)) = self.failed.get(node) {
-            let least = if kind.wants_quiet() { 30.0 } else { 1.0 };
+            let is_quiet = kind.wants_quiet() && !self.listed_since.contains(node);
+            let least = if is_quiet { 30.0 } else { 1.0 };
             assert!(
                 now >= *at + seconds(least),
                 "{action:?} too soon after {kind:?}"
@@ -200,7 +203,9 @@ fn play(steps: &[Step]) {
                 bench.name(&name(*n));
             }
             Step::Listed(n) => {
-                onlooker.listed.insert(name(*n));
+                if onlooker.listed.insert(name(*n)) {
+                    onlooker.listed_since.insert(name(*n));
+                }
                 bench.membership.listed(now, &name(*n));
             }
             Step::Unlisted(n) => {
@@ -209,6 +214,7 @@ fn play(steps: &[Step]) {
             }
             Step::Known(n, by) => {
                 if onlooker.up.contains(&name(*by)) {
+                    onlooker.listed_since.insert(name(*n));
                     onlooker.first_sign.entry(name(*n)).or_insert(now);
                 }
                 bench.membership.known(now, &name(*n), &name(*by));
@@ -218,7 +224,13 @@ fn play(steps: &[Step]) {
                     .membership
                     .connected(now, &name(*n), *hidden, Direction::Inbound);
             }
-            Step::Lose(n, reason) => bench.membership.disconnected(now, &name(*n), *reason),
+            Step::Lose(n, reason) => {
+                // A disconnect by us takes the node off the lists.
+                if *reason == DownReason::Disconnect && onlooker.up.contains(&name(*n)) {
+                    onlooker.listed.remove(&name(*n));
+                }
+                bench.membership.disconnected(now, &name(*n), *reason);
+            }
             Step::Refused(n, source, kind) => {
                 let mut refusal = refusal(*kind);
                 refusal.address = Some(from(&Ipv4Addr::new(10, 0, 0, *source).to_string()));
@@ -232,6 +244,7 @@ fn play(steps: &[Step]) {
                         fail(*kind)(&mut bench, &action);
                         if !onlooker.up.contains(&node) {
                             onlooker.failed.insert(node.clone(), (now, *kind));
+                            onlooker.listed_since.remove(&node);
                             if kind.nobody_there() {
                                 onlooker.first_sign.remove(&node);
                             }
