@@ -392,6 +392,11 @@ impl Driver {
         }
     }
 
+    fn abandon_dials(&mut self) {
+        let under_way: Vec<NodeName> = self.dials.keys().cloned().collect();
+        under_way.iter().for_each(|node| self.abandon_dial(node));
+    }
+
     fn task_finished(&mut self, outcome: Outcome) {
         let now = self.now();
         match outcome {
@@ -504,8 +509,7 @@ impl Driver {
                 self.visibility.unregistered();
                 if matches!(error, EpmdError::Register(RegisterError::NameTaken { .. })) {
                     self.displaced = true;
-                    let under_way: Vec<NodeName> = self.dials.keys().cloned().collect();
-                    under_way.iter().for_each(|node| self.abandon_dial(node));
+                    self.abandon_dials();
                 }
             }
             _ => {

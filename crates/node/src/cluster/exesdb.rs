@@ -78,9 +78,10 @@ pub async fn has_defect(runtime: &Runtime, peer: &NodeName) -> Result<bool, RpcE
 
 /// Does `action` on `peer` alone, and returns what [`has_defect`] does.
 async fn ask_one(runtime: &Runtime, peer: &NodeName, action: Action<'_>) -> Result<bool, RpcError> {
-    let Some(gateways) = Gateways::find(runtime, peer, vec![peer.clone()]).await? else {
+    let gateways = Gateways::find(runtime, peer, vec![peer.clone()]).await?;
+    if gateways.nodes.is_empty() {
         return Ok(false);
-    };
+    }
     let budgets = gateways.ask(&gateways.nodes, action).await?;
     Ok(budgets.iter().any(|(_, budget)| budget.is_monitor_running))
 }
@@ -152,7 +153,7 @@ impl<'a> Gateways<'a> {
         runtime: &'a Runtime,
         peer: &'a NodeName,
         nodes: Vec<NodeName>,
-    ) -> Result<Option<Gateways<'a>>, RpcError> {
+    ) -> Result<Gateways<'a>, RpcError> {
         let ask = |function, name| multicall(runtime, peer, &nodes, function, vec![name]);
         let (monitors, directories) = tokio::try_join!(
             ask(("erlang", "whereis"), Term::atom(MONITOR)),
@@ -170,15 +171,12 @@ impl<'a> Gateways<'a> {
                 _ => {}
             }
         }
-        if found.is_empty() {
-            return Ok(None);
-        }
-        Ok(Some(Gateways {
+        Ok(Gateways {
             runtime,
             peer,
             nodes: found,
             silent,
-        }))
+        })
     }
 
     /// Does `action` on `nodes`, and returns the budgets of those with the defect as they were

@@ -48,8 +48,9 @@
 //!   time of 10 s. That time counts from its start, or from the end of its previous run if a
 //!   [state directory](crate::node::NodeBuilder::state_folder) has recorded that.
 //!
-//! A node that has detected ExESDB asks again whenever it loses its last visible connection to a
-//! BEAM. BEAMs with short and with long names never connect, so it asks one of each form.
+//! An answer counts only for the BEAM that gave it and for the nodes that it lists. Before this
+//! node connects to any other BEAM, it asks a connected node that lists that BEAM, or else the BEAM
+//! itself. It also asks again whenever it loses its last visible connection to a cluster's ExESDB.
 //!
 //! The node asks configured peers and the first peers whose heartbeats it receives. Its own
 //! heartbeats announce the temporary hidden node, so that libcluster nodes connect to that node and
@@ -63,7 +64,7 @@
 //!
 //! If its heartbeats contain no name and it cannot ask any of the nodes that it hears, the node
 //! starts to announce its name after the guard time. If it receives no heartbeats at all, it does
-//! so after a minute. It still asks each peer before dialling it, until one has answered.
+//! so after a minute. It still asks each peer before dialling it.
 //!
 //! # When a node is dialled
 //! This node dials a peer that has shown signs of life for the whole

@@ -43,6 +43,8 @@ impl Driver {
                 Action::CallBack(node) => self.membership.turned_away(self.now(), &node),
                 Action::Reconnect => {
                     self.tell(Event::Visible);
+                    // These were permitted as hidden connections, and would now be visible ones.
+                    self.abandon_dials();
                     for peer in self.runtime.peers() {
                         let is_member = peer.hidden && !peer.name.is_visitor();
                         if is_member && self.runtime.disconnect(&peer.name) {

@@ -60,22 +60,25 @@ impl Admission for ExEsdb {
         use visibility::PeerAnswer::{Admitted, Hide, Unrestricted, Wait};
 
         Box::pin(async move {
-            let nodes = cluster(over, peer).await?;
+            let mut nodes = cluster(over, peer).await?;
             let (is_alone, is_steady) = (nodes.len() == 1, self.is_steady(&nodes));
-            let Some(gateways) = Gateways::find(over, peer, nodes).await? else {
-                return Ok(Unrestricted);
-            };
+            let gateways = Gateways::find(over, peer, nodes.clone()).await?;
+            if gateways.nodes.is_empty() {
+                // A node that has not answered may run ExESDB.
+                nodes.retain(|node| !gateways.silent.contains(node));
+                return Ok(Unrestricted(nodes));
+            }
             visibility.restrict(node, &gateways.nodes);
             // A BEAM may have dialled the guest while nobody could be asked. Then it cannot hide.
-            if visibility.is_listed(node).await {
-                return Ok(Admitted);
+            if visibility.is_listed(node, &gateways.nodes).await {
+                return Ok(Admitted(nodes));
             }
             Ok(
                 match self
                     .claim(&gateways, node.name(), is_alone, is_steady)
                     .await?
                 {
-                    Allowance::Enter => Admitted,
+                    Allowance::Enter => Admitted(nodes),
                     Allowance::Wait => Wait(match gateways.silent.as_slice() {
                         [] => format!(
                             "{WAITING}: a node joined or left in the last 10 s, or has not joined \
@@ -166,9 +169,10 @@ impl ExEsdb {
     async fn is_quiet(&self, node: &Runtime, peer: &NodeName) -> Result<bool, RpcError> {
         let nodes = cluster(node, peer).await?;
         let is_steady = self.is_steady(&nodes);
-        let Some(gateways) = Gateways::find(node, peer, nodes).await? else {
+        let gateways = Gateways::find(node, peer, nodes).await?;
+        if gateways.nodes.is_empty() {
             return Ok(true);
-        };
+        }
         let budgets = gateways.ask(&gateways.nodes, Action::Look).await?;
         Ok(is_quiet(&budgets, is_steady))
     }

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, select_ok};
+use rand::seq::IndexedRandom as _;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
@@ -32,7 +33,7 @@ pub(crate) use self::hidden_node::{ListenAt, is_hidden_node};
 pub(super) use self::state::Action;
 use self::state::{AskAs, Next, State};
 pub(crate) use self::state::{Config, PeerAnswer};
-use super::{Event, Refusal, RefusalKind, is_beam};
+use super::{Event, Refusal, RefusalKind, is_beam, mesh};
 use crate::dist::HandshakeError;
 use crate::otp::erpc::{self, Request, RpcError};
 use crate::runtime::{
@@ -43,6 +44,8 @@ use crate::{NodeName, log};
 
 /// How long a peer may take to answer. Usually that takes milliseconds.
 const ANSWER: Duration = Duration::from_secs(2);
+/// How long a member may take to answer for a new node, before that one is asked itself.
+const SECOND_HAND: Duration = Duration::from_millis(500);
 /// How often the hidden node dials a peer that closes its connections.
 const ATTEMPTS: usize = 5;
 
@@ -138,8 +141,8 @@ impl Visibility {
 
     /// Waits until this node may dial `peer`, which is at `address`.
     ///
-    /// There are only two ways to that permission: a BEAM with its form of name has answered, or
-    /// `peer` has shown that it is not a BEAM. After a refusal, it asks under its own name.
+    /// There are only two ways to that permission: `peer` or a BEAM that lists it has answered, or
+    /// `peer` has shown that it cannot. After a refusal, this node asks under its own name.
     ///
     /// # Errors
     /// Returns the error of the hidden connection, because a visible one would fail the same way.
@@ -153,7 +156,7 @@ impl Visibility {
         }
         self.confirm_admission().await;
         let asking = async {
-            if let Some(error) = self.update(|state, _| state.take_unreported(peer)) {
+            if let Some(error) = self.update(|state, now| state.take_unreported(now, peer)) {
                 return Err(error);
             }
             let name = self.state.borrow().ask_as(peer);
@@ -178,9 +181,8 @@ impl Visibility {
             let _ = timeout_at(self.begun + ANSWER, self.wait_for(State::has_answer)).await;
         }
         self.confirm_admission().await;
-        let accepts = || self.state.borrow().accepts(Instant::now(), peer);
-        if !self.config.seeks || !accepts() {
-            return accepts();
+        if !self.state.borrow().asks_caller(Instant::now(), peer) {
+            return self.state.borrow().accepts(Instant::now(), peer);
         }
         // A dial under our own name would collide with the one that is waiting for this decision.
         let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode);
@@ -192,7 +194,8 @@ impl Visibility {
                 self.update(|state, _| state.call_back(peer));
                 false
             }
-            _ => accepts(),
+            _ => self
+                .update(|state, now| state.decide_on_caller(now, peer, self.listen_at.is_some())),
         }
     }
 
@@ -207,7 +210,7 @@ impl Visibility {
             && kind_of(&error).wants_quiet()
             && kind_of(&error) != RefusalKind::NotAllowed
         {
-            self.update(|state, _| state.keep_unreported(peer, error));
+            self.update(|state, now| state.keep_unreported(now, peer, error));
         }
     }
 
@@ -245,6 +248,11 @@ impl Visibility {
         address: PeerAddress,
         name: AskAs,
     ) -> Result<(), DialError> {
+        // This spares a new node of a known cluster the hidden connection.
+        let _ = timeout(SECOND_HAND, self.ask_member_about(peer)).await;
+        if self.state.borrow().permits(peer) {
+            return Ok(());
+        }
         let _only_one = match name {
             AskAs::OwnName => Some(self.own_name.lock().await),
             AskAs::HiddenNode => None,
@@ -279,6 +287,26 @@ impl Visibility {
         }
     }
 
+    /// Asks a connected member again if it lists `peer`, so that its answer covers that node.
+    async fn ask_member_about(&self, peer: &NodeName) -> Option<()> {
+        let node = self.node.upgrade()?;
+        let mut members = node.peers();
+        members.retain(|info| !info.hidden && info.name.is_of_member());
+        members.retain(|info| self.state.borrow().permits(&info.name));
+        let member = &members.choose(&mut rand::rng())?.name;
+        if !mesh::nodes_of(&node, member).await.contains(peer) {
+            return None;
+        }
+        self.ask(&node, member).await.ok()
+    }
+
+    /// Does without the answer of `peer` once our last run is long enough ago, if the rules allow
+    /// that. Returns whether this node may connect to it.
+    async fn skip_question(&self, peer: &NodeName) -> bool {
+        sleep_until(self.config.free_at).await;
+        self.update(|state, now| state.skip_question(now, peer))
+    }
+
     /// Returns the hidden node that asks `peer` under `name`.
     fn hidden_node_for(&self, peer: &NodeName, name: AskAs) -> Result<Arc<HiddenNode>, DialError> {
         let node = self.running_node(peer)?;
@@ -310,10 +338,13 @@ impl Visibility {
         }
     }
 
-    /// Asks `peer` again over our own connection, if we had to hide and want to become visible.
+    /// Asks again over our own connection, if we had to hide and want to become visible. It asks
+    /// the peer that has made us hide, or `peer` if that one is gone.
     pub(super) async fn ask_again(&self, node: &Runtime, peer: &NodeName) {
+        let objector = self.state.borrow().objector().cloned();
+        let objector = objector.filter(|objector| node.is_connected(objector));
         if self.state.borrow().wants_to_reappear() && self.turn.try_lock().is_ok() {
-            let _ = self.ask(node, peer).await;
+            let _ = self.ask(node, objector.as_ref().unwrap_or(peer)).await;
         }
     }
 
@@ -346,11 +377,11 @@ impl Visibility {
             };
             match note(answer) {
                 Some(Next::Repeat) => pause().await,
-                Some(Next::AssumeUnrestrictedAt(moment)) => {
+                Some(Next::GiveUp) => {
                     drop(turn);
-                    sleep_until(moment).await;
-                    note(PeerAnswer::Unrestricted);
-                    return Ok(());
+                    if self.skip_question(peer).await {
+                        return Ok(());
+                    }
                 }
                 _ => return Ok(()),
             }
@@ -424,10 +455,12 @@ impl Visibility {
         !self.restricting_peers(node).is_empty()
     }
 
-    /// Returns whether a peer that restricts guests still answers on its visible connection. A
-    /// guest that was frozen or cut off still has connections that its peers gave up long ago.
-    pub(super) async fn is_listed(&self, node: &Runtime) -> bool {
-        let peers = self.restricting_peers(node);
+    /// Returns whether one of `nodes`, which restrict guests, still answers on its visible
+    /// connection. A guest that was frozen or cut off still has connections that its peers gave up
+    /// long ago.
+    pub(super) async fn is_listed(&self, node: &Runtime, nodes: &[NodeName]) -> bool {
+        let mut peers = self.restricting_peers(node);
+        peers.retain(|peer| nodes.contains(peer));
         let ping = |peer| {
             let request = Request::of(peer, ("erlang", "node"), Vec::new());
             Box::pin(erpc::call(node, request.timeout(ANSWER)))
@@ -435,20 +468,29 @@ impl Visibility {
         !peers.is_empty() && select_ok(peers.iter().map(ping)).await.is_ok()
     }
 
-    /// Gives up an old admission if no peer lists us now, because another guest may have the place.
+    /// Gives up each old admission if no node of its cluster lists us now, because another guest
+    /// may have the place.
     async fn confirm_admission(&self) {
-        let admission = self.state.borrow().doubtful_admission(Instant::now());
-        if let (Some(_), Some(node)) = (admission, self.node.upgrade())
-            && !self.is_listed(&node).await
-        {
-            self.update(|state, now| state.unlisted(now, admission));
+        let admissions = self.state.borrow().doubtful_admissions(Instant::now());
+        for (admitted, nodes) in admissions {
+            if let Some(node) = self.node.upgrade()
+                && !self.is_listed(&node, &nodes).await
+            {
+                self.update(|state, now| state.unlisted(now, admitted));
+            }
         }
     }
 
     /// Notes that `node` has lost a visible connection.
     pub(super) fn connection_lost(&self, node: &Runtime) {
-        if self.restricting_peers(node).is_empty() {
-            self.update(|state, now| state.unlisted(now, None));
+        let (peers, admissions) = (
+            self.restricting_peers(node),
+            self.state.borrow().admissions(),
+        );
+        for (admitted, nodes) in admissions {
+            if !nodes.iter().any(|node| peers.contains(node)) {
+                self.update(|state, now| state.unlisted(now, admitted));
+            }
         }
     }
 

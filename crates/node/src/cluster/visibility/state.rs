@@ -1,7 +1,7 @@
 //! Decides when a node may become visible. It is a pure state machine: the caller passes in the
 //! time and what has happened, and carries out the returned [`Action`]s.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -19,12 +19,16 @@ const PATIENCE: Duration = Duration::from_secs(300);
 const ARRIVAL: Duration = Duration::from_secs(7);
 /// How long the hidden node stays after the decision, for BEAMs that dial it late.
 const LATE_DIALS: Duration = Duration::from_secs(3);
+/// How long the refusal of a heard peer stands for its first dial, which follows within seconds.
+const RECENT: Duration = Duration::from_secs(10);
 /// How many senders of heartbeats are asked. Heartbeats are easily forged.
 const MOST_HEARD: usize = 8;
 /// How many peers are remembered that have refused the name of the hidden node.
 const MOST_REFUSALS: usize = 256;
 /// With more restricting nodes than this, those that are not connected are forgotten.
 const MOST_RESTRICTING: usize = 4096;
+/// With more permitted nodes than this, all are forgotten, and are asked again.
+const MOST_PERMITTED: usize = 16_384;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Config {
@@ -58,10 +62,10 @@ enum Phase {
 pub(crate) enum PeerAnswer {
     /// The peer is a guest, or is made of `ei` or JInterface. It knows nothing about the cluster.
     NoBeam,
-    /// No node of its cluster restricts guests.
-    Unrestricted,
-    /// The nodes that restrict guests expect this one now.
-    Admitted,
+    /// None of these nodes, the peer and those that it lists, restricts guests.
+    Unrestricted(Vec<NodeName>),
+    /// Some of these nodes restrict guests, and they expect this one now.
+    Admitted(Vec<NodeName>),
     /// Not now, for this reason.
     Wait(String),
     /// Not for a long time, for the reason that the event gives.
@@ -75,8 +79,8 @@ pub(crate) enum PeerAnswer {
 pub(super) enum Next {
     Finish,
     Repeat,
-    /// Wait until then, and report [`PeerAnswer::Unrestricted`].
-    AssumeUnrestrictedAt(Instant),
+    /// Wait until [`Config::free_at`], and then [do without an answer](State::skip_question).
+    GiveUp,
 }
 
 /// An order for the driver.
@@ -109,9 +113,11 @@ pub(super) enum AskAs {
 pub(super) struct State {
     config: Config,
     phase: Phase,
-    /// For short and for long names, whether a BEAM of that form has let this node be visible.
-    /// BEAMs of different forms never connect, so the answer of one says nothing about the other.
-    is_allowed_by_form: [bool; 2],
+    /// The nodes to which this one may be visible, each with the time of the answer that says so.
+    /// An answer covers only one cluster, so the nodes with the same time belong together.
+    permitted: HashMap<NodeName, Instant>,
+    /// The peer whose answer has made this node hide.
+    objector: Option<NodeName>,
     /// When the phase began.
     since: Instant,
     /// The name under which BEAMs can dial the hidden node, or since when they cannot.
@@ -132,7 +138,7 @@ pub(super) struct State {
     refusing: HashSet<NodeName>,
     /// The refusals of heard peers. The first dial of such a peer reports its refusal instead of
     /// repeating it, because each one costs the peer a line in its log.
-    unreported: HashMap<NodeName, DialError>,
+    unreported: HashMap<NodeName, (Instant, DialError)>,
     /// `None` until a BEAM has proven the cookie.
     form: Option<NameForm>,
     /// For short and for long names, whether a member with that form was ever heard or met.
@@ -151,7 +157,7 @@ impl State {
     /// Returns whether this node may connect to the BEAM `peer` without asking it.
     pub(super) fn permits(&self, peer: &NodeName) -> bool {
         match self.phase {
-            Phase::Visible => self.is_allowed_by_form[usize::from(peer.is_long())],
+            Phase::Visible => self.config.is_exempt || self.permitted.contains_key(peer),
             Phase::Hidden(_) => true,
             Phase::Undecided | Phase::Waiting | Phase::Unasked => false,
         }
@@ -174,6 +180,12 @@ impl State {
 
     pub(super) fn wants_to_reappear(&self) -> bool {
         self.config.reappears && self.why_hidden().is_some()
+    }
+
+    /// Returns the peer that a hidden node should ask again. A node of another cluster would let
+    /// it become visible, and this one would then make it hide again.
+    pub(super) fn objector(&self) -> Option<&NodeName> {
+        self.objector.as_ref()
     }
 
     pub(super) fn is_leaving(&self) -> bool {
@@ -205,15 +217,29 @@ impl State {
         !self.is_leaving
             && match self.phase {
                 _ if self.permits(peer) => true,
-                _ if !self.restricting.is_empty() => false,
+                _ if !self.may_skip_question(peer) => false,
                 Phase::Undecided => {
                     // A BEAM that remembers us would have dialled the hidden node by now.
                     let has_had_its_chance = self.registered.is_ok() && is_idle;
                     // A node that seeks nobody would never get an answer.
                     is_free || has_had_its_chance || !self.config.seeks
                 }
-                _ => is_free && is_idle,
+                _ => (is_free || !self.config.seeks) && is_idle,
             }
+    }
+
+    /// Returns whether the BEAM `peer`, which dials this node, is asked before the decision.
+    pub(super) fn asks_caller(&self, now: Instant, peer: &NodeName) -> bool {
+        match self.phase {
+            Phase::Visible => !self.is_leaving && !self.permits(peer),
+            _ => self.config.seeks && self.accepts(now, peer),
+        }
+    }
+
+    /// Returns whether this node may connect to `peer` if that cannot be asked. Once it has met a
+    /// node that restricts guests, it needs an admission for that.
+    fn may_skip_question(&self, peer: &NodeName) -> bool {
+        !self.restricts(peer) && (self.restricting.is_empty() || self.is_admitted())
     }
 
     /// Returns the name that our heartbeats may contain.
@@ -232,14 +258,29 @@ impl State {
         }
     }
 
-    /// Returns when this node was admitted, if it must prove that it is still listed before it
-    /// makes another connection. Another guest gets its place once all peers have dropped it.
-    pub(super) fn doubtful_admission(&self, now: Instant) -> Option<Instant> {
-        (self.is_admitted() && now > self.since + ARRIVAL).then_some(self.since)
+    /// Returns the times of the admissions, one for each cluster, and the nodes there that restrict
+    /// guests. Another guest gets the place once all of these have dropped this node.
+    pub(super) fn admissions(&self) -> BTreeMap<Instant, Vec<NodeName>> {
+        let mut admissions = BTreeMap::<_, Vec<_>>::new();
+        for node in &self.restricting {
+            if let Some(at) = self.permitted.get(node) {
+                admissions.entry(*at).or_default().push(node.clone());
+            }
+        }
+        admissions
+    }
+
+    /// Returns the admissions that are so old that this node must prove that it is still listed
+    /// before it makes another connection.
+    pub(super) fn doubtful_admissions(&self, now: Instant) -> BTreeMap<Instant, Vec<NodeName>> {
+        let mut admissions = self.admissions();
+        admissions.retain(|at, _| now > *at + ARRIVAL);
+        admissions
     }
 
     fn is_admitted(&self) -> bool {
-        self.phase == Phase::Visible && !self.restricting.is_empty()
+        let mut restricting = self.restricting.iter();
+        restricting.any(|node| self.permitted.contains_key(node))
     }
 
     /// Returns when [`State::poll`] has something to do, if nothing happens before.
@@ -269,7 +310,8 @@ impl State {
             } else {
                 Phase::Undecided
             },
-            is_allowed_by_form: [config.is_exempt; 2],
+            permitted: HashMap::new(),
+            objector: None,
             since: now,
             registered: Err(now),
             stop_hidden_node_at: None,
@@ -312,7 +354,7 @@ impl State {
     /// the hidden node, because it may be unable to.
     pub(super) fn heard(&mut self, node: &NodeName) -> bool {
         self.is_form_seen[usize::from(node.is_long())] |= node.is_of_member();
-        let is_wanted = !self.permits(node) && node.is_of_member();
+        let is_wanted = !self.is_decided() && node.is_of_member();
         is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
     }
 
@@ -376,20 +418,53 @@ impl State {
         }
     }
 
-    /// Notes that the dial of `peer` is refused only because it has refused the hidden node.
+    /// Notes that the dial of `peer` is refused, because the question was not answered in time.
     pub(super) fn call_back(&mut self, peer: &NodeName) {
         self.actions.push_back(Action::CallBack(peer.clone()));
     }
 
+    /// Decides about the BEAM `peer`, which has dialled this node, after the attempt to ask it.
+    /// `can_listen` says whether BEAMs can dial a hidden node.
+    pub(super) fn decide_on_caller(
+        &mut self,
+        now: Instant,
+        peer: &NodeName,
+        can_listen: bool,
+    ) -> bool {
+        let is_visible = self.phase == Phase::Visible;
+        if self.accepts(now, peer) {
+            return !is_visible || self.skip_question(now, peer);
+        }
+        self.call_back(peer);
+        // This peer must be asked, and we cannot dial it. So it must dial the hidden node, which
+        // only an undecided node announces. The other peers get some seconds for their dials first.
+        let needs_hidden_node = !self.may_skip_question(peer) && self.asking == 0;
+        if is_visible && needs_hidden_node && can_listen && now > self.since + ARRIVAL {
+            self.enter(now, Phase::Undecided);
+        }
+        false
+    }
+
+    /// Permits `peer`, which cannot be asked, unless the rules forbid that. Returns whether this
+    /// node may connect to it now.
+    pub(super) fn skip_question(&mut self, now: Instant, peer: &NodeName) -> bool {
+        if !self.permits(peer) && self.may_skip_question(peer) {
+            self.permit(now, vec![peer.clone()]);
+        }
+        self.permits(peer)
+    }
+
     /// Keeps the refusal of a heard `peer` for its first dial.
-    pub(super) fn keep_unreported(&mut self, peer: &NodeName, error: DialError) {
+    pub(super) fn keep_unreported(&mut self, now: Instant, peer: &NodeName, error: DialError) {
         if self.unreported.len() < MOST_REFUSALS {
-            self.unreported.insert(peer.clone(), error);
+            self.unreported.insert(peer.clone(), (now, error));
         }
     }
 
-    pub(super) fn take_unreported(&mut self, peer: &NodeName) -> Option<DialError> {
-        self.unreported.remove(peer)
+    /// Returns the refusal of `peer`, unless it is so old that the peer may have restarted.
+    pub(super) fn take_unreported(&mut self, now: Instant, peer: &NodeName) -> Option<DialError> {
+        let (at, error) = self.unreported.remove(peer)?;
+        (now <= at + RECENT).then_some(error)
     }
 
     /// Notes that our cookie or certificate has changed, so that earlier refusals say nothing.
@@ -406,10 +481,13 @@ impl State {
         is_connected: impl Fn(&NodeName) -> bool,
     ) {
         if self.restricting.len() > MOST_RESTRICTING {
-            self.restricting.retain(is_connected);
+            self.restricting.retain(&is_connected);
         }
-        if !self.config.is_exempt {
-            self.restricting.extend(nodes.iter().cloned());
+        for node in nodes.iter().filter(|_| !self.config.is_exempt) {
+            // An earlier answer did not know that, so it must not pass for an admission.
+            if self.restricting.insert(node.clone()) && !is_connected(node) {
+                self.permitted.remove(node);
+            }
         }
     }
 
@@ -421,52 +499,59 @@ impl State {
         peer: &NodeName,
         answer: PeerAnswer,
     ) -> Next {
-        let is_restricted = !self.restricting.is_empty();
-        // After the decision, an answer matters only to a hidden node that wants to become visible.
-        if self.permits(peer) {
-            match answer {
-                _ if !self.wants_to_reappear() => {}
-                PeerAnswer::Admitted => self.allow(now, peer),
-                // A peer may only have lost the nodes that restrict guests.
-                PeerAnswer::Unrestricted if !is_restricted => self.allow(now, peer),
-                PeerAnswer::Hide(reason) => self.enter(now, Phase::Hidden(reason)),
-                _ => {}
-            }
+        let is_hidden = self.why_hidden().is_some();
+        if is_hidden && !self.config.reappears {
             return Next::Finish;
         }
-        let (phase, next) = match answer {
+        let next = match answer {
             PeerAnswer::NoBeam => return Next::Finish,
-            PeerAnswer::Unrestricted | PeerAnswer::Admitted => {
-                self.allow(now, peer);
+            // A peer may only have lost the nodes that restrict guests.
+            PeerAnswer::Unrestricted(_) if is_hidden && !self.restricting.is_empty() => {
+                self.objector.take_if(|objector| objector == peer);
                 return Next::Finish;
             }
-            PeerAnswer::Hide(reason) => (Phase::Hidden(reason), Next::Finish),
+            PeerAnswer::Unrestricted(nodes) => {
+                self.permit(now, nodes);
+                return Next::Finish;
+            }
+            PeerAnswer::Admitted(nodes) => {
+                self.admit(now, nodes);
+                return Next::Finish;
+            }
+            PeerAnswer::Hide(reason) if is_hidden || !self.permits(peer) => {
+                return self.hide(now, peer, reason);
+            }
+            // A peer that is permitted already is asked only for the sake of others.
+            PeerAnswer::Hide(_) => return Next::Finish,
+            _ if self.permits(peer) => return Next::Finish,
             // This peer will never answer. Unless ExESDB was seen, it is enough to wait until our
             // last run is long enough ago.
-            PeerAnswer::Refused if !is_restricted => (
-                Phase::Waiting,
-                Next::AssumeUnrestrictedAt(self.config.free_at),
-            ),
+            PeerAnswer::Refused if self.may_skip_question(peer) => Next::GiveUp,
             _ if now >= begun + PATIENCE => {
-                (Phase::Hidden(Event::Hidden { guest: None }), Next::Finish)
+                return self.hide(now, peer, Event::Hidden { guest: None });
             }
             PeerAnswer::Wait(reason) => {
                 if !std::mem::replace(&mut self.is_explained, true) {
                     self.actions.push_back(Action::Explain(reason.clone()));
                 }
                 self.obstacle = Some(reason);
-                (Phase::Waiting, Next::Repeat)
+                Next::Repeat
             }
-            PeerAnswer::Refused => (Phase::Waiting, Next::Repeat),
+            PeerAnswer::Refused => Next::Repeat,
         };
-        self.enter(now, phase);
+        // One cluster that makes this node wait takes nothing from what another has permitted.
+        if self.phase != Phase::Visible {
+            self.enter(now, Phase::Waiting);
+        }
         next
     }
 
-    /// Notes that no restricting node lists this one, which ends its admission. A check that began
-    /// under an earlier `admission` is out of date, and is ignored.
-    pub(super) fn unlisted(&mut self, now: Instant, admission: Option<Instant>) {
-        if self.is_admitted() && admission.is_none_or(|at| at == self.since) {
+    /// Notes that no restricting node lists this one any more, which ends the admission of the time
+    /// `admitted`. Nothing happens if a later answer has renewed that.
+    pub(super) fn unlisted(&mut self, now: Instant, admitted: Instant) {
+        let before = self.permitted.len();
+        self.permitted.retain(|_, at| *at != admitted);
+        if self.permitted.len() < before && !self.is_admitted() {
             (self.is_explained, self.obstacle) = (false, None);
             self.heard.clear();
             self.enter(now, Phase::Undecided);
@@ -478,12 +563,33 @@ impl State {
         self.is_leaving = true;
     }
 
-    /// Makes this node visible to the BEAMs with the form of `peer`. Nothing else does.
-    fn allow(&mut self, now: Instant, peer: &NodeName) {
+    /// Makes this node visible to `nodes`. Nothing else does.
+    fn permit(&mut self, now: Instant, nodes: Vec<NodeName>) {
         self.enter(now, Phase::Visible);
-        self.is_allowed_by_form[usize::from(peer.is_long())] = true;
-        // An admission counts from now, also if BEAMs of the other form have listed us for long.
-        self.since = now;
+        if self.permitted.len() > MOST_PERMITTED {
+            self.permitted.clear();
+        }
+        for node in nodes {
+            self.permitted.entry(node).or_insert(now);
+        }
+    }
+
+    /// Permits `nodes`, and renews what earlier answers have permitted in their cluster.
+    fn admit(&mut self, now: Instant, nodes: Vec<NodeName>) {
+        let earlier = nodes.iter().filter_map(|node| self.permitted.get(node));
+        let earlier = HashSet::<Instant>::from_iter(earlier.copied());
+        for at in self.permitted.values_mut() {
+            if earlier.contains(at) {
+                *at = now;
+            }
+        }
+        self.permit(now, nodes);
+    }
+
+    fn hide(&mut self, now: Instant, objector: &NodeName, reason: Event) -> Next {
+        self.objector = Some(objector.clone());
+        self.enter(now, Phase::Hidden(reason));
+        Next::Finish
     }
 
     /// Changes the phase, and orders the actions that the change needs.
@@ -496,7 +602,7 @@ impl State {
             _ => {}
         }
         if phase != Phase::Visible {
-            self.is_allowed_by_form = [false; 2];
+            self.permitted.clear();
         }
         (self.phase, self.since) = (phase, now);
         self.stop_hidden_node_at = self.is_decided().then(|| now + LATE_DIALS);

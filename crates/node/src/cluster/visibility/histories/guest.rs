@@ -226,6 +226,7 @@ impl<'a> Guest<'a> {
 
     fn reconnect(&mut self) {
         for peer in 0..self.world.links.len() {
+            self.abandon_dial(peer);
             if !self.world.is_visible_to(peer) {
                 self.lose(peer, DownReason::BecomesVisible);
             }
@@ -358,7 +359,9 @@ impl<'a> Guest<'a> {
         if let Some(at) = self.connected().choose(&mut self.rng).copied() {
             self.ask_for_nodes(at);
             if self.state.wants_to_reappear() {
-                self.ask_once(at, self.instant());
+                let objector = self.state.objector().map(|node| self.number(node));
+                let objector = objector.filter(|objector| self.world.links[*objector].is_some());
+                self.ask_once(objector.unwrap_or(at), self.instant());
             }
         }
     }

@@ -8,6 +8,14 @@ fn name(text: &str) -> NodeName {
     format!("{text}@host").parse().unwrap()
 }
 
+fn unrestricted(peer: &str) -> PeerAnswer {
+    PeerAnswer::Unrestricted(vec![name(peer)])
+}
+
+fn admitted() -> PeerAnswer {
+    PeerAnswer::Admitted(vec![name("p"), name("store")])
+}
+
 fn hidden_by(guest: &str) -> Event {
     let guest = Some(name(guest));
     Event::Hidden { guest }
@@ -42,8 +50,8 @@ enum Input {
 fn inputs() -> impl Strategy<Value = Vec<Input>> {
     let answers = vec![
         PeerAnswer::NoBeam,
-        PeerAnswer::Unrestricted,
-        PeerAnswer::Admitted,
+        PeerAnswer::Unrestricted(vec![name("p"), name("store")]),
+        admitted(),
         PeerAnswer::Wait("busy".to_owned()),
         PeerAnswer::Hide(hidden_by("a")),
         PeerAnswer::Hide(hidden_by("b")),
@@ -78,7 +86,11 @@ fn run(inputs: &[Input], mut check: impl FnMut(&Input, &State, Instant, &[Action
             }
             Input::Restrict => state.restrict(&[name("store")], |_| true),
             Input::Answered(answer) => drop(state.answered(now, begun, &name("p"), answer)),
-            Input::Unlisted => state.unlisted(now, None),
+            Input::Unlisted => {
+                for admitted in state.admissions().into_keys() {
+                    state.unlisted(now, admitted);
+                }
+            }
             Input::Leave => state.leave(),
         }
         let actions: Vec<Action> = std::iter::from_fn(|| state.poll(now)).collect();
@@ -93,7 +105,7 @@ proptest! {
         run(&inputs, |input, state, now, _| {
             match input {
                 Input::Restrict => is_restricted = true,
-                Input::Answered(PeerAnswer::Admitted | PeerAnswer::Unrestricted) => {
+                Input::Answered(PeerAnswer::Admitted(_) | PeerAnswer::Unrestricted(_)) => {
                     is_allowed = true;
                 }
                 Input::Unlisted if is_restricted => is_allowed = false,
@@ -191,12 +203,13 @@ fn a_hidden_node_reports_each_new_reason() {
 fn a_doubt_about_an_earlier_admission_does_not_count() {
     let (mut state, now) = restarted();
     state.restrict(&[name("store")], |_| true);
-    state.answered(now, now, &name("p"), PeerAnswer::Admitted);
-    assert_eq!(state.doubtful_admission(now + ARRIVAL), None);
-    let (later, doubt) = (now + GUARD, state.doubtful_admission(now + GUARD));
+    state.answered(now, now, &name("p"), admitted());
+    assert!(state.doubtful_admissions(now + ARRIVAL).is_empty());
+    let later = now + GUARD;
+    let (doubt, _) = state.doubtful_admissions(later).pop_first().unwrap();
     state.unlisted(later, doubt);
     assert!(!state.is_decided());
-    state.answered(later, later, &name("p"), PeerAnswer::Admitted);
+    state.answered(later, later, &name("p"), admitted());
     state.unlisted(later, doubt);
     assert!(state.is_decided());
 }
@@ -205,7 +218,7 @@ fn a_doubt_about_an_earlier_admission_does_not_count() {
 fn no_name_is_announced_while_only_beams_of_the_other_form_were_seen() {
     let ((mut state, now), own) = (restarted(), name("own"));
     let (short, long) = (name("a"), "b@host.lan".parse::<NodeName>().unwrap());
-    state.answered(now, now, &name("p"), PeerAnswer::Unrestricted);
+    state.answered(now, now, &name("p"), unrestricted("p"));
     for (beams, announced) in [
         (vec![long.clone()], None),
         (vec![], None),
@@ -237,19 +250,18 @@ fn only_the_first_beam_can_change_an_open_name() {
     }
 }
 
-/// A laptop with the cookie and a short name cannot join an ExESDB with long names, so it knows
-/// nothing of it.
+/// A laptop with the cookie knows nothing of an ExESDB that it has not joined.
 #[test]
-fn an_answer_covers_only_the_beams_of_its_own_form() {
+fn an_answer_covers_only_the_nodes_that_its_peer_lists() {
     let (mut state, now) = restarted();
-    let (laptop, store) = (name("toy"), "store@host.lan".parse::<NodeName>().unwrap());
-    state.answered(now, now, &laptop, PeerAnswer::Unrestricted);
+    let (laptop, store) = (name("toy"), name("store"));
+    state.answered(now, now, &laptop, unrestricted("toy"));
     assert!(state.permits(&laptop) && !state.permits(&store) && !state.accepts(now, &store));
     state.restrict(std::slice::from_ref(&store), |_| true);
     let busy = PeerAnswer::Wait("busy".to_owned());
     assert_eq!(state.answered(now, now, &store, busy), Next::Repeat);
-    state.answered(now, now, &laptop, PeerAnswer::Unrestricted);
+    assert!(state.permits(&laptop));
     assert!(!state.permits(&store) && !state.accepts(now + GUARD, &store));
-    state.answered(now, now, &store, PeerAnswer::Admitted);
+    state.answered(now + GUARD, now, &name("p"), admitted());
     assert!(state.permits(&laptop) && state.permits(&store));
 }

@@ -1,10 +1,14 @@
 //! The tasks of [`Visibility`](crate::cluster::Visibility), step by step. The methods have the
 //! names of those that they stand in for.
 
+use std::collections::BTreeMap;
+
 use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
 use tokio::time::Instant;
 
 use super::Guest;
+use crate::NodeName;
 use crate::cluster::visibility::histories::history::Millis;
 use crate::cluster::visibility::state::{AskAs, Next, PeerAnswer};
 use crate::cluster::visibility::{ANSWER, ATTEMPTS, is_refusal, kind_of};
@@ -100,7 +104,7 @@ impl Guest<'_> {
         self.confirm_admission();
         let name = &self.peer(peer).name;
         if !self.state.permits(name)
-            && let Some(error) = self.state.take_unreported(name)
+            && let Some(error) = self.state.take_unreported(self.instant(), name)
         {
             return self.fail(peer, kind_of(&error));
         }
@@ -109,16 +113,31 @@ impl Guest<'_> {
 
     pub(super) fn accept(&mut self, peer: usize) {
         self.confirm_admission();
-        if self.state.accepts(self.instant(), &self.peer(peer).name) {
+        let (now, name) = (self.instant(), &self.peer(peer).name);
+        if self.state.asks_caller(now, name) || self.state.accepts(now, name) {
             self.begin(peer, Purpose::Accept);
         }
     }
 
     fn dial_and_ask(&mut self, task: Task) {
         let peer = self.peer(task.peer);
+        if !self.state.permits(&peer.name) {
+            self.ask_member_about(task.peer);
+        }
         match self.state.permits(&peer.name) {
             true => self.finish(task, Ok(())),
             false => self.wait(task, peer.latency, Step::Connect),
+        }
+    }
+
+    fn ask_member_about(&mut self, peer: usize) {
+        let mut members = self.connected();
+        members.retain(|at| self.world.is_visible_to(*at));
+        members.retain(|at| self.state.permits(&self.peer(*at).name));
+        if let Some(member) = members.choose(&mut self.rng).copied()
+            && self.world.listed_by(member).contains(&peer)
+        {
+            self.ask_once(member, self.instant());
         }
     }
 
@@ -227,14 +246,17 @@ impl Guest<'_> {
             (Purpose::Accept, Err(error)) if is_refusal(&error) => self.state.call_back(name),
             (Purpose::Accept, _) => {
                 let is_waiting = self.world.links[at].is_none() && self.world.has_cookie(at);
-                let is_accepted = self.state.accepts(self.instant(), name);
+                let can_listen = !self.world.history.has_fixed_port;
+                let is_accepted = self
+                    .state
+                    .decide_on_caller(self.instant(), name, can_listen);
                 if is_accepted && is_waiting && task.was_hidden == self.is_hidden() {
                     self.check_arrival(at);
                     self.connect(at, Direction::Inbound);
                 }
             }
             (Purpose::Discovered, Err(error)) if kind == Some(RefusalKind::Cookie) => {
-                self.state.keep_unreported(name, error);
+                self.state.keep_unreported(self.instant(), name, error);
             }
             (Purpose::Discovered | Purpose::Caller, _) => {}
         }
@@ -258,18 +280,19 @@ impl Guest<'_> {
             return Next::Repeat;
         }
         let mut gateways = self.world.listed_by(at);
+        let nodes = self.world.names(&gateways);
         gateways.retain(|node| self.peer(*node).has_defect);
         self.restrict(&gateways);
         let cluster = &self.world.clusters[peer.cluster];
         let answer = match cluster.objection.clone() {
-            _ if gateways.is_empty() => PeerAnswer::Unrestricted,
-            _ if self.is_listed() => PeerAnswer::Admitted,
+            _ if gateways.is_empty() => PeerAnswer::Unrestricted(nodes),
+            _ if self.is_listed(&self.world.names(&gateways)) => PeerAnswer::Admitted(nodes),
             Some(objection) => PeerAnswer::Hide(objection),
             None if now < cluster.quiet_at => PeerAnswer::Wait(String::new()),
             None => {
                 self.world.reserve(peer.cluster);
                 self.world.clusters[peer.cluster].admitted_at = Some(now);
-                PeerAnswer::Admitted
+                PeerAnswer::Admitted(nodes)
             }
         };
         self.note(format_args!("{} answers {answer:?}", peer.name));
@@ -279,24 +302,30 @@ impl Guest<'_> {
 
     pub(super) fn restrict(&mut self, peers: &[usize]) {
         self.witness.met_exesdb(peers);
-        self.state.restrict(&self.world.names(peers), |_| true);
+        let connected = self.world.names(&self.connected());
+        self.state
+            .restrict(&self.world.names(peers), |node| connected.contains(node));
     }
 
-    fn is_listed(&self) -> bool {
-        let restricts = |at: usize| self.state.restricts(&self.peer(at).name);
-        (0..self.world.links.len()).any(|at| self.world.is_visible_to(at) && restricts(at))
+    fn is_listed(&self, nodes: &[NodeName]) -> bool {
+        nodes
+            .iter()
+            .any(|node| self.world.is_visible_to(self.number(node)))
     }
 
     fn confirm_admission(&mut self) {
-        let admission = self.state.doubtful_admission(self.instant());
-        if admission.is_some() && !self.is_listed() {
-            self.state.unlisted(self.instant(), admission);
-        }
+        self.end_unless_listed(self.state.doubtful_admissions(self.instant()));
     }
 
     pub(super) fn connection_lost(&mut self) {
-        if !self.is_listed() {
-            self.state.unlisted(self.instant(), None);
+        self.end_unless_listed(self.state.admissions());
+    }
+
+    fn end_unless_listed(&mut self, admissions: BTreeMap<Instant, Vec<NodeName>>) {
+        for (admitted, nodes) in admissions {
+            if !self.is_listed(&nodes) {
+                self.state.unlisted(self.instant(), admitted);
+            }
         }
     }
 }
