@@ -39,6 +39,7 @@ use crate::otp::erpc::{self, Request, RpcError};
 use crate::runtime::{
     DialError, HandshakeFailure, PeerAddress, PeerEvent, PeerInfo, Runtime, WeakRuntime,
 };
+use crate::throttle::log_throttled;
 use crate::timer::until;
 use crate::{NodeName, log};
 
@@ -276,7 +277,11 @@ impl Visibility {
             // A lost connection is not an answer, so connect and ask again.
             connections += 1;
             if connections >= ATTEMPTS {
-                // The application closes the connections of nodes that it does not know.
+                // The application closes the connections of nodes that it does not know. If it
+                // does so for our own name, too, then it closes all hidden ones.
+                if name == AskAs::OwnName && self.skip_closing_peer(peer).await {
+                    return Ok(());
+                }
                 return Err(DialError::Handshake(HandshakeFailure {
                     address: connected_at.unwrap_or(([0, 0, 0, 0], 0).into()),
                     peer: Some(peer.clone()),
@@ -298,6 +303,19 @@ impl Visibility {
             return None;
         }
         self.ask(&node, member).await.ok()
+    }
+
+    /// Does what [`Visibility::skip_question`] does for a `peer` that closes hidden connections.
+    async fn skip_closing_peer(&self, peer: &NodeName) -> bool {
+        log_throttled!(
+            info,
+            "{peer} closes hidden connections, so it cannot be asked about ExESDB"
+        );
+        let Some(node) = self.node.upgrade() else {
+            return false;
+        };
+        self.settle_name(&node, peer).await;
+        self.skip_question(peer).await
     }
 
     /// Does without the answer of `peer` once our last run is long enough ago, if the rules allow
@@ -331,10 +349,11 @@ impl Visibility {
         let hidden = self.hidden_node.borrow().clone();
         if let Some(hidden) = hidden {
             let _asking = Asking::begin(self);
-            // An error needs no handling, because the peer dials again at our next heartbeat.
-            let _ = self
-                .unless_permitted(peer, self.ask(hidden.runtime(), peer))
-                .await;
+            let asked = self.unless_permitted(peer, self.ask(hidden.runtime(), peer));
+            // After a lost connection, the peer dials again at our next heartbeat.
+            if asked.await.is_err() && self.update(|state, _| state.hung_up(peer)) {
+                self.skip_closing_peer(peer).await;
+            }
         }
     }
 
@@ -398,10 +417,15 @@ impl Visibility {
         if !is_beam(over, peer).await? {
             return Ok(PeerAnswer::NoBeam);
         }
-        self.update(|state, _| state.asks(node.name(), peer));
-        // A node that is about to change its name must not be admitted under the old one.
-        self.wait_for(|state| state.renames_like().is_none()).await;
+        self.settle_name(node, peer).await;
         self.admission.ask(self, node, over, peer).await
+    }
+
+    /// Lets `beam` decide the form of our name if it is the first, and waits until the name stays.
+    /// A node that is about to change its name must not become visible under the old one.
+    async fn settle_name(&self, node: &Runtime, beam: &NodeName) {
+        self.update(|state, _| state.asks(node.name(), beam));
+        self.wait_for(|state| state.renames_like().is_none()).await;
     }
 
     /// Notes the connected `beams`, which have proven the cookie.

@@ -25,6 +25,8 @@ const RECENT: Duration = Duration::from_secs(10);
 const MOST_HEARD: usize = 8;
 /// How many peers are remembered that have refused the name of the hidden node.
 const MOST_REFUSALS: usize = 256;
+/// A peer that hangs up so often in a row does it on purpose, and has not merely crashed.
+const MOST_HANG_UPS: usize = 3;
 /// With more restricting nodes than this, those that are not connected are forgotten.
 const MOST_RESTRICTING: usize = 4096;
 /// With more permitted nodes than this, all are forgotten, and are asked again.
@@ -136,6 +138,8 @@ pub(super) struct State {
     heard: HashSet<NodeName>,
     /// The peers that have refused the hidden node.
     refusing: HashSet<NodeName>,
+    /// How often in a row each peer has dialled the hidden node, and hung up without an answer.
+    hang_ups: HashMap<NodeName, usize>,
     /// The refusals of heard peers. The first dial of such a peer reports its refusal instead of
     /// repeating it, because each one costs the peer a line in its log.
     unreported: HashMap<NodeName, (Instant, DialError)>,
@@ -323,6 +327,7 @@ impl State {
             restricting: HashSet::new(),
             heard: HashSet::new(),
             refusing: HashSet::new(),
+            hang_ups: HashMap::new(),
             unreported: HashMap::new(),
             form: None,
             is_form_seen: [false; 2],
@@ -418,6 +423,17 @@ impl State {
         }
     }
 
+    /// Notes that `peer` has dialled the hidden node, and has closed the connection without an
+    /// answer. Returns whether it cannot be asked.
+    pub(super) fn hung_up(&mut self, peer: &NodeName) -> bool {
+        if self.hang_ups.len() > MOST_REFUSALS {
+            self.hang_ups.clear();
+        }
+        let count = self.hang_ups.entry(peer.clone()).or_default();
+        *count += 1;
+        *count >= MOST_HANG_UPS
+    }
+
     /// Notes that the dial of `peer` is refused, because the question was not answered in time.
     pub(super) fn call_back(&mut self, peer: &NodeName) {
         self.actions.push_back(Action::CallBack(peer.clone()));
@@ -499,6 +515,7 @@ impl State {
         peer: &NodeName,
         answer: PeerAnswer,
     ) -> Next {
+        self.hang_ups.remove(peer);
         let is_hidden = self.why_hidden().is_some();
         if is_hidden && !self.config.reappears {
             return Next::Finish;

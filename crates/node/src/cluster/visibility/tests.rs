@@ -238,6 +238,19 @@ async fn a_peer_that_closes_each_connection_of_the_hidden_node_is_asked_under_ou
 }
 
 #[tokio::test]
+async fn a_peer_that_closes_all_hidden_connections_is_skipped_unless_it_runs_exesdb() {
+    for runs_exesdb in [false, true] {
+        let ground = Ground::new(COOKIE, 1).await;
+        ground.answers.ends.store(usize::MAX, Ordering::SeqCst);
+        let known = Vec::from_iter(runs_exesdb.then(|| ground.beam.name().clone()));
+        ground.visibility.restrict(&ground.own, &known);
+        let permitted = ground.visibility.permit(ground.beam.name(), ground.at);
+        let permitted = timeout(5 * LIMIT, permitted).await.unwrap();
+        assert_eq!(permitted.is_ok(), !runs_exesdb, "{permitted:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_beam_that_has_refused_the_cookie_is_still_asked_when_it_dials() {
     let ground = Ground::new("other", 1).await;
     ground.expect_cookie_refused().await;

@@ -33,7 +33,7 @@ enum Step {
     Connect,
     Ask,
     /// The wait for a peer that cannot be asked is over.
-    Assume,
+    Skip,
     /// The guest's own connection comes up, or fails.
     Handshake,
 }
@@ -188,18 +188,34 @@ impl Guest<'_> {
             Step::Ask if peer.closes_hidden || !is_running => {
                 task.closings += 1;
                 match task.purpose {
+                    Purpose::Caller if self.state.hung_up(&peer.name) => {
+                        self.skip_closing_peer(task)
+                    }
                     Purpose::Caller => self.finish(task, Ok(())),
                     _ if task.closings < ATTEMPTS => {
                         self.wait(task, pause + peer.latency, Step::Connect);
                     }
+                    _ if task.name == AskAs::OwnName => self.skip_closing_peer(task),
                     _ => self.finish(task, Err(handshake_error(HandshakeError::NotAllowed))),
                 }
             }
-            Step::Ask | Step::Assume => match self.ask_once(task.peer, task.connected.1) {
+            Step::Skip => match self.state.skip_question(self.instant(), &peer.name) {
+                false if task.purpose == Purpose::Dial => {
+                    self.finish(task, Err(handshake_error(HandshakeError::NotAllowed)));
+                }
+                _ => self.finish(task, Ok(())),
+            },
+            Step::Ask => match self.ask_once(task.peer, task.connected.1) {
                 Next::Repeat => self.wait(task, pause, Step::Ask),
                 _ => self.finish(task, Ok(())),
             },
         }
+    }
+
+    fn skip_closing_peer(&mut self, task: Task) {
+        self.state.asks(&self.own, &self.peer(task.peer).name);
+        let wait = (self.started + 10_000).saturating_sub(self.world.now);
+        self.wait(task, wait, Step::Skip);
     }
 
     fn reach(&self, at: usize) -> Result<(), DialError> {
