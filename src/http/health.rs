@@ -108,7 +108,12 @@ impl Health {
             registered,
             listed: listing == Listing::Listed,
             reasons,
-            warnings: Vec::from_iter(listing.warning()),
+            warnings: Vec::from_iter(
+                listing
+                    .warning()
+                    .into_iter()
+                    .chain(observer.refusing_members()),
+            ),
         }
     }
 

@@ -122,6 +122,9 @@ pub(crate) struct Driver {
     /// When to check that discovery has found somebody.
     silence_ends: Option<Instant>,
     unresolved: Unresolved,
+    /// How many more rounds this node may fail to reach a member that it hears, before it warns.
+    /// Zero once it has warned or joined.
+    rounds_to_warning: u8,
 }
 
 impl Driver {
@@ -165,6 +168,7 @@ impl Driver {
             is_defect_logged: false,
             silence_ends: None,
             unresolved: Unresolved::default(),
+            rounds_to_warning: reporting::ROUNDS_KEPT_OUT,
         }
     }
 
@@ -224,6 +228,8 @@ impl Driver {
                 _ = mesh.tick() => {
                     self.ask_random_member();
                     self.ask_while_hidden();
+                    self.shared.set_refusing(self.membership.refusing(self.now()));
+                    self.warn_if_kept_out();
                 }
                 Some(event) = async { self.hidden_events.as_mut()?.recv().await } => {
                     self.hidden_node_event(event);

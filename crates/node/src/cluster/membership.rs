@@ -10,7 +10,7 @@ use rand::rngs::SmallRng;
 use super::candidates::{Admission, Candidates, Trustworthiness};
 use super::config::MembershipConfig;
 use super::event::{Action, Direction, DownReason, Event, Refusal, RefusalKind};
-use super::outage::Outage;
+use super::outage::{Outage, Refusing};
 use super::pace::Pace;
 use super::queue::{Attempts, Queue};
 use super::record::{Attempt, Link, Next, Record};
@@ -420,6 +420,15 @@ impl Membership {
     /// will never be dialled again.
     pub(crate) fn outage(&self, now: Duration, node: &NodeName) -> Option<Outage> {
         self.records.get(node)?.outage(now, &self.config)
+    }
+
+    /// Returns the members that have refused this node, sorted by name.
+    pub(crate) fn refusing(&self, now: Duration) -> impl Iterator<Item = Refusing> {
+        self.records.iter().filter_map(move |(node, record)| {
+            let (kind, wait) = record.refusing(now)?;
+            let node = node.clone();
+            Some(Refusing { node, kind, wait })
+        })
     }
 
     /// Returns for how long `node` must not be dialled, even if somebody wants to reach it now.

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{DownReason, Refusal};
+use super::{DownReason, Refusal, RefusalKind};
+use crate::NodeName;
 
 /// Why a connection was lost, and how long this node waits before it dials the peer again.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,5 +33,23 @@ impl fmt::Display for Outage {
         }?;
         let seconds = self.wait.as_secs_f64().ceil();
         write!(f, "; the next attempt is in {seconds} s at the earliest")
+    }
+}
+
+/// A member that has refused this node, which waits before it tries again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Refusing {
+    pub(super) node: NodeName,
+    pub(super) kind: RefusalKind,
+    pub(super) wait: Duration,
+}
+
+impl fmt::Display for Refusing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (node, kind, seconds) = (&self.node, self.kind, self.wait.as_secs() + 1);
+        write!(
+            f,
+            "refused by {node} ({kind}), and tries again in about {seconds} s"
+        )
     }
 }

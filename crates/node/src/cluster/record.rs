@@ -302,6 +302,15 @@ impl Record {
         })
     }
 
+    /// Returns how a member has refused us, and how long it is until the next attempt. A stranger
+    /// does not count, because it may belong to another cluster.
+    pub(super) fn refusing(&self, now: Duration) -> Option<(RefusalKind, Duration)> {
+        let kind = self.refusal.as_ref()?.1.kind;
+        let is_wanted = self.is_wanted_always() || self.state.signs().is_some();
+        let is_refusing = self.quiet && kind.wants_quiet() && self.is_trusted() && is_wanted;
+        is_refusing.then(|| (kind, self.not_before.saturating_sub(now)))
+    }
+
     /// Returns the node's place among the candidates, if it needs one.
     pub(super) fn wanted_rank(&self) -> Option<Rank> {
         if self.is_connected() || self.attempt.is_some() || self.is_wanted_always() {

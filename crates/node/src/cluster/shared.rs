@@ -15,6 +15,7 @@ use tokio::sync::{oneshot, watch};
 pub use events::Events;
 pub use members::{MemberEvent, MemberEvents};
 
+use super::outage::Refusing;
 use super::{Event, Outage, Overview, RefusalKind, Request};
 use crate::NodeName;
 use crate::discovery::{StrategyView, Traffic};
@@ -23,6 +24,9 @@ use crate::runtime::PeerAddress;
 
 /// Events that a slow user may fall behind.
 const KEPT: usize = 1024;
+
+/// How many refusing members a health check names.
+const MOST_REFUSING: usize = 3;
 
 /// The members and the stream of events.
 #[derive(Debug)]
@@ -33,6 +37,8 @@ pub(crate) struct Shared {
     traffic: Arc<Traffic>,
     /// Connections that were not made, by the kind of refusal.
     refused: Mutex<HashMap<RefusalKind, u64>>,
+    /// The first few members that refuse this node.
+    refusing: Mutex<Vec<Refusing>>,
     driver: UnboundedSender<Request>,
 }
 
@@ -68,6 +74,7 @@ impl Shared {
             count: watch::Sender::new(0),
             traffic: Arc::default(),
             refused: Default::default(),
+            refusing: Mutex::default(),
             driver,
         };
         (Arc::new(shared), requests)
@@ -124,6 +131,15 @@ impl Shared {
     pub(crate) fn refused(&self, kind: RefusalKind) -> u64 {
         let refused = self.refused.lock().unpoisoned();
         refused.get(&kind).copied().unwrap_or(0)
+    }
+
+    pub(super) fn set_refusing(&self, refusing: impl Iterator<Item = Refusing>) {
+        *self.refusing.lock().unpoisoned() = refusing.take(MOST_REFUSING).collect();
+    }
+
+    pub(crate) fn refusing(&self) -> Vec<String> {
+        let refusing = self.refusing.lock().unpoisoned();
+        refusing.iter().map(Refusing::to_string).collect()
     }
 
     /// The visible nodes that are up, in the order of their names.

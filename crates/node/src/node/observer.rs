@@ -59,6 +59,12 @@ impl Observer {
         self.handle.visibility.why_waiting()
     }
 
+    /// Describes the first few members that have refused the node, and when it tries them again.
+    #[doc(hidden)]
+    pub fn refusing_members(&self) -> Vec<String> {
+        self.handle.shared.refusing()
+    }
+
     /// Returns the port on which the EPMDs of its peers listen, if they have any.
     #[doc(hidden)]
     pub fn epmd_port(&self) -> u16 {

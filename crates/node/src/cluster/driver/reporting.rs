@@ -4,17 +4,21 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use super::Driver;
-use crate::cluster::Event;
 use crate::cluster::notice::Notice;
+use crate::cluster::{Event, NodeView, RefusalKind};
 use crate::gossip::{Gossip, VerdictKind};
-use crate::log;
 use crate::resolve::own_address;
 use crate::term::{escape_if, is_hidden};
 use crate::throttle::Throttle;
+use crate::{NodeName, log};
 
 /// How long discovery may find nobody before that is reported. libcluster's nodes send a heartbeat
 /// at least every 5 s, and lists are read as often.
 pub(super) const SILENCE: Duration = Duration::from_secs(10);
+
+/// For how many rounds of 3 s a member may be heard but not reached before that is reported. With a
+/// fixed port, members can dial this node only after 10 s.
+pub(super) const ROUNDS_KEPT_OUT: u8 = 5;
 
 /// A node that comes and goes without a pause must not fill the disk. A thousand nodes may come at
 /// once.
@@ -67,6 +71,51 @@ impl Driver {
             self.wording.command_flags
         );
     }
+
+    /// Warns once if this node has never joined, although it hears a member.
+    pub(super) fn warn_if_kept_out(&mut self) {
+        if !self.shared.members().is_empty() {
+            self.rounds_to_warning = 0;
+        }
+        if self.rounds_to_warning == 0 || self.gossip.is_none() || self.visibility.is_asking() {
+            return;
+        }
+        let (own, nodes) = (self.runtime.name(), self.membership.snapshot(self.now()));
+        if let Some(advice) = nodes.iter().find_map(|node| way_in(own, node)) {
+            self.rounds_to_warning -= 1;
+            if self.rounds_to_warning == 0 {
+                log!(warn, "{}", escape_if(&advice, is_hidden));
+            }
+        }
+    }
+}
+
+/// Returns what lets the member `view` dial this node, if that was heard and cannot be reached.
+fn way_in(own: &NodeName, view: &NodeView) -> Option<String> {
+    let (node, (_, from), kind) = (&view.node, view.heard?, view.refusal.as_ref()?.1.kind);
+    if !node.is_of_member() || !kind.nobody_there() {
+        return None;
+    }
+    let host = match (node.is_long(), own_address(from.ip())) {
+        (true, Some(address)) => address.to_string(),
+        (true, None) => "HOST.DOMAIN".to_owned(),
+        (false, _) => "HOST".to_owned(),
+    };
+    let rename = format!("set --name or BEAMLINK_NAME to {}@{host}", own.name());
+    let advice = match (node.is_long(), own.is_long()) {
+        (true, false) => format!("it has a long name, so it cannot dial a short one: {rename}"),
+        (false, true) => format!("it has a short name, so it cannot dial a long one: {rename}"),
+        // The remedy for that is on our side, in the resolver.
+        _ if kind == RefusalKind::Unresolvable => return None,
+        _ => format!(
+            "it has not dialled this node: let it through a firewall to EPMD and to a port that \
+             you choose with --dist-port, or, if it cannot resolve {}, {rename}",
+            own.host()
+        ),
+    };
+    Some(format!(
+        "{own} hears {node}, but cannot reach it ({kind}), and {advice}"
+    ))
 }
 
 /// Writes `notice` to the log, unless very much happens.

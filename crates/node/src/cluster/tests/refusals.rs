@@ -24,6 +24,24 @@ fn a_wrong_cookie_costs_the_peer_few_lines() {
 }
 
 #[test]
+fn a_member_that_refuses_is_named_until_it_connects_and_a_stranger_is_not() {
+    let mut bench = Bench::new();
+    bench.name(&node("member"));
+    for at in 1..600 {
+        bench.hear(&node("stranger"), "10.0.0.1");
+        bench.run(Duration::from_secs(at), refusing_cookie);
+        let refusing = Vec::from_iter(bench.membership.refusing(bench.now));
+        assert!(
+            matches!(&refusing[..], [only] if only.node == node("member")),
+            "{refusing:?}"
+        );
+        assert!(refusing[0].wait <= seconds(45.0), "{refusing:?}");
+    }
+    bench.accept(&node("member"));
+    assert_eq!(bench.membership.refusing(bench.now).count(), 0);
+}
+
+#[test]
 fn one_heartbeat_of_a_node_with_another_cookie_costs_it_one_line() {
     let mut bench = Bench::new();
     bench.hear(&node("a"), "10.6.6.6");

@@ -564,6 +564,10 @@ impl Visibility {
         self.state.borrow().announced(own).cloned()
     }
 
+    pub(super) fn is_asking(&self) -> bool {
+        self.state.borrow().is_asking()
+    }
+
     pub(super) fn is_hiding(&self) -> bool {
         self.state.borrow().why_hidden().is_some()
     }

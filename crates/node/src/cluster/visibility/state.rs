@@ -171,6 +171,10 @@ impl State {
         self.phase != Phase::Undecided
     }
 
+    pub(super) fn is_asking(&self) -> bool {
+        self.asking > 0
+    }
+
     pub(super) fn why_hidden(&self) -> Option<&Event> {
         match &self.phase {
             Phase::Hidden(reason) => Some(reason),
