@@ -80,11 +80,9 @@ async fn find_host(variables: NodeSettings, builder: NodeBuilder) -> Option<Stri
         tls: builder.tls,
         ..variables
     };
-    match own_name::by_lists(&builder.strategies, &settings).await {
-        Some(host) => Some(host),
-        // A program waits for a heartbeat, because its servers cannot move to another node later.
-        None => own_name::by_heartbeats(&settings).await,
-    }
+    // A program waits for a heartbeat, because its servers cannot move to another node later.
+    let by_heartbeats = own_name::by_heartbeats(&settings);
+    own_name::by_lists(&builder.strategies, &settings, by_heartbeats).await
 }
 
 /// Returns the settings, and why they have no cookie.

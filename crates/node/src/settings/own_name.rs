@@ -4,6 +4,7 @@
 //! name of this host in the form that it asks for.
 
 use std::collections::HashSet;
+use std::future::ready;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -35,7 +36,7 @@ const LIMIT: Duration = Duration::from_secs(2);
 pub async fn builder(settings: &NodeSettings) -> NodeBuilder {
     let mut builder = settings.builder();
     builder.is_name_open = settings.own_hosts.is_some();
-    match by_lists(&settings.strategies(), settings).await {
+    match by_lists(&settings.strategies(), settings, ready(None)).await {
         Some(host) => builder.name(&format!("{}@{host}", settings.name.name())),
         None => builder,
     }
@@ -56,8 +57,13 @@ pub async fn corrected(node: &Node, settings: &NodeSettings) -> String {
 }
 
 /// Returns our host in the form of the nodes that the strategies list: short, long, or an address
-/// of their family. Returns `None` if the host was given, or if they say nothing about the form.
-pub(super) async fn by_lists(strategies: &[Wanted], settings: &NodeSettings) -> Option<String> {
+/// of their family. If no listed node proves that form, `otherwise` may know it. Returns `None` if
+/// the host was given, or if nothing is known about the form.
+pub(super) async fn by_lists(
+    strategies: &[Wanted],
+    settings: &NodeSettings,
+    otherwise: impl Future<Output = Option<String>>,
+) -> Option<String> {
     let own = settings.own_hosts.as_ref()?;
     let access = Access {
         epmd_port: settings.epmd_port,
@@ -67,15 +73,24 @@ pub(super) async fn by_lists(strategies: &[Wanted], settings: &NodeSettings) -> 
     let listed = first_lists(strategies, &settings.name, access);
     let (listed, by_dns) = tokio::join!(listed, address_by_dns(&settings.discover));
     let has_our_form = |node: &NodeName| node.is_long() == settings.name.is_long();
-    match listed.first() {
-        None => Some(by_dns?.to_string()),
+    let host = match listed.first() {
+        None => by_dns.map(|address| address.to_string()),
         // The form stays, so no node has to prove anything.
         Some(node) if listed.iter().all(has_our_form) => host_like(own, node).await,
         Some(_) => {
             let visit = async |node| timeout(LIMIT, proven(node, settings)).await.ok()?;
-            let beams = join_all(listed.into_iter().take(MOST_VISITS).map(visit)).await;
+            let beams = join_all(listed.iter().take(MOST_VISITS).cloned().map(visit)).await;
             host_for(&Vec::from_iter(beams.into_iter().flatten()), settings).await
         }
+    };
+    if host.is_some() {
+        return host;
+    }
+    match otherwise.await {
+        // The nodes may be slow, or may accept our cookie only under our own name. A name of their
+        // form is still the better guess.
+        None if !listed.iter().any(has_our_form) => host_like(own, listed.first()?).await,
+        host => host,
     }
 }
 
