@@ -1,8 +1,13 @@
 //! The signals on which a command that keeps running leaves.
 
 use std::io::{self, IsTerminal as _};
+use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::timeout;
+
+/// How often the terminal is checked. Its own SIGHUP follows its closing within this time.
+const TERMINAL_CHECK: Duration = Duration::from_secs(2);
 
 pub(super) struct Signals {
     terminate: Signal,
@@ -51,6 +56,17 @@ impl Hangup {
 
     /// Returns when it came; never again once there can be no more.
     pub(super) async fn next(&mut self) {
+        let mut was_closed = false;
+        while self.had_terminal {
+            // A job that was disowned outlives its terminal, and gets no signal for that. A later
+            // signal then asks for a reload.
+            match timeout(TERMINAL_CHECK, self.signal.recv()).await {
+                Ok(Some(())) => return,
+                Ok(None) => break,
+                Err(_) if was_closed => self.had_terminal = false,
+                Err(_) => was_closed = self.has_lost_terminal(),
+            }
+        }
         if self.signal.recv().await.is_none() {
             std::future::pending::<()>().await;
         }
