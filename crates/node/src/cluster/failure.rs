@@ -19,9 +19,7 @@ impl From<&HandshakeFailure> for Refusal {
 impl From<&HandshakeError> for RefusalKind {
     fn from(error: &HandshakeError) -> RefusalKind {
         match error {
-            HandshakeError::CookieDiffers
-            | HandshakeError::CookieRefused
-            | HandshakeError::OwnChallenge => RefusalKind::Cookie,
+            HandshakeError::CookieDiffers | HandshakeError::CookieRefused => RefusalKind::Cookie,
             HandshakeError::FlagsMissing(_) => RefusalKind::Flags,
             HandshakeError::Nok | HandshakeError::Alive => RefusalKind::AlreadyConnected,
             HandshakeError::NotAllowed | HandshakeError::Nameless => RefusalKind::NotAllowed,
@@ -31,7 +29,7 @@ impl From<&HandshakeError> for RefusalKind {
             HandshakeError::Tls | HandshakeError::NoTls(_) => RefusalKind::Tls,
             HandshakeError::Closed(_) => RefusalKind::Closed,
             HandshakeError::Silent { .. } => RefusalKind::Silent,
-            // A wrong name, an unknown status, or bytes that are no handshake.
+            // A wrong name, an unknown status, our own challenge, or bytes that are no handshake.
             _ => RefusalKind::Garbage,
         }
     }

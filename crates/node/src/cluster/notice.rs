@@ -11,7 +11,6 @@ use serde::Serialize;
 
 use super::{Event, Refusal, RefusalKind};
 use crate::NodeName;
-use crate::dist::HandshakeError;
 use crate::gossip::VerdictKind;
 
 /// A line of the log, with the fields of its JSON object.
@@ -244,12 +243,9 @@ impl Wording {
     }
 
     fn refused(&self, node: &NodeName, refusal: &Refusal) -> Notice {
-        // A peer that sends our own challenge back says nothing about our cookie.
-        let is_attack = refusal.detail == HandshakeError::OwnChallenge.to_string();
         let (peer, flags) = (quoted(node.as_str()), &self.command_flags);
         let doctor = format!("`beamlink doctor {peer}{flags}`");
         let message = match refusal.kind {
-            RefusalKind::Cookie if is_attack => refusal.detail.clone(),
             RefusalKind::Cookie => format!(
                 "cookie mismatch: it does not accept the cookie from {}; {doctor} tries others",
                 self.cookie_origin

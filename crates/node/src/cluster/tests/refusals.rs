@@ -219,3 +219,19 @@ fn a_refusal_names_its_kind_once() {
     refusal.detail = crate::dist::HandshakeError::CookieRefused.to_string();
     assert_eq!(refusal.to_string().matches("cookie mismatch").count(), 1);
 }
+
+#[test]
+fn a_peer_that_sends_our_own_challenge_back_is_no_reason_to_doubt_our_cookie() {
+    let failure = crate::runtime::HandshakeFailure {
+        address: "10.0.0.1:4370".parse().unwrap(),
+        peer: Some(node("a")),
+        error: crate::dist::HandshakeError::OwnChallenge,
+    };
+    let (node, refusal) = (node("a"), Refusal::from(&failure));
+    let notice = notice::Wording::default().notice(Event::Refused { node, refusal });
+    let line = notice.to_string();
+    assert!(
+        line.contains("our own challenges") && !line.contains("mismatch"),
+        "{line}"
+    );
+}
