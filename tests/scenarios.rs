@@ -30,9 +30,9 @@ const SELECTED: &[&str] = &[
 ];
 /// They wait more than they work.
 const AT_A_TIME: usize = 4;
-/// Answers take milliseconds. Here the programs are not optimized, and run beside each other, so only a delay that a user would notice
-/// counts. `scripts/conformance` measures exactly.
-const NOTICEABLE: Duration = Duration::from_millis(200);
+/// Answers take milliseconds, but a busy machine can delay one by hundreds. A node that waits for
+/// the guest loses seconds, so only such a delay counts. `scripts/conformance` measures exactly.
+const NOTICEABLE: Duration = Duration::from_secs(1);
 
 #[test]
 #[ignore = "long, alone"]

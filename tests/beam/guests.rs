@@ -115,6 +115,26 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
     });
 }
 
+/// The answer of the other node used to count for all nodes with that form of name.
+#[test]
+#[ignore = "system"]
+fn a_second_guest_hides_although_an_unrelated_peer_answers_first() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let (mut nodes, before) = stores(&ground);
+        let mut unrelated = BeamNode::start(ground.beam("unrelated", 0)).unwrap();
+        let _first = guest(&ground, 0);
+        expect(&mut nodes, 1, 0);
+        nodes[0].freeze();
+        let peers = ["--peer", nodes[0].name(), "--peer", unrelated.name()];
+        let options = ground.beamlink(0).args(&peers);
+        let _second = ready(options.args(&["--no-gossip", "--name", &name(1)]));
+        lists(&mut unrelated, &name(1), LONG_LIMIT);
+        nodes[0].thaw();
+        expect(&mut nodes, 1, 1);
+        expect_no_reset(&mut nodes, &before);
+    });
+}
+
 /// The guest used to wait for minutes, and then to dial without asking.
 #[test]
 #[ignore = "system"]

@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use interop::{BeamNode, Beamlink, Epmd, Namespace};
@@ -125,6 +126,42 @@ fn join_leaves_when_its_terminal_closes() {
         assert!(lines.any(|line| line.unwrap().contains("ready")));
         drop(lines);
         assert_eq!(join.wait().unwrap().code(), Some(0), "16 is the timeout");
+    });
+}
+
+/// A job that was disowned gets no signal when its terminal closes. The next SIGHUP used to end it.
+#[test]
+#[ignore = "system"]
+fn join_reloads_after_it_has_outlived_its_terminal() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let terminal = nix::pty::openpty(None, None).unwrap();
+        let master = terminal.master.try_clone().unwrap();
+        drop(terminal.master);
+        // The shell runs the job in the foreground, and does not pass the terminal's signal on.
+        let script = "set -m; trap '' HUP; \"$0\" join --no-gossip --timeout 60; exit";
+        let mut command = ground.hosts[0].command("setsid");
+        command.args(["--ctty", "sh", "-c", script, env!("CARGO_BIN_EXE_beamlink")]);
+        command
+            .stdin(terminal.slave.try_clone().unwrap())
+            .stdout(Stdio::null())
+            .stderr(terminal.slave);
+        let mut shell = command.env("RELEASE_COOKIE", COOKIE).spawn().unwrap();
+        let mut lines = BufReader::new(File::from(master)).lines();
+        assert!(lines.any(|line| line.unwrap().contains("ready")));
+        let children = format!("/proc/{0}/task/{0}/children", shell.id());
+        let join = std::fs::read_to_string(children)
+            .unwrap()
+            .trim()
+            .parse()
+            .unwrap();
+        drop(lines);
+        std::thread::sleep(Duration::from_secs(8));
+        let join = Pid::from_raw(join).unwrap();
+        kill_process(join, Signal::HUP).unwrap();
+        std::thread::sleep(Duration::from_secs(3));
+        assert_eq!(shell.try_wait().unwrap(), None, "join has exited");
+        kill_process(join, Signal::TERM).unwrap();
+        shell.wait().unwrap();
     });
 }
 

@@ -10,6 +10,7 @@ mod loopback;
 #[cfg(feature = "jemalloc")]
 mod memory;
 mod name_form;
+mod obstacles;
 mod pg;
 mod program;
 mod refusals;

@@ -91,6 +91,33 @@ fn a_guest_that_waits_for_a_frozen_node_names_it() {
     });
 }
 
+/// The guest used to wait for minutes, and to say nothing meanwhile.
+#[test]
+#[ignore = "system"]
+fn a_member_that_refuses_is_a_warning_until_it_is_rolled_back() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let mut wrong = ground.beam("app", 0);
+        wrong.cookie = "wrong".to_owned();
+        let mut nodes = BeamNode::start_all(vec![ground.beam("seed", 0), wrong]).unwrap();
+        let peers = ["--peer", "seed@node0", "--peer", "app@node0"];
+        let options = ground.beamlink(0).args(&peers);
+        let _beamlink = ready(options.args(&["--no-gossip", "--http", PORT]));
+        let wait_for = |text: &str| {
+            let begin = Instant::now();
+            while !get(&ground.hosts[0], "/readyz").body.contains(text) {
+                assert!(begin.elapsed() < LONG_LIMIT, "no {text}");
+                std::thread::sleep(Duration::from_millis(100));
+            }
+        };
+        wait_for(r#""warnings":["refused by app@node0 (cookie mismatch), and tries again in"#);
+        nodes[1].value(&format!(
+            "Node.set_cookie(:{COOKIE:?}); Node.connect(:seed@node0)"
+        ));
+        lists(&mut nodes[1], &ground.guest(0), LONG_LIMIT);
+        wait_for(r#""warnings":[]"#);
+    });
+}
+
 #[track_caller]
 fn wait_status(host: &Namespace, path: &str, status: u16, limit: Duration) {
     let begin = Instant::now();

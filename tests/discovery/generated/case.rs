@@ -59,6 +59,8 @@ pub(super) enum Event {
     Restart,
     /// The members restart with another cookie, which both get later.
     NewCookie,
+    /// A member restarts with a wrong cookie, and later with the right one.
+    Rollback,
     /// Sixty nodes come and go for good, and then a member restarts.
     LostPods,
     /// Nothing reaches or leaves the hosts of both for two minutes.
@@ -148,7 +150,7 @@ impl Case {
             CutLink,
             MissingEdge,
         ];
-        let events = [LateStart, Restart, NewCookie, LostPods, CutOff];
+        let events = [LateStart, Restart, NewCookie, Rollback, LostPods, CutOff];
         let mut all = Vec::new();
         for strategy in strategies {
             for names in [Names::Short, Names::Long, Names::Address] {

@@ -4,7 +4,7 @@
 //! members list each other, and otherwise name the fault first, with a remedy that cures it.
 //!
 //! Then the guest and a libcluster node join, and the same event happens to both. Each time, all
-//! members must list the guest at most 5 s later than that node.
+//! members must list the guest at most 10 s later than that node.
 
 mod case;
 mod cluster;

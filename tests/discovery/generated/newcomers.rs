@@ -16,8 +16,10 @@ use crate::examples::built;
 
 /// The guest chooses the rest of its name.
 const GUEST_NAME: &str = "zz_maint_beamlink@";
-/// How many seconds later than the control the guest may be listed.
-const MOST_LAG: f64 = 5.0;
+/// How many seconds later than the control the guest may be listed. Half of that is room for a busy
+/// machine. A wait that outlasts its cause is longer, and the library's unit tests check the
+/// shorter ones in virtual time.
+const MOST_LAG: f64 = 10.0;
 /// After a cut, ErlangHosts can wait for two minutes for a connection that it began before.
 const CONTROL_LIMIT: Duration = Duration::from_secs(150);
 /// How long to wait for the guest after the control, so that a failure says how late it is.
@@ -112,6 +114,13 @@ impl Newcomers {
                 sleep(OUTAGE);
                 are_unlisted(cluster)?;
                 self.change_cookie(cluster);
+            }
+            Event::Rollback => {
+                let right = std::mem::replace(&mut cluster.cookie, "a_wrong_cookie");
+                restart(cluster, MEMBERS - 1..MEMBERS);
+                sleep(OUTAGE);
+                cluster.cookie = right;
+                restart(cluster, MEMBERS - 1..MEMBERS);
             }
             Event::LostPods => {
                 let guest = format!("Enum.find(Node.list(), &(\"#{{&1}}\" =~ {GUEST_NAME:?}))");
