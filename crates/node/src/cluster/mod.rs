@@ -26,9 +26,9 @@
 //!   [`NodeBuilder::peer`](crate::node::NodeBuilder::peer).
 //! - A *stranger* is a node known only from its own claims, such as heartbeats, which anybody can
 //!   forge.
-//! - The *driver* does the I/O for [`Membership`], the state machine at the core of this module. It
-//!   reports heartbeats and connections, and carries out the requested dials. Every
-//!   [`Node`](crate::Node) runs a driver.
+//! - The *driver* does the I/O for the state machine at the core of this module. It reports
+//!   heartbeats and connections, and carries out the requested dials. Every [`Node`](crate::Node)
+//!   runs a driver.
 //!
 //! # Before the node becomes visible
 //! A peer receives a `nodeup` whenever a visible node connects, and a `nodedown` whenever it
@@ -44,8 +44,9 @@
 //!   [joins as a hidden node](AtGuestLimit). After the visible guest leaves, the next one waits for
 //!   at least 10 s. Before the visible guest joins or [stops](crate::Node::stop_within), it waits
 //!   until no node has joined or left for 6 s.
-//! - If the BEAM refuses the request, this node waits for the [`guard`](MembershipConfig::guard)
-//!   time of 10 s. That time counts from its start, or from the end of its previous run if a
+//! - If the BEAM refuses the request or closes hidden connections, this node waits for the
+//!   [`guard`](MembershipConfig::guard) time of 10 s. That time counts from its start, or from the
+//!   end of its previous run if a
 //!   [state directory](crate::node::NodeBuilder::state_folder) has recorded that.
 //!
 //! An answer counts only for the BEAM that gave it and for the nodes that it lists. Before this
@@ -95,8 +96,8 @@
 //!   [`guard`](MembershipConfig::guard) time of 10 s. The exception is a peer that runs neither
 //!   ExESDB nor Swarm, which is dialled after a second or two. If its connections keep closing
 //!   early, the delay grows to a minute.
-//! - This node causes at most one `nodeup`, and three events in total, on a peer in any 10 s,
-//!   provided that the driver sends no heartbeat before [`quiet_until`](Membership::quiet_until).
+//! - This node causes at most one `nodeup`, and three events in total, on a peer in any 10 s. For
+//!   that, it also pauses its heartbeats after a short connection.
 //!   Inbound connections are accepted, because they are the peer's decision. The guarantee
 //!   therefore does *not* cover dials by a peer's own code, a heartbeat that is in transit when a
 //!   connection is lost, or a quick restart of a node that only accepts connections and does not
