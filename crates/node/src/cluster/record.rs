@@ -1,7 +1,39 @@
-//! The record of one node: everything that is remembered about it, and what to do about it next. [`state`] has its states and
-//! their transitions.
+//! The record of one node: everything that is remembered about it, and what to do about it next.
+//! [`state`] has its states and their transitions.
+//!
+//! # Deadlines
+//! Three times say when the next attempt may begin, and each is at most as late as the one below
+//! it. The fourth says when the record ends.
+//!
+//! | field | set by | until then |
+//! |---|---|---|
+//! | `guarded_until` | a lost connection | nothing leads to an attempt, not even a call |
+//! | `soonest` | that, or a failed attempt | only news does: our new cookie, or a new listing |
+//! | `not_before` | the same | a sign of life does, too; it differs only for an absent node |
+//! | `keep_until` | a lost connection, a report, a refused caller | the record stays |
+//!
+//! # Waits after a failed attempt
+//! | the node | is absent | refuses us |
+//! |---|---|---|
+//! | given, or listed and known to be a member | 1 to 2 s | 30 to 45 s |
+//! | only listed | up to 5 s | 30 to 45 s |
+//! | lost, or reported by a peer | up to 60 s | 30 to 45 s |
+//! | only heard | 30 s to 10 min | 30 s to 10 min |
+//!
+//! # Example
+//! A given ExESDB node is deployed with a wrong cookie, and is then rolled back.
+//!
+//! | time | what happens | state | no attempt before |
+//! |---|---|---|---|
+//! | 0 s | the connection is lost: [`Record::go_down`] | unseen | 10.5 s, the guard time |
+//! | 10.5 s | a look-up finds the node: [`Record::sight`] | seen | |
+//! | 13.5 s | look-ups have found it for the whole grace | due | |
+//! | 13.5 s | it refuses the dial: [`Record::fail`] | seen | 52 s |
+//! | 20 s | a peer newly lists it: [`Record::become_known`] | seen, with a new grace | 21 s |
+//! | 23 s | the grace is over, and the dial succeeds: [`Record::come_up`] | connected | |
 
 mod state;
+mod waits;
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -12,7 +44,6 @@ use super::backoff::Backoff;
 use super::candidates::{Rank, Trustworthiness};
 use super::config::MembershipConfig;
 use super::event::{DownReason, Refusal, RefusalKind};
-use super::outage::Outage;
 use super::queue::Queue;
 pub(super) use state::Link;
 use state::{Signs, State};
@@ -22,9 +53,6 @@ const MOMENT: Duration = Duration::from_secs(1);
 
 /// The time after which a connected node has started its applications.
 const BOOTED: Duration = Duration::from_secs(5);
-
-/// The longest pause between two look-ups of a listed node. libcluster polls as often.
-const POLL: Duration = Duration::from_secs(5);
 
 /// If no peer has listed a node for so long, the next report is news. Peers are asked every 3 s.
 const UNREPORTED: Duration = Duration::from_secs(10);
@@ -261,56 +289,6 @@ impl Record {
         }
     }
 
-    fn free_at(&self, config: &MembershipConfig) -> Duration {
-        self.not_before.max(config.quiet_start)
-    }
-
-    /// Returns until when nobody may dial the node: for a while after a loss, and after a refusal that cost it a line in its log.
-    pub(super) fn guarded_until(&self) -> Duration {
-        let refusal = self.refusal.as_ref();
-        if refusal.is_some_and(|(_, refusal)| refusal.kind.wants_quiet()) {
-            self.not_before
-        } else {
-            self.guarded_until
-        }
-    }
-
-    /// Returns until when a node that was lost must not be dialled, even if somebody wants to reach it now. It may be booting, and
-    /// must have been there for its whole grace.
-    pub(super) fn in_grace_until(&self, now: Duration, config: &MembershipConfig) -> Duration {
-        if self.robust || self.is_connected() || self.search == Search::Nothing {
-            return Duration::ZERO;
-        }
-        let first = self.state.signs().map_or(now, |signs| signs.first);
-        first.saturating_add(config.grace)
-    }
-
-    /// Returns why the node was lost and is not dialled again yet.
-    pub(super) fn outage(&self, now: Duration, config: &MembershipConfig) -> Option<Outage> {
-        let wait = self.free_at(config).checked_sub(now)?;
-        let is_wanted = self.is_wanted_always()
-            || self.search != Search::Nothing
-            || self.state.signs().is_some();
-        if self.is_connected() || self.attempt.is_some() || wait.is_zero() || !is_wanted {
-            return None;
-        }
-        Some(Outage {
-            reason: self.lost?,
-            refusal: self.refusal.as_ref().map(|(_, refusal)| refusal.clone()),
-            is_guarded: !self.robust,
-            wait,
-        })
-    }
-
-    /// Returns how a member has refused us, and how long it is until the next attempt. A stranger
-    /// does not count, because it may belong to another cluster.
-    pub(super) fn refusing(&self, now: Duration) -> Option<(RefusalKind, Duration)> {
-        let kind = self.refusal.as_ref()?.1.kind;
-        let is_wanted = self.is_wanted_always() || self.state.signs().is_some();
-        let is_refusing = self.quiet && kind.wants_quiet() && self.is_trusted() && is_wanted;
-        is_refusing.then(|| (kind, self.not_before.saturating_sub(now)))
-    }
-
     /// Returns the node's place among the candidates, if it needs one.
     pub(super) fn wanted_rank(&self) -> Option<Rank> {
         if self.is_connected() || self.attempt.is_some() || self.is_wanted_always() {
@@ -402,25 +380,6 @@ impl Record {
         }
     }
 
-    /// Ends the long wait that a refusal has caused, because our cookie or certificate is new.
-    pub(super) fn forget_refusal(&mut self, config: &MembershipConfig) {
-        if self.quiet && self.contact == Contact::Tried {
-            self.pace_anew(false, config);
-            (self.not_before, self.soonest) = (self.guarded_until, self.guarded_until);
-            (self.refusal, self.reported) = (None, None);
-        }
-    }
-
-    /// Ends the long wait after a failure, because the node may be another one by now. That one
-    /// may be booting, so its grace begins anew.
-    fn end_long_wait(&mut self, now: Duration) {
-        let soon = now.saturating_add(MOMENT).max(self.guarded_until);
-        if self.quiet && self.not_before > soon && !self.is_connected() {
-            (self.not_before, self.soonest) = (soon, soon);
-            self.state = State::Unseen;
-        }
-    }
-
     /// A strategy lists the node. It is looked up until it leaves the list.
     pub(super) fn enter_list(&mut self, now: Duration) {
         if !std::mem::replace(&mut self.listed, true) {
@@ -500,59 +459,6 @@ impl Record {
             is_look_up,
         });
         queue
-    }
-
-    /// The attempt failed: draw the wait until the next.
-    pub(super) fn fail(
-        &mut self,
-        now: Duration,
-        attempt: &Attempt,
-        kind: RefusalKind,
-        config: &MembershipConfig,
-        rng: &mut impl Rng,
-    ) {
-        let is_gone = kind.nobody_there();
-        let quiet = kind.wants_quiet() || (is_gone && !self.is_trusted());
-        if quiet != self.quiet {
-            self.pace_anew(quiet, config);
-        }
-        // A node that is not there does not notice our attempts, so they need not become rare.
-        let is_unnoticed = is_gone && !quiet && kind != RefusalKind::Closed;
-        let is_awaited = self.named || (self.listed && self.trust != Trust::None);
-        let growing = self.backoff.next_delay(rng);
-        let wait_after_sign = match is_unnoticed {
-            true => growing.min(config.retry.first_delay(rng)),
-            // A member may be corrected at any time, and nothing need show that.
-            false if quiet && self.is_trusted() => config.quiet_retry.short_delay(rng),
-            false => growing,
-        };
-        let wait = match is_unnoticed && !is_awaited {
-            true if self.listed => growing.min(POLL).max(wait_after_sign),
-            true => growing,
-            false => wait_after_sign,
-        };
-        // The node was down, so its short connections were no objection to us.
-        if is_unnoticed {
-            self.flaps.reset();
-        }
-        // An attempt may fail after a link came and went meanwhile: the guard stands.
-        self.soonest = self.not_before.max(now.saturating_add(wait_after_sign));
-        self.not_before = self.not_before.max(now.saturating_add(wait));
-        if !is_gone {
-            self.contact = Contact::Tried;
-            self.state.give_up_turn();
-            // Otherwise one forged heartbeat would make us dial a node for as long as it runs.
-            if let State::Seen(signs) = &mut self.state {
-                signs.followed_every = None;
-            }
-            return;
-        }
-        self.contact = if attempt.is_look_up {
-            Contact::NotFound
-        } else {
-            Contact::NoAnswer
-        };
-        self.state = State::Unseen;
     }
 
     /// Keeps the record of a refusal for a while, without a wish to dial.
@@ -638,14 +544,5 @@ impl Record {
     /// Returns whether at least two connections in a row were short.
     pub(super) fn has_flapped(&self) -> bool {
         self.flaps.attempts() > 1
-    }
-
-    fn pace_anew(&mut self, quiet: bool, config: &MembershipConfig) {
-        self.quiet = quiet;
-        self.backoff = if quiet {
-            config.quiet_retry
-        } else {
-            config.retry
-        };
     }
 }
