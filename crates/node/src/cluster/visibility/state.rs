@@ -1,5 +1,42 @@
 //! Decides when a node may become visible. It is a pure state machine: the caller passes in the
 //! time and what has happened, and carries out the returned [`Action`]s.
+//!
+//! # Phases
+//! | [phase](Phase) | heartbeats name | we dial a BEAM | a BEAM that cannot be asked may connect |
+//! |---|---|---|---|
+//! | undecided | the hidden node | after asking it | at 10 s, or if the hidden node listens |
+//! | waiting | the hidden node | after asking it | at 10 s |
+//! | unasked | the hidden node, or else us | after asking it | yes |
+//! | visible | us | once an answer covers it | at 10 s |
+//! | hidden | us | at once, as a hidden node | yes |
+//!
+//! "At 10 s" means from [`Config::free_at`] on. Unless we are hidden, such a BEAM is refused if we
+//! have met ExESDB but have no admission. It may also have to wait while another one is asked.
+//!
+//! # Transitions
+//! | from | [answer](PeerAnswer) yes | answer wait | answer hide | otherwise |
+//! |---|---|---|---|---|
+//! | undecided | visible | waiting | hidden | unasked, if nobody can be asked |
+//! | waiting | visible | waiting | hidden | the same |
+//! | unasked | visible | waiting | hidden | |
+//! | visible | covers more nodes | visible | hidden | undecided, if the last admission ends |
+//! | hidden | visible, if it reappears | hidden | hidden | |
+//!
+//! A peer that makes us wait for 5 min makes us hide. A visible node also becomes undecided if it
+//! must ask a BEAM that it cannot dial, so that this BEAM dials the hidden node.
+//!
+//! # Example
+//! | time | what happens | phase |
+//! |---|---|---|
+//! | 0 s | the node starts, and announces `remsh16` | undecided |
+//! | 0.1 s | an ExESDB node dials that, and says that a node has just left | waiting |
+//! | 5 s | it admits us, for itself and the two nodes that it lists | visible |
+//! | 8 s | the hidden node stops | visible |
+//! | 60 s | all three connections are lost, so another guest may take the place | undecided |
+//! | 75 s | the nodes are back, and another guest is visible | hidden |
+
+mod form;
+mod refusals;
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::time::Duration;
@@ -19,14 +56,8 @@ const PATIENCE: Duration = Duration::from_secs(300);
 const ARRIVAL: Duration = Duration::from_secs(7);
 /// How long the hidden node stays after the decision, for BEAMs that dial it late.
 const LATE_DIALS: Duration = Duration::from_secs(3);
-/// How long the refusal of a heard peer stands for its first dial, which follows within seconds.
-const RECENT: Duration = Duration::from_secs(10);
 /// How many senders of heartbeats are asked. Heartbeats are easily forged.
 const MOST_HEARD: usize = 8;
-/// How many peers are remembered that have refused the name of the hidden node.
-const MOST_REFUSALS: usize = 256;
-/// A peer that hangs up so often in a row does it on purpose, and has not merely crashed.
-const MOST_HANG_UPS: usize = 3;
 /// With more restricting nodes than this, those that are not connected are forgotten.
 const MOST_RESTRICTING: usize = 4096;
 /// With more permitted nodes than this, all are forgotten, and are asked again.
@@ -204,21 +235,6 @@ impl State {
         self.restricting.contains(node)
     }
 
-    pub(super) fn ask_as(&self, peer: &NodeName) -> AskAs {
-        match self.refusing.contains(peer) {
-            true => AskAs::OwnName,
-            false => AskAs::HiddenNode,
-        }
-    }
-
-    /// Returns the BEAM whose form of name this node is about to take.
-    pub(super) fn renames_like(&self) -> Option<&NodeName> {
-        match &self.form {
-            Some(NameForm::Rename(beam)) => Some(beam),
-            _ => None,
-        }
-    }
-
     /// Returns whether the BEAM `peer`, which dials this node, may connect.
     pub(super) fn accepts(&self, now: Instant, peer: &NodeName) -> bool {
         let (is_free, is_idle) = (now >= self.config.free_at, self.asking == 0);
@@ -367,43 +383,6 @@ impl State {
         is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
     }
 
-    /// Notes that `beam` has proven the cookie, and is about to be asked. Only the first one
-    /// decides the form of our name: later, those that are [connected](State::met) do.
-    pub(super) fn asks(&mut self, own: &NodeName, beam: &NodeName) {
-        if self.form.is_none() {
-            self.met(own, std::slice::from_ref(beam));
-        }
-    }
-
-    /// Notes the connected `beams`, which have proven the cookie.
-    pub(super) fn met(&mut self, own: &NodeName, beams: &[NodeName]) {
-        for beam in beams {
-            self.is_form_seen[usize::from(beam.is_long())] = true;
-        }
-        let is_open = self.config.is_name_open && self.form.is_none();
-        if self.renames_like().is_none()
-            && let Some(form) = NameForm::decide(own, is_open, beams)
-        {
-            self.set_form(form);
-        }
-    }
-
-    /// Notes that this host has no name of the form that this node was about to take.
-    pub(super) fn keep_name(&mut self) {
-        if let Some(beam) = self.renames_like() {
-            self.set_form(NameForm::DialOnly(beam.clone()));
-        }
-    }
-
-    fn set_form(&mut self, form: NameForm) {
-        if let NameForm::DialOnly(beam) = &form
-            && !std::mem::replace(&mut self.is_form_reported, true)
-        {
-            self.actions.push_back(Action::WarnOfForm(beam.clone()));
-        }
-        self.form = Some(form);
-    }
-
     pub(super) fn begin_asking(&mut self) {
         self.asking += 1;
     }
@@ -418,24 +397,6 @@ impl State {
         if self.phase != Phase::Waiting {
             self.obstacle = Some(error.to_string());
         }
-    }
-
-    /// Notes that `peer` has refused the hidden node.
-    pub(super) fn refused(&mut self, peer: &NodeName) {
-        if self.refusing.len() < MOST_REFUSALS {
-            self.refusing.insert(peer.clone());
-        }
-    }
-
-    /// Notes that `peer` has dialled the hidden node, and has closed the connection without an
-    /// answer. Returns whether it cannot be asked.
-    pub(super) fn hung_up(&mut self, peer: &NodeName) -> bool {
-        if self.hang_ups.len() > MOST_REFUSALS {
-            self.hang_ups.clear();
-        }
-        let count = self.hang_ups.entry(peer.clone()).or_default();
-        *count += 1;
-        *count >= MOST_HANG_UPS
     }
 
     /// Notes that the dial of `peer` is refused, because the question was not answered in time.
@@ -472,26 +433,6 @@ impl State {
             self.permit(now, vec![peer.clone()]);
         }
         self.permits(peer)
-    }
-
-    /// Keeps the refusal of a heard `peer` for its first dial.
-    pub(super) fn keep_unreported(&mut self, now: Instant, peer: &NodeName, error: DialError) {
-        if self.unreported.len() < MOST_REFUSALS {
-            self.unreported.insert(peer.clone(), (now, error));
-        }
-    }
-
-    /// Returns the refusal of `peer`, unless it is so old that the peer may have restarted.
-    pub(super) fn take_unreported(&mut self, now: Instant, peer: &NodeName) -> Option<DialError> {
-        let (at, error) = self.unreported.remove(peer)?;
-        (now <= at + RECENT).then_some(error)
-    }
-
-    /// Notes that our cookie or certificate has changed, so that earlier refusals say nothing.
-    pub(super) fn credentials_changed(&mut self) {
-        self.refusing.clear();
-        self.unreported.clear();
-        self.heard.clear();
     }
 
     /// Notes nodes that restrict guests.

@@ -196,7 +196,7 @@ impl Ground {
         }
     }
 
-    /// Checks that the node gets its permission, and that it has claimed its turn for that.
+    /// Checks that the node gets its permission, and that it has taken the turn for that.
     async fn expect_admission(&self) {
         self.permit().await.unwrap();
         assert!(self.visibility.state.borrow().is_decided());

@@ -1,0 +1,271 @@
+//! Asks peers whether this node may become visible. The [module](super) shows who calls what.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::seq::IndexedRandom as _;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::hidden_node::HiddenNode;
+use super::state::{AskAs, Next};
+use super::{ATTEMPTS, PeerAnswer, Visibility, is_refusal, kind_of, pause};
+use crate::cluster::{Event, RefusalKind, is_beam, mesh};
+use crate::dist::HandshakeError;
+use crate::otp::erpc::RpcError;
+use crate::runtime::{DialError, HandshakeFailure, PeerAddress, Runtime};
+use crate::throttle::log_throttled;
+use crate::{NodeName, log};
+
+/// How long a member may take to answer for a new node, before that one is asked itself.
+const SECOND_HAND: Duration = Duration::from_millis(500);
+
+impl Visibility {
+    /// Asks `peer`, which discovery has just found.
+    pub(in crate::cluster) async fn ask_discovered(
+        self: &Arc<Self>,
+        peer: &NodeName,
+        address: PeerAddress,
+    ) {
+        // All guests get a heartbeat at the same time. The delay keeps them from asking together.
+        sleep(Duration::from_millis(rand::random_range(0..250))).await;
+        let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode).await;
+        // The membership will dial this peer, too. Keep the refusal for that dial, because a second
+        // attempt would cost the peer a second error in its log.
+        if let Err(error) = asked
+            && kind_of(&error).wants_quiet()
+            && kind_of(&error) != RefusalKind::NotAllowed
+        {
+            self.update(|state, now| state.keep_unreported(now, peer, error));
+        }
+    }
+
+    /// Asks `peer`, which has dialled the hidden node.
+    pub(in crate::cluster) async fn ask_caller(&self, peer: &NodeName) {
+        let hidden = self.hidden_node.borrow().clone();
+        if let Some(hidden) = hidden {
+            let _asking = Asking::begin(self);
+            let asked = self.unless_permitted(peer, self.ask(hidden.runtime(), peer));
+            // After a lost connection, the peer dials again at our next heartbeat.
+            if asked.await.is_err() && self.update(|state, _| state.hung_up(peer)) {
+                self.skip_closing_peer(peer).await;
+            }
+        }
+    }
+
+    /// Asks again over our own connection, if we had to hide and want to become visible. It asks
+    /// the peer that has made us hide, or `peer` if that one is gone.
+    pub(in crate::cluster) async fn ask_again(&self, node: &Runtime, peer: &NodeName) {
+        let objector = self.state.borrow().objector().cloned();
+        let objector = objector.filter(|objector| node.is_connected(objector));
+        if self.state.borrow().wants_to_reappear() && self.question.try_lock().is_ok() {
+            let _ = self.ask(node, objector.as_ref().unwrap_or(peer)).await;
+        }
+    }
+
+    /// Opens a hidden connection to `peer`, and asks it.
+    pub(super) async fn dial_and_ask(
+        self: &Arc<Self>,
+        peer: &NodeName,
+        address: PeerAddress,
+        name: AskAs,
+    ) -> Result<(), DialError> {
+        let stopped = Err(DialError::Stopped { peer: peer.clone() });
+        // The caller may stop polling this future while it holds a lock. So a task does the work,
+        // which ends with the future.
+        let (mut task, this, asked) = (JoinSet::new(), self.clone(), peer.clone());
+        task.spawn(async move {
+            this.unless_permitted(&asked, this.dial(&asked, address, name))
+                .await
+        });
+        // It has a result unless tokio shuts down.
+        let result = task.join_next().await.and_then(Result::ok);
+        result.unwrap_or(stopped).inspect_err(|error| {
+            self.update(|state, _| {
+                state.dial_failed(error);
+                if is_refusal(error) {
+                    state.refused(peer);
+                }
+            });
+        })
+    }
+
+    /// Does the work of [`Visibility::dial_and_ask`], and reconnects a few times if necessary.
+    async fn dial(
+        &self,
+        peer: &NodeName,
+        address: PeerAddress,
+        name: AskAs,
+    ) -> Result<(), DialError> {
+        // This spares a new node of a known cluster the hidden connection.
+        let _ = timeout(SECOND_HAND, self.ask_member_about(peer)).await;
+        if self.state.borrow().permits(peer) {
+            return Ok(());
+        }
+        let _only_one = match name {
+            AskAs::OwnName => Some(self.own_name.lock().await),
+            AskAs::HiddenNode => None,
+        };
+        let hidden = self.hidden_node_for(peer, name)?;
+        let (mut asking, mut connections) = (None, 0);
+        loop {
+            hidden.runtime().connect(peer, address).await?;
+            asking.get_or_insert_with(|| Asking::begin(self));
+            let mut peers = hidden.runtime().peers().into_iter();
+            let connected_at = peers
+                .find(|info| info.name == *peer)
+                .map(|info| info.address);
+            if self.ask(hidden.runtime(), peer).await.is_ok() {
+                if !self.state.borrow().permits(peer) {
+                    // The peer is not a BEAM and cannot decide, so the connection is of no use.
+                    hidden.runtime().disconnect(peer);
+                }
+                return Ok(());
+            }
+            // A lost connection is not an answer, so connect and ask again.
+            connections += 1;
+            if connections >= ATTEMPTS {
+                // The application closes the connections of nodes that it does not know. If it
+                // does so for our own name, too, then it closes all hidden ones.
+                if name == AskAs::OwnName && self.skip_closing_peer(peer).await {
+                    return Ok(());
+                }
+                return Err(DialError::Handshake(HandshakeFailure {
+                    address: connected_at.unwrap_or(([0, 0, 0, 0], 0).into()),
+                    peer: Some(peer.clone()),
+                    error: HandshakeError::NotAllowed,
+                }));
+            }
+            pause().await;
+        }
+    }
+
+    /// Asks a connected member again if it lists `peer`, so that its answer covers that node.
+    async fn ask_member_about(&self, peer: &NodeName) -> Option<()> {
+        let node = self.node.upgrade()?;
+        let mut members = node.peers();
+        members.retain(|info| !info.hidden && info.name.is_of_member());
+        members.retain(|info| self.state.borrow().permits(&info.name));
+        let member = &members.choose(&mut rand::rng())?.name;
+        if !mesh::nodes_of(&node, member).await.contains(peer) {
+            return None;
+        }
+        self.ask(&node, member).await.ok()
+    }
+
+    /// Returns the hidden node that asks `peer` under `name`.
+    fn hidden_node_for(&self, peer: &NodeName, name: AskAs) -> Result<Arc<HiddenNode>, DialError> {
+        let node = self.running_node(peer)?;
+        match (name, self.hidden_node.borrow().clone()) {
+            (AskAs::HiddenNode, Some(standing)) => Ok(standing),
+            // A second connection under our own name would make the peer drop the first.
+            (AskAs::OwnName, _) if node.is_connected(peer) => {
+                Err(DialError::AlreadyConnected { peer: peer.clone() })
+            }
+            _ => Ok(Arc::new(HiddenNode::dialling(&node, name))),
+        }
+    }
+
+    /// Returns this node, or the error for a dial of `peer` after its stop.
+    fn running_node(&self, peer: &NodeName) -> Result<Runtime, DialError> {
+        let stopped = || DialError::Stopped { peer: peer.clone() };
+        self.node.upgrade().ok_or_else(stopped)
+    }
+
+    /// Asks `peer`, which `over` is connected to, until its answer is final. Fails if that
+    /// connection is lost.
+    async fn ask(&self, over: &Runtime, peer: &NodeName) -> Result<(), RpcError> {
+        let begun = Instant::now();
+        let node = self.node.upgrade();
+        let node = node.ok_or_else(|| RpcError::NoConnection(peer.clone()))?;
+        let note = |answer| {
+            self.update(|state, now| {
+                let next = state.answered(now, begun, peer, answer);
+                // Set the handshake's flag under the same lock, before a waiting task can dial.
+                let reason = state.why_hidden().map(Event::to_string);
+                node.set_hidden(reason);
+                Some(next)
+            })
+        };
+        loop {
+            let question = self.question.lock().await;
+            let answer = self.answer_of(&node, over, peer).await;
+            log!(debug, %peer, ?answer, "asked whether this node may become visible");
+            let answer = match answer {
+                Ok(answer) => answer,
+                Err(error @ RpcError::NoConnection(_)) => return Err(error),
+                Err(error @ (RpcError::Timeout(_) | RpcError::Answer(_))) => PeerAnswer::Wait(
+                    format!("waiting for {peer} or a node that it lists: {error}"),
+                ),
+                Err(_) => PeerAnswer::Refused,
+            };
+            match note(answer) {
+                Some(Next::Repeat) => pause().await,
+                Some(Next::GiveUp) => {
+                    drop(question);
+                    if self.skip_question(peer).await {
+                        return Ok(());
+                    }
+                }
+                _ => return Ok(()),
+            }
+        }
+    }
+
+    /// Asks `peer` once.
+    async fn answer_of(
+        &self,
+        node: &Runtime,
+        over: &Runtime,
+        peer: &NodeName,
+    ) -> Result<PeerAnswer, RpcError> {
+        if !is_beam(over, peer).await? {
+            return Ok(PeerAnswer::NoBeam);
+        }
+        self.settle_name(node, peer).await;
+        self.admission.ask(self, node, over, peer).await
+    }
+
+    /// Lets `beam` decide the form of our name if it is the first, and waits until the name stays.
+    /// A node that is about to change its name must not become visible under the old one.
+    async fn settle_name(&self, node: &Runtime, beam: &NodeName) {
+        self.update(|state, _| state.asks(node.name(), beam));
+        self.wait_for(|state| state.renames_like().is_none()).await;
+    }
+
+    /// Does what [`Visibility::skip_question`] does for a `peer` that closes hidden connections.
+    async fn skip_closing_peer(&self, peer: &NodeName) -> bool {
+        log_throttled!(
+            info,
+            "{peer} closes hidden connections, so it cannot be asked about ExESDB"
+        );
+        let Some(node) = self.node.upgrade() else {
+            return false;
+        };
+        self.settle_name(&node, peer).await;
+        self.skip_question(peer).await
+    }
+
+    /// Does without the answer of `peer` once our last run is long enough ago, if the rules allow
+    /// that. Returns whether this node may connect to it.
+    async fn skip_question(&self, peer: &NodeName) -> bool {
+        sleep_until(self.config.free_at).await;
+        self.update(|state, now| state.skip_question(now, peer))
+    }
+}
+
+/// Counts a peer as being asked, until it is dropped.
+struct Asking<'a>(&'a Visibility);
+
+impl Asking<'_> {
+    fn begin(visibility: &Visibility) -> Asking<'_> {
+        visibility.update(|state, _| state.begin_asking());
+        Asking(visibility)
+    }
+}
+
+impl Drop for Asking<'_> {
+    fn drop(&mut self) {
+        self.0.update(|state, _| state.end_asking());
+    }
+}

@@ -1,0 +1,72 @@
+//! What is remembered of peers that have refused the hidden node, or have hung up on it.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{AskAs, State};
+use crate::NodeName;
+use crate::runtime::DialError;
+
+/// How many peers are remembered that have refused the name of the hidden node.
+const MOST_REFUSALS: usize = 256;
+/// How long the refusal of a heard peer stands for its first dial, which follows within seconds.
+const RECENT: Duration = Duration::from_secs(10);
+/// A peer that hangs up so often in a row does it on purpose, and has not merely crashed.
+const MOST_HANG_UPS: usize = 3;
+
+impl State {
+    pub(in crate::cluster::visibility) fn ask_as(&self, peer: &NodeName) -> AskAs {
+        match self.refusing.contains(peer) {
+            true => AskAs::OwnName,
+            false => AskAs::HiddenNode,
+        }
+    }
+
+    /// Notes that `peer` has refused the hidden node.
+    pub(in crate::cluster::visibility) fn refused(&mut self, peer: &NodeName) {
+        if self.refusing.len() < MOST_REFUSALS {
+            self.refusing.insert(peer.clone());
+        }
+    }
+
+    /// Notes that `peer` has dialled the hidden node, and has closed the connection without an
+    /// answer. Returns whether it cannot be asked.
+    pub(in crate::cluster::visibility) fn hung_up(&mut self, peer: &NodeName) -> bool {
+        if self.hang_ups.len() > MOST_REFUSALS {
+            self.hang_ups.clear();
+        }
+        let count = self.hang_ups.entry(peer.clone()).or_default();
+        *count += 1;
+        *count >= MOST_HANG_UPS
+    }
+
+    /// Keeps the refusal of a heard `peer` for its first dial.
+    pub(in crate::cluster::visibility) fn keep_unreported(
+        &mut self,
+        now: Instant,
+        peer: &NodeName,
+        error: DialError,
+    ) {
+        if self.unreported.len() < MOST_REFUSALS {
+            self.unreported.insert(peer.clone(), (now, error));
+        }
+    }
+
+    /// Returns the refusal of `peer`, unless it is so old that the peer may have restarted.
+    pub(in crate::cluster::visibility) fn take_unreported(
+        &mut self,
+        now: Instant,
+        peer: &NodeName,
+    ) -> Option<DialError> {
+        let (at, error) = self.unreported.remove(peer)?;
+        (now <= at + RECENT).then_some(error)
+    }
+
+    /// Notes that our cookie or certificate has changed, so that earlier refusals say nothing.
+    pub(in crate::cluster::visibility) fn credentials_changed(&mut self) {
+        self.refusing.clear();
+        self.unreported.clear();
+        self.heard.clear();
+    }
+}
