@@ -13,7 +13,7 @@
 //! store joins another node's store at any `nodeup`, and deletes its own replica for that.
 
 mod admission;
-pub(super) mod allowance;
+pub(super) mod decision;
 mod explanation;
 mod replicas;
 pub mod store;
@@ -92,9 +92,9 @@ pub(crate) enum Action<'a> {
     /// Changes nothing.
     Look,
     /// Takes the turn for this guest if it is free, and with it the place if that is free.
-    Claim(&'a NodeName),
+    TakeTurn(&'a NodeName),
     /// Takes the place for this guest, which is visible already, if it is free.
-    Hold(&'a NodeName),
+    TakePlace(&'a NodeName),
 }
 
 impl Action<'_> {
@@ -102,8 +102,8 @@ impl Action<'_> {
     pub(crate) fn script(self) -> Script {
         let (action, guest) = match self {
             Action::Look => ("look", Term::nil()),
-            Action::Claim(guest) => ("claim", guest.atom().clone().into()),
-            Action::Hold(guest) => ("hold", guest.atom().clone().into()),
+            Action::TakeTurn(guest) => ("claim", guest.atom().clone().into()),
+            Action::TakePlace(guest) => ("hold", guest.atom().clone().into()),
         };
         let script = Script::new(include_bytes!("exesdb/budget.etf"));
         script

@@ -1,5 +1,27 @@
-//! Asks a peer whether a guest may become visible or leave, and claims its turn where that is
-//! needed.
+//! Asks a peer whether a guest may become visible or leave.
+//!
+//! Each node with the defect reports its *budget*: whether it is quiet, and who has these two.
+//!
+//! | word | right | process on the node | lasts |
+//! |---|---|---|---|
+//! | turn | to be the one guest that arrives | `beamlink_turn` | 7 s |
+//! | place | to be the one visible guest | `beamlink_guest` | until 10 s after it has left |
+//!
+//! | caller | when | does on those nodes |
+//! |---|---|---|
+//! | `ask` | before a visible connection | looks, and takes turn and place if the guest may enter |
+//! | `meet` | after a `nodeup` | takes the place, because a restarted node has forgotten it |
+//! | `objection_to_leaving` | before the guest stops | looks |
+//!
+//! # Example
+//! | time | what happens | answer |
+//! |---|---|---|
+//! | 0 s | guests A and B look, and find turn and place free | |
+//! | 0.1 s | A takes both on the first node, and then on the others | admitted |
+//! | 0.1 s | B finds the turn taken on the first node | wait |
+//! | 0.6 s | B looks again, and A is visible | hide |
+//! | 60 s | A leaves, and its place stays reserved | wait |
+//! | 70 s | the place is free, and B takes it | admitted |
 
 use std::collections::HashSet;
 use std::sync::Mutex;
@@ -9,7 +31,7 @@ use futures_util::future::BoxFuture;
 use rand::seq::IndexedRandom as _;
 use tokio::time::Instant;
 
-use super::allowance::{Allowance, allowance, is_quiet, split};
+use super::decision::{Decision, decide, is_quiet, split};
 use super::store::listed;
 use super::{Action, Gateways, ask_one, call};
 use crate::cluster::Event;
@@ -75,19 +97,19 @@ impl Admission for ExEsdb {
             }
             Ok(
                 match self
-                    .claim(&gateways, node.name(), is_alone, is_steady)
+                    .take_turn(&gateways, node.name(), is_alone, is_steady)
                     .await?
                 {
-                    Allowance::Enter => Admitted(nodes),
-                    Allowance::Wait => Wait(match gateways.silent.as_slice() {
+                    Decision::Enter => Admitted(nodes),
+                    Decision::Wait => Wait(match gateways.silent.as_slice() {
                         [] => format!(
                             "{WAITING}: a node joined or left in the last 10 s, or has not joined \
                              the store yet"
                         ),
                         silent => format!("{WAITING}: no answer from {}", listed(silent)),
                     }),
-                    Allowance::Full(guest) => Hide(Event::Hidden { guest: Some(guest) }),
-                    Allowance::Split(node) => Hide(Event::HiddenBySplit { node }),
+                    Decision::Full(guest) => Hide(Event::Hidden { guest: Some(guest) }),
+                    Decision::Split(node) => Hide(Event::HiddenBySplit { node }),
                 },
             )
         })
@@ -97,7 +119,7 @@ impl Admission for ExEsdb {
         // A node that has started after us does not know yet that this guest is visible.
         let action = match peer.hidden {
             true => Action::Look,
-            false => Action::Hold(node.name()),
+            false => Action::TakePlace(node.name()),
         };
         Box::pin(async move {
             let has_defect = ask_one(node, &peer.name, action).await == Ok(true);
@@ -127,14 +149,14 @@ impl ExEsdb {
         ExEsdb { at_limit, seen }
     }
 
-    /// Returns what the `gateways` allow. With [`Allowance::Enter`], the turn is that of `guest`.
-    async fn claim(
+    /// Takes the turn for `guest` if the `gateways` allow that, and then returns `Enter`.
+    async fn take_turn(
         &self,
         gateways: &Gateways<'_>,
         guest: &NodeName,
         is_alone: bool,
         is_steady: bool,
-    ) -> Result<Allowance, RpcError> {
+    ) -> Result<Decision, RpcError> {
         // The budget of a node with the defect says how many more arrivals and departures it
         // survives.
         let (budgets, replicas) = tokio::try_join!(
@@ -143,24 +165,25 @@ impl ExEsdb {
         )?;
         self.seen.lock().unpoisoned().had_defect |= !budgets.is_empty();
         // A node that has just started is about to meet the others, and a guest that they list.
-        let is_new = is_alone && !is_steady && replicas.iter().any(|(_, it)| it.uptime < SETTLED);
+        let is_new =
+            is_alone && !is_steady && replicas.iter().any(|(_, node)| node.uptime < SETTLED);
         let mut silent = gateways.silent.iter();
         let is_incomplete = silent.any(|node| !budgets.is_empty() || !is_of_guest(node.name()));
-        let mut result = match allowance(&budgets, is_steady, guest, self.at_limit) {
-            _ if is_new && !budgets.is_empty() => Allowance::Wait,
+        let mut result = match decide(&budgets, is_steady, guest, self.at_limit) {
+            _ if is_new && !budgets.is_empty() => Decision::Wait,
             // A frozen node handles all events that it has missed within a moment, and it may be
             // one side of a split store.
-            Allowance::Enter if is_incomplete => split(&replicas).unwrap_or(Allowance::Wait),
-            Allowance::Enter => split(&replicas).unwrap_or(Allowance::Enter),
-            allowance => allowance,
+            Decision::Enter if is_incomplete => split(&replicas).unwrap_or(Decision::Wait),
+            Decision::Enter => split(&replicas).unwrap_or(Decision::Enter),
+            decision => decision,
         };
         // All guests ask the same node first, so that only one of them goes on to the others.
         let defective: Vec<NodeName> = budgets.into_iter().map(|(node, _)| node).collect();
         let (first, rest) = defective.split_at(defective.len().min(1));
         for nodes in [first, rest] {
-            if result == Allowance::Enter && !nodes.is_empty() {
-                let budgets = gateways.ask(nodes, Action::Claim(guest)).await?;
-                result = allowance(&budgets, is_steady, guest, self.at_limit);
+            if result == Decision::Enter && !nodes.is_empty() {
+                let budgets = gateways.ask(nodes, Action::TakeTurn(guest)).await?;
+                result = decide(&budgets, is_steady, guest, self.at_limit);
             }
         }
         Ok(result)

@@ -41,7 +41,7 @@ impl Node {
         }
     }
 
-    fn claim(&mut self, now: u32, guest: &NodeName) -> Budget {
+    fn take_turn(&mut self, now: u32, guest: &NodeName) -> Budget {
         let before = self.look(now);
         if !before.is_turn_taken {
             self.turn_until = now + TURN;
@@ -70,7 +70,7 @@ impl Node {
 enum Step {
     Stopped,
     Look,
-    Claim(usize),
+    TakeTurn(usize),
     Connect(usize),
 }
 
@@ -111,16 +111,18 @@ fn run(seed: u64, at_limit: AtGuestLimit, restarts: bool) -> (usize, usize) {
             }
             let allows = |budgets: Vec<Budget>| {
                 let budgets: Vec<_> = budgets.into_iter().map(|it| (name(0), it)).collect();
-                allowance(&budgets, false, own, at_limit) == Allowance::Enter
+                decide(&budgets, false, own, at_limit) == Decision::Enter
             };
             *step = match *step {
                 Step::Stopped if random.random_ratio(1, 10) => Step::Look,
                 Step::Look if allows(nodes.iter_mut().map(|it| it.look(now)).collect()) => {
-                    Step::Claim(0)
+                    Step::TakeTurn(0)
                 }
-                Step::Claim(NODES) => Step::Connect(0),
-                Step::Claim(at) if allows(vec![nodes[at].claim(now, own)]) => Step::Claim(at + 1),
-                Step::Claim(_) => Step::Look,
+                Step::TakeTurn(NODES) => Step::Connect(0),
+                Step::TakeTurn(at) if allows(vec![nodes[at].take_turn(now, own)]) => {
+                    Step::TakeTurn(at + 1)
+                }
+                Step::TakeTurn(_) => Step::Look,
                 Step::Connect(at) if at < NODES => {
                     nodes[at].set_visible(now, own, true);
                     arrivals += usize::from(at == 0);
@@ -164,14 +166,14 @@ fn guests_leave_room_for_the_restart_of_a_real_node() {
 fn a_node_that_cannot_tell_of_its_events_is_watched() {
     let own: NodeName = "guest@host".parse().unwrap();
     for (is_quiet, is_steady, expected) in [
-        (Some(true), false, Allowance::Enter),
-        (Some(false), true, Allowance::Wait),
-        (None, false, Allowance::Wait),
-        (None, true, Allowance::Enter),
+        (Some(true), false, Decision::Enter),
+        (Some(false), true, Decision::Wait),
+        (None, false, Decision::Wait),
+        (None, true, Decision::Enter),
     ] {
         let budget = Node::default().look(0);
         let budgets = [(own.clone(), Budget { is_quiet, ..budget })];
-        let found = allowance(&budgets, is_steady, &own, AtGuestLimit::Hide);
+        let found = decide(&budgets, is_steady, &own, AtGuestLimit::Hide);
         assert_eq!(found, expected);
     }
 }
@@ -208,8 +210,8 @@ fn a_node_that_is_alone_beside_another_replica_keeps_guests_out() {
     let (old, new) = ((99, "s", &[1, 1][..]), (5, "s", &[2, 2][..]));
     assert_eq!(split_of(&[member, member, gateway]), None);
     assert_eq!(split_of(&[gateway, old, (99, "t", &[2, 2])]), None);
-    assert_eq!(split_of(&[member, member, new]), Some(Allowance::Wait));
-    let split = Some(Allowance::Split(name(1)));
+    assert_eq!(split_of(&[member, member, new]), Some(Decision::Wait));
+    let split = Some(Decision::Split(name(1)));
     assert_eq!(split_of(&[member, old, new]), split);
     // It follows the leader, and is still copying the store.
     assert_eq!(split_of(&[member, (99, "s", &[0, 1])]), None);

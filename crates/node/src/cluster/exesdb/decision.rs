@@ -11,8 +11,8 @@ use crate::cluster::config::AtGuestLimit;
 
 /// What the budgets allow.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Allowance {
-    /// The guest may become visible, once it has claimed its turn on all nodes with the defect.
+pub(super) enum Decision {
+    /// The guest may become visible, once it has taken the turn on all nodes with the defect.
     Enter,
     /// A node came or went a moment ago.
     Wait,
@@ -24,7 +24,7 @@ pub(super) enum Allowance {
 
 /// Returns an objection if a node is the only member of a store that another node runs, too. A node
 /// that has just started is about to join the others by itself.
-pub(super) fn split(replicas: &[(NodeName, Replicas)]) -> Option<Allowance> {
+pub(super) fn split(replicas: &[(NodeName, Replicas)]) -> Option<Decision> {
     let is_shared = |own: &LocalReplica| {
         let hosts = replicas.iter().filter_map(|it| it.1.get(own.id.as_str()));
         hosts.count() > 1
@@ -38,8 +38,8 @@ pub(super) fn split(replicas: &[(NodeName, Replicas)]) -> Option<Allowance> {
     let all = all.flat_map(|(node, it)| it.stores.iter().map(move |own| (node, own)));
     let alone = Vec::from_iter(all.filter(is_alone));
     match alone.iter().find(|(_, own)| own.is_starting != Some(true)) {
-        Some((node, _)) => Some(Allowance::Split((*node).clone())),
-        None => alone.first().map(|_| Allowance::Wait),
+        Some((node, _)) => Some(Decision::Split((*node).clone())),
+        None => alone.first().map(|_| Decision::Wait),
     }
 }
 
@@ -51,15 +51,15 @@ pub(super) fn is_quiet(budgets: &[(NodeName, Budget)], is_steady: bool) -> bool 
 }
 
 /// Decides for the guest `own`. `is_steady` is as for [`is_quiet`].
-pub(super) fn allowance(
+pub(super) fn decide(
     budgets: &[(NodeName, Budget)],
     is_steady: bool,
     own: &NodeName,
     at_limit: AtGuestLimit,
-) -> Allowance {
-    let mut allowance = match is_quiet(budgets, is_steady) {
-        true => Allowance::Enter,
-        false => Allowance::Wait,
+) -> Decision {
+    let mut decision = match is_quiet(budgets, is_steady) {
+        true => Decision::Enter,
+        false => Decision::Wait,
     };
     for (_, budget) in budgets {
         let must_wait = match &budget.place {
@@ -68,13 +68,13 @@ pub(super) fn allowance(
             // The node has not noticed yet that our last connection is gone.
             Place::Visible(guest) if guest == own => true,
             Place::Visible(_) if at_limit == AtGuestLimit::StayVisible => false,
-            Place::Visible(guest) => return Allowance::Full(guest.clone()),
+            Place::Visible(guest) => return Decision::Full(guest.clone()),
         };
         if must_wait || budget.is_turn_taken {
-            allowance = Allowance::Wait;
+            decision = Decision::Wait;
         }
     }
-    allowance
+    decision
 }
 
 #[cfg(test)]
