@@ -1,79 +1,69 @@
 #!/usr/bin/env escript
 %% Generates a .etf file beside each .erl file of the sources: its expressions as one block, in the
-%% External Term Format. Each call of ets:fun2ms/1 becomes its match specification. With --check it
-%% writes nothing, and fails if a file is out of date.
+%% External Term Format. Each call of ets:fun2ms/1 becomes its match specification, and each call of
+%% script:include/1 the expressions of that file. With --check it writes nothing, and fails if a
+%% file is out of date.
 %%
 %% A file named callbacks.erl is also compiled, because its funs run in other people's processes.
+%% Each release of ?RELEASES writes and checks its own build, so run this script with both.
 
-%% Newer releases load the code of an older compiler, but not the other way round.
--define(OLDEST_RELEASE, "25").
+%% OTP guarantees that the next two releases load a module, and older ones never do.
+-define(RELEASES, ["25", "28"]).
 
 -spec main([string()]) -> no_return().
 main(Arguments) when Arguments =:= []; Arguments =:= ["--check"] ->
     ok = file:set_cwd(filename:join(filename:dirname(escript:script_name()), "..")),
     Sources = [_ | _] = lists:flatmap(fun filelib:wildcard/1,
                                       ["src/**/*.erl", "crates/*/src/**/*.erl"]),
-    Files = [filename:rootname(Source) ++ ".etf" || Source <- Sources],
-    Stale = [{File, Forms} || File <- Files, Forms <- [generate(File)], Forms =/= stored(File)],
-    case Arguments of
-        [] ->
-            %% Every supported release reads this version, whichever release writes it.
-            [ok = file:write_file(File, term_to_binary(Forms, [{minor_version, 1}]))
-             || {File, Forms} <- Stale],
-            halt(0);
-        ["--check"] ->
-            [io:format("~ts is out of date: run scripts/parse-erlang.escript~n", [File])
-             || {File, _} <- Stale],
-            halt(min(length(Stale), 1))
-    end;
+    Stale = [{File, Term} || Source <- Sources, {File, Term} <- generate(Source),
+                             Term =/= stored(File)],
+    Results = [update(Arguments, File, Term) || {File, Term} <- Stale],
+    halt(case lists:member(error, Results) of true -> 1; false -> 0 end);
 main(_) ->
     io:format(standard_error, "usage: parse-erlang.escript [--check]~n", []),
     halt(2).
 
--spec generate(file:filename()) -> erl_parse:abstract_expr().
-generate(File) ->
-    case filename:basename(File) of
-        "callbacks.etf" -> loader(File, parse(File));
-        _ -> parse(File)
+%% Returns the files of a source, each with the term that it must contain.
+-spec generate(file:filename()) -> [{file:filename(), term()}].
+generate(Source) ->
+    {Root, Block} = {filename:rootname(Source), parse(Source)},
+    Module = list_to_atom("beamlink_" ++ integer_to_list(erlang:phash2(Block, 1 bsl 32))),
+    [{Root ++ ".etf", Block}
+     | [{File, build(File, Release, Module, Block)}
+        || filename:basename(Root) =:= "callbacks", Release <- ?RELEASES,
+           File <- [Root ++ ".otp" ++ Release ++ ".etf"]]].
+
+%% Returns {Module, Beam}. Of another release's build, only the name can be checked.
+-spec build(file:filename(), string(), module(), erl_parse:abstract_expr()) ->
+    {module(), binary()} | {needs, string()}.
+build(File, Release, Module, Block) ->
+    case {erlang:system_info(otp_release), stored(File)} of
+        {Release, _} ->
+            Forms = [{attribute, 0, module, Module}, {attribute, 0, export, [{exports, 0}]},
+                     {function, 0, exports, 0, [{clause, 0, [], [], [Block]}]}],
+            %% `slim` leaves out the compiler's version, so most patches of a release agree.
+            {ok, Module, Beam} = compile:forms(Forms, [deterministic, no_line_info, slim, report]),
+            {Module, Beam};
+        {_, {Module, _} = Stored} -> Stored;
+        _ -> {needs, Release}
     end.
 
-%% Returns an expression that gets the value of Block from a module, which it loads once. The name
-%% has a hash of the code, so no version replaces another. The loading needs no code server. A
-%% release that refuses the module evaluates Block instead.
--spec loader(file:filename(), erl_parse:abstract_expr()) -> erl_parse:abstract_expr().
-loader(File, Block) ->
-    Module = list_to_atom("beamlink_" ++ integer_to_list(erlang:phash2(Block, 1 bsl 32))),
-    Beam = case stored(File) of
-        {block, _, [{match, _, _, {tuple, _, [{atom, _, Module}, {string, _, Old}]}} | _]} -> Old;
-        _ -> compile(File, Module, Block)
-    end,
-    {ok, Tokens, _} = erl_scan:string(
-        "{OwnModule, OwnBeam} = values,"
-        "erlang:module_loaded(OwnModule)"
-        "    orelse (catch erlang:load_module(OwnModule, list_to_binary(OwnBeam))),"
-        "case erlang:module_loaded(OwnModule) of true -> OwnModule:exports(); false -> block end."),
-    {ok, Template} = erl_parse:parse_exprs(Tokens),
-    [{match, 0, Variables, _}, Load, {'case', 0, IsLoaded, [Compiled, {clause, 0, False, [], _}]}] =
-        erl_parse:map_anno(fun(_) -> 0 end, Template),
-    {block, 0, [{match, 0, Variables, {tuple, 0, [{atom, 0, Module}, {string, 0, Beam}]}},
-                Load, {'case', 0, IsLoaded, [Compiled, {clause, 0, False, [], [Block]}]}]}.
-
--spec compile(file:filename(), module(), erl_parse:abstract_expr()) -> [byte()].
-compile(File, Module, Block) ->
-    erlang:system_info(otp_release) =:= ?OLDEST_RELEASE orelse begin
-        io:format(standard_error, "~ts is out of date, and only OTP ~s can generate it~n",
-                  [File, ?OLDEST_RELEASE]),
-        halt(1)
-    end,
-    Forms = [{attribute, 0, module, Module}, {attribute, 0, export, [{exports, 0}]},
-             {function, 0, exports, 0, [{clause, 0, [], [], [Block]}]}],
-    {ok, Module, Beam} = compile:forms(Forms, [deterministic, no_line_info, report]),
-    binary_to_list(Beam).
+-spec update([string()], file:filename(), term()) -> ok | error.
+update(_, File, {needs, Release}) ->
+    io:format("~ts is out of date: run scripts/parse-erlang.escript on OTP ~s~n", [File, Release]),
+    error;
+update(["--check"], File, _) ->
+    io:format("~ts is not what OTP ~s generates from its source: run "
+              "scripts/parse-erlang.escript~n", [File, erlang:system_info(otp_release)]),
+    error;
+update([], File, Term) ->
+    %% Every supported release reads this version, whichever release writes it.
+    ok = file:write_file(File, term_to_binary(Term, [{minor_version, 1}])).
 
 %% Locations are dropped, so that a changed comment does not change the result.
 -spec parse(file:filename()) -> erl_parse:abstract_expr().
 parse(File) ->
-    {ok, Source} = file:read_file(filename:rootname(File) ++ ".erl"),
+    {ok, Source} = file:read_file(File),
     {ok, Tokens, _} = erl_scan:string(unicode:characters_to_list(Source)),
     {ok, Forms} = erl_parse:parse_exprs(Tokens),
     erl_parse:map_anno(fun(_) -> 0 end, {block, 0, expand(File, Forms)}).
@@ -83,6 +73,8 @@ expand(File, {call, Line, {remote, _, {atom, _, ets}, {atom, _, fun2ms}} = Funct
               [{'fun', _, {clauses, Clauses}}]}) ->
     Elements = lists:flatmap(fun(Clause) -> translate(File, Function, Clause) end, Clauses),
     lists:foldr(fun(Head, Tail) -> {cons, Line, Head, Tail} end, {nil, Line}, Elements);
+expand(File, {call, _, {remote, _, {atom, _, script}, {atom, _, include}}, [{string, _, Path}]}) ->
+    parse(filename:join(filename:dirname(File), Path));
 expand(File, Tuple) when is_tuple(Tuple) -> list_to_tuple(expand(File, tuple_to_list(Tuple)));
 expand(File, List) when is_list(List) -> [expand(File, One) || One <- List];
 expand(_, Other) -> Other.
@@ -97,8 +89,8 @@ translate(File, Function, {clause, Line, Head, Guards, Body} = Clause) ->
     case ms_transform:parse_transform([Wrapper], []) of
         [{function, _, _, _, [{clause, _, _, _, [Spec]}]}] -> elements(Spec);
         {error, [{_, [{_, Module, Reason} | _]}], _} ->
-            io:format(standard_error, "~ts.erl:~w: ~ts~n",
-                      [filename:rootname(File), Line, Module:format_error(Reason)]),
+            io:format(standard_error, "~ts:~w: ~ts~n",
+                      [File, Line, Module:format_error(Reason)]),
             halt(1)
     end.
 

@@ -459,7 +459,7 @@ pub enum Problem {
         /// The bytes that `erlang:memory/1` reports.
         used: u64,
     },
-    /// An observation: a process is not always so large or slow, or the binaries rise quickly.
+    /// An observation: a process was very large or slow for a moment, or the binaries rose quickly.
     ///
     /// The VM reports a heap of 20 MB and 5% of the node's memory, again each time that it doubles.
     /// It also reports a process that holds its scheduler for 0.5 s, and from OTP 27 on a mailbox

@@ -109,7 +109,7 @@ pub use watch::Update;
 pub use work::{Work, WorkState};
 
 use crate::NodeName;
-use crate::otp::erpc::{RpcError, Script};
+use crate::otp::erpc::{Callbacks, RpcError, Script};
 use crate::otp::job::{Job, JobBuilder, Report};
 use crate::runtime::Runtime;
 use crate::term::Term;
@@ -123,11 +123,17 @@ const MOST: i64 = 50;
 /// How long the node may take for one answer.
 const LIMIT: Duration = Duration::from_secs(60);
 
+const CALLBACKS: Callbacks = Callbacks {
+    source: include_bytes!("script/callbacks.etf"),
+    otp25: include_bytes!("script/callbacks.otp25.etf"),
+    otp28: include_bytes!("script/callbacks.otp28.etf"),
+};
+
 /// Returns `main` after the files that it needs. Each file ends in a map of what it exports, and
 /// the files after it find that map in the variable that is named with it.
-fn script(files: &[(&'static str, &'static [u8])], main: &'static [u8]) -> JobBuilder {
+fn script(files: &[(&'static str, &'static [u8])], main: &'static [u8]) -> Script {
     let import = |script: Script, &(name, file)| script.import(name, Script::new(file));
-    files.iter().rev().fold(Script::new(main), import).into()
+    files.iter().rev().fold(Script::new(main), import)
 }
 
 /// Asks one node about its processes, tables and load.
@@ -310,8 +316,7 @@ impl Probe {
 
 async fn start_job(runtime: &Runtime, node: &NodeName) -> Result<Job, ProbeError> {
     loading::check_atoms(runtime, node).await?;
-    let files: [(_, &[u8]); 16] = [
-        ("CallbacksFile", include_bytes!("script/callbacks.etf")),
+    let files: [(_, &[u8]); 15] = [
         ("CommonFile", include_bytes!("script/common.etf")),
         ("StacksFile", include_bytes!("script/stacks.etf")),
         ("VitalsFile", include_bytes!("script/vitals.etf")),
@@ -328,7 +333,8 @@ async fn start_job(runtime: &Runtime, node: &NodeName) -> Result<Job, ProbeError
         ("ProcessFile", include_bytes!("script/process.etf")),
         ("SupervisorsFile", include_bytes!("script/supervisors.etf")),
     ];
-    let job = script(&files, include_bytes!("script/serve.etf"))
+    let script = script(&files, include_bytes!("script/serve.etf"));
+    let job = JobBuilder::from(script.import("CallbacksFile", CALLBACKS.script(runtime, node)))
         .bind("Most", MOST)
         .bind("LargestProcess", 8_000_000)
         .bind("LargestValue", 1_000_000);

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use super::sample::{Group, Sample, Vitals};
 use super::{error, script};
 use crate::NodeName;
+use crate::otp::job::JobBuilder;
 use crate::runtime::Runtime;
 
 /// How long an answer may take before the schedulers are checked, and the time between two checks.
@@ -39,7 +40,8 @@ pub(super) async fn check(runtime: &Runtime, node: &NodeName) -> Option<Stall> {
         ("StacksFile", include_bytes!("script/stacks.etf")),
         ("VitalsFile", include_bytes!("script/vitals.etf")),
     ];
-    let job = script(&files, include_bytes!("script/pulse.etf")).timeout(2 * PATIENCE);
+    let script = script(&files, include_bytes!("script/pulse.etf"));
+    let job = JobBuilder::from(script).timeout(2 * PATIENCE);
     let value = job.run(runtime, node).await.ok()?;
     error::read::<Option<Stall>>(&value).ok()?
 }

@@ -10,6 +10,7 @@
 %   WithArguments  whether to send arguments and results
 %   WithOutcomes   whether to tell a return from an exception; true if WithArguments is true
 %   LargestValue   the size in bytes of the largest term to send
+%   CallbacksFile  what script/callbacks.erl exports
 %   Guard, OnExit, Receive and Send, which every job has (otp/job.rs)
 %
 % Callers never wait for a tracer, so only the match specification can bound the mailbox. It counts
@@ -116,8 +117,13 @@ try
     erlang:send_after(1000, self(), check),
     Send([ready]),
 
+    % The size of a term with more elements is understated, because measuring does not yield.
+    #{fits := Fits} = CallbacksFile,
+    SizeOf = fun(Term) ->
+        case Fits(Term, 4000000) of true -> erlang:external_size(Term); false -> 4000000 end
+    end,
     Small = fun(Term) ->
-        case erlang:external_size(Term) of
+        case SizeOf(Term) of
             Size when Size > LargestValue -> {too_large, Size};
             _ -> {term, Term}
         end
@@ -208,7 +214,7 @@ try
     % Forwards a batch, and returns its cost, as bytes, with the new state.
     Read = fun(State) ->
         Messages = Receive(100),
-        Work = erlang:external_size(Messages) + 500 * length(Messages) + 20 * length(Functions),
+        Work = SizeOf(Messages) + 500 * length(Messages) + 20 * length(Functions),
         {Work, lists:foldl(Forward, State, Messages)}
     end,
     (fun Loop(State) ->

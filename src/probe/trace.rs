@@ -173,7 +173,9 @@ impl TraceBuilder {
         let is_search = self.filter != Filter::default();
         let most_searched = is_search.then_some(self.count.max(MOST_SEARCHED));
         let with_outcomes = self.with_arguments || self.filter.only_exceptions;
-        let job = JobBuilder::from(Script::new(include_bytes!("trace.etf")))
+        let script = Script::new(include_bytes!("trace.etf"));
+        let callbacks = super::CALLBACKS.script(runtime, node);
+        let job = JobBuilder::from(script.import("CallbacksFile", callbacks))
             .timeout(self.duration + GRACE)
             .bind("Wanted", Term::list(wanted))
             .bind("Process", process)

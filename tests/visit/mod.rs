@@ -9,7 +9,6 @@ mod errors;
 mod foreign;
 mod ground;
 mod harm;
-mod harmless;
 mod incidents;
 mod inspect;
 mod job;

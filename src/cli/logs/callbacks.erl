@@ -1,15 +1,31 @@
 % The code of watch.erl that runs in other processes than its own. This file is compiled, because
 % evaluated code would enlarge their heaps. The table and the hub are named beamlink_logs_v1.
 
+Fits = script:include("../../probe/script/fits.hrl"),
+
+% An event with more elements than the window has bytes is not measured. It counts as 16 KiB, and
+% the process that logs formats it, as in AdmitLarge. The hub of an older version would measure it.
+AdmitHuge = fun(#{level := Level} = Event) ->
+    {_, #{size := Limit}} = process_info(self(), max_heap_size),
+    case ets:update_counter(beamlink_logs_v1, bytes, 16384) < 262144
+         andalso (Limit =:= 0 orelse Fits(Event, Limit div 100))
+         andalso ets:lookup(beamlink_logs_v1, format_huge) of
+        [{_, Format}] -> beamlink_logs_v1 ! Format(Event);
+        _ -> ets:update_counter(beamlink_logs_v1, Level, 1)
+    end
+end,
 % This runs in the process that logs. It admits 256 KiB until the hub has emptied its mailbox, and
 % counts further events by level. The hub may be that of another version, so its table says what
 % becomes of a large event.
-Filter = fun(#{level := Level} = Event, _) ->
-    Size = (catch erlang:external_size(Event)),
-    catch case ets:update_counter(beamlink_logs_v1, bytes, Size) < 262144 of
-        true -> beamlink_logs_v1 ! Event;
-        false when Size < 65536 -> ets:update_counter(beamlink_logs_v1, Level, 1);
-        false -> (ets:lookup_element(beamlink_logs_v1, shorten, 2))(Event)
+Filter = fun(#{level := Level, msg := Message, meta := Meta} = Event, _) ->
+    catch case Fits([Message | Meta], 262144) andalso erlang:external_size(Event) of
+        false -> AdmitHuge(Event);
+        Size ->
+            case ets:update_counter(beamlink_logs_v1, bytes, Size) < 262144 of
+                true -> beamlink_logs_v1 ! Event;
+                false when Size < 65536 -> ets:update_counter(beamlink_logs_v1, Level, 1);
+                false -> (ets:lookup_element(beamlink_logs_v1, shorten, 2))(Event)
+            end
     end,
     ignore
 end,
@@ -43,4 +59,4 @@ ChangeFilters = fun(Ours, Leaving) ->
     end
 end,
 
-#{admit_large => AdmitLarge, change_filters => ChangeFilters, filter => Filter}.
+#{admit_large => AdmitLarge, change_filters => ChangeFilters, filter => Filter, fits => Fits}.

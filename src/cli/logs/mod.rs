@@ -7,7 +7,7 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
-use beamlink::otp::erpc::Script;
+use beamlink::otp::erpc::{Callbacks, Script};
 use beamlink::otp::job::JobBuilder;
 use beamlink::otp::logger::{self, Level};
 use beamlink::term::{StructTexts, Term};
@@ -21,6 +21,12 @@ use super::visit::all::{All, ForAll};
 use super::visit::follow::Follow;
 use super::visit::{AT_ONCE, Answer, Command, Failure, Target};
 use entry::Entry;
+
+pub(super) const CALLBACKS: Callbacks = Callbacks {
+    source: include_bytes!("callbacks.etf"),
+    otp25: include_bytes!("callbacks.otp25.etf"),
+    otp28: include_bytes!("callbacks.otp28.etf"),
+};
 
 /// Show the log events of a node as they happen
 ///
@@ -82,14 +88,14 @@ impl Command for LogsArgs {
         let wanted = Level::ALL
             .into_iter()
             .filter(|level| Some(*level) >= self.level);
-        let script = Script::new(include_bytes!("watch.etf"));
-        let callbacks = Script::new(include_bytes!("callbacks.etf"));
-        let job = JobBuilder::from(script.import("CallbacksFile", callbacks))
-            .bind("TextCode", logger::text_script())
-            .bind(
-                "Wanted",
-                Term::list(wanted.map(|level| Term::atom(level.as_str()))),
-            );
+        let wanted = Term::list(wanted.map(|level| Term::atom(level.as_str())));
+        let job = |visitor: &Visitor| {
+            let callbacks = CALLBACKS.script(visitor.runtime(), visitor.peer());
+            let script = Script::new(include_bytes!("watch.etf"));
+            JobBuilder::from(script.import("CallbacksFile", callbacks))
+                .bind("TextCode", logger::text_script())
+                .bind("Wanted", wanted.clone())
+        };
         let (zone, in_colour) = (TimeZone::system(), is_in_colour(&io::stdout()));
         let show = |entry: &Term, _: &StructTexts| {
             let entry = Entry::read(entry);

@@ -11,7 +11,9 @@
 
 #{admit_large := AdmitLarge, change_filters := ChangeFilters, filter := Filter} = CallbacksFile,
 
-Text = fun(Event) -> erl_eval:expr(TextCode, #{'Event' => Event}, none, none, value) end,
+Text = fun(Event, IsHuge) ->
+    erl_eval:expr(TextCode, #{'Event' => Event, 'IsHuge' => IsHuge}, none, none, value)
+end,
 % Other values could be of any size, or have fields that Inspect hides.
 Metadata = fun(Meta) ->
     Standard = [ansi_color, application, domain, erl_level, error_logger, file, gl, line,
@@ -20,15 +22,17 @@ Metadata = fun(Meta) ->
              is_atom(Value) orelse is_number(Value) orelse is_binary(Value), Value =/= nil,
              erlang:external_size(Pair) < 300]
 end,
-Format = fun(#{meta := Meta} = Event) ->
+Format = fun(#{meta := Meta} = Event, IsHuge) ->
     Kept = maps:merge(maps:with([time, pid], Meta), maps:from_list(Metadata(Meta))),
-    Event#{msg := {string, Text(Event)}, meta := Kept}
+    Event#{msg := {string, Text(Event, IsHuge)}, meta := Kept}
 end,
 % Large events are formatted first, so that they fill nobody's window. That runs the node's own
 % code, which may block, so another process does it. If that fails, they are passed on as they are.
 Shorten = fun(Events) ->
     One = fun(Event) ->
-        try true = erlang:external_size(Event) >= 65536, Format(Event) catch _:_ -> Event end
+        try true = erlang:external_size(Event) >= 65536, Format(Event, false)
+        catch _:_ -> Event
+        end
     end,
     Room = erlang:system_info(process_limit) - erlang:system_info(process_count),
     case Room >= 8 andalso spawn_monitor(fun() -> exit({short, lists:map(One, Events)}) end) of
@@ -81,7 +85,8 @@ end,
 Hub = fun(First) ->
     process_flag(priority, high),
     ets:new(beamlink_logs_v1, [named_table, public, {write_concurrency, true}]),
-    Shared = [{shorten, AdmitLarge}, {format, Format}],
+    Shared = [{shorten, AdmitLarge}, {format, fun(Event) -> Format(Event, false) end},
+              {format_huge, fun(Event) -> Format(Event, true) end}],
     ets:insert(beamlink_logs_v1, Shared ++ [{Key, 0} || Key <- [bytes | Levels]]),
     Serve(Update(First, #{})),
     ets:delete(beamlink_logs_v1),
@@ -91,7 +96,7 @@ end,
 Entry = fun(#{level := Level, meta := Meta, msg := {Kind, Message}} = Event) ->
     Short = Kind =:= string andalso unicode:characters_to_binary(Message),
     {Level, maps:get(time, Meta, none), maps:get(pid, Meta, none), Metadata(Meta),
-     if byte_size(Short) =< 8192 -> Short; true -> Text(Event) end}
+     if byte_size(Short) =< 8192 -> Short; true -> Text(Event, false) end}
 end,
 Entries = fun(Event) ->
     try [Entry(Event) || logger_filters:progress(Event, stop) =/= stop]

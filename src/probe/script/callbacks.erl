@@ -160,47 +160,20 @@ AskRestarts = fun(Supervisor, Tag, Since) ->
     Supervisor ! StateRequest(Tag, fun(State) -> ReadRestarts(State, Since) end)
 end,
 
-Tests = [fun erlang:is_list/1, fun erlang:is_tuple/1, fun erlang:is_map/1,
-         fun erlang:is_function/1],
-ByType = fun(All) -> lists:zipwith(fun lists:filter/2, Tests, [All, All, All, All]) end,
-Proper = fun Proper([Head | Tail]) -> [Head | Proper(Tail)]; Proper(End) -> [End] end,
-% Returns whether Terms have at most Left elements, if each reference to a shared term counts.
-% erlang:external_size/1 would visit them all without yielding, and there can be billions.
-Fits = fun
-    Fits(_, Left) when Left < 0 -> false;
-    Fits([], _) -> true;
-    Fits(Terms, Left) ->
-        Part = lists:sublist(Terms, 256),
-        [Lists, Tuples, Maps, Funs] = ByType(Part),
-        Inner = [element(2, erlang:fun_info(Fun, env)) || Fun <- Funs]
-            ++ try lists:map(fun erlang:length/1, Lists) of _ -> Lists
-               catch error:badarg ->
-                   [try length(List) of _ -> List catch _:_ -> Proper(List) end || List <- Lists]
-               end,
-        Count = lists:sum(lists:map(fun erlang:length/1, Inner)
-                          ++ lists:map(fun erlang:tuple_size/1, Tuples)
-                          ++ lists:map(fun erlang:map_size/1, Maps ++ Maps)),
-        Count =< Left andalso begin
-            Elements = Inner ++ lists:map(fun erlang:tuple_to_list/1, Tuples)
-                ++ lists:map(fun maps:keys/1, Maps) ++ lists:map(fun maps:values/1, Maps),
-            Next = lists:append(ByType(lists:append(Elements))),
-            % Each round has a price too, which bounds the time for a deep term.
-            Fits(Next ++ lists:nthtail(length(Part), Terms), Left - max(Count, 1500))
-        end
-end,
+Fits = script:include("fits.hrl"),
 % Returns {ok, Value} if that has at most so many Elements and Bytes, or why it is refused.
 IfSmall = fun(Value, Elements, Bytes) ->
-    case Fits([Value], Elements) andalso erlang:external_size(Value) of
+    case Fits(Value, Elements) andalso erlang:external_size(Value) of
         false when Elements < Bytes -> heap_limit;
         false -> {too_large, Bytes};
         Size when Size > Bytes -> {too_large, Size};
         _ -> {ok, Value}
     end
 end,
+% The process is not made to collect its garbage, which needs room for a second copy of its heap.
 AskState = fun(Pid, Tag, Elements, Bytes) ->
-    Read = fun(State) -> Answer = IfSmall(State, Elements, Bytes), garbage_collect(), Answer end,
-    Pid ! StateRequest(Tag, Read)
+    Pid ! StateRequest(Tag, fun(State) -> IfSmall(State, Elements, Bytes) end)
 end,
 
-#{ask_restarts => AskRestarts, ask_state => AskState, callee_of => CalleeOf, if_small => IfSmall,
-  read_reply => ReadReply, set_filter => SetFilter, with_label => WithLabel}.
+#{ask_restarts => AskRestarts, ask_state => AskState, callee_of => CalleeOf, fits => Fits,
+  if_small => IfSmall, read_reply => ReadReply, set_filter => SetFilter, with_label => WithLabel}.

@@ -53,17 +53,29 @@ IsInLoop = fun(Pid) ->
     end
 end,
 RefuseRemote = fun(Pid) -> node(Pid) =:= node() orelse throw({elsewhere, node(Pid)}) end,
+% Returns how many elements of its state a process may count, which takes a few words of heap for
+% each. A garbage collection can need three times the heap, so a process that is this near to its
+% limit may use only the words that it has free.
+MostElements = fun(Pid) ->
+    #{max_heap_size := #{size := Limit}, total_heap_size := Words, garbage_collection_info := Info}
+        = Ask(Pid, [max_heap_size, total_heap_size, garbage_collection_info]),
+    #{heap_block_size := Block, heap_size := Used, stack_size := Stack} = maps:from_list(Info),
+    Free = Block - Used - Stack,
+    if
+        Limit =:= 0 -> LargestValue;
+        Limit < 1000000 -> throw(heap_limit);
+        3 * Words < Limit -> Limit div 100;
+        Free < 1000 -> throw(heap_limit);
+        true -> min(Limit div 100, Free div 10)
+    end
+end,
 CopyState = fun(Pid) ->
     RefuseRemote(Pid),
     RefuseLarge(Pid),
     IsIdle = fun(_) -> IsInLoop(Pid) orelse begin timer:sleep(20), false end end,
     lists:any(IsIdle, lists:seq(1, 50)) orelse throw(busy),
-    % The process measures its state itself, which takes up to 100 words for an element.
-    #{max_heap_size := #{size := Words}} = Ask(Pid, [max_heap_size]),
-    Elements = if Words =:= 0 -> LargestValue; true -> min(LargestValue, Words div 100) end,
-    Elements < 10000 andalso throw(heap_limit),
     Tag = make_ref(),
-    AskState(Pid, Tag, Elements, LargestValue),
+    AskState(Pid, Tag, min(LargestValue, MostElements(Pid)), LargestValue),
     erlang:send_after(5000, self(), {Tag, busy}),
     receive
         {Tag, busy} -> throw(busy);

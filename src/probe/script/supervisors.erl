@@ -13,7 +13,8 @@
   take_skipped := TakeSkipped, in_batches := InBatches, local_pids := LocalPids, subset := Subset,
   ask_memory := AskMemory, look_up_each := LookUpEach, yield := Yield} = CommonFile,
 #{kinds_of := KindsOf} = KindsFile,
-#{ask_restarts := AskRestarts, callee_of := CalleeOf, read_reply := ReadReply} = CallbacksFile,
+#{ask_restarts := AskRestarts, callee_of := CalleeOf, fits := Fits,
+  read_reply := ReadReply} = CallbacksFile,
 #{describe_activity := DescribeActivity} = WaitsFile,
 #{active := Active, known := Known} = SampleFile,
 
@@ -110,6 +111,7 @@ AskSupervisors = fun(Supervisors, Since) ->
             end
     end)([], #{}, Supervisors, make_ref())
 end,
+IsShort = fun(Term) -> Fits(Term, 200) andalso erlang:external_size(Term) < 200 end,
 % Returns {Name, Pid} of the children that are not as old as the previous sample.
 NewChildren = fun(Children) ->
     Spec = ets:fun2ms(fun({Child, []}) -> Child; ({Child, [{_, _, _, new}]}) -> Child end),
@@ -118,7 +120,7 @@ NewChildren = fun(Children) ->
         lists:sublist(Found ++ Select(Rows, Spec), 20)
     end,
     [{case Try(fun() -> element(2, process_info(Pid, registered_name)) end) of
-          nil -> case erlang:external_size(Id) < 200 of true -> [Id]; false -> nil end;
+          nil -> case IsShort(Id) of true -> [Id]; false -> nil end;
           Name -> Name
       end, Pid} || {Id, Pid} <- FoldParts(Add, [], Children)]
 end,
@@ -161,7 +163,7 @@ DescribeCrashLoop = fun({Supervisor, {Count, Seconds, First}}, Since, Deadline) 
     % The loop is reported even if its child cannot be named.
     {{Exited, Reasons}, Restarted} = try Watch(First, 3) catch error:_ -> {{[], []}, []} end,
     #{supervisor => Identify(Supervisor), restarts => Count, seconds => Seconds,
-      reason => [Why || Why <- Reasons, erlang:external_size(Why) < 200],
+      reason => lists:filter(IsShort, Reasons),
       callee => CalleeOf(hd(Reasons ++ [nil])), kinds => lists:usort(Restarted),
       children => lists:usort([Name || {Name, _} <- Exited])}
 end,

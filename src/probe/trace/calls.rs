@@ -35,7 +35,8 @@ pub struct Call {
 pub enum Value {
     /// The term.
     Term(Term),
-    /// The size in bytes of a value that was omitted, because it exceeds the limit of 30 kB.
+    /// The size in bytes of a value that was omitted, because it exceeds the limit of 30 kB. It is
+    /// 4,000,000 for each value that has more elements than that.
     TooLarge(u64),
 }
 

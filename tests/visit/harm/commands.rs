@@ -120,6 +120,22 @@ pub(super) const FOLLOWERS: [Command; 5] = [
     COMMANDS[4],
     COMMANDS[5],
 ];
+
+/// The commands that look at terms of the application. Most of these terms take some time to count.
+pub(super) const READERS: [Command; 5] = [
+    command("logs NODE --level error --count 2", "sessions", LOGS, 2),
+    command(
+        "pubsub NODE MyApp.PubSub shared --count 10",
+        "small",
+        LOGS,
+        2,
+    ),
+    command(ARGUMENTS, "TooLarge", TRACE, 2),
+    STATE,
+    COMMANDS[4],
+];
+pub(super) const STATE: Command = command("inspect NODE extreme --state", "Memory", INSPECT, 1);
+const ARGUMENTS: &str = "trace NODE Fixture.Extreme.share --args --count 2";
 const PRINTS: &str = "rpc NODE Enum.each(1..30,&{IO.puts(&1),Process.sleep(100)})";
 
 impl Command {

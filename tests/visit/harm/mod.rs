@@ -3,6 +3,7 @@
 //! commands and endings, and `--nocapture` prints the figures.
 
 mod commands;
+mod endings;
 mod growth;
 mod otp_servers;
 mod quota;
@@ -16,7 +17,7 @@ use interop::{AskError, Otp};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use self::commands::{Budget, COMMANDS, Command, FOLLOWERS};
+use self::commands::{Budget, COMMANDS, Command, FOLLOWERS, READERS, STATE};
 use self::twins::Twins;
 use crate::harness::{on_ground, pick};
 use crate::visit::ground::{LIMIT, PEER, Said, Target, signal, with_each};
@@ -57,6 +58,18 @@ fn errors_and_heap_limits() {
     for extreme in ["errors", "heap_limits"] {
         harm_run(extreme, &FOLLOWERS, ROUNDS);
     }
+}
+
+#[test]
+#[ignore = "system"]
+fn shared_terms_in_states_messages_and_log_events_hold_no_scheduler() {
+    harm_run("shared", &READERS, 0);
+}
+
+#[test]
+#[ignore = "system"]
+fn reading_a_state_kills_no_process_near_its_heap_limit() {
+    harm_run("full_heap", &[STATE], 0);
 }
 
 #[test]
@@ -149,8 +162,10 @@ impl Visit {
 
     /// A command that does nothing would do no harm either.
     fn has_worked(&self, said: &Said) -> bool {
+        // The states of the extremes are too large to be shown.
+        let worst = if self.0.words == STATE.words { 17 } else { 1 };
         self.1.is_some()
-            || said.stdout.contains(self.0.proof) && said.status <= Some(1)
+            || said.stdout.contains(self.0.proof) && said.status <= Some(worst)
             || said.stderr.contains("trace sessions of OTP 27")
     }
 }

@@ -85,3 +85,33 @@ fn a_node_with_few_free_atoms_is_not_probed() {
         });
     }
 }
+
+/// The node has loaded all modules, as a release has, so only our own atoms are new.
+#[test]
+fn a_command_runs_only_if_its_own_atoms_fit() {
+    for otp in Otp::each() {
+        let small = |otp| Target::with(&otp, PEER, |options| options.erl("+t 65536"));
+        on_ground(otp.and_then(small), |mut ground| {
+            let load = "for app <- [:kernel, :stdlib], module <- Application.spec(app, :modules), \
+                do: Code.ensure_loaded(module)";
+            ground.beam.value(load);
+            let fill = |ground: &mut Target, free: u32| {
+                ground.beam.value(&format!(
+                    "Enum.each(:erlang.system_info(:atom_count)..(65_536 - {free}), \
+                     &:erlang.binary_to_atom(Integer.to_string(&1)))"
+                ))
+            };
+            let rpc = ["rpc", PEER, "--erlang", "1"];
+            fill(&mut ground, 10_000);
+            fill(&mut ground, 300);
+            ground.expect(&rpc, "1\n");
+            fill(&mut ground, 40);
+            // This command has created its atoms.
+            ground.expect(&rpc, "1\n");
+            for words in [&["logs", PEER][..], &["trace", PEER, "lists:sum/1"]] {
+                ground.expect_failure(words, 17, &["atom_limit", "a higher +t"]);
+            }
+            assert_eq!(ground.beam.value("1 + 1"), "2");
+        });
+    }
+}

@@ -142,7 +142,8 @@ impl Twins {
     }
 
     /// Returns what the visited node has used beyond its twin since the previous call, and whether
-    /// that is within `budget`.
+    /// that is within `budget`. Its times are those of an idle machine, so they grow as much as the
+    /// twin has been slowed down meanwhile.
     pub(super) fn compare(&mut self, budget: Budget) -> Result<(String, bool), AskError> {
         let now @ [own, twin] = [read(&mut self.visited.beam)?, read(&mut self.twin)?];
         let [own_before, twin_before] = std::mem::replace(&mut self.last, now);
@@ -154,15 +155,17 @@ impl Twins {
         );
         let events = own.events - own_before.events;
         self.peak_budget = self.peak_budget.max(budget.peak_bytes);
-        // The same work does not take two nodes the same time.
-        let cpu_budget = budget.cpu_millis + events * budget.event_micros / 1000 + twin_cpu / 2;
+        let pace: i64 = self.twin.ask("Fixture.Meter.pace()")?.parse().unwrap();
+        let allowed = budget.cpu_millis + events * budget.event_micros / 1000;
+        // The same work does not take two nodes the same time, and they are not held at once.
+        let cpu_budget = allowed * pace / 100 + twin_cpu / 2;
+        let hold_budget = budget.hold_millis * pace / 100 + twin.hold_millis;
         let (peak_mb, budget_mb) = (peak / 1_000_000, self.peak_budget / 1_000_000);
         let text = format!(
-            "CPU {cpu} of {cpu_budget} ms, peak {peak_mb} of {budget_mb} MB, hold {hold} of {} ms, \
-             {events} log events",
-            budget.hold_millis
+            "CPU {cpu} of {cpu_budget} ms, peak {peak_mb} of {budget_mb} MB, hold {hold} of \
+             {hold_budget} ms, pace {pace}%, {events} log events"
         );
-        let is_within = cpu <= cpu_budget && peak <= self.peak_budget && hold <= budget.hold_millis;
+        let is_within = cpu <= cpu_budget && peak <= self.peak_budget && hold <= hold_budget;
         Ok((text, is_within))
     }
 

@@ -153,6 +153,7 @@ impl<'a> Peer<'a> {
     }
 
     pub(super) async fn run<T: DeserializeOwned>(self, script: Script) -> Result<T, RpcError> {
+        let script = script.checking_atoms();
         self.noted(script.run(self.runtime, self.node, self.limit).await)
     }
 

@@ -223,8 +223,10 @@ async fn formatted(
         pair("meta", Term::Map(meta.clone())),
     ];
     let peer = NodeName::new(node.as_str()).ok()?;
-    let script = text_script().bind("Event", Term::Map(event.into_iter().collect()));
-    script
+    text_script()
+        .bind("Event", Term::Map(event.into_iter().collect()))
+        .bind("IsHuge", false)
+        .checking_atoms()
         .run(process, &peer, FORMAT_LIMIT)
         .await
         .ok()

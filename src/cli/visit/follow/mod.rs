@@ -80,12 +80,12 @@ impl Follow {
 
     /// Runs `job`, and prints `show` of each item but the first, which says that the job is ready.
     /// A job that returns a warning is started again, and so is that of a lost node if the command
-    /// `waits`.
+    /// `waits`. It is built for each connection, because the node may return with another release.
     pub(crate) async fn run(
         &self,
         visitor: &Visitor,
         settings: &Visit,
-        job: &JobBuilder,
+        job: &dyn Fn(&Visitor) -> JobBuilder,
         show: Show<'_>,
         waits: bool,
     ) -> Result<Answer, Failure> {
@@ -97,9 +97,9 @@ impl Follow {
         let mut later = None;
         loop {
             let visitor = later.as_ref().unwrap_or(visitor);
-            let peer = visitor.peer().clone();
+            let (peer, job) = (visitor.peer().clone(), job(visitor));
             tokio::select! {
-                printed = self.print(visitor, job, settings, &mut printer) => match printed {
+                printed = self.print(visitor, &job, settings, &mut printer) => match printed {
                     Err(failure) if waits && failure.exit == Exit::Lost => {}
                     printed => break printed.map_err(|failure| with_cause(failure, visitor))?,
                 },

@@ -56,9 +56,13 @@ impl Command for PubsubArgs {
             return Err(Failure::usage("specify a PubSub and a topic"));
         };
         check_name(visitor, name, settings.timeout.unwrap_or(AT_ONCE)).await?;
-        let job = JobBuilder::from(Script::new(include_bytes!("subscribe.etf")))
-            .bind("PubSub", Term::Atom(name.clone()))
-            .bind("Topic", self.topic.as_str());
+        let job = |visitor: &Visitor| {
+            let callbacks = crate::cli::logs::CALLBACKS.script(visitor.runtime(), visitor.peer());
+            let script = Script::new(include_bytes!("subscribe.etf"));
+            JobBuilder::from(script.import("CallbacksFile", callbacks))
+                .bind("PubSub", Term::Atom(name.clone()))
+                .bind("Topic", self.topic.as_str())
+        };
         let show = |message: &Term, structs: &StructTexts| {
             line(&self.topic, message, structs, settings.json)
         };

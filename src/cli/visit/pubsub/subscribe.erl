@@ -4,14 +4,26 @@
 % It can afford that priority because only compiled functions run for each message.
 %
 % It is a job, so it gets Send, Receive, Discard and Dropped (see beamlink::otp::job).
+% CallbacksFile is what logs/callbacks.erl exports.
+#{fits := Fits} = CallbacksFile,
 process_flag(priority, high),
 process_flag(message_queue_data, off_heap),
 {ok, _} = 'Elixir.Registry':register(PubSub, Topic, nil),
 Send([ready]),
+% Send measures without yielding. It would drop a message with more elements than this anyway.
+SendOne = fun(Message) ->
+    case Fits(Message, 8388608) of true -> Send([Message]); false -> Dropped(1), true end
+end,
+SendAll = fun(Messages) ->
+    case Fits(Messages, 1000000) of
+        true -> Send(Messages);
+        false -> lists:last(lists:map(SendOne, Messages))
+    end
+end,
 % It takes more and more at once, so that few messages are copied if they are large.
 Pass = fun Pass(Most) ->
     Messages = Receive(Most),
-    case Send(Messages) of
+    case SendAll(Messages) of
         false -> Dropped(Discard());
         true when length(Messages) =:= Most -> Pass(4 * Most);
         true -> ok

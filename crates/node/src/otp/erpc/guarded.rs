@@ -5,13 +5,19 @@ use std::time::{Duration, Instant};
 
 use super::execute::{execute_plainly, leader, raised};
 use super::request::{Request, RpcError};
-use super::script::Script;
+use super::script::{Callbacks, Script};
 use crate::NodeName;
 use crate::runtime::Caller;
 use crate::term::{Atom, Pid, Term};
 
 /// Ten years. The timers of a BEAM do not take every duration.
 const LONGEST: Duration = Duration::from_secs(315_360_000);
+
+const CALLBACKS: Callbacks = Callbacks {
+    source: include_bytes!("guarded/callbacks.etf"),
+    otp25: include_bytes!("guarded/callbacks.otp25.etf"),
+    otp28: include_bytes!("guarded/callbacks.otp28.etf"),
+};
 
 /// Functions of OTP and Elixir that many short commands call. They return at once, and start and
 /// log nothing, so they need no guard.
@@ -85,8 +91,9 @@ pub(in crate::otp) async fn run(
 ) -> Result<Term, RpcError> {
     let millis = i64::try_from(limit.min(LONGEST).as_millis()).unwrap_or(0);
     let output = leader.map(|_| {
-        let filter = Script::new(include_bytes!("guarded/callbacks.etf"));
-        Script::new(include_bytes!("guarded/output.etf")).import("Filter", filter)
+        let filter = CALLBACKS.script(caller.runtime(), peer);
+        let output = Script::new(include_bytes!("guarded/output.etf")).import("Filter", filter);
+        Term::tuple(<[Term; 2]>::from(output.into_parts()))
     });
     let mut request = Script::new(include_bytes!("guarded/worker.etf"))
         .bind(
@@ -97,18 +104,22 @@ pub(in crate::otp) async fn run(
             "Leader",
             leader.cloned().map_or(Term::atom("none"), Term::Pid),
         )
-        .bind("OutputCode", output.map_or(Term::atom("none"), Term::from))
+        .bind("OutputCode", output.unwrap_or(Term::atom("none")))
         .bind("Owner", owner.clone())
         .bind("Timeout", millis + 1)
         .bind("Work", work)
+        .checking_atoms()
         .request(peer);
     request.group_leader = leader.cloned();
     let begin = Instant::now();
     let answer = match tokio::time::timeout(limit, execute_plainly(caller, request)).await {
         Ok(Ok(answer)) => answer,
-        // There is no room for the guard.
-        Ok(Err(RpcError::Error { reason, .. })) if reason.as_atom() == Some("system_limit") => {
-            return Err(RpcError::NotStarted(Atom::from_static("system_limit")));
+        // There is no room for the guard, or for the atoms of the code.
+        Ok(Err(RpcError::Error {
+            reason: Term::Atom(reason),
+            ..
+        })) if matches!(reason.as_str(), "system_limit" | "atom_limit") => {
+            return Err(RpcError::NotStarted(reason));
         }
         Ok(Err(error)) if begin.elapsed() < limit => return Err(error),
         _ => return Err(RpcError::Timeout(limit)),

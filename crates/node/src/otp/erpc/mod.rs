@@ -20,6 +20,6 @@ pub(in crate::otp) use execute::raised;
 pub(in crate::otp) use guarded::{is_brief, parts};
 pub use request::{Request, RpcError};
 #[doc(hidden)]
-pub use script::Script;
+pub use script::{Callbacks, Script};
 pub(crate) use server::Erpc;
 pub use uptime::uptime;

@@ -77,6 +77,10 @@ fn missing_prefix(module: &str) -> String {
 fn advice(reason: &Atom) -> &'static str {
     match reason.as_str() {
         "system_limit" => " (its process table is full or nearly full)",
+        "atom_limit" => {
+            " (the atoms of our code could fill its atom table, which would crash it: restart it \
+             with a higher +t)"
+        }
         _ => "",
     }
 }

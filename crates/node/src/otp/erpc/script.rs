@@ -7,13 +7,48 @@
 //! must clean up becomes a [job](crate::otp::job::JobBuilder), by `From`.
 //!
 //! Evaluated code must not run in a process of the application, whose heap it would enlarge. Such
-//! funs are in a file `callbacks.erl`, whose `.etf` file loads them as a small compiled module.
+//! funs are in a file `callbacks.erl`, which the peer loads as a small compiled module:
+//! see [`Callbacks`].
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
 use super::request::Request;
 use crate::NodeName;
+use crate::dist::Flags;
+use crate::runtime::Runtime;
 use crate::term::{Term, decode};
+
+/// The most atoms that one of our compiled modules adds to those of the script that loads it.
+const ATOMS_OF_MODULE: i64 = 100;
+
+/// A script with more bytes is not checked for its atoms, because the peer would hold it twice.
+const LARGEST_CHECKED: usize = 1 << 20;
+
+/// The files that `scripts/parse-erlang.escript` generates from a `callbacks.erl`.
+#[derive(Debug, Clone, Copy)]
+pub struct Callbacks {
+    /// The parsed expressions.
+    pub source: &'static [u8],
+    /// The name of the module, and its code for OTP 25 to 27.
+    pub otp25: &'static [u8],
+    /// The same for OTP 28 and later.
+    pub otp28: &'static [u8],
+}
+
+impl Callbacks {
+    /// Returns the script whose value is that of the file. It has only the build for `peer`.
+    pub fn script(self, runtime: &Runtime, peer: &NodeName) -> Script {
+        // OTP 28 has introduced this flag, so the choice takes no round trip.
+        let connection = runtime.connection(peer.atom());
+        let is_new = connection.is_some_and(|connection| connection.has(Flags::ALTACT_SIG));
+        let build = Script::new(if is_new { self.otp28 } else { self.otp25 });
+        Script::new(include_bytes!("script/load.etf"))
+            .bind("OwnBuild", build.code)
+            .bind("OwnSource", Term::Binary(Bytes::from_static(self.source)))
+    }
+}
 
 /// Parsed Erlang expressions with the values of their variables.
 #[derive(Debug, Clone)]
@@ -66,6 +101,22 @@ impl Script {
         Script { code, ..self }
     }
 
+    /// Lets the script raise `atom_limit` before it begins, if the peer has no room for its atoms.
+    /// A peer creates them as it decodes a message, so the script travels as a binary.
+    pub fn checking_atoms(self) -> Script {
+        let arguments = Term::list(self.clone().arguments());
+        let encoded = arguments.to_external().ok();
+        let encoded = encoded.filter(|encoded| encoded.len() <= LARGEST_CHECKED);
+        let Some((encoded, names)) = encoded.and_then(|all| Some((all, atom_names(&arguments)?)))
+        else {
+            return self;
+        };
+        Script::new(include_bytes!("script/unpack.etf"))
+            .bind("Arguments", Term::Binary(encoded))
+            .bind("Names", Term::Binary(names))
+            .bind("Reserve", ATOMS_OF_MODULE)
+    }
+
     /// Returns the call that runs the script on `node`.
     pub fn request(self, node: &NodeName) -> Request {
         Request::of(node, Script::FUNCTION, self.arguments())
@@ -86,6 +137,25 @@ impl Script {
     pub(in crate::otp) fn with_code(self, code: Term) -> Script {
         Script { code, ..self }
     }
+}
+
+/// Returns the names of the atoms in `term`, as an encoded list. Returns `None` if it has a native
+/// record, which must not pass for a binary: the connection refuses it for older peers.
+fn atom_names(term: &Term) -> Option<Bytes> {
+    let (mut rest, mut names) = (vec![term], BTreeSet::new());
+    while let Some(term) = rest.pop() {
+        match term {
+            Term::Record(_) => return None,
+            Term::Atom(atom) => names.extend([atom.as_str()]),
+            Term::Tuple(parts) => rest.extend(parts.iter()),
+            Term::List(parts) => rest.extend(parts.iter()),
+            Term::Improper(parts) => rest.extend(parts.as_slice()),
+            Term::Map(map) => rest.extend(map.iter().flat_map(|(key, value)| [key, value])),
+            _ => {}
+        }
+    }
+    let names = Term::list(names.into_iter().map(Term::from));
+    names.to_external().ok()
 }
 
 /// A script that is bound to a variable of another script arrives as its abstract expression.

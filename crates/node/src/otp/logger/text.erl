@@ -1,5 +1,6 @@
 % Returns the message of the log event Event as UTF-8, cut after about 8,000 characters.
 % Erlang's formatter would show the fields that Inspect hides, so Elixir formats structs.
+% IsHuge says that the event may have too many shared parts to be measured.
 begin
     #{level := Level, msg := Message, meta := Meta} = Event,
     % Since Elixir 1.19, the node's translators keep the report, and add their text to it.
@@ -14,7 +15,7 @@ begin
     NeedsElixir = element(1, Message) =/= string
         andalso Translation =:= false
         andalso erlang:module_loaded(elixir)
-        andalso (IsOfElixir
+        andalso (IsOfElixir orelse IsHuge
                  orelse erlang:external_size(Message) > 1048576
                  orelse binary:match(term_to_binary(Message), <<"__struct__">>) =/= nomatch),
     Text = NeedsElixir andalso try

@@ -3,7 +3,8 @@
 %
 % Counters has the bytes that Owner has not read, and the number of dropped items. Leader is the
 % group leader on Owner's node, or `none'. Home is the group leader of this node.
-% `{stream, Pid}' hands the output of Pid to a process that runs OutputCode, which is output.erl.
+% `{stream, Pid}' hands the output of Pid to a process that runs OutputCode, which is output.erl
+% with its variables.
 begin
     group_leader(Home, self()),
     process_flag(priority, high),
@@ -47,16 +48,21 @@ begin
     RemoveFilter = fun() ->
         Number = atomics:exchange(Counters, 3, 0),
         % Each change makes logger copy the keys of all persistent terms, which it would keep.
+        % A garbage collection could exceed a heap limit, as `+hmax` sets it.
         Number > 0 andalso begin
             logger:remove_primary_filter(FilterId(Number)),
-            catch garbage_collect(whereis(logger))
+            catch case process_info(whereis(logger), max_heap_size) of
+                {_, #{size := 0}} -> garbage_collect(whereis(logger));
+                _ -> ok
+            end
         end
     end,
     Stream = fun(Pid) ->
         Room = erlang:system_info(process_limit) - erlang:system_info(process_count),
         Shared = #{'Counters' => Counters, 'FilterId' => FilterId, 'Find' => Find,
                    'Guard' => self(), 'Leader' => Leader, 'RemoveFilter' => RemoveFilter},
-        Arguments = [OutputCode, Shared, none, none, value],
+        {Code, Variables} = OutputCode,
+        Arguments = [Code, maps:merge(Variables, Shared), none, none, value],
         get(output) =:= undefined andalso Room >= 8
             andalso put(output, spawn(erl_eval, expr, Arguments)),
         is_pid(get(output)) andalso (get(output) ! {stream, Pid})
