@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use beamlink::cluster::MembershipConfig;
 use beamlink::{Node, NodeName};
 use interop::{BeamNode, BeamOptions, Missing, Otp};
 
@@ -20,6 +21,7 @@ pub(crate) struct Pair {
     /// `None` once it goes: it is stopped inside tokio.
     node: Option<Node>,
     pub(crate) host: Loopback,
+    membership: MembershipConfig,
 }
 extends!(Pair, host: Loopback);
 
@@ -30,10 +32,26 @@ impl Pair {
 
     /// With this `net_ticktime`, in seconds.
     pub(crate) fn ticking(otp: &Otp, net_ticktime: u32) -> Result<Pair, Missing> {
+        Pair::with(otp, net_ticktime, MembershipConfig::default())
+    }
+
+    /// With a node whose pause for ExESDB is longer than any test waits.
+    pub(crate) fn with_long_guard(otp: &Otp) -> Result<Pair, Missing> {
+        let mut membership = MembershipConfig::default();
+        membership.guard = 10 * LIMIT;
+        Pair::with(otp, 60, membership)
+    }
+
+    fn with(otp: &Otp, net_ticktime: u32, membership: MembershipConfig) -> Result<Pair, Missing> {
         let host = Loopback::new(otp, COOKIE, LIMIT)?;
         let beam = BeamNode::start(host.beam_options(PEER).net_ticktime(net_ticktime))?;
-        let node = Some(start(&host, net_ticktime));
-        let mut ground = Pair { beam, node, host };
+        let node = Some(start(&host, net_ticktime, &membership));
+        let mut ground = Pair {
+            beam,
+            node,
+            host,
+            membership,
+        };
         ground.connect();
         Ok(ground)
     }
@@ -44,7 +62,7 @@ impl Pair {
             self.tokio.block_on(node.stop());
         }
         let begin = Instant::now();
-        self.node = Some(start(&self.host, 60));
+        self.node = Some(start(&self.host, 60, &self.membership));
         self.connect();
         begin.elapsed()
     }
@@ -104,9 +122,10 @@ impl Pair {
     }
 }
 
-fn start(host: &Loopback, net_ticktime: u32) -> Node {
+fn start(host: &Loopback, net_ticktime: u32, membership: &MembershipConfig) -> Node {
     let net_ticktime = Duration::from_secs(net_ticktime.into());
     let node = host.builder(OWN).net_ticktime(net_ticktime);
+    let node = node.membership(membership.clone());
     host.tokio.block_on(node.start()).unwrap()
 }
 

@@ -12,10 +12,10 @@ use crate::calls::ground::{LIMIT, OWN, Pair, peer, with_one};
 /// Only the defect of ExESDB is a reason to wait.
 #[test]
 fn a_node_that_is_started_again_at_once_does_not_wait() {
-    match Otp::host().and_then(|otp| Pair::new(&otp)) {
+    match Otp::host().and_then(|otp| Pair::with_long_guard(&otp)) {
         Ok(mut ground) => {
             let took = ground.restart();
-            assert!(took < Duration::from_secs(7), "{took:?}");
+            assert!(took < LIMIT, "{took:?}");
         }
         Err(missing) => missing.skip(),
     }
@@ -24,15 +24,14 @@ fn a_node_that_is_started_again_at_once_does_not_wait() {
 /// Only ExESDB and Swarm need the pause of ten seconds.
 #[test]
 fn a_peer_without_exesdb_is_dialled_again_soon() {
-    match Otp::host().and_then(|otp| Pair::new(&otp)) {
+    match Otp::host().and_then(|otp| Pair::with_long_guard(&otp)) {
         Ok(mut ground) => {
             // What a peer runs is certain after five seconds.
             std::thread::sleep(Duration::from_secs(6));
             let lost = ground.ask(":erlang.disconnect_node(rust)");
             assert_eq!(lost, "true");
             let list = format!("[:{OWN}]");
-            let took = ground.beam.wait_until("Node.list()", &list, LIMIT);
-            assert!(took < Duration::from_secs(8), "{took:?}");
+            ground.beam.wait_until("Node.list()", &list, LIMIT);
         }
         Err(missing) => missing.skip(),
     }

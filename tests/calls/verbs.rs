@@ -1,12 +1,8 @@
 //! A node and a visitor have the same verbs, and their errors keep the answer.
 
-use std::collections::{HashMap, HashSet};
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::collections::HashMap;
 use std::time::Duration;
 
-use axum::{Router, extract::State};
 use beamlink::node::ConnectError;
 use beamlink::otp::Raised;
 use beamlink::otp::erpc::RpcError;
@@ -17,8 +13,6 @@ use beamlink::term::{Atom, Term};
 use beamlink::{Error, NodeName, Visitor};
 use futures_util::future::{join_all, try_join_all};
 use interop::{BeamNode, BeamOptions};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
 
 use crate::calls::ground::{COOKIE, LIMIT, PEER, Pair, peer, with_each};
 
@@ -276,111 +270,6 @@ fn visitors_that_reconnect_have_different_names() {
         ground.beam.wait_until(count, "20", LIMIT);
         let closed = ground.run(join_all(visitors.iter().map(|app| app.close(LIMIT))));
         assert_eq!(closed, [true; 20]);
-    });
-}
-
-/// An axum handler that follows the manual's rule for retries. The node appends each request that
-/// it runs to the file at `path`, which outlives it.
-async fn handler(State((app, path)): State<(Visitor, String)>, id: String) -> &'static str {
-    loop {
-        let options = vec![Term::atom("append"), Term::atom("raw")];
-        let write = app.apply::<()>("file", "write_file", (&path, &id, options));
-        match write.await {
-            Ok(()) => return "done",
-            Err(error) if error.is_transient() && !error.may_have_acted() => {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-            Err(error) if error.may_have_acted() => return "uncertain",
-            Err(error) => panic!("{error}"),
-        }
-    }
-}
-
-async fn post(address: SocketAddr, body: &str) -> String {
-    let mut socket = TcpStream::connect(address).await.unwrap();
-    let request = format!(
-        "POST / HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    socket.write_all(request.as_bytes()).await.unwrap();
-    let mut response = String::new();
-    socket.read_to_string(&mut response).await.unwrap();
-    response.split_once("\r\n\r\n").unwrap().1.to_owned()
-}
-
-#[test]
-#[ignore = "system"]
-fn the_rule_for_retries_runs_each_request_once_through_cuts_freezes_and_restarts() {
-    const CLIENTS: usize = 4;
-    const FAULTS: usize = 15;
-    with_each(|ground| {
-        // The other releases run in roots that have their own /tmp, but this host's /dev.
-        let file = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
-        let app = ground.run(connect(ground).reconnect().into_future());
-        let path = file.path().to_str().unwrap().to_owned();
-        let router = Router::new().route("/", axum::routing::post(handler));
-        let router = router.with_state((app.unwrap().timeout(LIMIT), path));
-        let listener = ground.run(TcpListener::bind("127.0.0.1:0")).unwrap();
-        let address = listener.local_addr().unwrap();
-        let server = ground
-            .tokio
-            .spawn(async { axum::serve(listener, router).await });
-        let is_done = Arc::new(AtomicBool::new(false));
-        let client = |client: usize| {
-            let is_done = is_done.clone();
-            ground.tokio.spawn(async move {
-                let (mut answered, mut uncertain) = (Vec::new(), Vec::new());
-                while !is_done.load(Relaxed) {
-                    let id = format!("{client}-{}\n", answered.len() + uncertain.len());
-                    match post(address, &id).await.as_str() {
-                        "done" => answered.push(id),
-                        _ => uncertain.push(id),
-                    }
-                    tokio::time::sleep(Duration::from_millis(5)).await;
-                }
-                (answered, uncertain)
-            })
-        };
-        let clients = Vec::from_iter((0..CLIENTS).map(client));
-        let wait_for_work = || {
-            let size = || file.path().metadata().unwrap().len();
-            let (before, begin) = (size(), std::time::Instant::now());
-            while size() < before + 500 {
-                assert!(begin.elapsed() < LIMIT, "the clients do not come back");
-                std::thread::sleep(Duration::from_millis(10));
-            }
-        };
-        for fault in 0..FAULTS {
-            wait_for_work();
-            if fault % 3 == 0 {
-                ground.ask("Enum.each(Node.list(:hidden), &Node.disconnect/1)");
-                continue;
-            }
-            if fault % 3 == 1 {
-                ground.beam.freeze();
-                std::thread::sleep(Duration::from_millis(200));
-            }
-            let spare = ground.another("spare@localhost", COOKIE);
-            std::mem::replace(&mut ground.beam, spare).kill9();
-            ground.beam = ground.another(PEER, COOKIE);
-        }
-        wait_for_work();
-        is_done.store(true, Relaxed);
-        let results = ground.run(join_all(clients));
-        server.abort();
-        let written = std::fs::read_to_string(&file).unwrap();
-        let mut run = HashSet::new();
-        for id in written.split_inclusive('\n') {
-            assert!(run.insert(id), "{id} has run twice");
-        }
-        for (answered, uncertain) in results.into_iter().map(Result::unwrap) {
-            assert!(uncertain.len() <= FAULTS, "{uncertain:?}");
-            assert!(answered.iter().all(|id| run.remove(id.as_str())));
-            for id in uncertain {
-                run.remove(id.as_str());
-            }
-        }
-        assert_eq!(run, HashSet::new(), "these were reported as not sent");
     });
 }
 

@@ -510,6 +510,48 @@ fn a_listed_node_that_cannot_be_compared_is_not_taken_for_its_namesake() {
     });
 }
 
+const WITHOUT_EPMD: &str = "-start_epmd false -erl_epmd_port 9000";
+
+#[test]
+#[ignore = "system"]
+fn a_copy_does_not_take_the_place_of_its_frozen_original() {
+    on_hosts(|web1, web2| {
+        let flags = format!("-sname shop@web2 {WITHOUT_EPMD}");
+        let line = format!("erl -setcookie {COOKIE} {flags}");
+        let original = start(web2, &line, "io:format(\"pid ~s~n\", [os:getpid()])");
+        let pid = original.wait_line(LIMIT, |line| line.starts_with("pid "));
+        let _copy = erl(web1, &flags);
+        signal(pid["pid ".len()..].trim().parse().unwrap(), "STOP");
+        expect(
+            &mut who(web1, "shop@web2"),
+            2,
+            "web2 leads to another machine",
+        );
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn the_port_of_a_node_without_epmd_is_lent_to_any_name_of_another_machine() {
+    on_hosts(|web1, web2| {
+        let node = |host, name| erl(host, &format!("-sname {name} {WITHOUT_EPMD}"));
+        let _nodes = [node(web1, "shop@shop1"), node(web2, "shop@shop2")];
+        for flags in [["--settings-of", "shop"], ["--via", "env"]] {
+            expect(who(web1, "shop@web2").args(flags), 0, "shop@shop2 on web2");
+            expect(
+                who(web1, "shop@alias").args(flags),
+                13,
+                "is called shop@shop1",
+            );
+        }
+        expect(
+            &mut who(web1, "shop@alias"),
+            2,
+            "only shop@shop1, which is another node",
+        );
+    });
+}
+
 #[test]
 #[ignore = "system"]
 fn a_command_that_waits_takes_a_found_cookie_to_no_other_machine() {

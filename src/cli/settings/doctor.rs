@@ -83,7 +83,7 @@ impl Examine {
             if let Some(local) = plan.local.as_ref().filter(|_| !plan.text.contains('@')) {
                 let name = local
                     .full_name()
-                    .or_else(|| Some(Route::ask(&plan, via.as_ref())?.0));
+                    .or_else(|| Some(Route::ask(&plan, via.as_ref())?.name));
                 peer.node = name
                     .filter(|it| it.name() == peer.node.name())
                     .unwrap_or(peer.node);

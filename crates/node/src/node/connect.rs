@@ -11,10 +11,12 @@ use beamlink_wire::via::Via;
 use futures_util::future::{BoxFuture, FutureExt as _};
 
 use super::visitor::Visitor;
+use crate::Cookie;
 use crate::dist::HandshakeError;
-use crate::runtime::{Claim, ConnectError, DialError, Route, ask_name_by, host_addresses};
+use crate::runtime::{
+    Claim, ConnectError, DialError, Route, ask_name_by, host_addresses, lasting_host,
+};
 use crate::tls::Tls;
-use crate::{Cookie, NodeName};
 
 /// The time limit of each step while a node of the host is asked for its name.
 const ASK_LIMIT: Duration = Duration::from_secs(3);
@@ -118,6 +120,39 @@ impl Connect {
     /// No call is repeated. Calls that were under way fail. Those made while the node is down fail
     /// with `NotSent`, which has the error of the last attempt to connect. All callers share one
     /// attempt, and the next begins half a second later at the earliest.
+    ///
+    /// While process groups or a PubSub subscription run on its runtime, the visitor reconnects
+    /// without a call. Their `broadcast` and `ready` fail while the node is down.
+    ///
+    /// A node that has restarted has forgotten the program's processes, so the visitor logs a
+    /// warning if there are any. Each must subscribe again, as this one does at the server `feed`:
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// use beamlink::runtime::{Body, Process, Received};
+    /// use beamlink::{Visitor, term::Term};
+    ///
+    /// async fn follow(app: Visitor, mut process: Process, mut handle: impl FnMut(Body)) {
+    ///     let request = (Term::atom("subscribe"), process.pid().clone());
+    ///     loop {
+    ///         // The monitor comes first, so that no restart of the server goes unnoticed.
+    ///         let monitor = process.monitor(("feed", app.peer()).into());
+    ///         let subscribed = app.call_server::<Term>("feed", &request, Duration::from_secs(5));
+    ///         if subscribed.await.is_ok() {
+    ///             loop {
+    ///                 match process.receive().await {
+    ///                     Received::Message(body) => handle(body),
+    ///                     Received::Down { reference, .. } if reference == monitor => break,
+    ///                     _ => {}
+    ///                 }
+    ///             }
+    ///         }
+    ///         process.demonitor(&monitor);
+    ///         tokio::time::sleep(Duration::from_secs(1)).await;
+    ///     }
+    /// }
+    /// ```
     pub fn reconnect(mut self) -> Connect {
         self.reconnects = true;
         self
@@ -142,7 +177,8 @@ impl Connect {
             Err(error) if self.allows_down && error.is_transient() => {
                 crate::log!(warn, "cannot connect to {} yet: {error}", self.node);
                 // Only the node could tell whether a clone of this machine has our usual name.
-                self.lasting_visitor(self.written_route()?, Claim::random())
+                let route = self.written_route()?;
+                self.lasting_visitor(&route, lasting_host(&route.node), Claim::random())
             }
             connected => connected,
         }
@@ -155,23 +191,40 @@ impl Connect {
             ..self.clone()
         };
         let route = first.find_route().await?;
-        let mut visitor = self.lasting_visitor(route.clone(), Claim::lasting())?;
-        let mut connected = visitor.connect_first().await;
-        if let Err(DialError::Handshake(failure)) = &connected
-            && matches!(failure.error, HandshakeError::Alive | HandshakeError::Nok)
-        {
-            // Our previous run has the name, or a clone of this machine.
-            visitor = self.lasting_visitor(route, Claim::random())?;
-            connected = visitor.connect_first().await;
+        let (mut host, mut claim) = (lasting_host(&route.node), Claim::lasting());
+        let mut is_random = false;
+        loop {
+            let visitor = self.lasting_visitor(&route, host, claim)?;
+            let Err(error) = visitor.connect_first().await else {
+                return Ok(visitor);
+            };
+            let DialError::Handshake(failure) = &error else {
+                return Err(error.into());
+            };
+            drop(visitor);
+            match failure.error {
+                // Our previous run has the name, or a clone of this machine.
+                HandshakeError::Alive | HandshakeError::Nok if !is_random => is_random = true,
+                // The list of `net_kernel:allow/1` may have the node's own host.
+                HandshakeError::NotAllowed if host != route.node.host() => host = route.node.host(),
+                _ => return Err(error.into()),
+            }
+            claim = match is_random {
+                true => Claim::random(),
+                false => Claim::lasting(),
+            };
         }
-        connected?;
-        Ok(visitor)
     }
 
-    fn lasting_visitor(&self, route: Route, claim: (u64, Claim)) -> Result<Visitor, ConnectError> {
+    fn lasting_visitor(
+        &self,
+        route: &Route,
+        host: &str,
+        claim: (u64, Claim),
+    ) -> Result<Visitor, ConnectError> {
         let connect = self.clone();
         let find_route = Box::new(move || connect.clone().find_route().boxed());
-        Visitor::reconnecting(route, claim, find_route)
+        Visitor::reconnecting(route.clone(), host, claim, find_route)
     }
 
     /// Returns a route that has only the name of the node, as far as the user has given it.
@@ -257,12 +310,16 @@ impl Network for Route {
         found.iter().flatten().map(SocketAddr::ip).collect()
     }
 
-    fn ask(plan: &Plan, via: Option<&Via>) -> Option<(NodeName, Option<u32>)> {
+    fn ask(plan: &Plan, via: Option<&Via>) -> Option<host::Answer> {
         let mut route =
             Route::planned(plan, Cookie::new(""), tls_of(plan, via).ok()?, via.cloned());
         route.setup_time = ASK_LIMIT;
-        let (name, _, creation) = block_on(ask_name_by(route))?.ok()?;
-        Some((name, creation))
+        let (name, address, creation) = block_on(ask_name_by(route))?.ok()?;
+        Some(host::Answer {
+            name,
+            creation,
+            address,
+        })
     }
 }
 

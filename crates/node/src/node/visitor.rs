@@ -154,13 +154,14 @@ impl Visitor {
     }
 
     /// Starts a visitor that connects on demand, by the route that `find_route` finds then. Until
-    /// it has done so, `route` describes its peer. `claim` gives the number in its name.
+    /// it has done so, `route` describes its peer. `host` and `claim` give its name.
     pub(super) fn reconnecting(
         route: Route,
+        host: &str,
         claim: (u64, Claim),
         find_route: FindRoute,
     ) -> Result<Visitor, ConnectError> {
-        let started = Runtime::start_lasting_visit(&route, claim);
+        let started = Runtime::start_lasting_visit(&route, host, claim);
         let (runtime, events) =
             started.map_err(|error| ConnectError::Settings(error.to_string()))?;
         let visitor = Visitor::new(runtime, events, route);
@@ -247,7 +248,8 @@ impl Visitor {
         self.shared.visited.take_down_reason()
     }
 
-    /// Sets how long each call and evaluation may take. The default is five seconds.
+    /// Sets how long each call and evaluation may take, and how long a message may wait for a node
+    /// that reads nothing. The default is five seconds.
     #[must_use]
     pub fn timeout(mut self, limit: Duration) -> Visitor {
         self.limit = limit;

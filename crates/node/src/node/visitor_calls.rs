@@ -11,9 +11,10 @@ use crate::NodeName;
 use crate::otp::IntoArguments;
 use crate::otp::erpc::{Request, Rpc, RpcError};
 use crate::otp::eval::{Eval, EvalError};
-use crate::otp::gen_server::{self, CallError, call_typed};
-use crate::runtime::{Caller as _, Item, SendError, When};
-use crate::term::{Atom, Term, Typed};
+use crate::otp::gen_server::{CallError, GenCast, call_typed};
+use crate::runtime::{Item, SendError};
+use crate::term::{Atom, Encode, Term, Typed};
+use crate::throttle::log_throttled;
 
 /// A process of a visitor's peer. It converts from a registered name, from `(name, &node)`,
 /// and from a [`Pid`](crate::term::Pid).
@@ -110,39 +111,39 @@ impl Visitor {
     /// Sends `request` to a GenServer without waiting for a reply, as `GenServer.cast/2` does.
     ///
     /// # Errors
-    /// Fails if the connection is lost, or the request cannot be converted to a term.
+    /// Fails as [`Visitor::send`] does.
     pub async fn cast(
         &self,
         server: impl Into<Recipient>,
         request: &(impl Serialize + Sync),
     ) -> Result<(), SendError> {
-        let server = server.into().on(&self.connected_peer().await?);
-        gen_server::cast(self.runtime(), server, &Typed(request)).await
+        self.deliver(server.into(), &GenCast(&Typed(request))).await
     }
 
     /// Sends `message` to a process. As in Erlang, success does not mean that it was received.
     ///
+    /// It waits while 256 KiB are queued for the node, for as long as the node keeps reading.
+    ///
     /// # Errors
-    /// Fails if the connection is lost, or the message cannot be converted to a term.
+    /// Fails with [`SendError::NotConnected`] if the connection is lost, or if the node has read
+    /// nothing for the [time limit](Visitor::timeout). The reason is logged. Also fails if the
+    /// message cannot be converted to a term.
     pub async fn send(
         &self,
         to: impl Into<Recipient>,
         message: &(impl Serialize + Sync),
     ) -> Result<(), SendError> {
-        let to = to.into().on(&self.connected_peer().await?).into();
-        let runtime = self.runtime();
-        runtime
-            .send_encoded(runtime.pid(), &to, &Typed(message), When::Soon)
-            .await
+        self.deliver(to.into(), &Typed(message)).await
     }
 
-    /// Returns the name of the peer, after reconnecting if that is needed.
-    async fn connected_peer(&self) -> Result<NodeName, SendError> {
-        let mut peer = self.peer().clone();
-        match self.runtime().reconnect(&mut peer, self.limit).await {
-            Ok(_) => Ok(peer),
-            Err(_) => Err(SendError::NotConnected(peer.atom().clone())),
+    async fn deliver(&self, to: Recipient, message: &dyn Encode) -> Result<(), SendError> {
+        let (runtime, mut peer) = (self.runtime(), self.peer().clone());
+        if let Err(error) = runtime.reconnect(&mut peer, self.limit).await {
+            log_throttled!(warn, "nothing was sent to {peer}: {error}");
+            return Err(SendError::NotConnected(peer.atom().clone()));
         }
+        let to = to.on(&peer).into();
+        runtime.send_unless_stalled(&to, message, self.limit).await
     }
 
     /// Prepares [`Visitor::eval`] with more options, and with the value as the node prints it.

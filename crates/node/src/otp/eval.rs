@@ -164,7 +164,7 @@ impl<'a> Eval<'a> {
             code.limit = reconnect(code.runtime, &mut code.peer, limit).await?;
         }
         let is_own = code.is_attended || streams.is_any();
-        let leader = is_own.then(|| user::Leader::start(code.runtime, streams));
+        let leader = is_own.then(|| user::Leader::start(code.runtime, streams, limit));
         code.leader = leader.as_ref().map(|leader| leader.pid().clone());
         let result = match code.language {
             Language::Elixir => code.run_elixir().await,

@@ -139,8 +139,8 @@ impl JobBuilder {
     ///
     /// # Errors
     /// Fails if the code has a syntax error, if the peer is not a connected BEAM, or if its process
-    /// table has fewer than nine free slots. Also fails if the peer does not answer within 30 s, or
-    /// within the job's timeout if that is shorter.
+    /// table has fewer than nine free slots, or its atom table no room for the code. Also fails if
+    /// the peer does not answer within 30 s, or within the job's timeout if that is shorter.
     pub async fn start(&self, runtime: &Runtime, peer: &NodeName) -> Result<Job, RpcError> {
         let limit = self.timeout.min(START_LIMIT);
         let mut script = self.script.clone();
@@ -171,6 +171,7 @@ impl JobBuilder {
             };
             reader.run(running).await;
         });
+        runtime.mark_as_internal(owner.pid());
         let owner = Owner(owner);
         match tokio::time::timeout(limit, started).await {
             Ok(Ok(remote)) => Ok(Job {

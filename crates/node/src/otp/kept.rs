@@ -96,6 +96,7 @@ where
             let _ = done.send(());
         }
     });
+    runtime.mark_as_internal(process.pid());
     (process, ended)
 }
 

@@ -91,6 +91,7 @@ impl Service {
                 serving.await;
             }
         });
+        runtime.mark_as_internal(&pid);
         (pid, ended)
     }
 

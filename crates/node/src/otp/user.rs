@@ -16,6 +16,7 @@ use std::collections::VecDeque;
 use std::panic::resume_unwind;
 use std::time::{Duration, Instant};
 
+use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use blocking::Blocking;
@@ -51,10 +52,6 @@ pub fn group_leader(runtime: &Runtime, print: impl FnMut(&str) + Send + 'static)
         output: Some(Box::new(print)),
         ..Streams::default()
     };
-    start(runtime, streams)
-}
-
-fn start(runtime: &Runtime, streams: Streams) -> ProcessHandle {
     let open = Open::from(streams);
     runtime.spawn_handle(SpawnOptions::default(), |process| serve(process, open))
 }
@@ -88,6 +85,8 @@ struct Open {
     log: Option<Blocking<LogEvent, ()>>,
     input: Option<Input>,
     binary: bool,
+    /// How long a peer may take to format what it wants printed.
+    format_limit: Duration,
 }
 
 impl From<Streams> for Open {
@@ -101,6 +100,7 @@ impl From<Streams> for Open {
                 .map(|mut log| Blocking::new(move |event: LogEvent| log(&event))),
             input: streams.input.map(Input::new),
             binary: !streams.lists,
+            format_limit: FORMAT_LIMIT,
         }
     }
 }
@@ -121,22 +121,33 @@ impl Open {
 /// A group leader for one piece of work. It ends with the work, and also if nobody waits for the work any more.
 pub(super) struct Leader {
     runtime: Runtime,
-    pid: Pid,
-    handle: Option<ProcessHandle>,
+    handle: ProcessHandle,
+    /// Is closed once the process can print no more.
+    serving: oneshot::Receiver<()>,
 }
 
 impl Leader {
-    pub(super) fn start(runtime: &Runtime, streams: Streams) -> Leader {
-        let handle = start(runtime, streams);
+    /// Starts the group leader for work that may take `limit`.
+    pub(super) fn start(runtime: &Runtime, streams: Streams, limit: Duration) -> Leader {
+        let open = Open {
+            format_limit: FORMAT_LIMIT.min(limit),
+            ..streams.into()
+        };
+        let (alive, serving) = oneshot::channel();
+        let handle = runtime.spawn_handle(SpawnOptions::default(), async move |process| {
+            let _alive = alive;
+            serve(process, open).await;
+        });
+        runtime.mark_as_internal(handle.pid());
         Leader {
             runtime: runtime.clone(),
-            pid: handle.pid().clone(),
-            handle: Some(handle),
+            handle,
+            serving,
         }
     }
 
     pub(super) fn pid(&self) -> &Pid {
-        &self.pid
+        self.handle.pid()
     }
 
     /// Ends it once it has handled every log event that has arrived. Nothing is printed after this returns.
@@ -149,21 +160,18 @@ impl Leader {
         };
         let own = self.runtime.name().atom().clone();
         let proxy = Item::Name(Atom::from_static(logger::NAME), own);
-        for server in [proxy, Item::Pid(self.pid.clone())] {
+        for server in [proxy, Item::Pid(self.pid().clone())] {
             let _ = gen_server::call(&self.runtime, server, &flush(), limit).await;
         }
-        if let Some(leader) = self.handle.take() {
-            leader.exit(Term::atom("kill"));
-            leader.ended().await;
-        }
+        self.handle.exit(Term::atom("kill"));
+        // Its exit signals may wait much longer, for a peer that does not read.
+        let _ = (&mut self.serving).await;
     }
 }
 
 impl Drop for Leader {
     fn drop(&mut self) {
-        if let Some(leader) = &self.handle {
-            leader.exit(Term::atom("kill"));
-        }
+        self.handle.exit(Term::atom("kill"));
     }
 }
 
@@ -293,7 +301,8 @@ async fn one(runtime: &Runtime, from: &Pid, request: IoRequest<'_>, open: &mut O
             Term::atom("ok")
         }
         IoRequest::PutResult(encoding, (module, function, arguments)) => {
-            let chars = remote(runtime, from, &module, &function, arguments, FORMAT_LIMIT).await;
+            let limit = open.format_limit;
+            let chars = remote(runtime, from, &module, &function, arguments, limit).await;
             put_chars(chars.and_then(|it| io_request::text(encoding, &it)), open).await
         }
         IoRequest::SetOptions(options) => {
@@ -381,7 +390,7 @@ mod tests {
             input: Some(Box::new(move || lines.recv().ok())),
             ..Streams::default()
         };
-        let leader = Leader::start(&runtime, streams);
+        let leader = Leader::start(&runtime, streams, FORMAT_LIMIT);
         let to = Destination::Pid(leader.pid().clone());
         let (read, was_read) = tokio::sync::oneshot::channel();
         runtime.spawn(

@@ -40,7 +40,7 @@ pub use connect_error::ConnectError;
 pub use counters::{Calls, Counters, LATENCY_BOUNDS, Mailboxes, PeerUsage};
 #[cfg(test)]
 pub(crate) use peers::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
-pub(crate) use peers::{Claim, IfAlive, Visited, ask_name, ask_name_by};
+pub(crate) use peers::{Claim, IfAlive, Visited, ask_name, ask_name_by, lasting_host};
 #[doc(hidden)]
 pub use peers::{
     ConnectionTable, Stream, When, ask_epmd, connect_tcp, host_addresses, reach, resolve,
@@ -463,6 +463,22 @@ impl Runtime {
     pub fn process_count(&self) -> usize {
         let processes = self.0.processes.read().unpoisoned();
         processes.len()
+    }
+
+    /// Notes that the library has spawned `pid` for itself.
+    pub(crate) fn mark_as_internal(&self, pid: &Pid) {
+        if let Some(entry) = self.entry(pid) {
+            entry.lock().is_internal = true;
+        }
+    }
+
+    /// Returns the number of processes that neither the library nor a peer has spawned.
+    fn count_program_processes(&self) -> usize {
+        let is_of_program = |entry: &Arc<Entry>| {
+            let state = entry.alive();
+            state.is_some_and(|state| !state.is_internal && state.ties().share.is_none())
+        };
+        self.entries().into_iter().filter(is_of_program).count()
     }
 
     /// Returns whether `pid` is a process of this node that has not ended.

@@ -6,12 +6,16 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 
-use super::{ConnectError, Connector, DialError, IfAlive, Route, Runtime, Visited};
+use super::{ConnectError, Connector, DialError, IfAlive, Line, Route, Runtime, Visited};
 use crate::NodeName;
+use crate::term::Atom;
 use crate::throttle::log_throttled;
 
 /// The pause between two attempts. A node logs each one with a wrong cookie.
 const PAUSE: Duration = Duration::from_millis(500);
+
+/// The longest pause between two attempts for which no caller waits.
+const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 
 /// Finds the route to the node anew.
 pub(crate) type FindRoute =
@@ -63,6 +67,54 @@ impl Runtime {
     pub(crate) async fn try_reconnect(&self) {
         let (mut peer, limit) = (self.name().clone(), self.settings().setup_time);
         let _ = self.reconnect(&mut peer, limit).await;
+    }
+
+    /// Returns whether this is a visit that reconnects.
+    pub(crate) fn reconnects(&self) -> bool {
+        self.0.reconnector.get().is_some()
+    }
+
+    /// Returns the peer of a visit that reconnects, and the connection to it. It waits up to `limit`
+    /// for a new one. Any other runtime returns `None`.
+    ///
+    /// # Errors
+    /// Returns the peer if it is not connected then. The reason is logged.
+    pub(crate) async fn lasting_line(&self, limit: Duration) -> Result<Option<(Atom, Line)>, Atom> {
+        let Some(reconnector) = self.0.reconnector.get() else {
+            return Ok(None);
+        };
+        let mut peer = reconnector.visited.peer.get().clone();
+        if let Err(error) = self.reconnect(&mut peer, limit).await {
+            log_throttled!(warn, "nothing was sent to {peer}: {error}");
+        }
+        let node = peer.atom().clone();
+        match self.line_to(&node) {
+            Some(line) => Ok(Some((node, line))),
+            None => Err(node),
+        }
+    }
+
+    /// Reconnects a visit whenever its connection is lost, for a process that only receives. It
+    /// never returns, and does nothing for any other runtime.
+    pub(crate) async fn stay_connected(&self) {
+        let Some(reconnector) = self.0.reconnector.get() else {
+            return std::future::pending().await;
+        };
+        let mut pause = PAUSE;
+        loop {
+            self.try_reconnect().await;
+            match self.connection(reconnector.visited.peer.get().atom()) {
+                Some(connection) => {
+                    // A node that closes each connection at once is not dialled without a pause.
+                    tokio::join!(connection.closed(), tokio::time::sleep(PAUSE));
+                    pause = PAUSE;
+                }
+                None => {
+                    tokio::time::sleep(pause).await;
+                    pause = (2 * pause).min(LONGEST_PAUSE);
+                }
+            }
+        }
     }
 
     /// Reconnects if `node` is the peer of a visit that does so, and returns its name afterwards.

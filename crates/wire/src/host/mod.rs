@@ -11,7 +11,7 @@ mod survey;
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
-use std::net::{IpAddr, Ipv4Addr, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 
 pub use beam::{Beam, Ports, path_of};
@@ -60,21 +60,45 @@ type Found = (Cookie, CookiePlace);
 pub trait Network {
     /// Returns the addresses of `host`.
     fn addresses(host: &str) -> Vec<IpAddr>;
-    /// Asks the node at the end of a plan for its name and its creation, without a cookie.
-    fn ask(plan: &Plan, via: Option<&Via>) -> Option<(NodeName, Option<u32>)>;
+    /// Asks the node at the end of a plan who it is, without a cookie.
+    fn ask(plan: &Plan, via: Option<&Via>) -> Option<Answer>;
 }
 
-/// Returns whether the name of a local node leads to another machine, as on a cloned VM. It may
-/// also lead back to the node through NAT, or nowhere.
-fn has_clone<N: Network>(mut plan: Plan) -> bool {
-    let has_epmd = |address| {
-        TcpStream::connect_timeout(&(address, plan.epmd_port).into(), epmd::TIME_LIMIT).is_ok()
-    };
+/// What a node tells before it needs a cookie.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Answer {
+    /// Its name.
+    pub name: NodeName,
+    /// Its creation, if it has the name that was dialled.
+    pub creation: Option<u32>,
+    /// Where it has answered.
+    pub address: SocketAddr,
+}
+
+/// Returns whether the name of a local node leads to another machine, as on a cloned VM, and not
+/// nowhere. Returns `None` if it leads to a node that may be the same one, as through NAT.
+fn has_clone<N: Network>(mut plan: Plan) -> Option<bool> {
     let Some(written) = N::ask(&plan, None) else {
-        return (N::addresses(plan.peer.node.host()).into_iter()).any(has_epmd);
+        // The ports of a frozen node still accept connections.
+        let ports = [plan.peer.port.or(plan.peer_port), Some(plan.epmd_port)];
+        let is_open = |address: IpAddr| {
+            let open = |port| TcpStream::connect_timeout(&(address, port).into(), epmd::TIME_LIMIT);
+            ports.into_iter().flatten().any(|port| open(port).is_ok())
+        };
+        return Some(N::addresses(plan.peer.node.host()).into_iter().any(is_open));
     };
     plan.machine = Machine::This;
-    N::ask(&plan, None) != Some(written)
+    is_clone(&written, N::ask(&plan, None).as_ref())
+}
+
+/// Compares the answer at the written host, or else on loopback, with that of the local node.
+/// Nodes that start in the same second have the same creation, and may have the same port.
+fn is_clone(written: &Answer, local: Option<&Answer>) -> Option<bool> {
+    let identity = |node: &Answer| (node.name.clone(), node.creation, node.address.port());
+    match local.map(identity) == Some(identity(written)) {
+        true => written.address.ip().is_loopback().then_some(false),
+        false => Some(true),
+    }
 }
 
 impl Host {
@@ -121,13 +145,29 @@ impl Host {
             self.ask_names::<N>(peer, given);
         }
         let plan = self.survey.resolve(given)?;
+        if plan.has_borrowed_port && self.leads_to_other_machine::<N>(&plan) {
+            let mut survey = self.survey.clone();
+            survey.is_other_machine = true;
+            return survey.resolve(given);
+        }
         let is_own_cookie = plan.takes_cookie && given.settings_of.is_none() && self.via.is_none();
         if !is_own_cookie || plan.machine != Machine::WrittenOrThis {
             return Ok(plan);
         }
         let mut survey = self.survey.clone();
-        survey.has_clone = Some(has_clone::<N>(plan));
+        survey.has_clone = has_clone::<N>(plan);
         survey.resolve(given)
+    }
+
+    /// Returns whether the written host is known to be another machine. A far end does not tell its
+    /// addresses, so there the node that answers must be none of its own.
+    fn leads_to_other_machine<N: Network>(&self, plan: &Plan) -> bool {
+        let Some(via) = &self.via else {
+            let addresses = N::addresses(plan.peer.node.host());
+            return !addresses.is_empty() && !addresses.into_iter().any(is_own_address);
+        };
+        let is_here = |name: &NodeName| self.survey.at(None).any(|node| node.is_called(name));
+        N::ask(plan, Some(via)).is_some_and(|answer| !is_here(&answer.name))
     }
 
     /// Returns the flags that a printed command needs; see [`Survey::flags`].
@@ -201,6 +241,13 @@ impl Host {
                 false => (found, Some((cookie, CookiePlace::File(path)))),
             }),
             (None, Err(error)) => {
+                if let Some(other) = &plan.other_namesake {
+                    return Err(LocateError::NoCookie(format!(
+                        "found no node {} on this host, only {other}, which is another node: \
+                         write that name if you mean it",
+                        plan.text
+                    )));
+                }
                 let unread = model.map(|it| format!("cannot read the cookie file of {}", it.name));
                 Err(LocateError::NoCookie(
                     error.with_hint(unread.or(plan.hint.clone())),
@@ -268,9 +315,9 @@ impl Host {
                 peer_port: peer.port.or(given.peer_port).filter(is_own),
                 ..Given::default()
             });
-            let name = plan.ok().and_then(|plan| N::ask(&plan, via));
-            let name = name.filter(|(name, _)| name.name() == peer.node.name());
-            self.survey.nodes[at].host = name.map(|(name, _)| name.host().to_owned());
+            let answer = plan.ok().and_then(|plan| N::ask(&plan, via));
+            let answer = answer.filter(|answer| answer.name.name() == peer.node.name());
+            self.survey.nodes[at].host = answer.map(|answer| answer.name.host().to_owned());
         }
     }
 

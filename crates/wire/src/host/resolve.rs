@@ -66,7 +66,9 @@ pub struct Plan {
     /// What runs on the host, if that may explain a failure.
     pub hint: Option<String>,
     /// Whether the port is that of a namesake, which must not answer in place of the node.
-    has_borrowed_port: bool,
+    pub(super) has_borrowed_port: bool,
+    /// A node of the host that has the same name before the `@`, but is not the one that is meant.
+    pub(super) other_namesake: Option<String>,
 }
 
 impl Plan {
@@ -144,9 +146,12 @@ impl Survey {
             let is_namesake = node.fixed_port().is_some() && node.alive_name() == peer.node.name();
             needs_port && is_namesake && self.names_another(peer.node.host(), node)
         };
-        let namesake = match dot {
-            Some(node) => Some(node),
-            None => (self.namesake(&peer, searched_port, given)?).filter(|node| !is_another(node)),
+        let (namesake, other_namesake) = match dot {
+            Some(node) => (Some(node), None),
+            None => match self.namesake(&peer, searched_port, given)? {
+                Some(node) if is_another(node) => (None, Some(node.name.clone())),
+                node => (node, None),
+            },
         };
         let local = namesake.filter(|node| is_dialled(node, &peer, given));
         let (machine, local) = match (self.machine(&peer, local, given), self.has_clone) {
@@ -177,7 +182,10 @@ impl Survey {
                 )),
                 _ => self.hint(&peer, lender.or(local), given.epmd_port),
             },
-            has_borrowed_port: local.is_none() && model.is_some_and(is_another),
+            has_borrowed_port: local.is_none()
+                && !self.is_other_machine
+                && model.is_some_and(is_another),
+            other_namesake,
             peer,
         })
     }

@@ -49,8 +49,11 @@ pub struct Survey {
     /// Where the written host leads. It is resolved only if a node here has the written name.
     pub(super) lead: Lead,
     /// Whether the written name, which is that of a node here, leads to another machine. It is
-    /// asked only if that node's cookie would be used.
+    /// asked only if that node's cookie would be used, and stays `None` if that cannot be told.
     pub(super) has_clone: Option<bool>,
+    /// Whether the written host is known to be another machine. It is asked only if a node here
+    /// would lend its port to a name that does not mean it.
+    pub(super) is_other_machine: bool,
 }
 
 /// Where a host name leads.
@@ -150,7 +153,7 @@ impl Survey {
 
     /// Returns whether `written` and the host in the name of `node` stand for two nodes, although
     /// they may lead to one machine. `shop@blue` is not `shop@green`, but an alias or an address
-    /// can mean `shop@web1`.
+    /// can mean `shop@web1` or `shop@10.0.0.7`. Further loopback addresses are used like `blue`.
     pub(super) fn names_another(&self, written: &str, node: &Running) -> bool {
         let Some(own) = node.host.as_deref() else {
             return false;
@@ -158,7 +161,7 @@ impl Survey {
         let is_alias = |host| !self.is_own_host(first_label(host));
         match (address(written), address(own)) {
             (Some(written), Some(own)) => {
-                written != own && written.is_loopback() == own.is_loopback()
+                written != own && written.is_loopback() && own.is_loopback()
             }
             (None, None) => {
                 is_alias(written)

@@ -117,7 +117,7 @@ impl<'a> IntoFuture for Rpc<'a> {
             if self.is_attended {
                 request = request.attended();
             }
-            let leader = user::Leader::start(self.runtime, self.streams);
+            let leader = user::Leader::start(self.runtime, self.streams, limit);
             let result = call(self.runtime, request.group_leader(leader.pid())).await;
             leader
                 .end(matches!(result, Err(RpcError::Timeout(_))))

@@ -162,7 +162,7 @@ pub async fn cast(
 }
 
 /// `{'$gen_cast', Request}`, written without a tree.
-struct GenCast<'a>(&'a dyn Encode);
+pub(crate) struct GenCast<'a>(pub(crate) &'a dyn Encode);
 
 impl Encode for GenCast<'_> {
     fn encode_to(&self, out: &mut BytesMut) -> Result<(), SerializeError> {

@@ -18,8 +18,8 @@ mod sys;
 mod tests;
 mod typed;
 
-pub(crate) use client::labelled;
 pub use client::{CallError, call, cast, multi_call};
+pub(crate) use client::{GenCast, labelled};
 pub use from_fn::from_fn;
 pub(crate) use message::sent;
 pub use message::{Call, Message};

@@ -37,12 +37,12 @@ mod wire;
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use futures_util::future::join_all;
 use serde::Serialize;
 
-use crate::runtime::{Caller as _, Held, NameError, Runtime, SendError, Shareable, When};
+use crate::runtime::{Caller as _, Held, Line, NameError, Runtime, SendError, Shareable, When};
 use crate::term::{Atom, Pid, Term, Typed};
 use process::Core;
 pub(crate) use ready::all_ready;
@@ -77,6 +77,8 @@ pub struct Groups(Arc<Held<Handle>>);
 struct Handle {
     core: Arc<Core>,
     scope: Atom,
+    /// The connection by which a visitor that reconnects has last exchanged the members.
+    exchanged: Mutex<Option<Line>>,
 }
 
 impl Shareable for Handle {
@@ -95,6 +97,7 @@ impl Groups {
             Ok(Handle {
                 core: Core::start(runtime, scope)?,
                 scope: scope.clone(),
+                exchanged: Mutex::default(),
             })
         });
         handle.map(|handle| Groups(Arc::new(handle)))
@@ -164,12 +167,16 @@ impl Groups {
     /// or disconnects in the meantime does not get the message.
     ///
     /// # Errors
-    /// Fails if the message cannot be encoded.
+    /// Fails if the message cannot be encoded. On a visitor that
+    /// [reconnects](crate::node::Connect::reconnect), fails with [`SendError::NotConnected`] and
+    /// sends nothing while the members of its node cannot be known.
     pub async fn broadcast(
         &self,
         group: impl Into<Term>,
         message: &(impl Serialize + Sync),
     ) -> Result<usize, SendError> {
+        let group = group.into();
+        self.restore().await.map_err(SendError::NotConnected)?;
         let members = self.members(group);
         let mut nodes: HashMap<Atom, Vec<Pid>> = HashMap::new();
         for pid in members {

@@ -159,6 +159,7 @@ async fn run(mut process: Process, ending: Ending) {
         }
     });
     let mut monitors = Monitors::default();
+    let mut connecting = std::pin::pin!(core.runtime.stay_connected());
     loop {
         let (due, changes, is_closed) = {
             let mut state = core.lock();
@@ -178,6 +179,7 @@ async fn run(mut process: Process, ending: Ending) {
         let received = tokio::select! {
             received = process.receive() => received,
             () = core.changed.notified() => continue,
+            () = &mut connecting => return,
             () = tick => {
                 core.update(|state| state.scope.tick(Instant::now()));
                 continue;

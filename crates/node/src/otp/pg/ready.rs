@@ -5,8 +5,9 @@ use tokio::time::timeout;
 
 use super::{Groups, Handle, JoinError};
 use crate::dist::Flags;
+use crate::lock::Lock;
 use crate::otp::kept::{TURN_LIMIT, await_turn};
-use crate::runtime::Runtime;
+use crate::runtime::{Line, Runtime};
 use crate::term::Atom;
 
 impl Groups {
@@ -16,8 +17,9 @@ impl Groups {
     /// [module](super) has an example.
     ///
     /// # Errors
-    /// Returns [`JoinError::Unconfirmed`] if a node does not answer within 5 s. The local processes
-    /// remain in their groups.
+    /// Returns [`JoinError::Unconfirmed`] if a node does not answer within 5 s, or if a visitor
+    /// that [reconnects](crate::node::Connect::reconnect) cannot reach its node. The local
+    /// processes remain in their groups.
     pub async fn ready(&self) -> Result<(), JoinError> {
         self.synchronize().await.map_err(JoinError::Unconfirmed)
     }
@@ -25,6 +27,7 @@ impl Groups {
     /// Does the same as [`Groups::ready`], and returns the node that did not answer.
     pub(in crate::otp) async fn synchronize(&self) -> Result<(), Atom> {
         let runtime = &self.0.core.runtime;
+        let lasting = runtime.lasting_line(TURN_LIMIT).await?;
         let peers = runtime.peers();
         let expected = runtime.listed_except(&peers).into_iter();
         let members = expected.filter(|(_, state)| state.is_member);
@@ -37,7 +40,29 @@ impl Groups {
             }
         }
         let answers = join_all(nodes.iter().map(|node| self.exchange(node))).await;
-        answers.into_iter().collect()
+        answers.into_iter().collect::<Result<(), Atom>>()?;
+        match lasting {
+            // Other nodes may leave meanwhile, but a visitor has only this one.
+            Some((node, line)) if !line.is_up() => return Err(node),
+            Some((_, line)) => *self.0.exchanged.lock().unpoisoned() = Some(line),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Lets a visitor that reconnects learn the members by its present connection, unless it has.
+    pub(super) async fn restore(&self) -> Result<(), Atom> {
+        let is_current = self
+            .0
+            .exchanged
+            .lock()
+            .unpoisoned()
+            .as_ref()
+            .is_some_and(Line::is_up);
+        match self.0.core.runtime.reconnects() && !is_current {
+            true => Box::pin(self.synchronize()).await,
+            false => Ok(()),
+        }
     }
 
     async fn exchange(&self, node: &Atom) -> Result<(), Atom> {
@@ -45,6 +70,11 @@ impl Groups {
         let _ = timeout(TURN_LIMIT, runtime.await_expected(node)).await;
         if runtime.expectation(node).is_some() {
             return Err(node.clone());
+        }
+        if runtime.is_hidden() {
+            // A scope that starts later does not ask a hidden node, and our next question may be
+            // many seconds away.
+            self.0.core.update(|state| state.scope.ask_if_unknown(node));
         }
         // We send `discover`, the peer answers and asks back, we answer, and the peer reads that.
         let own = runtime.name().atom();

@@ -226,6 +226,13 @@ impl Scope {
         }
     }
 
+    /// Asks a connected node now if its scope has not answered, because it may have started since.
+    pub(super) fn ask_if_unknown(&mut self, node: &Atom) {
+        if self.nodes.contains_key(node) && self.peers.keys().all(|scope| scope.node != *node) {
+            self.ask(node);
+        }
+    }
+
     /// Asks by the protocol that all releases know.
     fn ask(&mut self, node: &Atom) {
         let message = wire::discover(&self.own, Version::Zero);

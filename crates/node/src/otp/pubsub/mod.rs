@@ -54,6 +54,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
+use super::kept::TURN_LIMIT;
 use crate::NodeName;
 use crate::dist::Payload;
 use crate::runtime::{
@@ -80,7 +81,9 @@ pub enum PubSubError {
     /// Another process of this node is registered under a name that subscriptions need.
     #[error("cannot subscribe: {0}")]
     Taken(NameError),
-    /// The node of a [`direct_broadcast`](PubSub::direct_broadcast) is not connected, or the message cannot be encoded.
+    /// The node of a [`direct_broadcast`](PubSub::direct_broadcast) or of a visitor that
+    /// [reconnects](crate::node::Connect::reconnect) is not connected, or the message cannot be
+    /// encoded.
     #[error(transparent)]
     Send(#[from] SendError),
     /// The message is a `Phoenix.Socket` struct, which would crash channels that have no
@@ -102,10 +105,11 @@ pub enum PubSubError {
     #[error("the payload was not broadcast, because Phoenix cannot convert it to JSON: {0}")]
     Payload(#[from] PayloadError),
     /// The named node, which is in the cluster of a supervised program's parent, has been
-    /// unreachable for 15 s. All other nodes got the broadcast.
+    /// unreachable for 15 s, or a visitor that reconnects has lost its node during the broadcast.
+    /// All other nodes got the broadcast.
     #[error(
-        "the broadcast reached all nodes except {}: the parent is connected to it, but this \
-         program cannot connect; see the log for the reason",
+        "the broadcast reached all nodes except {}: this program cannot connect to it; see the \
+         log for the reason",
         .0.as_str()
     )]
     Unreachable(Atom),
@@ -211,9 +215,12 @@ impl PubSub {
     /// has an example.
     ///
     /// # Errors
-    /// [`PubSubError::Unconfirmed`] if a node does not answer within 5 s. The subscriptions remain
-    /// active.
+    /// [`PubSubError::Unconfirmed`] if a node does not answer within 5 s, or if a visitor that
+    /// [reconnects](crate::node::Connect::reconnect) cannot reach its node. The subscriptions
+    /// remain active.
     pub async fn ready(&self) -> Result<(), PubSubError> {
+        let lasting = self.runtime.lasting_line(TURN_LIMIT).await;
+        lasting.map_err(PubSubError::Unconfirmed)?;
         let ready = listener::ready(&self.runtime, &self.group).await;
         ready.map_err(PubSubError::Unconfirmed)
     }
@@ -226,7 +233,7 @@ impl PubSub {
     ///
     /// # Errors
     /// [`PubSubError::SocketMessage`], [`PubSubError::Unreachable`], or [`PubSubError::Send`] if
-    /// the message cannot be encoded.
+    /// the message cannot be encoded, or if a visitor that reconnects cannot reach its node.
     pub async fn broadcast(
         &self,
         topic: &str,
@@ -331,6 +338,9 @@ impl PubSub {
         dispatcher: &'static str,
         except: Option<&Arc<Waiting>>,
     ) -> Result<(), PubSubError> {
+        // This comes first, because its error says that nobody has got the message.
+        let lasting = self.runtime.lasting_line(TURN_LIMIT).await;
+        let lasting = lasting.map_err(SendError::NotConnected)?;
         self.to_own(topic, message, except)?;
         let forward = Forward {
             topic,
@@ -369,6 +379,8 @@ impl PubSub {
         // A node that does not read must not delay the others.
         let sent = join_all(sending).await;
         sent.into_iter().collect::<Result<(), _>>()?;
+        let lost = lasting.filter(|(_, line)| !line.is_up());
+        let unreachable = unreachable.or(lost.map(|(node, _)| node));
         unreachable.map_or(Ok(()), |node| Err(PubSubError::Unreachable(node)))
     }
 

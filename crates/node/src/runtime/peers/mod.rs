@@ -41,7 +41,7 @@ pub use stream::Stream;
 pub use table::ConnectionTable;
 #[cfg(test)]
 pub(crate) use table::{AcceptVerdict, AttemptId, DialVerdict, ReachVerdict, UpVerdict};
-pub(crate) use visit::IfAlive;
 pub use visit::VisitSettings;
+pub(crate) use visit::{IfAlive, lasting_host};
 pub(crate) use visit_name::Claim;
 pub(crate) use visited::Visited;

@@ -124,12 +124,14 @@ impl Runtime {
         Ok((runtime, events))
     }
 
-    /// Starts a lasting visit to the node of `route`, without connecting to it.
+    /// Starts a lasting visit to the node of `route`, without connecting to it. `host` is the host
+    /// in its name.
     pub(crate) fn start_lasting_visit(
         route: &Route,
+        host: &str,
         (number, claim): (u64, Claim),
     ) -> Result<(Runtime, UnboundedReceiver<PeerEvent>), NodeNameError> {
-        let name = NodeName::new(&format!("remsh{number}@{}", route.node.host()))?;
+        let name = NodeName::new(&format!("remsh{number}@{host}"))?;
         Ok(Runtime::start_visit(route, name, new_creation(), claim))
     }
 
@@ -145,7 +147,7 @@ impl Runtime {
             loop {
                 match self.dial_visited(&route, if_alive).await {
                     // The peer is dialling us, because one of its processes sends to one of ours.
-                    // That fails soon, because a visit has no listener.
+                    // That fails soon, because our name leads to the peer's own loopback.
                     Err(DialError::Handshake(failure))
                         if failure.error == HandshakeError::Nok
                             && begin.elapsed() < route.setup_time =>
@@ -227,6 +229,18 @@ fn host_for(peer: &NodeName, host: &str, local: Option<IpAddr>) -> String {
         (true, _) if host.contains('.') && plain(host) => host.to_owned(),
         (true, Some(ip)) => ip.to_string(),
         (true, None) => "127.0.0.1".to_owned(),
+    }
+}
+
+/// Returns the host for the name of a lasting visit, in the form of the name of `peer`.
+///
+/// Between two connections, the peer dials that host whenever it has a message for us, and may
+/// refuse our own dial meanwhile. Behind NAT, a dial to its own host would fail only after 7 s.
+pub(crate) fn lasting_host(peer: &NodeName) -> &'static str {
+    match peer.host() {
+        host if host.contains(':') => "::1",
+        _ if peer.is_long() => "127.0.0.1",
+        _ => "localhost",
     }
 }
 

@@ -6,15 +6,17 @@ use std::sync::{Mutex, OnceLock};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::{DownReason, Route};
-use crate::NodeName;
 use crate::lock::Lock;
 use crate::runtime::{PeerEvent, Runtime};
+use crate::{NodeName, log, stderr_log};
 
 /// The node at which a visit is.
 pub(crate) struct Visited {
     pub(crate) peer: Newest<NodeName>,
     pub(crate) route: Newest<Route>,
     connections: AtomicUsize,
+    /// The run of the peer to which [`Visited::connected`] was last called.
+    creation: Mutex<Option<u32>>,
     /// The events of the runtime, and the last reason among those that were read.
     events: Mutex<(UnboundedReceiver<PeerEvent>, Option<DownReason>)>,
 }
@@ -29,6 +31,7 @@ impl Visited {
         let peer = runtime.peers().pop().map(|peer| peer.name);
         Visited {
             connections: AtomicUsize::new(usize::from(peer.is_some())),
+            creation: Mutex::default(),
             peer: Newest::new(peer.unwrap_or_else(|| route.node.clone())),
             route: Newest::new(route),
             events: Mutex::new((events, None)),
@@ -43,6 +46,13 @@ impl Visited {
         #[cfg(feature = "tls")]
         if let Some(tls) = &route.tls {
             runtime.use_tls(tls.clone());
+        }
+        if let Some(connection) = runtime.connection(peer.atom()) {
+            let now = connection.info().creation;
+            let before = self.creation.lock().unpoisoned().replace(now);
+            if before.is_some_and(|before| before != now || peer != *self.peer.get()) {
+                warn_of_restart(runtime, &peer);
+            }
         }
         if peer != *self.peer.get() {
             self.peer.set(peer);
@@ -70,6 +80,22 @@ impl Visited {
                 *last_reason = Some(reason);
             }
         }
+    }
+}
+
+/// A process that waits for the messages of a subscription would otherwise wait in silence.
+fn warn_of_restart(runtime: &Runtime, peer: &NodeName) {
+    let count = runtime.count_program_processes();
+    if count == 0 {
+        return;
+    }
+    let warning = format!(
+        "{peer} has restarted, and has forgotten the processes of this program ({count} alive); \
+         those that had subscribed there must subscribe again: see Connect::reconnect"
+    );
+    match stderr_log::is_needed() {
+        true => stderr_log::write(&format!("WARN beamlink: {warning}")),
+        false => log!(warn, "{warning}"),
     }
 }
 

@@ -43,6 +43,7 @@ impl Runtime {
     pub(in crate::runtime) fn caller(&self) -> &Arc<Entry> {
         self.0.caller.get_or_init(|| {
             let entry = Arc::new(Entry::for_calls(self.new_pid()));
+            entry.lock().is_internal = true;
             self.add(&entry);
             entry
         })

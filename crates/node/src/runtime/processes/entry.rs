@@ -38,6 +38,8 @@ pub(crate) struct State {
     pub(crate) ended: bool,
     /// Whether it is a server or supervisor without a parent.
     pub(crate) is_root: bool,
+    /// Whether the library has spawned it for itself.
+    pub(crate) is_internal: bool,
     /// Whether it was spawned with a link or a monitor.
     pub(crate) was_awaited: bool,
     /// `None` saves memory: most processes have no ties.

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -12,6 +13,7 @@ use crate::log;
 use crate::runtime::SendError;
 use crate::runtime::peers::{Connection, Refused, When};
 use crate::term::{Encode, Pid, Pieces, SerializeError, has_written_record};
+use crate::throttle::log_throttled;
 
 thread_local! {
     /// Signals are encoded here before they are added to an outbox, so that its lock is held only for a short time.
@@ -59,6 +61,56 @@ impl Connection {
         self.signals_with_room(&[(control, payload)], when).await
     }
 
+    /// Does the same, but waits no longer once the peer has read nothing for `limit`. An error
+    /// means that no part of the signal was queued.
+    pub(super) async fn signal_unless_stalled(
+        self: &Arc<Self>,
+        control: &Control,
+        payload: &dyn Encode,
+        limit: Duration,
+    ) -> Result<(), SendError> {
+        let signals = [(control, Some(payload))];
+        let beginning = async {
+            // Without this, each large signal would be accepted, and they would pile up.
+            self.until_it_reads().await;
+            self.begin(&signals, When::Soon).await
+        };
+        let Some(begun) = self.unless_stalled(limit, beginning).await else {
+            let peer = &self.info().name;
+            log_throttled!(
+                warn,
+                "nothing was sent to {peer}: it has read nothing for {limit:?}"
+            );
+            return Err(self.gone());
+        };
+        let Some(mut rest) = begun? else {
+            return Ok(());
+        };
+        let sent = self.unless_stalled(limit, rest.send()).await;
+        // Fragments cannot be taken back, so another task sends the others. The caller goes on,
+        // and its next signal must not overtake them.
+        rest.sender = control.sender().cloned();
+        sent.unwrap_or(Ok(()))
+    }
+
+    /// Runs `work`, unless the socket takes no byte for `limit`.
+    async fn unless_stalled<T>(&self, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+        const LOOKS: u32 = 10;
+        let stalled = async {
+            let (mut sent, mut looks) = (self.traffic().1, 0);
+            while looks < LOOKS {
+                tokio::time::sleep(limit / LOOKS).await;
+                let before = std::mem::replace(&mut sent, self.traffic().1);
+                looks = if sent == before { looks + 1 } else { 0 };
+            }
+        };
+        tokio::select! {
+            biased;
+            result = work => Some(result),
+            () = stalled => None,
+        }
+    }
+
     /// Sends a monitor and a message in one write, and at once, because a caller waits for the answer.
     pub(super) async fn call_with_room(
         self: &Arc<Self>,
@@ -75,14 +127,26 @@ impl Connection {
         signals: &[Signal<'_>],
         when: When,
     ) -> Result<(), SendError> {
+        match self.begin(signals, when).await? {
+            Some(mut rest) => rest.send().await,
+            None => Ok(()),
+        }
+    }
+
+    /// Queues small signals as soon as there is room. Of a large one, returns the fragments.
+    async fn begin(
+        self: &Arc<Self>,
+        signals: &[Signal<'_>],
+        when: When,
+    ) -> Result<Option<Rest>, SendError> {
         let sender = signals.last().and_then(|(control, _)| control.sender());
         self.leftovers().none_of(sender).await;
         let frame = loop {
             let sent = self.with_frames(signals, |frames| self.push_in_room(frames, when))?;
             match sent {
                 Encoded::Sent(Err(Refused::Full)) => self.room().await.map_err(|_| self.gone())?,
-                Encoded::Sent(result) => return result.map_err(|_| self.gone()),
-                Encoded::Nothing => return Ok(()),
+                Encoded::Sent(Err(_)) => return Err(self.gone()),
+                Encoded::Sent(Ok(())) | Encoded::Nothing => return Ok(None),
                 Encoded::Large(frame) => break frame,
             }
         };
@@ -94,14 +158,13 @@ impl Connection {
                 self.signal(control, *payload);
             }
             let last = [(*control, *payload)];
-            return Box::pin(self.signals_with_room(&last, when)).await;
+            return Box::pin(self.begin(&last, when)).await;
         }
-        let mut rest = Rest {
+        Ok(Some(Rest {
             connection: self.clone(),
             sender: sender.filter(|sender| self.keeps_order_of(sender)).cloned(),
             pieces: Some(Box::new(self.pieces(frame))),
-        };
-        rest.send().await
+        }))
     }
 
     /// Cuts a large frame into fragments, if the peer accepts fragments.

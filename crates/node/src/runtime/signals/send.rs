@@ -1,12 +1,13 @@
 //! Sends messages to processes of this node and of peers.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use crate::dist::{Control, Flags, Payload, Target};
 use crate::log;
 use crate::runtime::peers::{Connection, When};
 use crate::runtime::processes::{Body, Destination, Entry, Priority, Received};
-use crate::runtime::{Runtime, SendError};
+use crate::runtime::{Caller as _, Runtime, SendError};
 use crate::term::{Atom, Encode, Pid, Reference, Term};
 
 /// One connection to a peer, and not the next one.
@@ -17,6 +18,12 @@ impl Line {
     /// Returns whether the connection is lost and forgotten.
     pub(crate) fn is_gone(&self) -> bool {
         self.0.strong_count() == 0
+    }
+
+    /// Returns whether the connection has not ended.
+    pub(crate) fn is_up(&self) -> bool {
+        let connection = self.0.upgrade();
+        connection.is_some_and(|connection| connection.closing().is_none())
     }
 }
 
@@ -55,6 +62,25 @@ impl Runtime {
         if let Some(connection) = &connection {
             self.note_sent(connection);
         }
+        Ok(())
+    }
+
+    /// Does the same for a caller that is not a process, but gives up once the peer has read
+    /// nothing for `limit`.
+    pub(crate) async fn send_unless_stalled(
+        &self,
+        to: &Destination,
+        message: &dyn Encode,
+        limit: Duration,
+    ) -> Result<(), SendError> {
+        let from = self.pid();
+        let Some(connection) = self.connection_on_demand(self.node_of(to)).await? else {
+            return self.send_over(None, from, to, message, When::Soon).await;
+        };
+        let control = control_for(&connection, from, to);
+        let sent = connection.signal_unless_stalled(&control, message, limit);
+        sent.await?;
+        self.note_sent(&connection);
         Ok(())
     }
 

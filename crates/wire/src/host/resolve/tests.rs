@@ -3,6 +3,7 @@ use proptest::sample::select;
 
 use super::*;
 
+mod corrections;
 mod outages;
 
 const HOSTS: &[&str] = &[
@@ -206,67 +207,6 @@ fn a_short_name_is_not_completed_if_two_nodes_fit() {
             ..Given::default()
         });
         assert!(matches!(error, Err(LocateError::Several(..))), "{error:?}");
-    }
-}
-
-#[test]
-fn a_node_without_epmd_answers_only_for_a_name_that_means_it() {
-    for (own, written, is_reached) in [
-        ("shop@green", "shop@blue", false),
-        ("shop@green.test", "shop@blue.test", false),
-        ("shop@127.0.0.2", "shop@127.0.0.1", false),
-        ("shop@10.0.0.7", "shop@10.0.0.8", false),
-        ("shop@green", "shop@green", true),
-        ("shop@green.test", "shop@green", true),
-        ("shop@green", "shop", true),
-        ("shop@green", ".", true),
-        ("shop@green", "shop@web1", true),
-        ("shop@green", "shop@localhost", true),
-        ("shop@green", "shop@127.0.0.1", true),
-        ("shop@green", "shop@blue=9002", true),
-        ("shop@web1", "shop@blue", true),
-        ("shop", "shop@blue", true),
-        ("shop@10.0.0.7", "shop@blue", true),
-        ("shop@10.0.0.7", "shop@127.0.0.1", true),
-    ] {
-        for is_far_end in [false, true] {
-            let node = running(1, own, "-start_epmd false -erl_epmd_port 9002", None);
-            let name = node.full_name().unwrap_or("shop@web1".parse().unwrap());
-            let survey = Survey {
-                is_far_end,
-                lead: if is_far_end {
-                    Lead::Elsewhere
-                } else {
-                    Lead::Here
-                },
-                ..web1(vec![node])
-            };
-            let given = Given {
-                node: written,
-                has_cookie: true,
-                ..Given::default()
-            };
-            let plan = survey.resolve(&given).unwrap();
-            let has_port = plan.peer.port.or(plan.peer_port) == Some(9002);
-            let may_answer = plan.name_match().allows(&plan.node(), &name);
-            assert_eq!(has_port && may_answer, is_reached, "{own}: {plan:?}");
-        }
-    }
-}
-
-#[test]
-fn a_found_cookie_is_kept_from_the_original_of_a_clone() {
-    for (has_clone, machine) in [(true, Machine::Written), (false, Machine::ThisInstead)] {
-        let survey = Survey {
-            has_clone: Some(has_clone),
-            ..web1(vec![running(1, "shop@10.0.0.7", "", None)])
-        };
-        let given = Given {
-            node: "shop@10.0.0.7",
-            ..Given::default()
-        };
-        let plan = survey.resolve(&given).unwrap();
-        assert_eq!((plan.machine, plan.takes_cookie), (machine, !has_clone));
     }
 }
 
