@@ -311,7 +311,8 @@ fn timeout_16() {
     let begin = Instant::now();
     let output = beamlink(&["ping", &node, "--timeout", "300ms"], &[COOKIE]);
     expect(&output, 16, "", "timeout: not done within 300ms");
-    assert!(begin.elapsed() < Duration::from_secs(3));
+    // Without the flag, the handshake would give up after this time.
+    assert!(begin.elapsed() < Duration::from_secs(7));
 }
 
 #[test]

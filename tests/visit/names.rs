@@ -6,7 +6,7 @@ use beamlink::runtime::{PeerAddress, Runtime, RuntimeSettings};
 use beamlink::{Cookie, NodeName};
 use interop::{BeamNode, BeamOptions, Otp};
 
-use crate::visit::ground::{COOKIE, PEER, Target, with_each, with_each_named};
+use crate::visit::ground::{COOKIE, PEER, Target, with_each, with_each_named, with_one};
 
 #[test]
 fn a_node_answers_to_other_names_of_its_host() {
@@ -227,4 +227,23 @@ fn a_node_that_stops_before_it_answers() {
         }
         Err(missing) => missing.skip(),
     }
+}
+
+#[test]
+fn a_mistaken_name_is_answered_with_the_right_form() {
+    with_one(|ground| {
+        for (node, status, part) in [
+            ("myhost", 12, "is written name@host"),
+            ("10.0.0.7", 2, "is not name@host"),
+            ("ap@127.0.0.1", 12, "that EPMD knows \"app\""),
+        ] {
+            ground.expect_failure(&["ping", node], status, &[part]);
+        }
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
+        ground.expect_failure(
+            &["join", file, "--no-gossip"],
+            2,
+            &["give it with --env-file"],
+        );
+    });
 }

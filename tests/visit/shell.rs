@@ -68,6 +68,7 @@ fn a_terminal_has_completion_and_interrupts() {
     with_tmux(|ground| {
         leaving_nothing(ground, |ground| {
             let tmux = Tmux::beamlink(ground, &["remote", PEER]);
+            tmux.wait(|screen| screen.contains("press Ctrl+D to exit"));
             tmux.types(")1>", "x = String.dup", "Tab");
             tmux.types("String.duplicate", "(\"ä\", 3)", "Enter");
             tmux.wait(|screen| screen.contains("\n\"äää\"\n"));

@@ -4,6 +4,8 @@ use std::path::Path;
 
 use beamlink::probe::{Account, Load};
 use beamlink_wire::host::file;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use crate::cli::visit::Failure;
@@ -32,8 +34,16 @@ pub(super) fn read(path: &Path) -> Result<Baseline, Failure> {
 /// Fails with the reason if the text has no account that can be used.
 pub(super) fn parse(text: &str) -> Result<Baseline, String> {
     let mut baseline = Baseline::default();
-    for object in serde_json::Deserializer::from_str(text).into_iter::<Value>() {
-        let object = object.map_err(|error| format!("it is not JSON: {error}"))?;
+    let not_json = |error| format!("it is not JSON: {error}");
+    let mut objects = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    let mut begin = 0;
+    while objects.next().transpose().map_err(not_json)?.is_some() {
+        let end = objects.byte_offset();
+        let object = &text[std::mem::replace(&mut begin, end)..end];
+        if !may_have_accounts(object) {
+            continue;
+        }
+        let object: Value = serde_json::from_str(object).map_err(not_json)?;
         let value = &object["value"];
         let loads = value["loads"].as_array();
         let loads = loads.map_or(std::slice::from_ref(value), Vec::as_slice);
@@ -53,6 +63,22 @@ pub(super) fn parse(text: &str) -> Result<Baseline, String> {
         (true, Some((_, why))) => Err(why.clone()),
         (true, None) => Err("it has no account".to_owned()),
     }
+}
+
+/// Looks at the outline of an object. As a `Value`, other JSON can take 30 times its size.
+fn may_have_accounts(object: &str) -> bool {
+    #[derive(Deserialize)]
+    struct Output {
+        value: Outline,
+    }
+    #[derive(Deserialize)]
+    struct Outline {
+        loads: Option<IgnoredAny>,
+        account: Option<IgnoredAny>,
+    }
+    let output = serde_json::from_str::<Output>(object);
+    let has_any = |Output { value }| value.loads.or(value.account).is_some();
+    object.trim_start().starts_with('{') && output.is_ok_and(has_any)
 }
 
 fn load(value: &Value) -> Result<Load, String> {

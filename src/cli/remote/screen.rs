@@ -22,6 +22,13 @@ use crate::encoding::in_utf8;
 /// How the shells begin their first line, which a pipe does not get.
 const BANNERS: [&str; 2] = ["Interactive Elixir (", "Eshell V"];
 
+/// What the banners say about keys. Here, neither key leaves the shell.
+const WRONG_KEYS: [&str; 3] = [
+    "press Ctrl+C to exit",
+    "press Ctrl+G to abort",
+    "abort with ^G",
+];
+
 /// A prompt of more bytes is dropped. Programs that show their progress write without a newline for long.
 const LONGEST_PROMPT: usize = 4096;
 
@@ -139,8 +146,8 @@ impl Screen {
 
     /// Prints `text`, and then sends [`Event::Printed`].
     pub(super) fn print(&mut self, job: Job, text: &str) {
+        let is_banner = !self.has_asked && BANNERS.iter().any(|begin| text.starts_with(begin));
         let Some(terminal) = &self.terminal else {
-            let is_banner = !self.has_asked && BANNERS.iter().any(|begin| text.starts_with(begin));
             let text = match (is_banner, io::stdout().is_terminal()) {
                 (true, _) => String::new(),
                 (false, true) => shown(text),
@@ -150,7 +157,10 @@ impl Screen {
             let _ = self.stdout.send((job, self.output(text)));
             return;
         };
-        let text = shown(text);
+        let mut text = shown(text);
+        for wrong in WRONG_KEYS.iter().filter(|_| is_banner) {
+            text = text.replace(wrong, "press Ctrl+D to exit");
+        }
         if self.asked.is_some() {
             let events = self.events.clone();
             terminal.print_above(self.output(text), move || {

@@ -56,7 +56,9 @@ fn figures(frame: &mut Frame<'_>, top: &Top, area: Rect) {
     let up = view.nodes.iter();
     let up = up.filter(|node| node.state == State::Up && !node.own && counts(node.hidden));
     let missing = view.edges.iter().filter(|edge| !edge.up).count();
-    let ready = if view.ready && !view.warnings.is_empty() {
+    let ready = if top.error.is_some() {
+        Span::styled("does not answer", BAD)
+    } else if view.ready && !view.warnings.is_empty() {
         Span::styled(format!("ready, but {}", view.warnings.join("; ")), BAD)
     } else if view.ready {
         Span::styled("ready", Style::new().fg(Color::Green))
@@ -211,8 +213,16 @@ fn whole(finding: &serde_json::Value) -> [Line<'static>; 3] {
         "fault" => BAD,
         _ => Style::new().fg(Color::Yellow),
     };
+    // The subject is an object with one name, or with a list of names.
+    let subjects = finding["subject"].as_object().into_iter().flatten();
+    let names = subjects.flat_map(|(_, names)| {
+        let list = names.as_array().map(Vec::as_slice);
+        list.unwrap_or(std::slice::from_ref(names))
+    });
+    let names: Vec<&str> = names.filter_map(serde_json::Value::as_str).collect();
+    let head = format!("{} {}", text("code"), names.join(", "));
     [
-        Line::styled(format!("{}: {}", text("code"), text("seen")), style),
+        Line::styled(format!("{}: {}", head.trim_end(), text("seen")), style),
         Line::from(format!("  it means: {}", text("means"))),
         Line::from(format!("  to do: {}", text("remedy"))),
     ]

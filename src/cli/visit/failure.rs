@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use beamlink::dist::HandshakeError;
-use beamlink::epmd::{AskError, LookupError};
+use beamlink::epmd::{self, AskError, LookupError};
 use beamlink::node::ViaError;
 use beamlink::otp::erpc::RpcError;
 use beamlink::otp::eval::EvalError;
@@ -86,7 +86,8 @@ impl Failure {
             _ if is_namesake => [plan.map(any_namesake), None],
             _ => [None, None],
         };
-        for hint in hints.iter().flatten() {
+        let form = plan.and_then(|plan| right_form(plan, failure.exit));
+        for hint in hints.iter().flatten().chain(&form) {
             failure.message += &format!("; {hint}");
         }
         failure
@@ -115,6 +116,48 @@ fn any_namesake(plan: &Plan) -> String {
         ""
     };
     format!("if you mean that node, write {}{cookie}", quoted(&node))
+}
+
+/// Says how to write a node, if the user may have written a host alone, or a port after a colon.
+fn right_form(plan: &Plan, exit: Exit) -> Option<String> {
+    match (exit, plan.text.rsplit_once(':')) {
+        (Exit::Unresolved, Some((node, port))) if port.parse::<u16>().is_ok() => {
+            let node = quoted(&format!("{node}={port}"));
+            Some(format!("to give a port, write {node}"))
+        }
+        (Exit::EpmdDown | Exit::NameUnknown, _)
+            if plan.local.is_none() && !plan.text.contains(['@', '=']) =>
+        {
+            Some("a node on another host is written name@host".to_owned())
+        }
+        _ => None,
+    }
+}
+
+/// Lists the nodes of the EPMD that does not know the wanted one, whose name may be misspelt.
+pub(super) async fn other_names(error: &DialError, settings: &Visit) -> Option<String> {
+    const MOST: usize = 10;
+    // The hint has the nodes of this host.
+    let plan = settings.plan.as_ref().filter(|plan| plan.hint.is_none())?;
+    let names = match error {
+        DialError::Epmd {
+            error: LookupError::UnknownName { epmd, .. },
+            ..
+        } => epmd::names(*epmd, Duration::from_secs(1)).await.ok()?,
+        DialError::Via {
+            error: ViaError::UnknownName { .. },
+            ..
+        } => {
+            let (via, host, port) = (settings.route.via.clone()?, plan.hosts().0, plan.epmd_port);
+            let names = tokio::task::spawn_blocking(move || via.names(&host, port));
+            names.await.ok()?.ok()?
+        }
+        _ => return None,
+    };
+    let shown = names.iter().take(MOST).map(|(name, _)| format!("{name:?}"));
+    let more = (names.len() > MOST).then(|| "others".to_owned());
+    let shown: Vec<String> = shown.chain(more).collect();
+    (!shown.is_empty()).then(|| format!("that EPMD knows {}", shown.join(", ")))
 }
 
 fn cookie_remedy(settings: &Visit) -> &'static str {

@@ -418,8 +418,17 @@ async fn new_cookie(settings: &Visit) -> Option<Cookie> {
 
 /// Connects to the node of `settings`.
 async fn connect(settings: &Visit) -> Result<Visitor, Failure> {
-    let visitor = settings.route.connect().await;
-    let visitor = visitor.map_err(|error| Failure::connecting(error, settings))?;
+    let visitor = match settings.route.connect().await {
+        Ok(visitor) => visitor,
+        Err(error) => {
+            let names = failure::other_names(&error, settings).await;
+            let mut failure = Failure::connecting(error, settings);
+            failure
+                .message
+                .extend(names.map(|names| format!("; {names}")));
+            return Err(failure);
+        }
+    };
     visitor.runtime().limit_messages(limits::message());
     silence::watch(&visitor);
     Ok(visitor)

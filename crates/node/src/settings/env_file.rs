@@ -46,6 +46,10 @@ pub struct Entries {
 }
 
 pub fn parse(text: &str) -> Entries {
+    // Some editors end each line with a carriage return alone.
+    if text.contains('\r') && !text.contains('\n') {
+        return parse(&Zeroizing::new(text.replace('\r', "\n")));
+    }
     let mut entries = Entries::default();
     let mut rest = Cursor {
         rest: text,
@@ -244,6 +248,7 @@ mod tests {
         for (text, expected) in [
             ("KEY=VAL", "VAL"),
             ("  export\tKEY=VAL  \r\n", "VAL"),
+            ("# a comment\rOTHER=1\rKEY=VAL\r", "VAL"),
             ("KEY = VAL", "VAL"),
             ("KEY: VAL", "VAL"),
             ("KEY:VAL=1", "VAL=1"),

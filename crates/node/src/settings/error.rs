@@ -99,6 +99,8 @@ pub enum Problem {
     Code(String),
     #[error("{0:?} has an address without a port: write name@host=address:port")]
     NoPort(String),
+    #[error("{0:?} is a file, not a node: give it with --env-file or --config")]
+    File(String),
     #[error(transparent)]
     Peer(#[from] PeerError),
     #[error("runs a program, so an env file cannot set it: use --via")]

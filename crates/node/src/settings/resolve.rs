@@ -82,13 +82,14 @@ impl<'a> Resolver<'a> {
 
     pub fn peers(&mut self) -> Result<Vec<Peer>, SettingsError> {
         let own_host = host::short(&self.surroundings.hostname);
-        self.list(&table::PEER, |text| match peer::parse(text, own_host)? {
-            Peer {
+        self.list(&table::PEER, |text| match peer::parse(text, own_host) {
+            Ok(Peer {
                 host: Some(_),
                 port: None,
                 ..
-            } => Err(Problem::NoPort(text.into())),
-            peer => Ok(peer),
+            }) => Err(Problem::NoPort(text.into())),
+            Err(_) if std::path::Path::new(text).is_file() => Err(Problem::File(text.into())),
+            peer => Ok(peer?),
         })
     }
 

@@ -12,7 +12,7 @@ pub enum PeerError {
     /// The name is invalid.
     #[error(transparent)]
     Name(#[from] NodeNameError),
-    /// The part after `=` is invalid.
+    /// The part after `=` is invalid, or the string is only a host.
     #[error("{0:?} is not name@host, name@host=port, name@host=address or name@host=address:port")]
     Place(String),
 }
@@ -73,6 +73,8 @@ pub fn parse(text: &str, own_host: &str) -> Result<Peer, PeerError> {
     let node = atom_text(node);
     let node = if node.contains('@') {
         NodeName::new(node)?
+    } else if node.contains('.') && matches!(place_of(node), Some((Some(_), _))) {
+        return Err(PeerError::Place(text.into()));
     } else {
         NodeName::new(&format!("{node}@{own_host}"))?
     };
@@ -146,6 +148,8 @@ mod tests {
             "app@node0=:9000",
             "app@node0=db 1",
             "app@node0=70000",
+            "10.0.0.7",
+            "web1.example.com:9000",
         ] {
             assert!(
                 shown(text).contains("address:port"),

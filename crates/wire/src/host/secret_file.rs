@@ -22,8 +22,7 @@ use crate::shell::quoted;
 pub enum SecretFileError {
     #[error(
         "no cookie: neither {0:?} nor {1:?} exists; copy the cluster's .erlang.cookie there (mode \
-         0400), or use --cookie-file, BEAMLINK_COOKIE or RELEASE_COOKIE; a node of this host must \
-         be running for its own cookie to be found"
+         0400), or use --cookie-file, BEAMLINK_COOKIE or RELEASE_COOKIE"
     )]
     NoCookie(PathBuf, PathBuf),
     #[error(
@@ -59,6 +58,9 @@ impl SecretFileError {
     /// Returns the message. `hint` says why a running node has not supplied a cookie.
     pub(super) fn with_hint(&self, hint: Option<String>) -> String {
         match (self, hint) {
+            (SecretFileError::NoCookie(..), None) => format!(
+                "{self}; a node of this host must be running for its own cookie to be found"
+            ),
             (_, None) => self.to_string(),
             (SecretFileError::NoCookie(..) | SecretFileError::NoHome, Some(hint)) => format!(
                 "no cookie: {hint}; to give a cookie, use --cookie-file, BEAMLINK_COOKIE or \

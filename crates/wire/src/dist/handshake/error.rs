@@ -126,8 +126,8 @@ pub enum HandshakeError {
     Closed(Stage),
     /// The peer did not respond in time.
     #[error(
-        "silent for {limit:?} while we waited for {stage}: the node hangs, or another program is \
-         using its port"
+        "silent for {limit:?} while we waited for {stage}: the node hangs, has no free file \
+         descriptor, or another program is using its port"
     )]
     Silent {
         /// The message that was expected.
