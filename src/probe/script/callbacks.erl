@@ -170,9 +170,16 @@ IfSmall = fun(Value, Elements, Bytes) ->
         _ -> {ok, Value}
     end
 end,
-% The process is not made to collect its garbage, which needs room for a second copy of its heap.
+% The process collects the garbage of measuring, unless it has a heap limit. That may have no room
+% for the second copy of the heap which a collection makes.
 AskState = fun(Pid, Tag, Elements, Bytes) ->
-    Pid ! StateRequest(Tag, fun(State) -> IfSmall(State, Elements, Bytes) end)
+    Read = fun(State) ->
+        Answer = IfSmall(State, Elements, Bytes),
+        {_, #{size := Limit}} = process_info(self(), max_heap_size),
+        Limit =:= 0 andalso garbage_collect(),
+        Answer
+    end,
+    Pid ! StateRequest(Tag, Read)
 end,
 
 #{ask_restarts => AskRestarts, ask_state => AskState, callee_of => CalleeOf, fits => Fits,

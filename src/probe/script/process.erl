@@ -74,6 +74,8 @@ CopyState = fun(Pid) ->
     RefuseLarge(Pid),
     IsIdle = fun(_) -> IsInLoop(Pid) orelse begin timer:sleep(20), false end end,
     lists:any(IsIdle, lists:seq(1, 50)) orelse throw(busy),
+    % From OTP 26 on, the process would load this module itself, and collect its garbage for that.
+    sys:module_info(module),
     Tag = make_ref(),
     AskState(Pid, Tag, min(LargestValue, MostElements(Pid)), LargestValue),
     erlang:send_after(5000, self(), {Tag, busy}),

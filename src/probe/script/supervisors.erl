@@ -83,6 +83,8 @@ end,
 % unreadable} of those with an unknown kind of state, and those that have not answered within six
 % seconds.
 AskSupervisors = fun(Supervisors, Since) ->
+    % From OTP 26 on, a supervisor would load this module itself, and collect its garbage for that.
+    sys:module_info(module),
     {Tag, Deadline} = {make_ref(), Millis() + 6000},
     (fun
         Await(Loops, Open, [Pid | Rest], Timer) when map_size(Open) < 20 ->

@@ -128,9 +128,9 @@ pub(super) const READERS: [Command; 5] = [
         "pubsub NODE MyApp.PubSub shared --count 10",
         "small",
         LOGS,
-        2,
+        4,
     ),
-    command(ARGUMENTS, "TooLarge", TRACE, 2),
+    command(ARGUMENTS, "TooLarge", TRACE, 4),
     STATE,
     COMMANDS[4],
 ];

@@ -11,14 +11,17 @@ process_flag(message_queue_data, off_heap),
 {ok, _} = 'Elixir.Registry':register(PubSub, Topic, nil),
 Send([ready]),
 % Send measures without yielding. It would drop a message with more elements than this anyway.
-SendOne = fun(Message) ->
-    case Fits(Message, 8388608) of true -> Send([Message]); false -> Dropped(1), true end
+SendEach = fun
+    SendEach([]) -> true;
+    SendEach([Message | Rest]) ->
+        HasRoom = case Fits(Message, 8388608) of
+            true -> Send([Message]);
+            false -> Dropped(1), true
+        end,
+        if HasRoom -> SendEach(Rest); true -> Dropped(length(Rest)), false end
 end,
 SendAll = fun(Messages) ->
-    case Fits(Messages, 1000000) of
-        true -> Send(Messages);
-        false -> lists:last(lists:map(SendOne, Messages))
-    end
+    case Fits(Messages, 1000000) of true -> Send(Messages); false -> SendEach(Messages) end
 end,
 % It takes more and more at once, so that few messages are copied if they are large.
 Pass = fun Pass(Most) ->
