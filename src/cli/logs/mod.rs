@@ -7,7 +7,7 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
-use beamlink::otp::erpc::{Callbacks, Script};
+use beamlink::otp::erpc::Script;
 use beamlink::otp::job::JobBuilder;
 use beamlink::otp::logger::{self, Level};
 use beamlink::term::{StructTexts, Term};
@@ -18,15 +18,9 @@ use super::console;
 use super::settings::Visit;
 use super::terminal::is_in_colour;
 use super::visit::all::{All, ForAll};
-use super::visit::follow::Follow;
+use super::visit::follow::{CALLBACKS, Follow};
 use super::visit::{AT_ONCE, Answer, Command, Failure, Target};
 use entry::Entry;
-
-pub(super) const CALLBACKS: Callbacks = Callbacks {
-    source: include_bytes!("callbacks.etf"),
-    otp25: include_bytes!("callbacks.otp25.etf"),
-    otp28: include_bytes!("callbacks.otp28.etf"),
-};
 
 /// Show the log events of a node as they happen
 ///

@@ -74,8 +74,8 @@ impl Runtime {
         self.0.reconnector.get().is_some()
     }
 
-    /// Returns the peer of a visit that reconnects, and the connection to it. It waits up to `limit`
-    /// for a new one. Any other runtime returns `None`.
+    /// Returns the peer of a visit that reconnects, and the connection to it. It waits up to
+    /// `limit` for a new one. Any other runtime returns `None`.
     ///
     /// # Errors
     /// Returns the peer if it is not connected then. The reason is logged.

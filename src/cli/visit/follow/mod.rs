@@ -11,6 +11,7 @@ use std::time::Duration;
 use beamlink::NodeName;
 use beamlink::node::Visitor;
 use beamlink::otp::chardata;
+use beamlink::otp::erpc::Callbacks;
 use beamlink::otp::inspect::Inspector;
 use beamlink::otp::job::{Job, JobBuilder, Report};
 use beamlink::term::{StructTexts, Term};
@@ -32,6 +33,13 @@ const BATCH: usize = 16;
 
 /// How long a job may take to start before the user is told.
 const SLOW_START: Duration = Duration::from_secs(5);
+
+/// The compiled code of `logs`. `pubsub` needs one of its functions, so one module serves both.
+pub(crate) const CALLBACKS: Callbacks = Callbacks {
+    source: include_bytes!("../../logs/callbacks.etf"),
+    otp25: include_bytes!("../../logs/callbacks.otp25.etf"),
+    otp28: include_bytes!("../../logs/callbacks.otp28.etf"),
+};
 
 /// When such a command ends by itself.
 #[derive(clap::Args)]

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::{BROADCAST, check_name};
 use crate::cli::foreign;
 use crate::cli::settings::Visit;
-use crate::cli::visit::follow::Follow;
+use crate::cli::visit::follow::{CALLBACKS, Follow};
 use crate::cli::visit::{AT_ONCE, Answer, Command, Failure, Format, Target, json, words};
 
 /// Show the messages on a Phoenix.PubSub topic
@@ -57,7 +57,7 @@ impl Command for PubsubArgs {
         };
         check_name(visitor, name, settings.timeout.unwrap_or(AT_ONCE)).await?;
         let job = |visitor: &Visitor| {
-            let callbacks = crate::cli::logs::CALLBACKS.script(visitor.runtime(), visitor.peer());
+            let callbacks = CALLBACKS.script(visitor.runtime(), visitor.peer());
             let script = Script::new(include_bytes!("subscribe.etf"));
             JobBuilder::from(script.import("CallbacksFile", callbacks))
                 .bind("PubSub", Term::Atom(name.clone()))
