@@ -7,7 +7,9 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use beamlink::eventstore::{BackupError, Counts, FormatError, Health, Kept, Store, StoreFault};
+use beamlink::eventstore::{
+    BackupError, Counts, FormatError, Health, Imported, Kept, Store, StoreFault,
+};
 use beamlink::node::Visitor;
 use serde_json::{Value, json};
 
@@ -116,30 +118,20 @@ impl Action for Export {
 
 #[derive(clap::Args)]
 pub(super) struct Import {
-    /// A file of `events export`, or - for stdin
-    file: PathBuf,
+    /// Files of `events export`, which are imported in this order, or - for stdin
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
     /// If a stream differs from the one in the store, import it as STREAM.conflict-N instead of
     /// failing
     #[arg(long)]
     keep_both: bool,
     #[arg(skip)]
-    opened: Cell<Option<File>>,
+    opened: Cell<Vec<File>>,
 }
 
 impl Action for Import {
     fn check(&mut self) -> Result<(), Failure> {
-        let file = self.open()?;
-        if file.is_terminal() {
-            return Err(Failure::usage(
-                "cannot read an export from a terminal: specify a file, or redirect stdin",
-            ));
-        }
-        if self.keep_both && !file.metadata().is_ok_and(|file| file.is_file()) {
-            return Err(Failure::usage(
-                "--keep-both reads the export twice: specify a regular file instead of a pipe",
-            ));
-        }
-        self.opened.set(Some(file));
+        self.opened.set(self.open_all()?);
         Ok(())
     }
 
@@ -148,20 +140,21 @@ impl Action for Import {
     }
 
     async fn run(&self, store: Store, _: &Visitor, _: &Visit) -> Result<Answer, Failure> {
-        let file = self.opened.take().map_or_else(|| self.open(), Ok)?;
-        let is_checked_first = file.metadata().is_ok_and(|file| file.is_file());
-        let progress = Progress::new("imported");
-        let backup = store.backup().keep_both(self.keep_both);
-        let backup = backup.on_progress(|done, total| progress.show(done, total));
-        let imported = until_signal(backup.import_file(file), Exit::Remote, CONTINUE).await?;
-        let imported = imported.map_err(|error| match error {
-            BackupError::Store(error) => incomplete(error.into()),
-            BackupError::Format(error) => self.refused(&error, is_checked_first),
-            BackupError::Conflict { .. } if !self.keep_both => Failure::remote(format!(
-                "{error}; --keep-both imports them under other names"
-            )),
-            error => error.into(),
-        })?;
+        let mut files = self.opened.take();
+        if files.is_empty() {
+            files = self.open_all()?;
+        }
+        let mut imported = Imported::default();
+        for (path, file) in self.files.iter().zip(files) {
+            let one = self.import(&store, path, file).await?;
+            imported.counts.streams += one.counts.streams;
+            imported.counts.events += one.counts.events;
+            imported.counts.snapshots += one.counts.snapshots;
+            imported.stored_events += one.stored_events;
+            imported.stored_snapshots += one.stored_snapshots;
+            imported.stored_is_lower_bound |= one.stored_is_lower_bound;
+            imported.renamed += one.renamed;
+        }
         let (events, snapshots) = (imported.stored_events, imported.stored_snapshots);
         let both = format!("{} and {}", of(events, "event"), of(snapshots, "snapshot"));
         let stored = match events + snapshots {
@@ -170,7 +163,11 @@ impl Action for Import {
             _ => both,
         };
         let (name, all) = (store.name(), described(imported.counts));
-        let mut text = format!("stored {stored}; {name} now contains the whole export: {all}");
+        let exports = match self.files.len() {
+            1 => format!("the whole export: {all}"),
+            count => format!("all {count} exports"),
+        };
+        let mut text = format!("stored {stored}; {name} now contains {exports}");
         if imported.renamed > 0 {
             text += &format!(
                 "\nconflicts with the store: {}. Each exported stream or snapshot that differs \
@@ -189,23 +186,55 @@ impl Action for Import {
 }
 
 impl Import {
-    fn open(&self) -> Result<File, Failure> {
-        let file = if is_dash(&self.file) {
+    fn open_all(&self) -> Result<Vec<File>, Failure> {
+        self.files.iter().map(|path| self.open(path)).collect()
+    }
+
+    fn open(&self, path: &Path) -> Result<File, Failure> {
+        let file = if is_dash(path) {
             duplicate(io::stdin())
         } else {
-            File::open(&self.file)
+            File::open(path)
         };
-        file.map_err(|error| Failure::usage(format!("cannot open {}: {error}", self.name())))
+        let name = Import::name(path);
+        let file = file.map_err(|error| Failure::usage(format!("cannot open {name}: {error}")))?;
+        if file.is_terminal() {
+            return Err(Failure::usage(
+                "cannot read an export from a terminal: specify a file, or redirect stdin",
+            ));
+        }
+        if self.keep_both && !file.metadata().is_ok_and(|file| file.is_file()) {
+            return Err(Failure::usage(
+                "--keep-both reads the export twice: specify a regular file instead of a pipe",
+            ));
+        }
+        Ok(file)
     }
 
-    fn name(&self) -> String {
-        if is_dash(&self.file) {
+    async fn import(&self, store: &Store, path: &Path, file: File) -> Result<Imported, Failure> {
+        let is_checked_first = file.metadata().is_ok_and(|file| file.is_file());
+        let progress = Progress::new("imported");
+        let backup = store.backup().keep_both(self.keep_both);
+        let backup = backup.on_progress(|done, total| progress.show(done, total));
+        let imported = until_signal(backup.import_file(file), Exit::Remote, CONTINUE).await?;
+        imported.map_err(|error| match error {
+            BackupError::Store(error) => incomplete(error.into()),
+            BackupError::Format(error) => self.refused(path, &error, is_checked_first),
+            BackupError::Conflict { .. } if !self.keep_both => Failure::remote(format!(
+                "{error}; --keep-both imports them under other names"
+            )),
+            error => error.into(),
+        })
+    }
+
+    fn name(path: &Path) -> String {
+        if is_dash(path) {
             return "stdin".to_owned();
         }
-        self.file.display().to_string()
+        path.display().to_string()
     }
 
-    fn refused(&self, error: &FormatError, is_checked_first: bool) -> Failure {
+    fn refused(&self, path: &Path, error: &FormatError, is_checked_first: bool) -> Failure {
         let stored = match error {
             FormatError::Read(_) => "",
             FormatError::Incomplete { .. }
@@ -215,13 +244,14 @@ impl Import {
             {
                 "; the records before that were stored"
             }
+            _ if self.files.len() > 1 => "; nothing of this file or the next ones was stored",
             _ => "; nothing was stored",
         };
         let advice = match error {
             FormatError::OverLimit(_) => limits::advice(),
             _ => "",
         };
-        Failure::usage(format!("{}: {error}{stored}{advice}", self.name()))
+        Failure::usage(format!("{}: {error}{stored}{advice}", Import::name(path)))
     }
 }
 
