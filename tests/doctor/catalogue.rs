@@ -154,6 +154,11 @@ const HEARTBEATS: &str = r#"{:ok, socket} = :gen_udp.open(0)
 
 fn name_server(network: &Network) -> Program {
     let records = [0, 1].map(|at| format!("--host-record=app.internal,{}", network.address(at)));
+    serve_names(network, &records)
+}
+
+/// Runs dnsmasq with these flags on the third host, as the name server of all hosts.
+pub(crate) fn serve_names(network: &Network, records: &[String]) -> Program {
     let line = format!(
         "exec dnsmasq --keep-in-foreground --log-facility=- --conf-file=/dev/null --pid-file= \
          --user=root --no-resolv --no-hosts --local=/#/ {} 2>&1",

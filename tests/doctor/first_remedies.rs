@@ -48,7 +48,13 @@ fn a_newcomer_with_its_own_cookie_is_blamed_from_each_host() {
             for (at, cookie) in [(0, COOKIE), (2, "of_a_new_build")] {
                 let report = beside(&network, at, cookie, &["--listen", listen]);
                 let remedy = first_remedy(&report, "cookie-mismatch", "app@c");
-                assert!(remedy.starts_with("give it the other nodes'"), "{remedy}");
+                // Heartbeats alone do not tell a newcomer from a staging node.
+                let start = match strategy.starts_with("Gossip") {
+                    true => "if this is another cluster",
+                    false => "give it the other nodes'",
+                };
+                assert!(remedy.starts_with(start), "{remedy}");
+                assert!(remedy.contains("give it the other nodes'"), "{remedy}");
                 assert_eq!(codes(&report).len(), 1, "{:#}", report["findings"]);
             }
         }

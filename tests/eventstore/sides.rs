@@ -1,6 +1,6 @@
 //! Stores whose nodes disagree, as each command judges them.
 
-use std::process::Command;
+use std::process::{Child, Command};
 
 use beamlink::eventstore::Expected::Any;
 use serde_json::Value;
@@ -35,10 +35,15 @@ pub(crate) fn run(
     line: &str,
     status: i32,
 ) -> String {
+    output(spawn(ground, directory, line), status)
+}
+
+/// Starts such a command line.
+pub(crate) fn spawn(ground: &OpenStore, directory: &tempfile::TempDir, line: &str) -> Child {
     let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {line}");
     let mut shell = Command::new("sh");
     shell.args(["-c", &script, BEAMLINK]).current_dir(directory);
-    output(prepared(ground, &mut shell).spawn().unwrap(), status)
+    prepared(ground, &mut shell).spawn().unwrap()
 }
 
 /// Checks that all commands fail and name `fault`. Returns the doctor's first finding.
@@ -109,7 +114,7 @@ fn two_and_one(ground: &mut OpenStore) {
     }
     follow(ground, &directory, &finding, "export");
     ground.cluster.members.pop().unwrap().kill9();
-    // A second attempt at the rescue renames a file in this way, and no import names it then.
+    // A second attempt at the rescue renames a file in this way.
     let file = directory
         .path()
         .join("split-reg_gh-ex_esdb2@localhost.events");
@@ -120,7 +125,6 @@ fn two_and_one(ground: &mut OpenStore) {
         let said = run(ground, &directory, compare, 17);
         assert!(said.contains("lacks 3 records of split-"), "{said}");
     }
-    std::fs::copy(&kept, &file).unwrap();
     for _ in 0..2 {
         follow(ground, &directory, &finding, "import");
         run(ground, &directory, compare, 0);

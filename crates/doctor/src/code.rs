@@ -125,7 +125,7 @@ codes! {
     }
     StrategyMalformed = "strategy-malformed", Whole, Fault {
         title: "A topology is malformed",
-        means: "libcluster dials nobody, and may log nothing about it",
+        means: "this topology dials nobody, and libcluster may log nothing about it",
         remedy: "correct the topology, as in [strategy: Cluster.Strategy.Epmd, config: [hosts: \
             [:\"app@host\"]]], for the next start of the node",
         more: "The doctor reads the topologies that `Cluster.Supervisor` was started with. This is \
@@ -133,16 +133,16 @@ codes! {
     }
     StrategyNotRunning = "strategy-not-running", Whole, Fault {
         title: "Discovery does not run",
-        means: "the node looks for nobody",
+        means: "unless its application connects nodes itself, the node looks for nobody",
         remedy: "add {Cluster.Supervisor, [topologies]} to the application's children. If it is \
             there, read the node's log for why the strategy stopped",
         more: "libcluster does not start by itself, and dns_cluster does nothing with `query: \
             :ignore`, which Phoenix passes unless DNS_CLUSTER_QUERY is set. This is a hint unless \
-            the node is alone, and another member is known.",
+            the node is alone, another member is known, and nothing else explains that.",
     }
     StrategyListsNobody = "strategy-lists-nobody", Whole, Fault {
         title: "A strategy lists nobody",
-        means: "the node dials nobody",
+        means: "this strategy dials nobody",
         remedy: "correct the strategy's query, selector or file. If that is right, correct the \
             name servers of the node's host (/etc/resolv.conf), or its access to the source",
         more: "The node itself asks DNS, Kubernetes or EPMD, as its strategy does. `nxdomain` \
@@ -194,15 +194,17 @@ codes! {
     EpmdDown = "epmd-down", Nodes, Fault {
         title: "No EPMD runs on a host",
         means: "other nodes cannot look up the node's port, so new connections fail",
-        remedy: "start it on that host: epmd -daemon (or beamlink epmd)",
+        remedy: "start the node if it is down, which also starts EPMD. If it runs, look for \
+            ERL_EPMD_PORT and ERL_EPMD_ADDRESS there, or start EPMD: epmd -daemon",
         more: "Existing connections continue. Nodes with OTP 25 or later register again within \
             seconds.",
     }
     EpmdSilent = "epmd-silent", Nodes, Fault {
         title: "EPMD's port does not answer",
         means: "the host is down or cut off, a firewall drops TCP 4369, or EPMD hangs",
-        remedy: "check that the host is up, and then allow TCP 4369 between the nodes",
-        more: "A container must publish the port. The distribution ports must be open, too. \
+        remedy: "check that the host is up. If it is, allow TCP 4369 between the nodes, or publish \
+            it from the container",
+        more: "The distribution ports must be open, too. \
             `inet_dist_listen_min` and `_max` limit their range.",
     }
     NodeUnknown = "node-unknown", Nodes, Fault {
@@ -217,10 +219,10 @@ codes! {
         title: "EPMD returns a wrong port",
         means: "the registration is older than the node, or the port is unreachable from here",
         remedy: "check where the node listens (ss -ltnp). If only on 127.0.0.1, change \
-            inet_dist_use_interface",
-        more: "Otherwise a firewall refuses the port, or the registration is outdated: a forked \
-            child, a proxy or a forwarded container port can keep that of a dead node open. Stop \
-            that program, or restart EPMD. Running nodes register again within seconds.",
+            inet_dist_use_interface; if on that port, open it in the firewall; if on another one, \
+            stop the program that keeps the old registration, or restart EPMD",
+        more: "A forked child, a proxy or a forwarded container port can keep the registration of \
+            a dead node open. Running nodes register again within seconds.",
     }
     NodeFrozen = "node-frozen", Nodes, Fault {
         title: "A node is frozen",
@@ -328,15 +330,16 @@ codes! {
     PortClosed = "dist-port-closed", Nodes, Fault {
         title: "The distribution port is closed",
         means: "nothing listens at the port that was given or that EPMD returned",
-        remedy: "check that the node runs, and where it listens (ss -ltnp)",
-        more: "A node that `inet_dist_use_interface` binds to 127.0.0.1 still registers with EPMD. \
-            An IPv6 address needs `-proto_dist inet6_tcp`.",
+        remedy: "check that the node runs, and where it listens (ss -ltnp). If only on 127.0.0.1, \
+            change inet_dist_use_interface. For an IPv6 address, it needs -proto_dist inet6_tcp",
+        more: "A node that listens only on 127.0.0.1 still registers with EPMD.",
     }
     CookieMismatch = "cookie-mismatch", Nodes, Fault {
         title: "A node's cookie differs",
         means: "it cannot connect to nodes with our cookie",
-        remedy: "give it the other nodes' cookie: RELEASE_COOKIE, --cookie, or ~/.erlang.cookie; \
-            check files for a trailing newline",
+        remedy: "give it the other nodes' cookie: RELEASE_COOKIE, --cookie, or ~/.erlang.cookie \
+            without a trailing newline. If it was started with that, its application changes it: \
+            look for Node.set_cookie",
         more: "Only the accepting node logs it: \"Invalid challenge reply\". If all nodes refuse \
             us, our own cookie is wrong. If several refuse it and one lone node accepts it, that \
             node is suspected.",
@@ -394,18 +397,18 @@ codes! {
         title: "The DNS name has no address",
         means: "nodes polling this name find no peers",
         remedy: "correct the name (DNS_CLUSTER_QUERY). On Kubernetes, use a headless service \
-            (clusterIP: None) whose selector matches the pods",
-        more: "A name with fewer dots than `ndots` is first tried with the search list. A \
-            headless service lists only ready pods, unless it has `publishNotReadyAddresses: \
-            true`.",
+            (clusterIP: None) whose selector matches the pods. If it has no ready pod, set \
+            publishNotReadyAddresses: true in it",
+        more: "A name with fewer dots than `ndots` is first tried with the search list.",
     }
     DnsNoNode = "dns-no-node", Discovery, Fault {
         title: "An address in DNS has no node",
         means: "the record is outdated, the node has not started, or its EPMD is unreachable. The \
             others dial it every 5 s",
-        remedy: "run `beamlink doctor` on the host with that address",
-        more: "The node may be down, may lack RELEASE_DISTRIBUTION=name or, for IPv6, `-proto_dist \
-            inet6_tcp`, or its ports may be closed. Remote shells and guests do not count.",
+        remedy: "remove the record if no node is meant to run there. If one is, check that it \
+            runs, has RELEASE_DISTRIBUTION=name and open ports, and for IPv6 -proto_dist \
+            inet6_tcp; `beamlink doctor` on that host tells which",
+        more: "Remote shells and guests do not count.",
     }
     DnsBasename = "dns-basename-differs", Discovery, Fault {
         title: "A node in DNS has another basename",
@@ -628,9 +631,9 @@ codes! {
         means: "the settings agree, but something drops UDP to or from this host",
         remedy: "allow UDP 45892 (iptables, nft, security groups). If it is allowed, the network \
             drops multicast: set broadcast_only: true and multicast_addr: \"255.255.255.255\" on \
-            all nodes",
-        more: "Clouds drop broadcast, too: use DNSPoll or Epmd there. Broadcast and multicast stay \
-            within a subnet. Switches with IGMP snooping but no querier forget groups after \
+            all nodes. Clouds drop broadcast, too: use DNSPoll or Epmd there",
+        more: "A host with several interfaces may need `multicast_if`. Broadcast and multicast \
+            stay within a subnet. Switches with IGMP snooping but no querier forget groups after \
             minutes. The doctor compares datagram counts, so it overlooks a node that misses only \
             one other; run `beamlink gossip listen` on that host. While only a few heartbeats are \
             missing, the doctor listens for up to 12 s.",
@@ -669,10 +672,11 @@ codes! {
     NodeAlone = "node-alone", Whole, Fault {
         title: "A node wants peers, and has none",
         means: "no other node runs, or their heartbeats do not reach it",
-        remedy: "if another node runs, name both: beamlink doctor NODE NODE. If the network drops \
-            multicast, as many do, set broadcast_only: true and multicast_addr: \
-            \"255.255.255.255\" on all nodes",
-        more: "Clouds drop broadcast, too: use DNSPoll or Epmd there. A node without a strategy is \
+        remedy: "start another node. If one runs, name both: beamlink doctor NODE NODE. If the \
+            network drops multicast, as many do, set broadcast_only: true and multicast_addr: \
+            \"255.255.255.255\" on all nodes. Clouds drop broadcast, too: use DNSPoll or Epmd \
+            there",
+        more: "A node without a strategy is \
             no fault, and neither is a `single` node of ExESDB.",
     }
     Partitioned = "partitioned", Whole, Fault {
@@ -756,14 +760,15 @@ codes! {
         title: "A store is split",
         means: "each side accepts its own writes. A node deletes its replica when it stops, and a \
             node that is alone on its side also does so when any visible node arrives",
-        remedy: "stop the applications that write, start and stop no node, and run the commands \
-            that the doctor prints in their order, each only if the last one has succeeded. If one \
-            fails, run the doctor again in the same directory, and even if that finds nothing, end \
-            with these imports and `compare`",
+        remedy: "stop the applications that write, and start and stop no node. In a directory for \
+            this cluster alone, run the commands that the doctor prints in their order, until one \
+            fails. Then run the doctor again there, and follow it. Keep the files: until the \
+            import, they are the only copy of the deleted replicas",
         more: "Nodes that name each other as members are one side. The largest side with a leader \
             stays, and of equal ones a side with events. If the sides are not connected, repair \
             the network after the exports. If two sides have different events in one stream, the \
-            import keeps both: see docs/BACKUP.md.",
+            import keeps both: see docs/BACKUP.md. The same code reports a rescue that has not \
+            finished.",
     }
     DiskFull = "disk-full", ExEsdb, Fault {
         title: "The disk of a store is full",

@@ -28,6 +28,15 @@ impl Subject {
     pub fn address(address: IpAddr) -> Subject {
         Subject::Host(address.to_string())
     }
+
+    /// Returns the nodes; none if the subject is a host.
+    pub(crate) fn nodes(&self) -> &[NodeName] {
+        match self {
+            Subject::Node(node) => std::slice::from_ref(node),
+            Subject::Nodes(nodes) => nodes,
+            Subject::Host(_) => &[],
+        }
+    }
 }
 
 impl fmt::Display for Subject {
@@ -79,13 +88,8 @@ impl Finding {
     /// Creates a finding with the default severity, meaning and remedy of `code`. `seen` describes
     /// what was observed.
     pub fn new(code: Code, subject: Subject, seen: impl Into<String>) -> Finding {
-        let nodes = match &subject {
-            Subject::Node(node) => std::slice::from_ref(node),
-            Subject::Nodes(nodes) => nodes,
-            Subject::Host(_) => &[],
-        };
         // A command that ends in NODE examines the subject.
-        let remedy = match nodes.first() {
+        let remedy = match subject.nodes().first() {
             Some(node) => {
                 (code.remedy()).replace(" NODE`", &format!(" {}`", quoted(node.as_str())))
             }

@@ -9,7 +9,7 @@ use super::findings::{of_sections, with_those_of_sources};
 use super::heartbeats::{Candidates, HeardNode, Key, LeftOut, Reason, Table, Unreadable};
 use super::host;
 use super::sources::{SourceAnswers, Sources};
-use super::survey::{Examined, Matrix, ReckonAnswers, Scope, Services, Visits};
+use super::survey::{Examined, Matrix, ReckonAnswers, Scope, Services, Visits, untied};
 use crate::gossip::Gossip;
 use crate::tls::Tls;
 use crate::{Cookie, NodeName};
@@ -61,9 +61,16 @@ pub struct Report {
     pub took: Duration,
     /// Set if the nodes use TLS.
     tls: Option<Tls>,
+    untied: Vec<NodeName>,
 }
 
 impl Report {
+    /// Returns the nodes that nothing ties to the members, for [`Sources::untied`].
+    #[doc(hidden)]
+    pub fn untied(&self) -> &[NodeName] {
+        &self.untied
+    }
+
     /// Tries other cookies on the nodes that rejected the cookie `own`, and records in the findings
     /// which one works. See [`host::try_cookies`].
     ///
@@ -195,6 +202,7 @@ impl Doctor {
         let scope = Scope {
             nodes: self.nodes.clone(),
             remembered: sources.remembered.clone(),
+            untied: sources.untied.clone(),
             hosts: sources.hosts.clone(),
             via: sources.via.clone(),
             cookie: self.cookie.clone(),
@@ -209,6 +217,7 @@ impl Doctor {
         let (survey, recording, candidates) = Visits::survey(scope, begun).await;
         let findings = of_sections(&survey, |section| self.wants(section));
         let matrix = Matrix::of(&survey.nodes).with_topology(&survey.nodes, &survey.services);
+        let untied = untied(&survey);
         let mut nodes = survey.nodes;
         nodes.extend(survey.other_clusters.into_iter().map(|(node, _)| node));
         nodes.sort_by(|one, other| one.node.cmp(&other.node));
@@ -225,6 +234,7 @@ impl Doctor {
             sources: Vec::new(),
             took: begun.elapsed(),
             tls: access.tls,
+            untied,
         }
     }
 }

@@ -39,6 +39,7 @@ pub struct Sources {
     peer_port: Option<u16>,
     pub(super) hosts: BTreeMap<NodeName, String>,
     pub(super) remembered: Vec<(NodeName, Option<u16>)>,
+    pub(super) untied: Vec<NodeName>,
     pub(super) via: Option<Via>,
 }
 
@@ -93,6 +94,13 @@ impl Sources {
     /// `port` bypasses EPMD.
     pub fn remember(mut self, node: NodeName, port: Option<u16>) -> Sources {
         self.remembered.push((node, port));
+        self
+    }
+
+    /// Takes over from the last round which of the remembered nodes may belong to another cluster.
+    #[doc(hidden)]
+    pub fn untied(mut self, nodes: Vec<NodeName>) -> Sources {
+        self.untied = nodes;
         self
     }
 

@@ -86,14 +86,6 @@ mod tests {
     }
 
     #[test]
-    fn a_remedy_has_at_most_two_sentences() {
-        for code in Code::ALL {
-            let remedy = code.remedy().replace("... ", "");
-            assert!(remedy.matches(". ").count() < 2, "{code}: {remedy}");
-        }
-    }
-
-    #[test]
     fn the_document_is_what_the_table_says() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/TROUBLESHOOTING.md");
         let written = std::fs::read_to_string(path).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Shortens the findings for the text without `--verbose`.
 
-use beamlink::doctor::{Finding, Stage, Subject};
+use beamlink::NodeName;
+use beamlink::doctor::{Code, Finding, Matrix, Severity, Stage, Subject};
 
 /// Evidence that repeats what the finding says, or that is a counter.
 const DETAILS: [&str; 7] = [
@@ -13,21 +14,38 @@ const DETAILS: [&str; 7] = [
     "peers",
 ];
 
-/// Returns the findings without details. Those that differ only in their node become one.
-pub(super) fn findings(all: &[Finding]) -> Vec<Finding> {
+/// Evidence that is shown for only the first of several equal findings.
+const OF_ONE_NODE: [&str; 2] = ["doubt", "wanted by"];
+
+/// Returns the findings without details. Those that differ only in their node become one, and a
+/// consequence becomes a line below its cause.
+pub(super) fn findings(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
     let mut kept: Vec<(Finding, Finding)> = Vec::new();
+    // Each finding that is no consequence, and the place in `kept` at which it is shown.
+    let mut places: Vec<(&Finding, usize)> = Vec::new();
     for finding in all {
+        let cause = places
+            .iter()
+            .find(|(cause, _)| causes(cause, finding, matrix));
+        if let Some((_, place)) = cause {
+            let line = format!("{}: {}: {}", finding.code, finding.subject, finding.seen);
+            kept[*place].1.evidence.push(("explains".to_owned(), line));
+            continue;
+        }
         let mut brief = finding.clone();
         let is_stage = |name: &str| Stage::ALL.iter().any(|stage| stage.name() == name);
         (brief.evidence).retain(|(name, _)| !DETAILS.contains(&name.as_str()) && !is_stage(name));
-        let general = Finding {
+        let mut general = Finding {
             subject: Subject::Nodes(Vec::new()),
             seen: String::new(),
             means: without_node(&finding.means, finding),
             remedy: without_node(&finding.remedy, finding),
             ..brief.clone()
         };
-        match kept.iter_mut().find(|(known, _)| *known == general) {
+        (general.evidence).retain(|(name, _)| !OF_ONE_NODE.contains(&name.as_str()));
+        let place = kept.iter().position(|(known, _)| *known == general);
+        places.push((finding, place.unwrap_or(kept.len())));
+        match place.map(|place| &mut kept[place]) {
             Some((_, first)) => {
                 (first.means, first.remedy) = (general.means, general.remedy);
                 let also = format!("{}: {}", finding.subject, finding.seen);
@@ -37,6 +55,48 @@ pub(super) fn findings(all: &[Finding]) -> Vec<Finding> {
         }
     }
     kept.into_iter().map(|(_, brief)| brief).collect()
+}
+
+/// Returns whether `effect` shows nothing but what follows from `cause`.
+fn causes(cause: &Finding, effect: &Finding, matrix: &Matrix) -> bool {
+    let members = || matrix.nodes.iter().filter(|node| node.is_of_member());
+    let (about, apart) = (nodes(cause), nodes(effect));
+    let is_harmless = [
+        Code::CookieFileMode,
+        Code::NodeUnexamined,
+        Code::TicktimeDiffers,
+    ];
+    let are_faults = cause.severity == Severity::Fault && effect.severity == Severity::Fault;
+    are_faults
+        && match effect.code {
+            // A part that does not answer has a remedy of its own, and may have another cause.
+            Code::Partitioned | Code::OverlappingPartition | Code::MissingEdge => {
+                cause.code < Code::NodeAlone
+                    && !is_harmless.contains(&cause.code)
+                    && apart.iter().all(|node| matrix.nodes.contains(node))
+                    && match (effect.code, members().count()) {
+                        // Either of two nodes may be called the one that is apart.
+                        (Code::Partitioned, 2) => members().any(|node| about.contains(node)),
+                        _ => about.iter().any(|node| apart.contains(node)),
+                    }
+            }
+            Code::DnsHostForm | Code::DnsBasename => cause.code == Code::StrategyWrongNames,
+            Code::DnsNoNode => {
+                matches!(
+                    cause.code,
+                    Code::HostSilent | Code::EpmdDown | Code::EpmdSilent
+                ) && cause.subject == effect.subject
+            }
+            _ => false,
+        }
+}
+
+fn nodes(finding: &Finding) -> &[NodeName] {
+    match &finding.subject {
+        Subject::Node(node) => std::slice::from_ref(node),
+        Subject::Nodes(nodes) => nodes,
+        Subject::Host(_) => &[],
+    }
 }
 
 /// Writes `NODE` for the name of the node that the finding is about.
@@ -57,8 +117,6 @@ fn without_node(text: &str, finding: &Finding) -> String {
 
 #[cfg(test)]
 mod tests {
-    use beamlink::doctor::Code;
-
     use super::*;
 
     #[test]
@@ -74,8 +132,9 @@ mod tests {
             finding("h3", "give a@h33=PORT"),
             finding("h4", "give a@h4=PORT").evidence("command", "beamlink ping"),
         ];
-        let [merged, other, with_command] = &findings(&all)[..] else {
-            panic!("{:?}", findings(&all));
+        let shown = findings(&all, &Matrix::default());
+        let [merged, other, with_command] = &shown[..] else {
+            panic!("{shown:?}");
         };
         assert_eq!(merged.remedy, "give NODE=PORT");
         assert_eq!(

@@ -140,7 +140,7 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
         *command = command.replace(" && beamlink ", &format!("{flags} && beamlink ")) + flags;
     }
     if !args.verbose && !settings.json {
-        report.findings = brief::findings(&report.findings);
+        report.findings = brief::findings(&report.findings, &report.matrix);
     }
     let report = &report;
     let conclusion = Conclusion::of(report, &settings.doctor);

@@ -8,7 +8,10 @@ use beamlink::Cookie;
 use beamlink::doctor::discovery::{HeardNode, interface_towards};
 use beamlink::doctor::host::Epmd;
 use beamlink::doctor::validation::unsupported_version;
-use beamlink::doctor::{Code, Examined, Finding, Report, Section, Severity, Stage, judgements};
+use beamlink::doctor::{
+    Code, Examined, Finding, Obstacle, Report, Section, Severity, Stage, judgements,
+};
+use beamlink_wire::dist::HandshakeError;
 use beamlink_wire::shell::quoted;
 
 use super::Conclusion;
@@ -64,6 +67,11 @@ pub(super) fn report(
     {
         let line = format!("not examined: the nodes' processes; for those, run {command}");
         let _ = writeln!(text, "{}", foreign::line(&line));
+    }
+    let is_hidden = conclusion != Conclusion::Faults && !shown.contains(&Section::Discovery);
+    if is_hidden && !report.left_out.0.is_empty() {
+        text += "not examined: the gossip of other multicast groups; for that, run the doctor on a \
+            host without a node\n";
     }
     let last = self::conclusion(report, conclusion);
     match (terminal, conclusion) {
@@ -343,11 +351,22 @@ fn stores(report: &Report) -> String {
     }
 }
 
+/// Counts the examined nodes, without the names under which another of them has answered.
+fn distinct_nodes(report: &Report) -> usize {
+    let is_alias = |node: &&Examined| match &node.reach.stopped {
+        Some((_, Obstacle::Handshake(HandshakeError::WrongName { got, .. }))) => {
+            report.nodes.iter().any(|real| real.node.as_str() == got)
+        }
+        _ => false,
+    };
+    report.nodes.len() - report.nodes.iter().filter(is_alias).count()
+}
+
 /// Returns the last line of the report.
 fn conclusion(report: &Report, conclusion: Conclusion) -> String {
     let reached = report.answered();
     let seconds = report.took.as_secs_f64();
-    let looked = match (report.nodes.len(), report.heard.nodes().len()) {
+    let looked = match (distinct_nodes(report), report.heard.nodes().len()) {
         (0, 0) => format!("no node was examined, {seconds:.1} s"),
         (0, heard) => format!("{heard} nodes heard, none contacted, {seconds:.1} s"),
         (nodes, _) => format!("{reached} of {nodes} nodes answered, {seconds:.1} s"),

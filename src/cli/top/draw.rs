@@ -57,7 +57,7 @@ fn figures(frame: &mut Frame<'_>, top: &Top, area: Rect) {
     let up = up.filter(|node| node.state == State::Up && !node.own && counts(node.hidden));
     let missing = view.edges.iter().filter(|edge| !edge.up).count();
     let ready = if top.error.is_some() {
-        Span::styled("does not answer", BAD)
+        Span::styled("does not answer; these are its last figures", BAD)
     } else if view.ready && !view.warnings.is_empty() {
         Span::styled(format!("ready, but {}", view.warnings.join("; ")), BAD)
     } else if view.ready {
@@ -213,16 +213,14 @@ fn whole(finding: &serde_json::Value) -> [Line<'static>; 3] {
         "fault" => BAD,
         _ => Style::new().fg(Color::Yellow),
     };
-    // The subject is an object with one name, or with a list of names.
-    let subjects = finding["subject"].as_object().into_iter().flatten();
-    let names = subjects.flat_map(|(_, names)| {
-        let list = names.as_array().map(Vec::as_slice);
-        list.unwrap_or(std::slice::from_ref(names))
-    });
-    let names: Vec<&str> = names.filter_map(serde_json::Value::as_str).collect();
-    let head = format!("{} {}", text("code"), names.join(", "));
+    let subject = &finding["subject"];
+    let nodes = subject["nodes"].as_array().into_iter().flatten();
+    let names = nodes.chain([&subject["node"], &subject["host"]]);
+    let names = Vec::from_iter(names.filter_map(serde_json::Value::as_str)).join(", ");
+    let mut head = vec![text("code"), &names, text("seen")];
+    head.retain(|part| !part.is_empty());
     [
-        Line::styled(format!("{}: {}", head.trim_end(), text("seen")), style),
+        Line::styled(head.join(": "), style),
         Line::from(format!("  it means: {}", text("means"))),
         Line::from(format!("  to do: {}", text("remedy"))),
     ]
@@ -275,7 +273,8 @@ mod tests {
             "stores": [{"name": "reg_gh", "members": ["a@h", "b@h"], "leaders": ["a@h"], "streams": 7}],
             "gossip": {"received": {"heartbeat": 5, "undecryptable": 2}, "sent": 7, "not_sent": 0},
             "calls": {"made": 1, "made_failed": 0, "served": 4, "served_failed": 0},
-            "findings": [{"code": "cookie-mismatch", "seen": "b@h says no", "severity": "fault", "remedy": "give it ours"}],
+            "findings": [{"code": "cookie-mismatch", "seen": "b@h says no", "severity": "fault",
+                "remedy": "give it ours", "subject": {"nodes": ["a@h", "b@h"]}}],
         });
         serde_json::from_value(view).unwrap()
     }
@@ -319,7 +318,7 @@ mod tests {
             "2 kB",
             "not connected",
             "leader",
-            "cookie-mismatch: b@h says no",
+            "cookie-mismatch: a@h, b@h: b@h says no",
             "to do: give it ours",
             "F10Quit",
         ] {
@@ -327,6 +326,7 @@ mod tests {
         }
         top.take(Err("nobody answers".to_owned()));
         assert!(shown(&top).contains("nobody answers"));
+        assert!(!shown(&top).contains("ready"));
     }
 
     #[test]

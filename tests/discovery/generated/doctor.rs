@@ -5,6 +5,7 @@ use serde_json::json;
 use super::case::Fault;
 use super::cluster::{Cluster, MEMBERS, STARTED};
 use crate::discovery::ground::LIMIT;
+use crate::doctor::catalogue::codes;
 use crate::harness::Report;
 
 /// Leaves a cluster whose members list each other.
@@ -32,6 +33,7 @@ pub(super) fn judge(cluster: &mut Cluster) -> Result<(), String> {
         if !report.first()["remedy"].as_str().unwrap().contains(remedy) {
             return Err(format!("the remedy lacks {remedy:?}: {}", report.first()));
         }
+        names_all_that_via_names(cluster, &report)?;
         if fault == Fault::MissingEdge {
             names_missing_edge(cluster, &report)?;
         }
@@ -48,6 +50,22 @@ pub(super) fn judge(cluster: &mut Cluster) -> Result<(), String> {
         node.wait_until(count, &others, LIMIT);
     }
     doctor(cluster, &[]).is_healthy()
+}
+
+/// Checks that `report` has each cause that the doctor finds through `--via` to the same host.
+fn names_all_that_via_names(cluster: &Cluster, report: &Report) -> Result<(), String> {
+    // These say only that the cause is unknown.
+    let symptoms = ["node-alone", "via-failed", "partitioned", "connection-lost"];
+    let own = codes(&report.0);
+    let mut missed = codes(&doctor(cluster, &["--via", "env"]).0);
+    missed.retain(|code| {
+        let is_cause = |code: &str| !symptoms.contains(&code);
+        code.strip_prefix("fault ").is_some_and(is_cause) && !own.contains(code)
+    });
+    match missed.is_empty() {
+        true => Ok(()),
+        false => Err(format!("only --via finds {missed:?}, beside {own:?}")),
+    }
 }
 
 /// Checks that the report names the last two members as not connected.

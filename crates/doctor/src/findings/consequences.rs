@@ -6,7 +6,8 @@ use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject, ranked};
-use crate::survey::{Examined, Facts, Matrix};
+use crate::severity::Severity;
+use crate::survey::{Examined, Facts, Matrix, Survey};
 
 /// What is seen of a node that is down, or that the network separates from us.
 const UNREACHED: &[Code] = &[
@@ -142,6 +143,9 @@ fn of_pairs(found: Vec<Finding>, code: Code) -> Vec<Finding> {
     let (pairs, mut left): (Vec<Finding>, Vec<Finding>) = found.into_iter().partition(is_odd);
     let seen = format!("{} pairs of nodes are affected", pairs.len());
     let mut one = Finding::new(code, subject(odd.clone()), seen);
+    if pairs.iter().all(|pair| pair.severity == Severity::Hint) {
+        one = one.hint();
+    }
     for pair in pairs {
         one = one
             .means(pair.means)
@@ -191,6 +195,22 @@ pub(super) fn nodes(finding: &Finding) -> Vec<String> {
             nodes.map(|(_, node)| node.clone()).collect()
         }
     }
+}
+
+/// Returns whether `finding` says why members are apart. A name that is merely configured, and has
+/// no node, does not.
+pub(super) fn explains_separation(finding: &Finding, survey: &Survey) -> bool {
+    let about = nodes(finding);
+    let mut about = (survey.nodes.iter()).filter(|node| about.contains(&node.node.to_string()));
+    finding.severity == Severity::Fault
+        && match finding.code {
+            Code::CookieFileMode | Code::NodeUnexamined | Code::TicktimeDiffers => false,
+            Code::Partitioned => about.any(|node| node.facts.is_none()),
+            code if UNREACHED.contains(&code) => {
+                about.any(|node| node.facts.is_some() || survey.expected.contains(&node.node))
+            }
+            code => code < Code::StrategyNeverRetries,
+        }
 }
 
 /// Returns whether a finding says that `node` does not gossip, although the others do.

@@ -36,52 +36,100 @@ pub(super) fn blame_own(found: Vec<Finding>) -> Vec<Finding> {
         .means("this command has the wrong cookie, or each node has a different one")
         .remedy(
             "give this command their cookie (--cookie-file, RELEASE_COOKIE). A release without \
-             RELEASE_COOKIE uses the one in its releases/COOKIE",
+             RELEASE_COOKIE uses the one in its releases/COOKIE. If they were started with ours, \
+             their application changes it: look for Node.set_cookie",
         );
     found.push(finding.evidence("nodes", nodes.join(" ")));
     found
 }
 
-/// Replaces the refusals of several members by one finding about the only node that accepts our
-/// cookie, if that node has no peer. The cookie has then most likely come from that node.
-pub(super) fn blame_odd_node(survey: &Survey, found: &mut Vec<Finding>) {
+/// Returns the only node that accepts our cookie, and the members that refuse it, if these are
+/// several and that node has no peer. The cookie has then most likely come from that node.
+pub(super) fn odd_node(survey: &Survey) -> Option<(&Examined, Vec<&NodeName>)> {
     let accepting = survey.nodes.iter();
     let accepting = accepting.filter(|node| node.is_connected() && node.node.is_of_member());
     let [odd] = Vec::from_iter(accepting)[..] else {
-        return;
+        return None;
     };
     let judge = judge(survey);
-    let refuser = |finding: &Finding| match (finding.code, &finding.subject) {
-        (Code::CookieMismatch, Subject::Node(node)) => {
-            // Nodes with their own peers may be a second cluster, which is no reason to change.
-            let is_of_many = matches!(
-                judge(node),
-                Belonging::Member(_) | Belonging::Doubtful(Difference::Basename)
-            );
-            is_of_many.then(|| node.to_string())
-        }
-        _ => None,
+    let mut refusing = survey.refusing();
+    // Nodes with their own peers may be a second cluster, which is no reason to change.
+    refusing.retain(|node| {
+        matches!(
+            judge(node),
+            Belonging::Member(_) | Belonging::Doubtful(Difference::Basename)
+        )
+    });
+    (odd.is_alone() && refusing.len() > 1).then_some((odd, refusing))
+}
+
+/// Replaces the refusals of several members by one finding about the [`odd_node`].
+pub(super) fn blame_odd_node(survey: &Survey, found: &mut Vec<Finding>) {
+    let Some((odd, refusing)) = odd_node(survey) else {
+        return;
     };
-    let refusing = Vec::from_iter(found.iter().filter_map(refuser));
-    if !odd.is_alone() || refusing.len() < 2 {
+    let is_refusal = |finding: &Finding| match (finding.code, &finding.subject) {
+        (Code::CookieMismatch, Subject::Node(node)) => refusing.contains(&node),
+        _ => false,
+    };
+    if found.iter().filter(|finding| is_refusal(finding)).count() < 2 {
         return;
     }
-    found.retain(|finding| refuser(finding).is_none());
+    found.retain(|finding| !is_refusal(finding));
     let seen = format!(
         "no other node accepts its cookie; {} refuse it",
         refusing.len()
     );
     let finding = refused(&odd.node, seen).means("it cannot connect to the other nodes");
+    let refusing = Vec::from_iter(refusing.iter().map(|node| node.as_str()));
     found.push(finding.evidence(REFUSED_BY, refusing.join(" ")));
 }
 
 const REFUSED_BY: &str = "refused by";
+const CONNECTED_TO: &str = "connected to";
 
-/// Returns the nodes that refuse our cookie, if `finding` is that of [`blame_odd_node`].
-pub(crate) fn refusers(finding: &Finding) -> impl Iterator<Item = NodeName> {
-    let evidence = finding.evidence.iter();
-    let lists = evidence.filter(|(name, _)| name == REFUSED_BY);
-    lists.flat_map(|(_, nodes)| nodes.split(' ').flat_map(NodeName::new))
+/// Returns whether `finding` is that of [`blame_odd_node`].
+pub(crate) fn is_of_odd_node(finding: &Finding) -> bool {
+    finding.evidence.iter().any(|(name, _)| name == REFUSED_BY)
+}
+
+/// Returns whether `finding` is about a node that refuses our cookie, but not the members.
+pub(crate) fn is_of_connected_node(finding: &Finding) -> bool {
+    finding
+        .evidence
+        .iter()
+        .any(|(name, _)| name == CONNECTED_TO)
+}
+
+/// Reports a node that has refused our cookie at `place`. If members are connected to it all the
+/// same, it was not started with a wrong one.
+pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Finding {
+    let finding = refused(node, format!("it refuses our cookie at {place}"));
+    let Some(peer) = survey.answering_members().find(|peer| peer.lists(node)) else {
+        return finding;
+    };
+    let has_pair_cookie = |peer: &Examined| {
+        let own = peer.facts.as_ref().and_then(|facts| facts.cookie.as_ref());
+        let view = peer.others.iter().find(|view| view.node == *node);
+        let used = view.and_then(|view| view.cookie.as_ref());
+        peer.lists(node) && own.zip(used).is_some_and(|(own, used)| own != used)
+    };
+    let finding = finding.evidence(CONNECTED_TO, &peer.node);
+    if survey.answering_members().all(has_pair_cookie) {
+        return finding
+            .means("it was not examined. The others use another cookie for it, and are connected")
+            .remedy(
+                "nothing, if Node.set_cookie/2 was called on purpose. To examine it, run the \
+                doctor with its cookie",
+            )
+            .hint();
+    }
+    finding
+        .means("it is connected, but new connections with our cookie fail")
+        .remedy(
+            "find what has changed a cookie while the nodes ran (Node.set_cookie), and set the \
+             same one on all of them",
+        )
 }
 
 /// Compares cookies pair by pair: two nodes connect if each uses for the other the cookie that the other uses for it.

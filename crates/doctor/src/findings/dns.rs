@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::majority::subject;
+use super::strategies::HEADLESS;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -52,7 +53,11 @@ fn of_host(host: &DnsHost, expected: Option<&str>, answers: &DnsAnswers) -> Opti
             host.problem.clone().unwrap_or_else(unknown),
         )
     };
-    Some(Finding::new(code, Subject::address(host.address), seen))
+    let finding = Finding::new(code, Subject::address(host.address), seen);
+    if code == Code::DnsNoNode && answers.addresses == 1 && host.problem.is_some() {
+        return Some(finding.remedy(format!("{HEADLESS}. Otherwise {}", code.remedy())));
+    }
+    Some(finding)
 }
 
 fn no_address(answers: &DnsAnswers) -> Finding {

@@ -1,62 +1,92 @@
-//! Puts separation first in remedies that would merge two clusters.
+//! Puts the condition first in each remedy that can merge two clusters.
 
-use super::refusers;
+use std::cell::LazyCell;
+
+use super::{cookies, stores};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Belonging, Survey, judge};
+use crate::heartbeats::Reason;
+use crate::severity::Severity;
+use crate::survey::{Belonging, Difference, Matrix, Survey, Tie, judge};
 
-/// The findings whose remedy makes a node join.
-const JOINING: &[Code] = &[
+/// The findings whose remedy makes a node like the majority, which may be the other cluster.
+const COMPARING: &[Code] = &[
     Code::NameForm,
-    Code::CookieMismatch,
     Code::PlainHeartbeats,
     Code::SecretDiffers,
     Code::AddressDiffers,
     Code::PortDiffers,
     Code::NotGossiping,
-    Code::Partitioned,
 ];
 
-/// Adds the other reading to the findings about nodes that may belong to another cluster.
+/// Adds the condition to each remedy that joins nodes of which one may be of another cluster.
 pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
-    let judge = judge(survey);
-    let doubt = |node: &NodeName| match judge(node) {
-        Belonging::Doubtful(why) | Belonging::Stranger(why) => Some(format!("{node} {why}")),
-        Belonging::Member(_) | Belonging::Departed => None,
+    let (judge, is_guest) = (judge(survey), survey.guests());
+    let doubt = |node: &NodeName| {
+        let why = match judge(node) {
+            _ if is_guest(node) => return None,
+            Belonging::Doubtful(why) | Belonging::Stranger(why) => why,
+            Belonging::Member(Tie::Unsuspected) => Difference::Untied,
+            Belonging::Member(_) | Belonging::Departed => return None,
+        };
+        Some(format!("{node} {why}"))
     };
-    let answered = survey.nodes.iter().filter(|node| node.facts.is_some());
-    let answered = answered
-        .map(|node| &node.node)
-        .filter(|node| node.is_of_member());
-    for finding in found
-        .iter_mut()
-        .filter(|finding| JOINING.contains(&finding.code))
-    {
-        let reason = match &finding.subject {
-            // It is about the settings of this command, unless it is the sender of heartbeats.
-            Subject::Host(host) => {
-                let is_sender = finding.remedy == Code::SecretDiffers.remedy();
-                (is_sender && answered.clone().next().is_some())
+    let answered = Vec::from_iter(survey.answering_members().map(|node| &node.node));
+    let of_answered =
+        LazyCell::new(|| Vec::from_iter(answered.iter().flat_map(|node| doubt(node))));
+    let of_any = |nodes: &[&NodeName]| nodes.iter().find_map(|node| doubt(node));
+    for finding in found {
+        let about = Vec::from_iter(finding.subject.nodes());
+        let reason = match (finding.code, &finding.subject) {
+            (Code::SecretDiffers, Subject::Host(host)) => {
+                let is_fault = finding.severity == Severity::Fault && !answered.is_empty();
+                (is_fault && sends_other_secret(survey, host))
                     .then(|| format!("no known node is at {host}"))
             }
-            // The part that is in doubt need not be the one that the finding is about.
-            _ if finding.code == Code::Partitioned => answered.clone().find_map(doubt),
-            Subject::Node(node) => {
-                doubt(node).or_else(|| refusers(finding).find_map(|other| doubt(&other)))
+            // It is about this command, or about guests, which connect nobody to each other.
+            _ if about.iter().all(|node| is_guest(node)) => None,
+            (Code::CookieMismatch, _) => {
+                of_any(&about).or_else(|| match cookies::odd_node(survey) {
+                    Some((odd, refusing)) if about == [&odd.node] => of_any(&refusing),
+                    // All that have answered have our cookie, so one certain member vouches for it.
+                    _ if of_answered.len() < answered.len() => None,
+                    _ => of_answered.first().cloned(),
+                })
             }
-            Subject::Nodes(nodes) => nodes.iter().find_map(doubt),
+            // The remedy for a part that does not answer connects nothing.
+            (Code::Partitioned, _) if about.iter().any(|node| answered.contains(node)) => {
+                let parts = Matrix::working(&survey.nodes, &survey.services).parts();
+                of_any(&about).or_else(|| parts.first()?.iter().find_map(doubt))
+            }
+            _ if stores::merges(finding) => {
+                let replicas = survey
+                    .nodes
+                    .iter()
+                    .filter(|node| node.replicas().next().is_some());
+                replicas.map(|node| &node.node).find_map(doubt)
+            }
+            (code, _) if COMPARING.contains(&code) => {
+                of_any(&about).or_else(|| of_answered.first().cloned())
+            }
+            _ => None,
         };
         let Some(reason) = reason else { continue };
         finding.evidence.push(("doubt".to_owned(), reason));
         let separation = match finding.code {
-            Code::CookieMismatch => "its own gossip secret, or its own DNS name",
+            Code::CookieMismatch => "its own gossip secret or DNS name",
             _ => "its own cookie",
         };
         finding.remedy = format!(
-            "if this is another cluster or application, keep the two apart: give each \
-             {separation}. Only if all belong to one cluster: {}",
+            "if this is another cluster or application, such as staging, keep the two apart: give \
+             that one {separation}. Only if all belong to one cluster: {}",
             finding.remedy
         );
     }
+}
+
+/// Returns whether heartbeats from `host` fit none of the secrets that we have.
+fn sends_other_secret(survey: &Survey, host: &str) -> bool {
+    let mut rows = survey.heartbeats.unreadable().iter();
+    rows.any(|row| row.reason == Reason::OtherSecret && host.parse() == Ok(row.source))
 }

@@ -1,16 +1,28 @@
 //! Gossip settings that should be the same on all nodes, according to the nodes and to the heartbeats that arrive.
 
-use super::majority::{Split, answered, differing, each};
+use super::majority::{Split, answered, differing_from_members, each};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::heartbeats::{Key, Reason, Table};
-use crate::survey::{Environment, Examined, Facts, Origin, Strategy, Survey};
+use crate::survey::{Environment, Examined, Facts, Origin, Strategy, Survey, untied};
+
+/// The end of these remedies, which a node that is connected does not need.
+const BY_HAND: &str = ". Until then, connect it by hand (Node.connect/1)";
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut found = other_secrets(survey);
     found.extend(plain(survey));
-    found.extend(differences(&survey.nodes));
+    found.extend(differences(survey));
+    let is_connected = |node: &NodeName| {
+        (survey.answering_members()).all(|other| other.node == *node || other.lists(node))
+    };
+    for finding in &mut found {
+        let nodes = finding.subject.nodes();
+        if !nodes.is_empty() && nodes.iter().all(is_connected) {
+            finding.remedy = finding.remedy.replace(BY_HAND, "");
+        }
+    }
     found.extend(not_gossiping(&survey.nodes));
     found
 }
@@ -47,6 +59,11 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
                 .hint()
                 .means("a node there has a different gossip secret, or belongs to another cluster")
                 .remedy("run `beamlink doctor` to find out which")
+        } else if survey.answering_members().next().is_none() {
+            finding.remedy(
+                "if that is the cluster that you mean, give this command its secret \
+                 (--secret-file, EX_ESDB_CLUSTER_SECRET). Otherwise name a node of yours",
+            )
         } else {
             finding
         });
@@ -93,7 +110,8 @@ fn explained(survey: &Survey) -> impl Iterator<Item = &Examined> {
     asked.chain(survey.other_clusters.iter().map(|(node, _)| node))
 }
 
-fn differences(all: &[Examined]) -> Vec<Finding> {
+fn differences(survey: &Survey) -> Vec<Finding> {
+    let (all, untied) = (&survey.nodes, untied(survey));
     let of = |value: fn(&Strategy) -> Option<String>| {
         each(all, |facts| facts.gossip.as_ref().map(value))
     };
@@ -101,8 +119,9 @@ fn differences(all: &[Examined]) -> Vec<Finding> {
     let mut secrets = of(|strategy| strategy.secret.as_ref().map(ToString::to_string));
     // Releases of ExESDB differ in what they use if the variable is not set.
     secrets.retain(|(node, secret)| secret.is_some() || has_setting(all, node, |_| false));
-    let mut found = differing(
+    let mut found = differing_from_members(
         secrets,
+        &untied,
         |secret| match secret {
             Some(_) => Code::SecretDiffers,
             None => Code::PlainHeartbeats,
@@ -112,16 +131,18 @@ fn differences(all: &[Examined]) -> Vec<Finding> {
     );
     let mut addresses = of(|strategy| Some(strategy.multicast_addr.to_string()));
     addresses.retain(|(node, _)| has_setting(all, node, Environment::sets_address));
-    found.extend(differing(
+    found.extend(differing_from_members(
         addresses,
+        &untied,
         |_| Code::AddressDiffers,
         "gossip address",
         shown,
     ));
     let mut ports = of(|strategy| Some(strategy.port.to_string()));
     ports.retain(|(node, _)| has_setting(all, node, Environment::sets_port));
-    found.extend(differing(
+    found.extend(differing_from_members(
         ports,
+        &untied,
         |_| Code::PortDiffers,
         "gossip port",
         shown,
@@ -254,7 +275,7 @@ mod tests {
         };
         for (candidates, remedy) in [
             (vec![], "give it the secret of the cluster"),
-            (vec![own], "give it the other nodes' secret"),
+            (vec![own], "if that is the cluster that you mean"),
         ] {
             let mut survey = Survey::default();
             let to = ([239, 255, 0, 1].into(), 45_892);

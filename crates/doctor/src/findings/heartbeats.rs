@@ -24,7 +24,7 @@ impl NodeTraffic {
 }
 
 /// Returns the findings about heartbeats that do not get through. `here` is the name of this host.
-pub(super) fn findings(nodes: &[NodeTraffic], here: &str) -> Vec<Finding> {
+pub(super) fn findings(nodes: &[NodeTraffic], here: &str, remedy: &str) -> Vec<Finding> {
     let elsewhere: Vec<&NodeTraffic> = nodes.iter().filter(|node| !node.is_here).collect();
     let lost = elsewhere.iter().filter(|node| node.is_lost()).count();
     let is_silent = elsewhere.iter().all(|node| !node.arrived);
@@ -37,12 +37,15 @@ pub(super) fn findings(nodes: &[NodeTraffic], here: &str) -> Vec<Finding> {
     if lost > 1 && is_silent {
         let seen = format!("{lost} nodes on other hosts send heartbeats, but none arrive here");
         let here = Subject::Host(here.to_owned());
-        return vec![Finding::new(Code::GossipBlocked, here, seen)];
+        return vec![Finding::new(Code::GossipBlocked, here, seen).remedy(remedy)];
     }
-    nodes.iter().filter_map(of_node).collect()
+    nodes
+        .iter()
+        .filter_map(|node| of_node(node, remedy))
+        .collect()
 }
 
-fn of_node(node: &NodeTraffic) -> Option<Finding> {
+fn of_node(node: &NodeTraffic, remedy: &str) -> Option<Finding> {
     let subject = Subject::Node(node.node.clone());
     let finding = Finding::new(Code::GossipBlocked, subject, node.seen()?);
     let finding = match node.bound {
@@ -61,7 +64,7 @@ fn of_node(node: &NodeTraffic) -> Option<Finding> {
                 .remedy("listen for longer: --listen 20")
                 .hint()
         }
-        _ => finding,
+        _ => finding.remedy(remedy),
     };
     Some(
         finding
@@ -89,7 +92,7 @@ mod tests {
 
     fn found(nodes: &[NodeTraffic]) -> Vec<String> {
         let shown = |finding: &Finding| finding.subject.to_string();
-        findings(nodes, "rust").iter().map(shown).collect()
+        findings(nodes, "rust", "").iter().map(shown).collect()
     }
 
     #[test]
@@ -109,7 +112,7 @@ mod tests {
 
     #[test]
     fn one_lost_datagram_is_only_a_hint() {
-        let found = findings(&[node("a", 2, 6, true), node("b", 1, 6, false)], "rust");
+        let found = findings(&[node("a", 2, 6, true), node("b", 1, 6, false)], "rust", "");
         assert_eq!(found[0].severity, crate::Severity::Hint);
     }
 
@@ -120,7 +123,7 @@ mod tests {
             ..node(name, 4, 8, false)
         };
         let codes =
-            |nodes: [_; 2]| Vec::from_iter(findings(&nodes, "rust").iter().map(|it| it.code));
+            |nodes: [_; 2]| Vec::from_iter(findings(&nodes, "rust", "").iter().map(|it| it.code));
         assert_eq!(
             codes([distant("a"), distant("b")]),
             [Code::GossipOutOfReach]

@@ -198,6 +198,10 @@ pub(super) fn resolves_elsewhere(
 ) -> Option<Finding> {
     let here = node.reach.address?;
     let host = node.node.host();
+    if host.parse() == Ok(here) {
+        // An address is not resolved.
+        return None;
+    }
     let seen = |there: &str| format!("on this host, {host} resolves to {here}; {there}");
     let subject = Subject::Host(host.to_owned());
     let known = node.addresses_by_peers(all);

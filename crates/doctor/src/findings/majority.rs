@@ -70,18 +70,45 @@ pub(super) fn differing<T: Ord + Clone>(
     what: &str,
     show: impl Fn(&T) -> String,
 ) -> Vec<Finding> {
+    differing_from_members(values, &[], code, what, show)
+}
+
+/// Does the same, but the nodes in `untied` cannot outvote several members that agree.
+pub(super) fn differing_from_members<T: Ord + Clone>(
+    values: Vec<(NodeName, T)>,
+    untied: &[NodeName],
+    code: impl Fn(&T) -> Code,
+    what: &str,
+    show: impl Fn(&T) -> String,
+) -> Vec<Finding> {
+    let mut members = values.clone();
+    members.retain(|(node, _)| !untied.contains(node));
+    let of_members = match (Split::of(members.clone()), members.as_slice()) {
+        _ if members.len() == values.len() => None,
+        (Some(Split::Odd(common, _)), _) => Some(common),
+        (None, [(_, common), _, ..]) => Some(common.clone()),
+        _ => None,
+    };
+    let (split, others) = match of_members {
+        Some(common) => {
+            let odd = values.iter().filter(|(_, value)| *value != common);
+            let odd = odd.cloned().collect();
+            (Some(Split::Odd(common, odd)), "the members")
+        }
+        None => (Split::of(values.clone()), "most other nodes"),
+    };
     let evidence = |mut finding: Finding| {
         for (node, value) in &values {
             finding = finding.evidence(node.as_str(), show(value));
         }
         finding
     };
-    match Split::of(values.clone()) {
+    match split {
         None => Vec::new(),
         Some(Split::Odd(common, odd)) => {
             let finding = |(node, value): (NodeName, T)| {
                 let (own, common) = (show(&value), show(&common));
-                let seen = format!("its {what} is {own}, but most other nodes have {common}");
+                let seen = format!("its {what} is {own}, but {others} have {common}");
                 evidence(Finding::new(code(&value), Subject::Node(node), seen))
             };
             odd.into_iter().map(finding).collect()

@@ -9,6 +9,7 @@ mod connections;
 mod consequences;
 mod cookies;
 mod datagrams;
+mod delivery;
 #[cfg(feature = "dns")]
 mod dns;
 mod doubt;
@@ -30,6 +31,8 @@ mod mnesia;
 mod names;
 mod other_cluster;
 mod probes;
+#[cfg(test)]
+mod properties;
 mod reach;
 mod reckon;
 mod secrets;
@@ -46,7 +49,7 @@ use super::survey::Survey;
 
 pub(super) use cluster_monitor::finding as of_defect;
 pub(super) use consequences::with_those_of_sources;
-pub(super) use cookies::refusers;
+pub(super) use cookies::{is_of_connected_node, is_of_odd_node};
 pub(super) use datagrams::findings as of_datagrams;
 #[cfg(feature = "dns")]
 pub(super) use dns::findings as of_dns;
@@ -100,7 +103,8 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
 /// Returns everything that is detected, in any order.
 fn all(survey: &Survey) -> Vec<Finding> {
     let nodes = &survey.nodes;
-    let mut found = heartbeats::findings(&survey.traffic, &survey.host_name);
+    let remedy = delivery::remedy_for_loss(survey);
+    let mut found = heartbeats::findings(&survey.traffic, &survey.host_name, &remedy);
     found.extend(datagrams::findings(
         &survey.heartbeats,
         &survey.not_listening,
@@ -243,7 +247,13 @@ mod tests {
             let text = std::fs::read_to_string(&path).unwrap();
             let code = text.split("#[cfg(test)]").next().unwrap_or_default();
             // These only compare, order and complete them.
-            let others = ["mod.rs", "consequences.rs", "doubt.rs", "restarts.rs"];
+            let others = [
+                "mod.rs",
+                "consequences.rs",
+                "doubt.rs",
+                "restarts.rs",
+                "properties.rs",
+            ];
             if !others.iter().any(|name| path.ends_with(name)) {
                 files.push((path, code.to_owned()));
             }

@@ -20,7 +20,14 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
             || it.real_name().is_none() && !is_ours && !survey.nodes.iter().any(is_wanted)
     };
     let real: Vec<Examined> = survey.nodes.iter().filter(is_real).cloned().collect();
+    // A guest has no vote on the form, and members accept one with the other form.
+    let (guests, real): (Vec<_>, Vec<_>) = real.into_iter().partition(Examined::is_guest);
     found.extend(forms(&real));
+    found.extend(
+        guests
+            .iter()
+            .filter_map(|guest| form_of_guest(guest, &real)),
+    );
     found.extend(names_twice(&survey.nodes, &survey.own_addresses));
     found
 }
@@ -51,6 +58,25 @@ fn forms(all: &[Examined]) -> Vec<Finding> {
     let is_known = |node: &&Examined| dotless.is_empty() || node.facts.is_some();
     found.extend(mixed_forms(rest.into_iter().filter(is_known).collect()));
     found
+}
+
+/// Finds a guest whose name has another form than that of each member.
+fn form_of_guest(guest: &Examined, members: &[Examined]) -> Option<Finding> {
+    let is_long = guest.node.is_long();
+    if members.is_empty() || members.iter().any(|node| node.node.is_long() == is_long) {
+        return None;
+    }
+    let (own, theirs) = if is_long {
+        ("long", "short")
+    } else {
+        ("short", "long")
+    };
+    let seen = format!("this guest has a {own} name, but the members have {theirs} ones");
+    let finding = other_form(&guest.node, seen)
+        .means("it can connect to the members, but they cannot dial it")
+        .remedy(format!("give it a {theirs} name (--name)"));
+    let is_listed = members.iter().any(|node| node.lists(&guest.node));
+    Some(if is_listed { finding.hint() } else { finding })
 }
 
 /// Returns whether the node was started with a long name, and its host has no dot.

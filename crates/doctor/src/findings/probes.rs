@@ -8,14 +8,15 @@ use super::{host_names, reach};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Examined, Matrix, Probe, ProbeOutcome, Survey};
+use crate::survey::{Examined, Facts, Matrix, Probe, ProbeOutcome, Survey};
 
 /// Returns one finding for each kind of failure. `known` are the other findings.
 pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
     let mut by_code: BTreeMap<Code, Vec<(&Probe, Finding)>> = BTreeMap::new();
     // A node that dials a wrong address has its own finding.
     let misled = |probe: &Probe| known.iter().any(|it| host_names::misleads(it, probe));
-    let matrix = Matrix::of(&survey.nodes).with_topology(&survey.nodes, &survey.services);
+    let matrix = Matrix::of_those(&survey.nodes, Facts::is_beam);
+    let matrix = matrix.with_topology(&survey.nodes, &survey.services);
     let is_whole = matrix.parts().len() == 1;
     let matters = |it: &&Probe| !(misled(it) || is_whole && matrix.is_optional(&it.from, &it.to));
     let (own, others): (Vec<_>, Vec<_>) = survey
@@ -64,6 +65,11 @@ fn of_own_name(probe: &Probe, all: &[Examined]) -> Option<Finding> {
 fn of_probe(probe: &Probe, all: &[Examined]) -> Option<Finding> {
     let Probe { from, to, .. } = probe;
     let subject = Subject::Node(to.clone());
+    let flags = |name: &NodeName| {
+        let facts = all.iter().find(|node| node.node == *name)?.facts.as_ref()?;
+        Some((&facts.proto_dist, facts.environment.peer_port()))
+    };
+    let is_same = flags(to).is_some() && flags(to) == flags(from);
     Some(match &probe.outcome {
         ProbeOutcome::Passed | ProbeOutcome::Tls { .. } => return None,
         ProbeOutcome::Unresolved { has_other_family } => {
@@ -72,11 +78,25 @@ fn of_probe(probe: &Probe, all: &[Examined]) -> Option<Finding> {
         }
         ProbeOutcome::Epmd(address, reason) => {
             let seen = format!("{from} cannot reach the EPMD of {to} at {address}: {reason}");
-            reach::from_other_node(subject, seen, address.port(), reach::Port::Epmd, reason)
+            reach::from_other_node(
+                subject,
+                seen,
+                address.port(),
+                reach::Port::Epmd,
+                reason,
+                is_same,
+            )
         }
         ProbeOutcome::Port(address, reason) => {
             let seen = format!("{from} cannot reach the port of {to} at {address}: {reason}");
-            reach::from_other_node(subject, seen, address.port(), reach::Port::Node, reason)
+            reach::from_other_node(
+                subject,
+                seen,
+                address.port(),
+                reach::Port::Node,
+                reason,
+                is_same,
+            )
         }
         ProbeOutcome::Unregistered(epmd, names) => {
             let mut seen = format!("{from} queried the EPMD at {epmd}, which does not list {to}");

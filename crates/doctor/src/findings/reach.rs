@@ -1,8 +1,10 @@
 //! What keeps us from reaching a node: its host, its EPMD, its port, or the node itself.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 
+use super::majority::subject;
 use super::{cookies, host_names, names, tls};
 use crate::NodeName;
 use crate::cluster::RefusalKind;
@@ -31,7 +33,35 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     if !survey.has_peer() {
         found = cookies::blame_own(found);
     }
+    if let Some(cut_off) = own_host_cut_off(survey) {
+        let is_silent = |node: &NodeName| survey.on_silent_hosts.contains(node);
+        found.retain(|finding| !finding.subject.nodes().iter().any(is_silent));
+        found.push(cut_off);
+    }
     one_for_a_host(found)
+}
+
+/// Finds that a running node reaches no member, and that several of their hosts are silent. One
+/// fault on this side is likelier than one on each of them.
+fn own_host_cut_off(survey: &Survey) -> Option<Finding> {
+    let silent = &survey.on_silent_hosts;
+    let hosts = BTreeSet::from_iter(silent.iter().map(NodeName::host)).len();
+    // The running node itself has no address here.
+    let mut peers = survey
+        .nodes
+        .iter()
+        .filter(|node| node.reach.address.is_some());
+    if hosts < 2 || peers.any(|peer| peer.facts.is_some() && peer.node.is_of_member()) {
+        return None;
+    }
+    let seen = format!("beamlink's own host seems to be cut off: {hosts} other hosts are silent");
+    let finding = Finding::new(Code::HostSilent, subject(silent.clone()), seen)
+        .means("this host has lost its network, or all of those hosts are down")
+        .remedy(
+            "check this host's link, routes and firewall. If they work, check the other hosts. \
+             Restart no node: the cluster may be running",
+        );
+    Some(finding)
 }
 
 fn of_via(node: &NodeName, error: &ViaError) -> Finding {
@@ -66,7 +96,8 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
             host_names::unresolved(name, seen)
         }
         Obstacle::Epmd(error) => {
-            let mut finding = of_lookup(name, error, home, all.iter().any(|it| it.facts.is_some()));
+            let uses_epmd = survey.answering_members().next().is_some();
+            let mut finding = of_lookup(name, error, home, uses_epmd);
             if let Some(names @ [_, ..]) = survey.registered_instead.get(name).map(Vec::as_slice) {
                 finding.seen += &format!(", but {}", names.join(", "));
                 finding.remedy = format!(
@@ -111,7 +142,7 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                 let seen = format!("the handshake at {at} failed: {error}");
                 Finding::new(code, subject, seen)
             }
-            None => cookies::refused(name, format!("it refuses our cookie at {at}")),
+            None => cookies::refused_visit(name, &at, survey),
         },
         Obstacle::Silent if survey.behind_small_mtu.contains(name) => {
             let seen = format!("connected at {at}: it answers a small call, but not one of 10 kB");
@@ -147,12 +178,14 @@ pub(super) enum Port {
 }
 
 /// Another node has failed to connect to `port`. `reason` is that of `gen_tcp:connect/4`.
+/// `has_same_flags` says that both are known to have the same `-proto_dist` and `-erl_epmd_port`.
 pub(super) fn from_other_node(
     subject: Subject,
     seen: String,
     port: u16,
     whose: Port,
     reason: &str,
+    has_same_flags: bool,
 ) -> Finding {
     let code = match (whose, reason == "econnrefused") {
         (Port::Epmd, true) => Code::EpmdDown,
@@ -170,6 +203,12 @@ pub(super) fn from_other_node(
             remedy = format!(
                 "give all nodes the same ERL_EPMD_PORT or -erl_epmd_port. If they have it, and \
                  EPMD listens on loopback only, {LISTEN_EVERYWHERE}"
+            )
+        }
+        Code::PortClosed if has_same_flags => {
+            remedy = format!(
+                "make the node listen on all interfaces (inet_dist_use_interface). If it does, \
+                 {remedy}"
             )
         }
         Code::PortClosed => {
@@ -351,7 +390,13 @@ fn of_refusal(refused: &Refused) -> Option<Finding> {
     if let Some(finding) = host_names::number_for_host(node) {
         return Some(with_age(finding, refused));
     }
-    let seen = format!("no connection: {}", refused.refusal);
+    let seen = match (refused.refusal.kind, refused.refusal.address) {
+        // The detail repeats the name and the address, and guesses at the cause.
+        (RefusalKind::EpmdUnreachable, Some(epmd)) => {
+            format!("no connection: no EPMD answers at {epmd}")
+        }
+        _ => format!("no connection: {}", refused.refusal),
+    };
     let code = match refused.refusal.kind {
         RefusalKind::Cookie => return Some(with_age(cookies::refused(node, seen), refused)),
         RefusalKind::NameForm => return Some(with_age(names::other_form(node, seen), refused)),
@@ -375,7 +420,7 @@ fn of_refusal(refused: &Refused) -> Option<Finding> {
     };
     let finding = Finding::new(code, Subject::Node(node.clone()), seen);
     let causes = match code {
-        Code::EpmdDown => Some("its host is down or unreachable, or no EPMD answers there"),
+        Code::EpmdDown => Some("its host is down, this host is cut off from it, or it has no EPMD"),
         Code::PortFiltered => Some("it hangs, or a firewall drops the packets to its port"),
         Code::NotErlang => Some("another node or program uses its port, or it requires TLS"),
         _ => None,
@@ -513,6 +558,39 @@ mod tests {
         assert_eq!(
             finding.evidence,
             [("seconds ago".to_owned(), "3".to_owned())]
+        );
+    }
+
+    #[test]
+    fn a_running_node_that_reaches_no_host_suspects_its_own() {
+        let names = ["a@one", "a@two"].map(|name| name.parse::<NodeName>().unwrap());
+        let refused = |node: &NodeName| Refused {
+            node: node.clone(),
+            refusal: Refusal {
+                kind: RefusalKind::EpmdUnreachable,
+                address: None,
+                detail: String::new(),
+            },
+            ago: std::time::Duration::ZERO,
+        };
+        let mut survey = Survey {
+            refused: names.iter().map(refused).collect(),
+            on_silent_hosts: names.to_vec(),
+            ..Survey::default()
+        };
+        let [cut_off] = &shown(&survey)[..] else {
+            panic!("{:?}", shown(&survey));
+        };
+        assert!(
+            cut_off.contains("own host seems to be cut off"),
+            "{cut_off}"
+        );
+        survey.nodes = vec![node("c", Ok(()))];
+        survey.nodes[0].facts = Some(Facts::default());
+        assert!(
+            findings(&survey)
+                .iter()
+                .all(|finding| finding.code == Code::EpmdDown)
         );
     }
 

@@ -4,17 +4,19 @@ use std::net::IpAddr;
 
 use beamlink_wire::shell::quoted;
 
-use super::consequences::{lacks_gossip, nodes};
+use super::consequences::{explains_separation, lacks_gossip, nodes};
+use super::delivery;
 use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::severity::Severity;
-use crate::survey::{Belonging, Examined, Survey, Wants, Wish, judge};
+use crate::survey::{Belonging, Examined, Stage, Survey, Wants, Wish, judge};
 
 /// Adds the findings about strategies to `found`, which has all others.
 pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     let belonging = judge(survey);
+    let mut of_idle = Vec::new();
     for node in &survey.nodes {
         let wishes = survey
             .services
@@ -29,7 +31,11 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
             .filter(|wish| !is_known || wish.wants != Wants::Nobody)
         {
             let is_apart = is_apart(node, wish, survey, &belonging);
-            found.extend(broken(node, wish, is_apart));
+            match (broken(node, wish, is_apart), &wish.wants) {
+                (finding, Wants::Malformed(_)) => found.extend(finding),
+                (finding, _) if wish.runs => found.extend(finding),
+                (finding, _) => of_idle.extend(finding),
+            }
             let wrong = missing(node, wish)
                 .filter(|_| wish.runs)
                 .filter_map(|name| Some((name.to_string(), wrong_name(node, wish, name, survey)?)));
@@ -57,8 +63,19 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
         {
             let by = format!("{}, by its {wish}", node.node);
             finding.evidence.push(("wanted by".to_owned(), by));
+            if may_be_virtual(node, wish, survey) {
+                finding.remedy = format!("{HEADLESS}. Otherwise {}", finding.remedy);
+            }
         }
     }
+    // A strategy that does not run may be a leftover, so each other cause is likelier.
+    let is_explained = found
+        .iter()
+        .any(|finding| explains_separation(finding, survey));
+    found.extend(of_idle.into_iter().map(|finding| match is_explained {
+        true => finding.hint(),
+        false => finding,
+    }));
     let has_cause = found.iter().any(is_cause);
     found.extend(never_retrying(survey, has_cause));
     if !survey.is_from_inside
@@ -68,6 +85,27 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     {
         found.extend(survey.nodes.iter().filter_map(|node| alone(node, survey)));
     }
+}
+
+/// The remedy for a DNS name that has only one address, at which no node answers.
+pub(super) const HEADLESS: &str = "if the DNS name is that of a Kubernetes service, its one \
+    address is a virtual one: make the service headless (clusterIP: None)";
+
+const UNREADY: &str = "a headless service of Kubernetes omits the pods that are not ready \
+    (kubectl get pods): set publishNotReadyAddresses: true in it";
+
+/// Returns whether DNS gives `node` a single address, which is not its own, and has no known node.
+fn may_be_virtual(node: &Examined, wish: &Wish, survey: &Survey) -> bool {
+    let [name] = wish.nodes() else {
+        return false;
+    };
+    let mut unreached = survey.nodes.iter().filter(|other| {
+        let stopped = other.stopped();
+        stopped.is_some_and(|(stage, _)| stage <= Stage::Tcp) && !other.is_down()
+    });
+    wish.asks_dns()
+        && name.host().parse().is_ok_and(|ip| !node.is_at(ip))
+        && unreached.any(|other| other.node == *name)
 }
 
 /// Returns whether the finding can explain why nodes are not connected.
@@ -148,12 +186,25 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
                      [topologies]} to the application's children"
                 }
             };
+            let remedy = match is_apart {
+                true => {
+                    format!("{remedy}. If the application connects the nodes itself, check that")
+                }
+                false => format!("nothing, if it needs no discovery. Otherwise {remedy}"),
+            };
             (finding.remedy(remedy), is_apart)
         }
         Wants::Unexamined if wish.runs || !is_apart => (
             new(Code::StrategyUnexamined, format!("it has the {wish}")),
             false,
         ),
+        Wants::Failed(why) if wish.asks_dns() => {
+            let remedy = format!(
+                "correct the query, or the name servers of the node's host (/etc/resolv.conf). If \
+                 both are right, {UNREADY}"
+            );
+            (failed(why).remedy(remedy), is_needed)
+        }
         Wants::Failed(why) => (failed(why), is_needed),
         Wants::Forbidden(why) => {
             let remedy = "bind a Role to the pod's service account that allows `list` for \
@@ -170,6 +221,10 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
             let remedy = match is_apart {
                 true => "add the other nodes to that list",
                 false => "nothing, if it is the only node. Otherwise add the others to that list",
+            };
+            let remedy = match wish.asks_dns() {
+                true => format!("{remedy}. Note that {UNREADY}"),
+                false => remedy.to_owned(),
             };
             (
                 new(Code::StrategyListsNobody, seen).remedy(remedy),
@@ -213,7 +268,7 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
     };
     let form = if name.is_long() { "name" } else { "sname" };
     let rename = format!(
-        "start each node under the name that is dialled, such as {name} \
+        "start each node under the name that is dialled \
          (RELEASE_DISTRIBUTION={form} RELEASE_NODE={}@{host}){proto_dist}",
         quoted(name.name())
     );
@@ -294,9 +349,12 @@ fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
     }
     let new = |seen| Finding::new(Code::NodeAlone, Subject::Node(node.node.clone()), seen);
     if node.gossips() {
-        return Some(new(
-            "it runs libcluster's Gossip, and has no peer".to_owned()
-        ));
+        let finding = new("it runs libcluster's Gossip, and has no peer".to_owned());
+        return Some(finding.remedy(format!(
+            "start another node. If one runs, name both: beamlink doctor NODE NODE. Most likely \
+             then, {}",
+            delivery::remedy(survey)
+        )));
     }
     let mut wishes = node.wishes(&survey.services);
     let (wish, name) = wishes.find_map(|wish| Some((wish, missing(node, wish).next()?)))?;

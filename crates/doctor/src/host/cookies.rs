@@ -7,10 +7,12 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::CookieSource;
-use super::guess::{Guess, dash, guesses, place_in_use, unknown_means};
+use super::guess::{
+    DASH_MEANS, DASH_REMEDY, Guess, guesses, has_dash, place_in_use, unknown_means,
+};
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::findings::refusers;
+use crate::findings::{is_of_connected_node, is_of_odd_node};
 use crate::node::Visitor;
 use crate::survey::Examined;
 use crate::tls::Tls;
@@ -57,8 +59,8 @@ pub(crate) async fn try_cookies_over(
     places: &[CookieSource],
 ) {
     let refusing = nodes.iter().filter(|node| {
-        let mut findings = findings.iter();
-        node.refuses_cookie() && findings.any(|finding| is_about(finding, &node.node))
+        let is_about = |finding| is_about(finding, &node.node, findings);
+        node.refuses_cookie() && findings.iter().any(is_about)
     });
     let mut guesses = guesses(own, places);
     let mut fitting = Vec::new();
@@ -78,11 +80,15 @@ pub(crate) async fn try_cookies_over(
 }
 
 /// Returns whether the finding says that `node` refuses our cookie.
-fn is_about(finding: &Finding, node: &NodeName) -> bool {
+fn is_about(finding: &Finding, node: &NodeName, all: &[Finding]) -> bool {
+    let names_it = |other: &Finding| {
+        matches!(other.code, Code::CookieMismatch | Code::OtherCluster)
+            && other.subject.nodes().contains(node)
+    };
     finding.code == Code::CookieMismatch
         && match &finding.subject {
             Subject::Node(subject) => {
-                subject == node || refusers(finding).any(|name| name == *node)
+                subject == node || is_of_odd_node(finding) && !all.iter().any(names_it)
             }
             // No node accepts it.
             Subject::Host(_) => true,
@@ -112,31 +118,38 @@ fn explain(
     let Some(place) = place_in_use(own, places) else {
         return;
     };
+    let all = findings.to_vec();
     for finding in findings {
         let is_ours = match &finding.subject {
-            _ if finding.code != Code::CookieMismatch => continue,
+            _ if finding.code != Code::CookieMismatch || is_of_connected_node(finding) => continue,
             Subject::Host(_) => true,
             Subject::Node(_) => false,
             Subject::Nodes(_) => continue,
         };
         let mut fitting = fitting.iter();
-        let is_odd = refusers(finding).next().is_some();
-        match fitting.find(|(node, _)| is_about(finding, node)) {
+        let is_odd = is_of_odd_node(finding);
+        let mut remedy = None;
+        match fitting.find(|(node, _)| is_about(finding, node, &all)) {
             // The remedy of a guess would change the other nodes.
             Some((node, guess)) if is_odd => finding.means = guess.means(node, place),
             None if is_odd => finding.means = format!("only this node has the cookie from {place}"),
             Some((node, guess)) => {
                 finding.means = guess.means(node, place);
-                // What stands around the usual remedy still applies.
-                let (usual, remedy) = (finding.code.remedy(), guess.remedy(is_ours));
-                finding.remedy = match finding.remedy.contains(usual) {
-                    true => finding.remedy.replace(usual, &remedy),
-                    false => remedy,
-                };
+                remedy = Some(guess.remedy(is_ours));
             }
             None => finding.means = unknown_means(place, is_ours),
         }
-        finding.means.push_str(dash(own));
+        // What stands around the usual remedy still applies.
+        let usual = match finding.remedy.contains(finding.code.remedy()) {
+            true => finding.code.remedy().to_owned(),
+            false => finding.remedy.clone(),
+        };
+        let mut remedy = remedy.unwrap_or_else(|| usual.clone());
+        if has_dash(own) {
+            finding.means.push_str(DASH_MEANS);
+            remedy = format!("{DASH_REMEDY}. Otherwise {remedy}");
+        }
+        finding.remedy = finding.remedy.replace(&usual, &remedy);
     }
 }
 
@@ -165,6 +178,7 @@ mod tests {
         for finding in &findings {
             assert!(finding.means.contains("/run/secrets/cookie"), "{finding}");
             assert!(finding.means.contains("begins with '-'"), "{finding}");
+            assert!(finding.remedy.starts_with(DASH_REMEDY), "{finding}");
         }
         let mut same = others.clone();
         name_cookie(&mut same, &own, &places);

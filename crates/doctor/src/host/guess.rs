@@ -157,15 +157,16 @@ pub(super) fn unknown_means(place: &str, is_ours: bool) -> String {
     }
 }
 
-/// Says what becomes of our cookie if it begins with a dash: `erl -setcookie -abc` reads `~/.erlang.cookie`.
-pub(super) fn dash(own: &Cookie) -> &'static str {
-    if own.expose().starts_with(b"-") {
-        ". Ours begins with '-', which erl treats as a flag: a node that gets it from \
-         RELEASE_COOKIE or -setcookie uses the one in its ~/.erlang.cookie instead"
-    } else {
-        ""
-    }
+/// Returns whether `erl` ignores the cookie: `erl -setcookie -abc` reads `~/.erlang.cookie`.
+pub(super) fn has_dash(own: &Cookie) -> bool {
+    own.expose().starts_with(b"-")
 }
+
+pub(super) const DASH_MEANS: &str = ". Ours begins with '-', which erl treats as a flag: a node \
+    that gets it from RELEASE_COOKIE or -setcookie uses the one in its ~/.erlang.cookie instead";
+
+pub(super) const DASH_REMEDY: &str = "if a node was started with ours, give all nodes and this \
+    command a cookie that does not begin with '-'";
 
 /// Where `mix release` puts the cookie of a release, in its folder.
 const RELEASE_COOKIE: &str = "releases/COOKIE";

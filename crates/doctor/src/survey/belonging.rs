@@ -7,7 +7,8 @@
 //!
 //! For example, `broker@a` refuses the cookie of `shop@a` and `shop@b`. No member lists or dials
 //! it, and it has another basename, so it is a stranger. `shop@c` refuses the cookie too, but
-//! differs in nothing else, so it is a member with a fault.
+//! differs in nothing else, so it is examined as a member with a fault. It may still be a staging
+//! node, so the advice to give it the cookie states that condition.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -20,7 +21,6 @@ use super::node::Examined;
 use super::reach::Stage;
 use super::wishes::Wants;
 use crate::NodeName;
-use crate::cluster::RefusalKind;
 use crate::heartbeats::{Key, Reason};
 
 /// Whether a node belongs to the cluster.
@@ -43,7 +43,7 @@ pub(crate) enum Tie {
     WasConnected,
     /// A connection, a configuration or a store ties it to a certain member.
     Linked,
-    /// Nothing suggests a second cluster.
+    /// Nothing suggests a second cluster, but nothing rules it out.
     Unsuspected,
 }
 
@@ -54,6 +54,8 @@ struct Evidence {
     is_named: bool,
     /// It answered in an earlier round, or was a peer of the node that looks.
     was_connected: bool,
+    /// Nothing has ever tied it to the members, although we have met it before.
+    is_untied: bool,
     /// It is among the [`certain_members`].
     is_certain: bool,
     /// No node that answers lists it, names it in its configuration, or shares a store with it.
@@ -92,7 +94,7 @@ impl Evidence {
             Self { was_connected: true, has_stopped: true, is_heard: false, .. } if is_unwanted => {
                 Departed
             }
-            Self { was_connected: true, .. } => Member(Tie::WasConnected),
+            Self { was_connected: true, is_untied: false, .. } => Member(Tie::WasConnected),
             Self { is_unlisted: true, refuses_cookie: true, has_other_secret: true, .. } => {
                 Stranger(Difference::CookieAndSecret)
             }
@@ -115,8 +117,7 @@ impl Evidence {
     fn of(name: &NodeName, survey: &Survey, certain: &BTreeSet<&NodeName>) -> Evidence {
         let node = survey.nodes.iter().find(|node| node.node == *name);
         let others = || survey.nodes.iter().filter(|other| other.node != *name);
-        let answered =
-            || others().filter(|other| other.facts.is_some() && other.node.is_of_member());
+        let answered = || others().filter(|other| other.facts.is_some() && !other.is_guest());
         let wishes = || answered().flat_map(|other| other.wishes(&survey.services));
         let has_answered = node.is_some_and(|node| node.facts.is_some());
         let stopped = node.and_then(Examined::stopped);
@@ -133,7 +134,7 @@ impl Evidence {
                 wish.nodes().contains(name) && (is_sure || has_answered)
             })
         };
-        let refusing = refusing(survey);
+        let refusing = survey.refusing();
         let address = node.and_then(|node| node.reach.address);
         let has_other_secret = has_other_secret(name, address, survey);
         let mut members = answered().filter(|other| certain.contains(&other.node));
@@ -141,8 +142,9 @@ impl Evidence {
         Evidence {
             is_named: survey.named.contains(name),
             was_connected: survey.expected.contains(name),
+            is_untied: survey.untied.contains(name) && !certain.contains(name),
             is_certain: certain.contains(name) || answered().next().is_none(),
-            is_unlisted: answered().next().is_some() && !others().any(lists),
+            is_unlisted: answered().next().is_some() && !answered().any(lists),
             is_dialled: answered().any(dials),
             has_stopped: stopped.is_some_and(|(stage, _)| stage <= Stage::Tcp)
                 && (!is_silent || has_source),
@@ -208,17 +210,37 @@ pub(super) fn separate(survey: &mut Survey) {
     }
 }
 
-/// Returns the nodes that certainly belong together: those that were named or connected, or else
-/// the node with most peers, and all that connections, configurations and stores tie to them.
+/// Returns the nodes that the survey knows, and that nothing ties to the members. The next survey
+/// needs them, because having answered us before does not make a node a member.
+pub(crate) fn untied(survey: &Survey) -> Vec<NodeName> {
+    let certain = certain_members(survey);
+    let known = survey
+        .nodes
+        .iter()
+        .map(|node| &node.node)
+        .chain(&survey.expected);
+    let untied = BTreeSet::from_iter(known.filter(|name| !certain.contains(name)));
+    untied.into_iter().cloned().collect()
+}
+
+/// Returns the nodes that certainly belong together: those that were named or were members before,
+/// or else the node with most peers, and all that connections, configurations and stores tie to
+/// them. Guests do not count.
 fn certain_members(survey: &Survey) -> BTreeSet<&NodeName> {
-    let answered = survey.nodes.iter().filter(|other| other.facts.is_some());
-    let mut members: BTreeSet<&NodeName> = survey.expected.iter().collect();
-    if survey.is_from_inside {
-        members.extend(answered.map(|other| &other.node));
-    } else if members.is_empty() {
-        let is_here = |other: &Examined| other.is_reached_at(&survey.own_addresses);
-        let first = answered.max_by_key(|other| (other.listed().map(<[_]>::len), is_here(other)));
-        members.extend(first.map(|other| &other.node));
+    let is_guest = survey.guests();
+    let former = survey
+        .expected
+        .iter()
+        .filter(|name| !survey.untied.contains(name));
+    let known = survey.named.iter().chain(former);
+    let mut members = BTreeSet::from_iter(known.filter(|name| !is_guest(name)));
+    if members.is_empty() {
+        let first = survey.answering_members().max_by_key(|node| {
+            let peers = node.listed().unwrap_or_default().iter();
+            let peers = peers.filter(|peer| !is_guest(peer));
+            (peers.count(), node.is_reached_at(&survey.own_addresses))
+        });
+        members.extend(first.map(|node| &node.node));
     }
     loop {
         let before = members.len();
@@ -246,10 +268,10 @@ fn ties<'a>(node: &'a Examined, survey: &'a Survey) -> impl Iterator<Item = &'a 
     let mnesia = survey.services.get(&node.node);
     let mnesia = mnesia.and_then(|services| services.mnesia.as_ref());
     // A guest can be connected to two clusters.
-    let listed = node.listed().filter(|_| node.node.is_of_member());
-    let listed = listed.unwrap_or_default().iter();
+    let listed = node.listed().filter(|_| !node.is_guest());
+    let (listed, is_guest) = (listed.unwrap_or_default().iter(), survey.guests());
     listed
-        .filter(|other| other.is_of_member())
+        .filter(move |other| !is_guest(other))
         .chain(named.flat_map(|wish| wish.nodes()))
         .chain(node.store_members())
         .chain(mnesia.into_iter().flat_map(|mnesia| &mnesia.members))
@@ -265,17 +287,6 @@ fn seeks_peers(node: &Examined, survey: &Survey) -> bool {
     let has_none = survey.has_wishes
         && matches!(wishes, Some(Ok(all)) if all.iter().all(|wish| wish.wants == Wants::Nobody));
     !node.is_alone() || node.gossips() || !has_none
-}
-
-/// Returns the nodes that refuse our cookie.
-fn refusing(survey: &Survey) -> Vec<&NodeName> {
-    let visited = survey.nodes.iter().filter(|node| node.refuses_cookie());
-    let dialled = survey.refused.iter();
-    let dialled = dialled.filter(|refused| refused.refusal.kind == RefusalKind::Cookie);
-    let visited = visited.map(|node| &node.node);
-    visited
-        .chain(dialled.map(|refused| &refused.node))
-        .collect()
 }
 
 fn gossip_differs(one: &Examined, other: &Examined) -> bool {
@@ -313,6 +324,7 @@ mod tests {
         Evidence {
             is_named: has("named"),
             was_connected: has("former"),
+            is_untied: has("untied"),
             is_certain: has("certain"),
             is_unlisted: !has("listed"),
             is_dialled: has("dialled"),
@@ -337,6 +349,8 @@ mod tests {
             // A partition has outlasted the ticks, or a member has restarted with a new cookie.
             ("former silent", Member(WasConnected)),
             ("former cookie secret", Member(WasConnected)),
+            // A second cluster stays in doubt in later rounds.
+            ("former untied namesake secret", Doubtful(Gossip)),
             // The cluster was scaled down, or a node that is still needed has crashed.
             ("former stopped", Departed),
             ("former stopped heard", Member(WasConnected)),

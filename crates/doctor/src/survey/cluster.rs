@@ -10,7 +10,7 @@ use super::probe::Probe;
 use super::services::Services;
 use super::traffic::NodeTraffic;
 use crate::NodeName;
-use crate::cluster::Refusal;
+use crate::cluster::{Refusal, RefusalKind};
 use crate::gossip::Gossip;
 use crate::heartbeats::{ListenError, Table};
 
@@ -30,6 +30,8 @@ pub struct Survey {
     pub(crate) named: Vec<NodeName>,
     /// These, and the nodes that have been connected: in an earlier round, or to a running node.
     pub(crate) expected: Vec<NodeName>,
+    /// Those of `expected` that nothing has tied to the members so far.
+    pub(crate) untied: Vec<NodeName>,
     /// Whether the nodes were asked whom they want.
     pub(crate) has_wishes: bool,
     /// The members that the EPMD of a node's host lists, if that node is not among them.
@@ -68,6 +70,29 @@ pub struct Survey {
 }
 
 impl Survey {
+    /// Returns a function that says whether a name is that of a guest or a visitor.
+    pub(crate) fn guests(&self) -> impl Fn(&NodeName) -> bool {
+        let guests = Vec::from_iter(self.nodes.iter().filter(|node| node.is_guest()));
+        move |name| !name.is_of_member() || guests.iter().any(|guest| guest.node == *name)
+    }
+
+    /// Returns the nodes that have answered, without guests.
+    pub(crate) fn answering_members(&self) -> impl Iterator<Item = &Examined> {
+        let nodes = self.nodes.iter();
+        nodes.filter(|node| node.facts.is_some() && !node.is_guest())
+    }
+
+    /// Returns the nodes that refuse our cookie.
+    pub(crate) fn refusing(&self) -> Vec<&NodeName> {
+        let visited = self.nodes.iter().filter(|node| node.refuses_cookie());
+        let dialled = self.refused.iter();
+        let dialled = dialled.filter(|refused| refused.refusal.kind == RefusalKind::Cookie);
+        let visited = visited.map(|node| &node.node);
+        visited
+            .chain(dialled.map(|refused| &refused.node))
+            .collect()
+    }
+
     /// Returns whether any node accepts our cookie.
     pub(crate) fn has_peer(&self) -> bool {
         let mut nodes = self.nodes.iter();

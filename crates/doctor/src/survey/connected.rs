@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 
+use super::belonging::untied;
 use super::cluster::{Refused, Survey};
 use super::facts::{Facts, Limits};
 use super::gaps::Gaps;
@@ -64,6 +65,8 @@ pub struct ConnectedPeers {
     known: HashMap<NodeName, Identity>,
     /// The nodes that have been peers, as long as the running node knows them.
     former: BTreeSet<NodeName>,
+    /// See [`Survey::untied`].
+    untied: Vec<NodeName>,
 }
 
 /// The answers of all peers at one moment.
@@ -80,6 +83,8 @@ pub struct PeerAnswers {
     on_silent_hosts: Vec<NodeName>,
     /// See [`Survey::expected`].
     former: Vec<NodeName>,
+    /// See [`Survey::untied`].
+    untied: Vec<NodeName>,
 }
 
 /// What hardly changes while a peer runs.
@@ -105,6 +110,7 @@ impl ConnectedPeers {
             observer,
             known: HashMap::new(),
             former: BTreeSet::new(),
+            untied: Vec::new(),
         }
     }
 
@@ -139,6 +145,16 @@ impl ConnectedPeers {
         let overview = self.observer.overview().await;
         let views = || overview.iter().flat_map(|overview| &overview.nodes);
         (self.former).retain(|node| views().any(|view| view.node == *node));
+        let known = Survey {
+            nodes: all.nodes,
+            services: all.services,
+            named: overview.iter().flat_map(named).collect(),
+            expected: self.former.iter().cloned().collect(),
+            untied: std::mem::take(&mut self.untied),
+            ..Survey::default()
+        };
+        self.untied = untied(&known);
+        (all.nodes, all.services, all.untied) = (known.nodes, known.services, self.untied.clone());
         (self.former).extend(all.nodes.iter().map(|node| node.node.clone()));
         all.former = self.former.iter().cloned().collect();
         all.on_silent_hosts = self.on_silent_hosts(&all, overview.as_ref()).await;
@@ -173,6 +189,12 @@ impl ConnectedPeers {
         let silent = join_all(Vec::from_iter(lookups)).await;
         silent.into_iter().flatten().collect()
     }
+}
+
+/// Returns the peers that the running node was configured with.
+fn named(overview: &Overview) -> impl Iterator<Item = NodeName> {
+    let named = overview.nodes.iter().filter(|view| view.named);
+    named.map(|view| view.node.clone())
 }
 
 /// Returns whether a peer is asked. To a hidden node every peer is hidden, so the name decides.
@@ -325,7 +347,9 @@ impl Survey {
             refused: refused.take(MOST_REFUSED).collect(),
             heartbeats: Table::of_sources(recent.filter(|source| source.ago <= RECENT)),
             is_from_inside: true,
+            named: named(overview).collect(),
             expected: answers.former.clone(),
+            untied: answers.untied.clone(),
             on_silent_hosts: on_silent_hosts.cloned().collect(),
             ..Survey::default()
         }

@@ -11,6 +11,7 @@ pub(crate) enum Difference {
     Basename,
     Gossip,
     OwnPeers,
+    Untied,
 }
 
 impl fmt::Display for Difference {
@@ -22,6 +23,7 @@ impl fmt::Display for Difference {
             Difference::Basename => "has another basename",
             Difference::Gossip => "has other gossip settings",
             Difference::OwnPeers => "is one of several nodes that are apart from the members",
+            Difference::Untied => "is in no member's list or configuration",
         })
     }
 }

@@ -60,9 +60,10 @@ pub use reach::{Obstacle, Reach, Stage};
 pub use services::Services;
 pub use stores::{Store, Stores};
 
-pub(super) use belonging::{Belonging, judge};
+pub(super) use belonging::{Belonging, Tie, judge, untied};
 pub(super) use difference::Difference;
 pub(super) use gaps::Topic;
+pub(super) use gateway::Gateway;
 #[cfg(feature = "kubernetes")]
 pub(super) use kubernetes::KubernetesAnswers;
 pub(super) use probe::{Probe, ProbeOutcome};
@@ -73,4 +74,4 @@ pub(super) use traffic::{NodeTraffic, Traffic};
 pub(super) use visits::{MOST_NODES, Scope, Visits};
 pub(super) use wishes::{Wants, Wish};
 #[cfg(test)]
-pub(super) use {gateway::Gateway, peer::Unknown, swarm::Swarm};
+pub(super) use {peer::Unknown, swarm::Swarm};

@@ -42,6 +42,15 @@ impl Examined {
         self.facts.as_ref().map(|facts| facts.nodes.as_slice())
     }
 
+    /// Returns whether it is a guest or a visitor, by its name or by its own answer.
+    pub(crate) fn is_guest(&self) -> bool {
+        let machine = self
+            .facts
+            .as_ref()
+            .and_then(|facts| facts.machine.as_deref());
+        !self.node.is_of_member() || machine == Some("beamlink")
+    }
+
     /// Returns whether it lists `node`.
     pub(crate) fn lists(&self, node: &NodeName) -> bool {
         self.listed().is_some_and(|listed| listed.contains(node))

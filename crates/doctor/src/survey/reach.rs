@@ -18,7 +18,7 @@ use crate::node::{ViaError, Visitor};
 use crate::otp::erpc::RpcError;
 use crate::otp::gen_server;
 use crate::proc_net::{self, LISTEN, SocketLine};
-use crate::runtime::{DialError, Item, PeerAddress, Route, ask_epmd, connect_tcp, resolve};
+use crate::runtime::{DialError, Item, PeerAddress, Route, ask_epmd, connect_tcp, host_addresses};
 use crate::term::Term;
 use crate::tls::TlsError;
 
@@ -170,17 +170,8 @@ impl Way {
             return None;
         };
         let asked = self.route.port.unwrap_or(asked);
-        let there = format!("node@{}", self.route.host()).parse();
-        let resolved = resolve(
-            there.as_ref().unwrap_or(&self.route.node),
-            asked,
-            STAGE_LIMIT,
-        )
-        .await;
-        let resolved = resolved.map_err(|error| match error {
-            DialError::Unresolvable { error, .. } => Obstacle::Unresolved(error),
-            other => Obstacle::Unresolved(other.to_string()),
-        });
+        let resolved = host_addresses(self.route.host(), asked, STAGE_LIMIT).await;
+        let resolved = resolved.map_err(Obstacle::Unresolved);
         let addresses = steps.take(Stage::Resolve, resolved)?;
         steps.reach.address = addresses.first().map(SocketAddr::ip);
         let addresses = match self.route.port {

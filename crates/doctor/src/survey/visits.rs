@@ -47,6 +47,8 @@ pub(crate) struct Scope {
     pub(crate) nodes: Vec<(NodeName, Option<u16>)>,
     /// The members of earlier rounds. Unlike `nodes`, they do not replace the search for nodes.
     pub(crate) remembered: Vec<(NodeName, Option<u16>)>,
+    /// See [`Survey::untied`].
+    pub(crate) untied: Vec<NodeName>,
     /// The hosts of the nodes that are not at the host in their name.
     pub(crate) hosts: BTreeMap<NodeName, String>,
     pub(crate) via: Option<Via>,
@@ -180,6 +182,7 @@ impl Visits {
         let names = |nodes: &[(NodeName, _)]| Vec::from_iter(nodes.iter().map(|it| it.0.clone()));
         survey.named = names(&visits.scope.nodes);
         survey.expected = [&survey.named[..], &names(&visits.scope.remembered)].concat();
+        survey.untied = visits.scope.untied;
         let mut examined = Vec::new();
         for (node, visit) in visits.done {
             examined.push(visit.examined);
@@ -351,10 +354,28 @@ impl Visits {
                         self.visit(node.clone(), port);
                     }
                 }
+                self.visit_under_real_name(&visit.examined);
                 self.watch(&visit);
                 self.done.insert(visit.examined.node.clone(), *visit);
             }
             None => {}
+        }
+    }
+
+    /// Visits a node that was given by another name of its host, as `rpc` would reach it. The name
+    /// that was given stays a finding, because no BEAM can connect by it.
+    fn visit_under_real_name(&mut self, given: &Examined) {
+        let is_given = self.scope.nodes.iter().any(|(node, _)| *node == given.node);
+        let Some(real) = given.real_name().filter(|_| is_given) else {
+            return;
+        };
+        // Each host can have a node of the same name on loopback.
+        let is_unique = !is_loopback(real.host()) || given.reach.address.is_none_or(is_own_address);
+        if real.name() == given.node.name() && is_unique && !self.nodes.contains(&real) {
+            let host = self.scope.hosts.get(&given.node).cloned();
+            let host = host.unwrap_or_else(|| given.node.host().to_owned());
+            self.scope.hosts.insert(real.clone(), host);
+            self.visit(real, given.reach.port.filter(|_| given.reach.given_port));
         }
     }
 

@@ -92,6 +92,17 @@ impl Wish {
         }
     }
 
+    /// Returns whether it finds the nodes by a query to DNS.
+    pub(crate) fn asks_dns(&self) -> bool {
+        let strategies = [
+            "DNSCluster",
+            "DNSPoll",
+            "Kubernetes.DNS",
+            "Kubernetes.DNSSRV",
+        ];
+        strategies.contains(&self.strategy.as_str())
+    }
+
     pub(super) fn forget(&mut self, node: &NodeName) {
         if let Wants::Named(nodes) | Wants::Addresses(nodes) | Wants::Present(nodes) =
             &mut self.wants

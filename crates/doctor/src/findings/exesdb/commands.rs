@@ -113,8 +113,8 @@ fn leave_code(store: &str) -> String {
 /// long as the replica runs, and a restart of the server drops the request that it has made.
 fn lead_code(store: &str) -> String {
     format!(
-        "has_quorum = elem(:ra.consistent_query(own, &is_atom/1, 2000), 0) == :ok \
-         and own in elem(:ra.members(own), 1); \
+        "has_quorum = elem(:ra.consistent_query(own, {{:erlang, :is_atom, []}}, 2000), 0) \
+         == :ok and own in elem(:ra.members(own), 1); \
          has_quorum || (caller = self(); \
          name = ExESDB.StoreNaming.genserver_name(ExESDB.StoreCluster, {store}); \
          spawn(fn -> :erlang.suspend_process(Process.whereis(name)); \
@@ -124,6 +124,17 @@ fn lead_code(store: &str) -> String {
          :ok = :ra_server_proc.force_shrink_members_to_current_member(own)); \
          :ok = :khepri.fence({store}, 50_000)"
     )
+}
+
+/// Ends a suspension that [`lead_code`] has left. ExESDB may then delete the replica at once.
+pub(super) fn resume(store: &str, node: &NodeName) -> String {
+    let code = format!(
+        "held = Process.whereis(ExESDB.StoreNaming.genserver_name(ExESDB.StoreCluster, {})); \
+         for(pid <- Process.list(), {{:suspending, all}} <- [Process.info(pid, :suspending)], \
+         List.keymember?(all, held, 0), do: Process.exit(pid, :kill)); :ok",
+        atom(store)
+    );
+    rpc(node, &code)
 }
 
 /// Makes `node`, which has no replica, a member of the store on `kept`.
@@ -172,34 +183,76 @@ pub(super) fn fill_wait(remedy: &str, node: &NodeName, replicas: usize) -> Strin
     remedy.replace(", where N is the number of nodes with the store", "")
 }
 
-/// Returns the file for the replica on `source`, and the flags that select `store` on `node`.
-fn file_and_flags(store: &str, source: &NodeName, node: &NodeName) -> String {
-    let file = quoted(&format!("split-{store}-{source}.events"));
-    let (store, node) = (quoted(store), quoted(node.as_str()));
-    format!("{file} --store {store} --node {node}")
+/// Returns how the names of all files of `store` begin. No other store's names begin like that.
+fn prefix(store: &str) -> String {
+    format!("split-{}-", store.replace('%', "%25").replace('-', "%2D"))
 }
 
-/// `--force` keeps the file of an earlier repair under another name, if it has other events.
-pub(super) fn export(store: &str, source: &NodeName) -> String {
-    let arguments = file_and_flags(store, source, source);
-    format!("beamlink events export {arguments} --replica --force")
-}
-
-pub(super) fn import(store: &str, source: &NodeName, kept: &NodeName) -> String {
-    let arguments = file_and_flags(store, source, kept);
-    format!("beamlink events import {arguments} --keep-both")
+fn file(store: &str, source: &NodeName) -> String {
+    quoted(&format!("{}{source}.events", prefix(store)))
 }
 
 /// The pattern includes the files of a rescue that was interrupted, and those that `--force` kept.
-pub(super) fn compare(store: &str, kept: &NodeName) -> String {
-    let prefix = quoted(&format!("split-{store}-"));
-    let (store, kept) = (quoted(store), quoted(kept.as_str()));
-    format!("beamlink events compare {prefix}*.events* --store {store} --node {kept}")
+fn all_files(store: &str) -> String {
+    format!("{}*.events*", quoted(&prefix(store)))
+}
+
+fn events(command: &str, files: &str, store: &str, node: &NodeName) -> String {
+    let (store, node) = (quoted(store), quoted(node.as_str()));
+    format!("beamlink events {command} {files} --store {store} --node {node}")
+}
+
+/// `--force` keeps the file of an earlier repair under another name, if it has other events.
+fn export(store: &str, source: &NodeName) -> String {
+    events("export", &file(store, source), store, source) + " --replica --force"
+}
+
+/// The key of the note by which a later run of the doctor knows of files that wait for their
+/// import. `survey/exesdb/gateway_workers.erl` reads it.
+fn note(store: &str) -> String {
+    format!("{{:beamlink_rescue, {}}}", atom(store))
+}
+
+/// Exports the replica on `source`, and leaves the note there.
+pub(super) fn save(store: &str, source: &NodeName) -> String {
+    let note = rpc(
+        source,
+        &format!(":persistent_term.put({}, true)", note(store)),
+    );
+    format!("{} && {note}", export(store, source))
+}
+
+/// Imports the file of `kept` itself.
+pub(super) fn import_own(store: &str, kept: &NodeName) -> String {
+    events("import", &file(store, kept), store, kept) + " --keep-both"
+}
+
+pub(super) fn import_all(store: &str, kept: &NodeName) -> String {
+    events("import", &all_files(store), store, kept) + " --keep-both"
+}
+
+/// Checks that the store has all that is in the files, and then erases the notes on `noted`.
+pub(super) fn compare<'a>(
+    store: &str,
+    kept: &NodeName,
+    noted: impl IntoIterator<Item = &'a NodeName>,
+) -> String {
+    let noted = Vec::from_iter(noted.into_iter().map(|node| atom(node.as_str()))).join(", ");
+    let note = note(store);
+    let erase =
+        format!(":erpc.multicall([{noted}], :persistent_term, :erase, [{note}], 5000); :ok");
+    let compare = events("compare", &all_files(store), store, kept);
+    format!("{compare} && {}", rpc(kept, &erase))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_files_of_one_store_are_not_those_of_another() {
+        assert!(!file("a-b", &"n@h".parse().unwrap()).contains(&prefix("a")));
+    }
 
     #[test]
     fn names_stay_text_in_the_shell_and_in_elixir() {

@@ -2,6 +2,7 @@
 
 pub(super) mod cluster_monitor;
 mod commands;
+mod rescue;
 pub(super) mod restarts;
 pub(super) mod stores;
 pub(super) mod swarm;

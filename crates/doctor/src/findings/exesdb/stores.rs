@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::rescue::Rescue;
 use super::{commands, version};
 use crate::NodeName;
 use crate::cluster::exesdb::store::{Judgement, Replica, Side, StoreFault, View, listed};
@@ -134,8 +135,7 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
         ))
     }));
     for (store, judgement) in &judgements {
-        let faults = judgement.faults.iter();
-        for new in faults.filter_map(|fault| finding(store, fault, judgement, all)) {
+        for new in of_store(store, judgement, all, &Rescue::of(store, services)) {
             // A node that is down is one finding, however many stores it has.
             let is_same = |old: &&mut Finding| (old.code, &old.subject) == (new.code, &new.subject);
             match found.iter_mut().find(is_same) {
@@ -240,11 +240,74 @@ pub(crate) fn unasked(all: &[Examined], found: &[Finding]) -> Vec<Finding> {
     new.map(finding).collect()
 }
 
+/// Returns whether `finding` has the commands that merge the sides of a store.
+pub(crate) fn merges(finding: &Finding) -> bool {
+    finding.evidence.iter().any(|(step, _)| step == "delete")
+}
+
+fn of_store(
+    store: &str,
+    judgement: &Judgement,
+    all: &[Examined],
+    rescue: &Rescue<'_>,
+) -> Vec<Finding> {
+    let faults = judgement.faults.iter();
+    let found = faults.filter_map(|fault| finding(store, fault, judgement, all, rescue));
+    let mut found = Vec::from_iter(found);
+    if !found.iter().any(merges) {
+        found.extend(unfinished(store, judgement, rescue));
+        return found;
+    }
+    // A replica that an earlier plan has deleted cannot start while another one has khepri's lock.
+    found.retain(|finding| match (finding.code, &finding.subject) {
+        (Code::StoreStopped, Subject::Node(node)) => !rescue.noted.contains(node),
+        _ => true,
+    });
+    found
+}
+
+/// Finds a rescue that has stopped, although no sides are left to merge.
+fn unfinished(store: &str, judgement: &Judgement, rescue: &Rescue<'_>) -> Option<Finding> {
+    let side = judgement
+        .sides
+        .first()
+        .filter(|side| side.leader.is_some())?;
+    let new = |nodes: Vec<&NodeName>, seen: &str, evidence| {
+        let subject = subject(nodes.into_iter().cloned().collect());
+        let seen = format!("{store}: a rescue has not finished: {seen}");
+        Finding {
+            evidence,
+            ..Finding::new(Code::SplitBrain, subject, seen)
+        }
+    };
+    let suspended = rescue.suspended_in(side);
+    if !suspended.is_empty() {
+        let seen = "ExESDB's StoreCluster is still suspended";
+        let means = "it may hold khepri's lock, so that no node can start or join the store";
+        return Some(new(suspended, seen, rescue.save(&judgement.sides)).means(means));
+    }
+    // A node that has yet to join could still replace the store, with all that was imported.
+    let is_harmless = |fault: &StoreFault| matches!(fault, StoreFault::MemberDown(_));
+    if rescue.noted.is_empty() || !judgement.faults.iter().all(is_harmless) {
+        return None;
+    }
+    let seen = "the replicas were exported, and the files have not been imported since";
+    let steps = rescue.finish(judgement.leader()?, &judgement.starting);
+    let finding = new(Vec::from_iter(rescue.noted.iter().copied()), seen, steps)
+        .means("the store is whole again, but some events may be only in those files")
+        .remedy(
+            "run the commands that the doctor prints in the directory with those files. Only if \
+             the files are gone for good, run just the `rpc` at the end, which ends this finding",
+        );
+    Some(finding)
+}
+
 fn finding(
     store: &str,
     fault: &StoreFault,
     judgement: &Judgement,
     all: &[Examined],
+    rescue: &Rescue<'_>,
 ) -> Option<Finding> {
     let new = |code, nodes: &[NodeName]| {
         Finding::new(code, subject(nodes.to_vec()), format!("{store}: {fault}"))
@@ -255,6 +318,7 @@ fn finding(
     };
     Some(match fault {
         StoreFault::Split(sides) => {
+            let sides = &rescue.kept_first(sides);
             let others = sides.iter().skip(1).flat_map(|side| side.nodes.clone());
             let mut finding = new(Code::SplitBrain, &Vec::from_iter(others));
             for side in sides {
@@ -262,7 +326,7 @@ fn finding(
                     finding = finding.evidence(&format!("side of {leader}"), listed(&side.nodes));
                 }
             }
-            with_rescue(finding, store, sides)
+            with_rescue(finding, rescue, sides, all)
         }
         // Nobody can join a store without a leader, and a change of its members may be pending.
         StoreFault::Outside(nodes) if judgement.sides.first()?.leader.is_none() => {
@@ -291,7 +355,7 @@ fn finding(
                      are not stored, and it may have events that the others lack",
                 )
                 .remedy(Code::SplitBrain.remedy());
-            with_rescue(finding, store, &sides)
+            with_rescue(finding, rescue, &sides, all)
         }
         StoreFault::NoQuorum { absent, .. } => {
             let with_state = |finding: Finding, member: &NodeName| match all
@@ -364,28 +428,18 @@ fn add_replacement(
 }
 
 /// Adds the commands that save the events of all sides in the store of the first one.
-fn with_rescue(mut finding: Finding, store: &str, sides: &[Side]) -> Finding {
-    let Some(kept) = sides.first().and_then(|side| side.nodes.first()) else {
-        return finding;
-    };
-    let all = sides.iter().flat_map(|side| &side.nodes);
-    let others = sides[1..].iter().flat_map(|side| &side.nodes);
-    let mut steps = Vec::new();
-    steps.extend((all.clone()).map(|node| ("export", commands::export(store, node))));
-    // All replicas go first, because a leader that is left would send its log to a new one.
-    for side in &sides[1..] {
-        let delete = |node| commands::delete(store, node, kept, side);
-        steps.extend(side.nodes.iter().map(|node| ("delete", delete(node))));
+fn with_rescue(
+    mut finding: Finding,
+    rescue: &Rescue<'_>,
+    sides: &[Side],
+    all: &[Examined],
+) -> Finding {
+    let nodes = Vec::from_iter(sides.iter().flat_map(|side| &side.nodes));
+    let kept = all.iter().find(|node| nodes.first() == Some(&&node.node));
+    if kept.is_some_and(|kept| nodes.iter().skip(1).any(|node| !kept.lists(node))) {
+        finding.remedy += ". The sides are not connected: repair that after the exports";
     }
-    steps.extend((others.clone()).map(|node| ("join", commands::join(store, node, kept))));
-    steps.extend(others.map(|node| ("wait", commands::wait_for_copy(store, node))));
-    // The first side is imported too, because a lone node can give up its store at any time.
-    steps.extend(all.map(|node| ("import", commands::import(store, node, kept))));
-    steps.push(("compare", commands::compare(store, kept)));
-    let steps = steps
-        .into_iter()
-        .map(|(step, line)| (step.to_owned(), line));
-    finding.evidence.extend(steps);
+    finding.evidence.extend(rescue.merge(sides));
     finding
 }
 

@@ -22,6 +22,10 @@ pub(crate) struct Gateway {
     pub(crate) disk: Option<(String, u64)>,
     /// The stores that it may still join. If it is a member already, that replaces its replica.
     pub(crate) joining: Vec<String>,
+    /// The stores whose `StoreCluster` is suspended, as a rescue leaves it until the deletion.
+    pub(crate) suspended: Vec<String>,
+    /// The stores whose replica a rescue has exported here, without importing the file since.
+    pub(crate) in_rescue: Vec<String>,
 }
 
 impl Gateway {
@@ -33,17 +37,19 @@ impl Gateway {
         let (runtime, node) = (peer.runtime(), peer.node());
         let script = Script::new(include_bytes!("gateway_workers.etf"));
         let script = script.import("StoreIds", exesdb::Replicas::store_ids());
-        let (workers, has_defect) = tokio::join!(
-            peer.run::<(Option<String>, Vec<Atom>, Option<_>, Vec<Atom>)>(script),
-            exesdb::has_defect(runtime, node),
-        );
-        let ((version, workers, disk, joining), has_defect) = (workers.ok()?, has_defect.ok()?);
+        let (answer, has_defect) =
+            tokio::join!(peer.run(script), exesdb::has_defect(runtime, node),);
+        let (version, workers, disk, joining, suspended, in_rescue) = answer.ok()?;
+        let has_defect = has_defect.ok()?;
+        let names = |ids: Vec<Atom>| Vec::from_iter(ids.iter().map(|id| id.as_str().to_owned()));
         Some(Gateway {
             version,
-            workers: workers.iter().map(|id| id.as_str().to_owned()).collect(),
+            workers: names(workers),
             has_defect,
             disk,
-            joining: joining.iter().map(|id| id.as_str().to_owned()).collect(),
+            joining: names(joining),
+            suspended: names(suspended),
+            in_rescue: names(in_rescue),
             hidden_guests: match has_defect {
                 true => exesdb::hidden_guests(runtime, node).await.ok()?,
                 false => Vec::new(),

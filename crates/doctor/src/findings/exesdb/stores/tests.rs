@@ -254,13 +254,13 @@ fn one_plan_saves_every_replica_before_it_deletes_any() {
         (
             "a:ab:a b:ab:a c:c:c",
             "export a, export b, export c, delete c, join c, wait c, \
-             import a, import b, import c, compare a",
+             import a, import a, compare a",
         ),
         // Two separate plans for b and c once ended with an empty store.
         (
             "a:a:a b:abc: c:ac:",
             "export a, export b, export c, delete b, delete c, join b, join c, wait b, wait c, \
-             import a, import b, import c, compare a",
+             import a, import a, compare a",
         ),
     ] {
         let found = crate::findings(&cluster(views));
@@ -268,6 +268,36 @@ fn one_plan_saves_every_replica_before_it_deletes_any() {
         // `validate` fails for any finding, also one that has nothing to do with the rescue.
         assert!(!found[0].to_string().contains("validate"), "{}", found[0]);
     }
+}
+
+/// Returns the steps of each finding, if earlier plans have left notes and suspensions on nodes.
+fn next_plans(views: &str, noted: &str, suspended: &str) -> Vec<String> {
+    let mut survey = cluster(views);
+    for (node, services) in &mut survey.services {
+        let gateway = services.gateway.as_mut().unwrap().as_mut().unwrap();
+        let stores = |nodes: &str| Vec::from_iter(nodes.matches(node.name()).map(|_| "s".into()));
+        (gateway.in_rescue, gateway.suspended) = (stores(noted), stores(suspended));
+        services.streams = [("s".to_owned(), gateway.suspended.len() as u64)].into();
+    }
+    crate::findings(&survey).iter().map(steps).collect()
+}
+
+#[test]
+fn the_next_plan_continues_a_rescue() {
+    let deletes_b = "export a, export b, delete b, join b, wait b, import a, import a, compare a";
+    // Only b has events, and was made a leader for its export.
+    assert_eq!(next_plans("a:a:a b:b:b", "ab", "b"), [deletes_b]);
+    // The replica on c is deleted, and b may hold the lock that it needs to start.
+    assert_eq!(next_plans("a:a:a b:abc: c:-", "abc", ""), [deletes_b]);
+    let whole = "a:ab:a b:ab:a";
+    assert_eq!(
+        next_plans(whole, "ab", "b"),
+        ["export a, export b, resume b"]
+    );
+    assert_eq!(next_plans(whole, "b", ""), ["import a, compare a"]);
+    assert_eq!(next_plans(whole, "", ""), [""; 0]);
+    // The import waits for b, because a could still join the empty store that b starts with.
+    assert_eq!(next_plans("a:a:a b:-", "ab", ""), ["command b"]);
 }
 
 #[test]

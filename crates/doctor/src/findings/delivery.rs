@@ -1,0 +1,64 @@
+//! Chooses the remedy for heartbeats that do not arrive, by the settings that the nodes have.
+
+use std::net::IpAddr;
+
+use crate::gossip::Gossip;
+use crate::survey::{Examined, Survey};
+
+const BROADCAST: &str = "the network drops multicast, as many do: set broadcast_only: true and \
+    multicast_addr: \"255.255.255.255\" on all nodes. Clouds drop broadcast, too: use DNSPoll or \
+    Epmd there";
+
+const NO_GOSSIP: &str = "the network drops broadcast, as those of clouds do, or a router lies \
+    between the nodes: use DNSPoll or Epmd instead of Gossip";
+
+/// Returns the remedy for heartbeats that are known to get lost.
+pub(super) fn remedy_for_loss(survey: &Survey) -> String {
+    let mut settings = survey.answering_members().flat_map(|node| &node.facts);
+    let port = settings.find_map(|facts| Some(facts.gossip.as_ref()?.port));
+    format!(
+        "allow UDP {} (iptables, nft, security groups). If it is allowed, {}",
+        port.unwrap_or(Gossip::default().port),
+        remedy(survey)
+    )
+}
+
+/// Returns the cause that is left if UDP is allowed, and what to do about it.
+pub(super) fn remedy(survey: &Survey) -> String {
+    let gossiping = Vec::from_iter(survey.answering_members().filter(|node| node.gossips()));
+    let broadcasts = |node: &&Examined| {
+        let gossip = node.facts.as_ref().and_then(|facts| facts.gossip.as_ref());
+        gossip.is_some_and(|gossip| gossip.broadcast_only || !gossip.multicast_addr.is_multicast())
+    };
+    let is_broadcast = !gossiping.is_empty() && gossiping.iter().all(broadcasts);
+    let mut astray = gossiping.iter();
+    match astray.find_map(|node| Some((&node.node, other_interface(node, survey)?))) {
+        Some((node, own)) if is_broadcast => format!(
+            "heartbeats may leave by another interface than that of {own}, the address of {node}: \
+             set multicast_addr to the broadcast address of that network. If it is that already, \
+             {NO_GOSSIP}"
+        ),
+        Some((node, own)) => format!(
+            "heartbeats may leave by another interface than that of the node's name: set \
+             multicast_if on each node to its own address ({own} for {node}). If they have that, \
+             {BROADCAST}"
+        ),
+        None if is_broadcast => NO_GOSSIP.to_owned(),
+        None => BROADCAST.to_owned(),
+    }
+}
+
+/// Returns the address by which others dial `node`, unless its heartbeats are known to come from
+/// there. If none has arrived, the first interface most likely has the default route.
+fn other_interface(node: &Examined, survey: &Survey) -> Option<IpAddr> {
+    let mut addresses = node.own_addresses();
+    addresses.retain(|ip| ip.is_ipv4() && !ip.is_loopback());
+    let own = node.node.host().parse().ok().or(node.reach.address)?;
+    let heard = survey
+        .heartbeats
+        .nodes()
+        .iter()
+        .find(|row| row.node == node.node);
+    let source = heard.map_or(*addresses.first()?, |row| row.source.ip());
+    (source != own && addresses.contains(&own) && addresses.contains(&source)).then_some(own)
+}

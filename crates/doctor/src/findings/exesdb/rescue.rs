@@ -1,0 +1,126 @@
+//! Plans the rescue of a store, which brings the events of all its sides into one.
+//!
+//! A plan can stop after any command, so it leaves two things on the nodes for the next one. Each
+//! export leaves a note, which only a successful comparison erases. And a replica that was made a
+//! leader keeps ExESDB's `StoreCluster` suspended, often with khepri's lock, until it is deleted.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::commands;
+use crate::NodeName;
+use crate::cluster::exesdb::store::Side;
+use crate::survey::{Gateway, Services};
+
+/// The name and the command line of each step, in their order.
+pub(super) type Steps = Vec<(String, String)>;
+
+/// What earlier plans for one store have left on the nodes.
+pub(super) struct Rescue<'a> {
+    store: &'a str,
+    /// The nodes with a note.
+    pub(super) noted: BTreeSet<&'a NodeName>,
+    suspended: BTreeSet<&'a NodeName>,
+}
+
+impl<'a> Rescue<'a> {
+    pub(super) fn of(store: &'a str, services: &'a BTreeMap<NodeName, Services>) -> Rescue<'a> {
+        let nodes = |stores: fn(&Gateway) -> &Vec<String>| {
+            let nodes = services.iter().filter(|(_, services)| {
+                let gateways = services.gateway.iter().flatten();
+                gateways.flat_map(stores).any(|id| id == store)
+            });
+            nodes.map(|(node, _)| node).collect()
+        };
+        Rescue {
+            store,
+            noted: nodes(|gateway| &gateway.in_rescue),
+            suspended: nodes(|gateway| &gateway.suspended),
+        }
+    }
+
+    /// Returns the nodes of `side` whose `StoreCluster` is suspended.
+    pub(super) fn suspended_in<'b>(&self, side: &'b Side) -> Vec<&'b NodeName> {
+        Vec::from_iter(
+            side.nodes
+                .iter()
+                .filter(|node| self.suspended.contains(node)),
+        )
+    }
+
+    /// Moves the side that stays to the front. A side that an earlier plan was about to delete
+    /// looks best, because it has a leader and the events, but nobody can join it.
+    pub(super) fn kept_first(&self, sides: &[Side]) -> Vec<Side> {
+        let can_stay =
+            |side: &Side| side.leader.is_some() && self.suspended_in(side).len() < side.nodes.len();
+        let mut sides = sides.to_vec();
+        if let Some(kept) = sides.iter().position(can_stay) {
+            sides[..=kept].rotate_right(1);
+        }
+        sides
+    }
+
+    /// Returns the steps that save all `sides`, and then let ExESDB go on in the first one.
+    pub(super) fn save(&self, sides: &[Side]) -> Steps {
+        let all = sides.iter().flat_map(|side| &side.nodes);
+        let mut steps = self.each("export", all, commands::save);
+        let suspended = sides
+            .iter()
+            .take(1)
+            .flat_map(|side| self.suspended_in(side));
+        steps.extend(self.each("resume", suspended, commands::resume));
+        steps
+    }
+
+    /// Returns the steps that bring the events of all `sides` into the store of the first one.
+    pub(super) fn merge(&self, sides: &[Side]) -> Steps {
+        let Some(kept) = sides.first().and_then(|side| side.nodes.first()) else {
+            return Vec::new();
+        };
+        let mut steps = self.save(sides);
+        // All replicas go first, because a leader that is left would send its log to a new one.
+        for side in &sides[1..] {
+            let delete = |store: &str, node: &NodeName| commands::delete(store, node, kept, side);
+            steps.extend(self.each("delete", &side.nodes, delete));
+        }
+        let others = sides[1..].iter().flat_map(|side| &side.nodes);
+        let join = |store: &str, node: &NodeName| commands::join(store, node, kept);
+        steps.extend(self.each("join", others.clone(), join));
+        steps.extend(self.each("wait", others, commands::wait_for_copy));
+        // A lone node can give up its store at any time. Its streams must then keep their names.
+        steps.extend(self.each("import", [kept], commands::import_own));
+        steps.extend(self.import(kept, sides.iter().flat_map(|side| &side.nodes)));
+        steps
+    }
+
+    /// Returns the last steps of a rescue whose sides are one already.
+    pub(super) fn finish(&self, leader: &NodeName, copying: &[NodeName]) -> Steps {
+        let mut steps = self.each("wait", copying, commands::wait_for_copy);
+        steps.extend(self.import(leader, []));
+        steps
+    }
+
+    fn import<'b>(
+        &'b self,
+        kept: &NodeName,
+        exported: impl IntoIterator<Item = &'b NodeName>,
+    ) -> Steps {
+        let noted = BTreeSet::from_iter(self.noted.iter().copied().chain(exported));
+        vec![
+            ("import".to_owned(), commands::import_all(self.store, kept)),
+            (
+                "compare".to_owned(),
+                commands::compare(self.store, kept, noted),
+            ),
+        ]
+    }
+
+    fn each<'b>(
+        &self,
+        step: &str,
+        nodes: impl IntoIterator<Item = &'b NodeName>,
+        command: impl Fn(&str, &NodeName) -> String,
+    ) -> Steps {
+        let step = |node| (step.to_owned(), command(self.store, node));
+        nodes.into_iter().map(step).collect()
+    }
+}

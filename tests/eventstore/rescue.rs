@@ -1,0 +1,168 @@
+//! A rescue stops after one of its commands. The user runs the doctor again, and follows it.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use beamlink::eventstore::Expected::Any;
+use interop::EventStore;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::eventstore::ground::{LIMIT, OpenStore, on_ground};
+use crate::eventstore::remedies::commands;
+use crate::eventstore::sides::{append_on, run, settle, spawn};
+
+/// Breaks the store, so that `stream` is only on a side that the rescue deletes.
+type Fault = fn(&mut OpenStore, stream: &str);
+
+/// The next plan once kept the replica that held khepri's lock. And ra 3 refused the first command.
+#[test]
+#[ignore = "system"]
+fn a_rescue_that_stops_before_a_deletion_is_finished_by_the_next_plan() {
+    on_ground(&[prepare, |ground| {
+        let is_last = |_, command: &str| command.contains("force_shrink");
+        assert!(interrupt(ground, strand, "stream", is_last));
+    }]);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_rescue_can_stop_after_each_command() {
+    if !EventStore::is_chosen() {
+        return on_ground(&[prepare, stop_after_each_command]);
+    }
+    // The timers of the real ExESDB would disturb the next fault, so each stop gets a cluster.
+    thread_local!(static STOP: Cell<usize> = const { Cell::new(0) });
+    let stops = std::env::var("RESCUE_STOPS").unwrap_or("6,7,8,9,10,11".to_owned());
+    for stop in stops.split(',') {
+        STOP.set(stop.parse().unwrap());
+        on_ground(&[prepare, |ground| {
+            assert!(interrupt(ground, strand, "stream", |at, _| at == STOP.get()));
+        }]);
+    }
+}
+
+fn stop_after_each_command(ground: &mut OpenStore) {
+    for (name, fault) in [("stranded", strand as Fault), ("split", split)] {
+        let mut stop = 0;
+        while interrupt(ground, fault, &format!("{name}-{stop}"), |at, _| at == stop) {
+            stop += 1;
+        }
+        assert!(stop > 10, "{name}: the plan has only {stop} commands");
+    }
+}
+
+fn prepare(ground: &mut OpenStore) {
+    for member in 0..3 {
+        if !ground.cluster.is_real() {
+            ground.ask(member, "Fixture.EventStore.Server.start_store_cluster()");
+        }
+        ground.wait(member, "Fixture.EventStore.Witness.lack(3) == :none");
+    }
+    settle(ground);
+}
+
+fn split(ground: &mut OpenStore, stream: &str) {
+    ground.ask(2, "run_alone()");
+    append_on(ground, 2, stream, "saved");
+}
+
+/// Leaves the first node with an empty store. The others have no leader, and ExESDB waits there for
+/// one, to delete their replicas.
+fn strand(ground: &mut OpenStore, stream: &str) {
+    let (is_real, first) = (ground.cluster.is_real(), ground.cluster.members[0].name());
+    let join = match is_real {
+        true => "send(store_cluster(), :join)".to_owned(),
+        false => format!("send(store_cluster(), {{:join, :{first:?}}})"),
+    };
+    ground.append(stream, Any, "saved").unwrap();
+    let start = "{:ok, _} = :khepri.start(:khepri, :reg_gh)";
+    if is_real {
+        ground.wait(0, "take_over()");
+        ground.ask(2, ":khepri.stop(:reg_gh)");
+        let last = format!("{{:reg_gh, :{:?}}}", ground.cluster.members[2].name());
+        let remove = format!(":ra.remove_member({{:reg_gh, node()}}, {last})");
+        ground.wait(0, &format!("elem({remove}, 0) == :ok"));
+    }
+    let lose_leader = match is_real {
+        true => ":khepri.stop(:reg_gh)",
+        false => "Fixture.EventStore.Raft.locally(:strand)",
+    };
+    for member in [1, 2] {
+        ground.ask(member, lose_leader);
+    }
+    ground.ask(0, ":ra.force_delete_server(:khepri, {:reg_gh, node()})");
+    for member in 0..3 {
+        ground.ask(member, start);
+    }
+    for member in [1, 2] {
+        ground.ask(member, &join);
+    }
+}
+
+fn doctor(ground: &OpenStore, directory: &TempDir) -> Value {
+    let node = ground.cluster.members[0].name();
+    let line = format!("beamlink doctor {node} --only exesdb --json");
+    let output = spawn(ground, directory, &line).wait_with_output().unwrap();
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
+}
+
+/// Runs the plan for `fault` up to the command for which `is_last` holds, and then follows the
+/// doctor. Returns whether there was such a command.
+fn interrupt(
+    ground: &mut OpenStore,
+    fault: Fault,
+    stream: &str,
+    is_last: impl Fn(usize, &str) -> bool,
+) -> bool {
+    let directory = tempfile::tempdir().unwrap();
+    fault(ground, stream);
+    let report = doctor(ground, &directory);
+    let plan = &report["findings"][0];
+    assert!(
+        !plan["evidence"]["delete"].is_null(),
+        "{:#}",
+        report["findings"]
+    );
+    let plan = commands(plan)
+        .into_iter()
+        .flat_map(|line| line.split(" && "));
+    let has_stopped = plan.enumerate().any(|(at, command)| {
+        run(ground, &directory, command, 0);
+        is_last(at, command) && {
+            eprintln!("{stream}: stopped after command {at}, {command:.70}");
+            true
+        }
+    });
+    follow(ground, &directory);
+    for member in 0..3 {
+        ground.wait(member, "Fixture.EventStore.Witness.lack(3) == :none");
+        let events = "Fixture.EventStore.Witness.events()";
+        ground.wait(member, &format!(r#"{events} =~ "{stream} 000000 saved""#));
+    }
+    has_stopped
+}
+
+/// Runs the commands of the first finding until the doctor calls the store healthy.
+fn follow(ground: &OpenStore, directory: &TempDir) {
+    let begin = Instant::now();
+    loop {
+        let report = doctor(ground, directory);
+        if report["verdict"] == "healthy" {
+            return;
+        }
+        let first = &report["findings"][0];
+        assert!(begin.elapsed() < 4 * LIMIT, "{:#}", report["findings"]);
+        eprintln!("  {}: {}", first["code"], first["seen"]);
+        for line in commands(first) {
+            let output = spawn(ground, directory, line).wait_with_output().unwrap();
+            if !output.status.success() {
+                eprintln!("  {line:.70} has failed: {output:?}");
+                break;
+            }
+        }
+        if commands(first).is_empty() {
+            std::thread::sleep(Duration::from_secs(2));
+        }
+    }
+}
