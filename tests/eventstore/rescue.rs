@@ -25,6 +25,24 @@ fn a_rescue_that_stops_before_a_deletion_is_finished_by_the_next_plan() {
     }]);
 }
 
+/// The kept node has joined a replica that was made a leader, so no deletion ends its suspension.
+#[test]
+#[ignore = "system"]
+fn a_suspension_that_is_left_in_a_whole_store_is_ended() {
+    on_ground(&[prepare, |ground| {
+        let suspend = ":erlang.suspend_process(Process.whereis(store_cluster()))";
+        ground.ask(
+            1,
+            &format!("spawn(fn -> {suspend}; Process.sleep(:infinity) end)"),
+        );
+        let directory = tempfile::tempdir().unwrap();
+        let first = &doctor(ground, &directory)["findings"][0];
+        assert!(first["evidence"]["resume"].is_string(), "{first:#}");
+        follow(ground, &directory);
+        ground.wait(1, "Fixture.EventStore.Witness.lack(3) == :none");
+    }]);
+}
+
 #[test]
 #[ignore = "long"]
 fn a_rescue_can_stop_after_each_command() {
