@@ -57,7 +57,7 @@ fn names_all_that_via_names(cluster: &Cluster, report: &Report) -> Result<(), St
     // These say only that the cause is unknown.
     let symptoms = ["node-alone", "via-failed", "partitioned", "connection-lost"];
     let own = codes(&report.0);
-    let mut missed = codes(&doctor(cluster, &["--via", "env"]).0);
+    let mut missed = codes(&doctor(cluster, &[&cluster.name(0), "--via", "env"]).0);
     missed.retain(|code| {
         let is_cause = |code: &str| !symptoms.contains(&code);
         code.strip_prefix("fault ").is_some_and(is_cause) && !own.contains(code)
