@@ -160,7 +160,7 @@ fn zoned(map: &Map, utc: &Term, local: &str) -> Option<String> {
         || map.iter().zip(utc.iter()).any(differs)
         || !is_name(zone)
         || !is_name(abbreviation)
-        || offset.abs() >= 24 * 3600
+        || offset.unsigned_abs() >= 24 * 3600
     {
         return None;
     }
