@@ -300,7 +300,8 @@ restore_stores() {
             beamlink_at "${import[@]}" - <"$file" || return
         else
             # That option needs a regular file.
-            mounted=$(realpath "$file") beamlink_at "${import[@]}" /mounted "$1" </dev/null || return
+            mounted=$(realpath "$file") beamlink_at "${import[@]}" /mounted "$1" </dev/null ||
+                return
         fi
         (umask 077 && mkdir -p "$exports/restored") && mv "$file" "$exports/restored/" || return
     done

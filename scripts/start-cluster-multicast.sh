@@ -206,7 +206,7 @@ say "Network: $network $(docker network inspect --format '{{range .IPAM.Config}}
 
 say "Nodes:"
 if ((there > 0)); then
-    { image=$(docker image inspect --format '{{.Id}}' ex-esdb-node) && hashes=$(service_hashes); } ||
+    image=$(docker image inspect --format '{{.Id}}' ex-esdb-node) && hashes=$(service_hashes) ||
         fail 1 "Nothing was stopped, because Docker does not say which nodes have changed.
 Correct what it reports above, and run this script again without --no-images."
 elif ! compgen -G "$exports/pending/*.export" >/dev/null; then

@@ -34,7 +34,7 @@ $2
 save_replicas() {
     local container copy majority=() outside=() complete=' '
     for container in $(running_nodes); do
-        if is_in_majority "$container"; then majority+=("$container"); else outside+=("$container"); fi
+        is_in_majority "$container" && majority+=("$container") || outside+=("$container")
     done
     # If two streams of one name differ, the one that is imported first keeps the name.
     for container in ${majority[@]+"${majority[@]}"} ${outside[@]+"${outside[@]}"}; do
@@ -89,7 +89,7 @@ for container in ${saved[@]+"${saved[@]}"}; do
         --filter "name=^ex-esdb_$container-data\$")
     [ -n "$volume" ] || continue
     # If Compose is interrupted while it replaces a container, it leaves one under another name.
-    for left in $(docker ps --all --quiet --filter "volume=$volume" --filter "name=_$container\$"); do
+    for left in $(docker ps -aq --filter "volume=$volume" --filter "name=_$container\$"); do
         docker rm --force "$left" >/dev/null
     done
     docker volume rm "$volume" >/dev/null
@@ -112,4 +112,4 @@ if [ "$volumes" = yes ]; then
 fi
 ((${#unexported[@]} == 0)) || fail 1 "The stack is stopped, but these copies were not exported:
 $(printf '  %s\n' "${unexported[@]}")
-The next start lacks the events that only they have. docs/EXESDB.md, section 8, says how to get them."
+The next start lacks the events that only they have. To get them, see docs/EXESDB.md, section 8."
