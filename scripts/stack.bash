@@ -117,7 +117,7 @@ running_nodes() {
 remember_image() {
     local image
     image=$(docker inspect --format '{{.Image}}' "${@:2}" | sort -u)
-    [[ $image == *$'\n'* ]] || docker tag "$image" "$1:working"
+    [[ $image == *$'\n'* ]] || docker tag "$image" "$1:working" || true
 }
 
 # Prints the environment of the container $1, in the format of `docker run --env-file`.
@@ -224,9 +224,9 @@ export_count=0
 kill_and_copy() {
     local container file
     copies=()
+    (umask 077 && mkdir -p "$exports/volumes")
     # Docker refuses to kill a container that has exited.
     docker kill "$@" >/dev/null 2>&1 || true
-    (umask 077 && mkdir -p "$exports/volumes")
     for container; do
         file=$exports/volumes/$(date -u +%Y%m%dT%H%M%SZ)-$$-$container.tar
         if is_running "$container" || ! docker cp "$container:/data" - >"$file.part" ||
@@ -253,17 +253,36 @@ remove_copy_runner() {
     docker network prune --force --filter "label=$own_label.copy" >/dev/null
 }
 
+# Prints the container whose volume the copy $1 has.
+container_of() { basename "ex-esdb${1##*-ex-esdb}" .tar; }
+
+# Succeeds if the copy $1 is of a stand-in's volume in which ExESDB has left a replica.
+hides_a_replica() {
+    is_stand_in "$(container_of "$1")" && tar -tf "$1" | grep -Ev '/$|^data/stand-in' >/dev/null
+}
+
+# Prints an image that can read the copy $1. The node's own may be the reason why it does not work.
+image_for_copy() {
+    local node image needs_stand_in=false found
+    node=$(container_of "$1")
+    if is_stand_in "$node" && ! hides_a_replica "$1"; then needs_stand_in=true; fi
+    for image in ex-esdb-node:working "$(docker inspect --format '{{.Image}}' "$node")" ex-esdb-node
+    do
+        docker image inspect "$image" >/dev/null 2>&1 || continue
+        found=$(is_stand_in "$image" && say true || say false)
+        [ "$found" != "$needs_stand_in" ] || { say "$image" && return; }
+    done
+    say "$1 has a replica of the real ExESDB, which the stand-in cannot read." >&2
+    return 1
+}
+
 # Exports the replica in the copy $1 of a node's volume. It runs that node once more, with the
 # settings of its container, in a network of its own. There it makes the replica a leader, because
 # one without a leader may have its last events only in its log.
 export_copy() {
-    local node=ex-esdb${1##*-ex-esdb} end=$((SECONDS + health_limit)) image hosts status=1
-    node=${node%.tar}
-    # The node's own image may be the reason why it does not work.
-    image=ex-esdb-node:working
-    if ! docker image inspect "$image" >/dev/null 2>&1 || is_stand_in "$image"; then
-        image=$(docker inspect --format '{{.Image}}' "$node")
-    fi
+    local node end=$((SECONDS + health_limit)) image hosts status=1
+    node=$(container_of "$1")
+    state_of "$node" >/dev/null && image=$(image_for_copy "$1") || return
     # A BEAM accepts no connection while it looks up a host, so the other members must fail at once.
     mapfile -t hosts < <(printf -- '--add-host=node%s:255.255.255.255\n' {0..98} |
         grep -v "=node${node#ex-esdb}:")
@@ -282,8 +301,44 @@ export_copy() {
             do: :ra_server_proc.force_shrink_members_to_current_member({store, node()})" \
             >/dev/null 2>&1 || sleep 1
     done
+    ((status == 0)) || say "Not exported: $1. The node's log ends with:
+$(docker logs --tail 20 "$node-copy" 2>&1)" >&2
     remove_copy_runner
     return "$status"
+}
+
+# Exports the replicas in the given containers, kills these nodes, and copies their volumes. A
+# replica that had no leader, or was not exported, is then exported from that copy. If that fails,
+# too, the copy is added to `unexported`.
+save_replicas() {
+    local container copy majority=() outside=() complete=' '
+    for container; do
+        is_running "$container" || continue
+        is_in_majority "$container" && majority+=("$container") || outside+=("$container")
+    done
+    # If two streams of one name differ, the one that is imported first keeps the name.
+    for container in ${majority[@]+"${majority[@]}"} ${outside[@]+"${outside[@]}"}; do
+        if export_stores "$container" --replica && has_leader "$container"; then
+            complete+="$container "
+        fi
+    done
+    # The cause may be on this side, and the nodes may work.
+    ((export_count > 0 || ${#majority[@]} + ${#outside[@]} == 0)) ||
+        fail 1 "Nothing was stopped, because no replica could be exported. Remove the cause above,
+and run this script again. If the nodes do not work, run \`docker kill $*\` first."
+    kill_and_copy "$@"
+    for copy in ${copies[@]+"${copies[@]}"}; do
+        [[ $complete == *" $(container_of "$copy") "* ]] && ! hides_a_replica "$copy" && continue
+        export_copy "$copy" || unexported+=("$copy")
+    done
+}
+unexported=()
+
+# Exits if a copy was not exported, because the script has then done only a part of its work.
+need_all_exported() {
+    ((${#unexported[@]} == 0)) || fail 1 "These copies of volumes were not exported:
+$(printf '  %s\n' "${unexported[@]}")
+The store lacks the events that only they have. To get those, see docs/EXESDB.md, section 8."
 }
 
 # Imports the exports in pending/, the oldest first. An import skips what the store has already. $1

@@ -5,7 +5,7 @@
 # An ExESDB node deletes its replica when it stops. So the script exports the store before it stops
 # a node, and waits for each node to become a member again. At the end it imports that export, and
 # those of stop-cluster.sh. A changed node that is down, or outside the store, is replaced first,
-# after its volume has been copied.
+# after its replica has been exported and its volume copied.
 #
 #   --nodes N              the number of ExESDB nodes (default: as many as there are, at least
 #                          five); further ones leave the store and are removed
@@ -81,7 +81,8 @@ give_up() {
     fail 1 "$1
 No further node was stopped. To go on, do one of these:
 - If you have changed the image or the settings, change them back, and run this script again.
-  Without EX_ESDB_IMAGE, it uses the last image with which all nodes were members.
+  Without EX_ESDB_IMAGE, it uses the last image with which all nodes were members. If none
+  has worked yet, name another one, or ex-esdb-fixture for the stand-in.
 - Run stop-cluster.sh, which saves each replica, and then this script. That also frees a stuck
   Swarm, and is the way to another cookie, other gossip settings, or an image whose nodes cannot
   join the old ones.
@@ -159,7 +160,11 @@ start_down_nodes() {
     # Another image or other settings may destroy a replica, and so may a start without a majority.
     for container in ${down[@]+"${down[@]}"}; do
         state_of "$container" >/dev/null 2>&1 || continue
-        if ((${#down[@]} > 1)) || is_changed "$container"; then kill_and_copy "$container"; fi
+        if is_changed "$container"; then
+            save_replicas "$container"
+        elif ((${#down[@]} > 1)); then
+            kill_and_copy "$container"
+        fi
     done
     for container in ${down[@]+"${down[@]}"}; do
         # All must run before the first one joins the store again, so the pause overlaps the start.
@@ -175,21 +180,23 @@ start_down_nodes() {
 
 # Replaces the changed nodes that are outside the store, such as one whose image did not join.
 replace_outside_nodes() {
-    local container outside=() replaced=()
+    local container member=() outside=() replaced=()
     for container in $(node_containers); do
-        is_in_majority "$container" && continue
-        outside+=("$container")
-        if is_changed "$container"; then replaced+=("$container"); fi
+        if is_in_majority "$container"; then
+            member=("$container")
+        elif is_changed "$container"; then
+            replaced+=("$container")
+        else
+            outside+=("$container")
+        fi
     done
     ((${#replaced[@]} > 0)) || give_up "The checks above still fail after $health_limit s."
-    # Each may have acknowledged events of its own, and gives them up when it joins another node.
-    for container in "${outside[@]}"; do
-        export_stores "$container" --replica && continue
-        say "Not exported: the replica of $container. Only the copy of its volume will have it; \
-see docs/EXESDB.md, section 8."
-        is_changed "$container" || kill_and_copy "$container"
+    # The nodes that stay may give up their replicas when the new ones arrive.
+    for container in ${member[@]+"${member[@]}"} ${outside[@]+"${outside[@]}"}; do
+        export_stores "$container" --replica || give_up "The replica of $container is not exported."
     done
-    docker kill "${replaced[@]}" >/dev/null 2>&1 || true
+    save_replicas "${replaced[@]}"
+    docker rm --force "${replaced[@]}" >/dev/null
     start_down_nodes
 }
 
@@ -250,6 +257,7 @@ if [ "$gater" != no ]; then
 fi
 [ "$beamlink" = no ] || up beamlink
 
+need_all_exported
 say "The cluster is up.$(stand_ins) To go on:"
 say "  ./scripts/validate-cluster.sh"
 say "  docker exec ex-esdb0 /beamlink nodes ex_esdb"

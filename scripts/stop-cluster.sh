@@ -23,52 +23,24 @@ for argument; do
     esac
 done
 
-refuse() {
-    fail 1 "Nothing was stopped, because $1. A node deletes its replica when it stops.
-$2
---volumes deletes the data and all exports."
-}
-
-# Exports the replica of each node that runs, kills the nodes, and copies their volumes. A replica
-# that had no leader, or was not exported, is then exported from that copy.
-save_replicas() {
-    local container copy majority=() outside=() complete=' '
-    for container in $(running_nodes); do
-        is_in_majority "$container" && majority+=("$container") || outside+=("$container")
-    done
-    # If two streams of one name differ, the one that is imported first keeps the name.
-    for container in ${majority[@]+"${majority[@]}"} ${outside[@]+"${outside[@]}"}; do
-        if export_stores "$container" --replica && has_leader "$container"; then
-            complete+="$container "
-        fi
-    done
-    # The cause may be on this side, and the nodes may work.
-    ((export_count > 0 || ${#majority[@]} + ${#outside[@]} == 0)) ||
-        refuse "no replica could be exported" "Remove the cause above, and try again. If the nodes \
-do not work, run \`docker kill ${saved[*]}\` first."
-    kill_and_copy "${saved[@]}"
-    for copy in ${copies[@]+"${copies[@]}"}; do
-        container=ex-esdb${copy##*-ex-esdb}
-        [[ $complete == *" ${container%.tar} "* ]] || export_copy "$copy" || unexported+=("$copy")
-    done
-    ((export_count > 0 || ${#unexported[@]} == 0)) || fail 1 "No replica could be exported, so the \
-nodes and their volumes are still there. Run start-cluster-multicast.sh with an image and settings \
-that work, and try again. --volumes deletes the data and all exports."
-}
-
 need_docker
 remove_copy_runner
 mapfile -t all < <(containers | tac)
-saved=() unexported=()
+saved=()
 [ "$volumes" = yes ] || mapfile -t saved < <(node_containers)
 if [ ${#saved[@]} -gt 0 ]; then
     need_no_paused_node
     # Nodes that have just started need 30 s to count as members.
     if [ "$(running_nodes)" = "$(node_containers)" ] && wait_for_members $((health_limit / 4)); then
-        export_stores "${saved[0]}" ||
-            refuse "the events are not exported" "Remove the cause above, and try again."
+        export_stores "${saved[0]}" || fail 1 "Nothing was stopped, because the events are not \
+exported, and a node deletes its replica when it stops.
+Remove the cause above, and try again. --volumes deletes the data and all exports."
     else
-        save_replicas
+        save_replicas "${saved[@]}"
+        ((export_count > 0 || ${#unexported[@]} == 0)) ||
+            fail 1 "No replica could be exported, so the nodes and their volumes are still there.
+Run start-cluster-multicast.sh with an image and settings that work, and try again.
+--volumes deletes the data and all exports."
     fi
 fi
 mapfile -t running < <(running_nodes)
@@ -77,7 +49,7 @@ if [ ${#all[@]} -gt 0 ]; then
     docker stop "${all[@]}" >/dev/null
     # The export of a stand-in lacks the replica that ExESDB may have left in the same volume.
     for container in ${running[@]+"${running[@]}"}; do
-        if [ "$volumes" = no ] && is_stand_in "$container"; then kill_and_copy "$container"; fi
+        if [ "$volumes" = no ] && is_stand_in "$container"; then save_replicas "$container"; fi
     done
     # Volumes without a name too; a named one may hold a replica that was not exported.
     docker rm --force --volumes "${all[@]}" >/dev/null
@@ -110,6 +82,4 @@ if [ "$volumes" = yes ]; then
         [ ! -e "$file" ] || { rm "$file" && say "Removed: export $file"; }
     done
 fi
-((${#unexported[@]} == 0)) || fail 1 "The stack is stopped, but these copies were not exported:
-$(printf '  %s\n' "${unexported[@]}")
-The next start lacks the events that only they have. To get them, see docs/EXESDB.md, section 8."
+need_all_exported

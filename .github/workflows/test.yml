@@ -71,6 +71,7 @@ jobs:
       # The image sets no locale, and Elixir needs one with UTF-8.
       LANG: C.UTF-8
       PART: ${{ matrix.part }}
+      SLOW_SECS: "60"
     steps:
       - uses: actions/checkout@v6
         with:

@@ -113,7 +113,7 @@ pub(crate) fn run(args: &ValidateArgs) -> Exit {
                     began >= *swarm_judged_at.get_or_insert(Instant::now() + SWARM_START)
                 }
                 true => true,
-                false => Instant::now() >= until,
+                false => Instant::now() >= until.max(swarm_judged_at.unwrap_or(until)),
             };
             if is_final {
                 return (checks, not_examined(&report));

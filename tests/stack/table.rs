@@ -50,6 +50,8 @@ const STATES: [State; 7] = [
 struct Operator {
     stack: Stack,
     streams: Vec<String>,
+    /// Whether a node never joins, so that each script waits for its whole time limit.
+    has_odd_node: bool,
 }
 
 impl Operator {
@@ -62,8 +64,11 @@ impl Operator {
             let build = format!("docker build --tag {name} - <<'END'\n{dockerfile}\nEND");
             stack.bash(&build).succeeds();
         }
-        let streams = Vec::new();
-        let operator = Operator { stack, streams };
+        let operator = Operator {
+            stack,
+            streams: Vec::new(),
+            has_odd_node: false,
+        };
         operator.run(START, Some("good")).succeeds();
         operator
     }
@@ -74,7 +79,7 @@ impl Operator {
         if script == START {
             command.args(["--nodes", "3", "--no-gater", "--no-beamlink"]);
         }
-        command.env("EX_ESDB_HEALTH_LIMIT", "30");
+        command.envs(self.has_odd_node.then_some(("EX_ESDB_HEALTH_LIMIT", "30")));
         command.envs(image.map(|image| ("EX_ESDB_IMAGE", image)));
         command
     }
@@ -105,6 +110,7 @@ impl Operator {
     }
 
     fn enter(&mut self, state: State) {
+        self.has_odd_node = matches!(state, State::OneOnBadImage | State::OneOnCrashingImage);
         self.append();
         let kill = |nodes: &[&str]| self.stack.docker(&[&["kill"], nodes].concat()).succeeds();
         let upgrade = |image| {
@@ -132,8 +138,9 @@ impl Operator {
     }
 
     /// Runs `script`, and starts the stack if that has stopped it.
-    fn run_and_start(&self, script: &str, image: Option<&str>) {
+    fn run_and_start(&mut self, script: &str, image: Option<&str>) {
         self.run(script, image).succeeds();
+        self.has_odd_node = false;
         if script == STOP {
             assert_eq!(self.stack.containers(), Vec::<String>::new());
             self.run(START, image).succeeds();
