@@ -192,6 +192,7 @@ export_stores() {
     shift
     stores=$(with_stores "$container" 'IO.puts(Enum.join(stores, " "))') || return
     read -ra stores <<<"$stores"
+    ((${#stores[@]} > 0)) || { say "$container has named no store." >&2 && return 1; }
     (umask 077 && mkdir -p "$exports/pending") || return
     for store in "${stores[@]}"; do
         # The names sort in the order of the exports.
@@ -294,7 +295,7 @@ export_copy() {
         docker cp - "$node-copy:/" <"$1" && docker start "$node-copy" >/dev/null
     while is_running "$node-copy" && ((SECONDS < end)); do
         if has_leader "$node-copy"; then
-            export_stores "$node-copy" --replica && status=0
+            export_stores "$node-copy" --replica && rm -f "$1.unexported" && status=0
             break
         fi
         with_stores "$node-copy" "for store <- stores, not $is_led,
@@ -308,8 +309,8 @@ $(docker logs --tail 20 "$node-copy" 2>&1)" >&2
 }
 
 # Exports the replicas in the given containers, kills these nodes, and copies their volumes. A
-# replica that had no leader, or was not exported, is then exported from that copy. If that fails,
-# too, the copy is added to `unexported`.
+# replica that had no leader, or was not exported, is then exported from that copy. Until that
+# succeeds, the copy has a mark, which later runs see, too.
 save_replicas() {
     local container copy majority=() outside=() complete=' '
     for container; do
@@ -329,16 +330,19 @@ and run this script again. If the nodes do not work, run \`docker kill $*\` firs
     kill_and_copy "$@"
     for copy in ${copies[@]+"${copies[@]}"}; do
         [[ $complete == *" $(container_of "$copy") "* ]] && ! hides_a_replica "$copy" && continue
-        export_copy "$copy" || unexported+=("$copy")
+        touch "$copy.unexported"
+        export_copy "$copy" || true
     done
 }
-unexported=()
 
 # Exits if a copy was not exported, because the script has then done only a part of its work.
 need_all_exported() {
-    ((${#unexported[@]} == 0)) || fail 1 "These copies of volumes were not exported:
-$(printf '  %s\n' "${unexported[@]}")
-The store lacks the events that only they have. To get those, see docs/EXESDB.md, section 8."
+    local marks
+    marks=$(compgen -G "$exports/volumes/*.unexported") || return 0
+    fail 1 "These copies of volumes were not exported:
+${marks//.tar.unexported/.tar}
+The store lacks the events that only they have. To get those, see docs/EXESDB.md, section 8. To go
+on without them, delete the files whose names also end in .unexported."
 }
 
 # Imports the exports in pending/, the oldest first. An import skips what the store has already. $1

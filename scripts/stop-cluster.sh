@@ -37,10 +37,12 @@ exported, and a node deletes its replica when it stops.
 Remove the cause above, and try again. --volumes deletes the data and all exports."
     else
         save_replicas "${saved[@]}"
-        ((export_count > 0 || ${#unexported[@]} == 0)) ||
+        if ((export_count == 0 && ${#copies[@]} > 0)); then
+            rm -f "${copies[@]/%/.unexported}"
             fail 1 "No replica could be exported, so the nodes and their volumes are still there.
 Run start-cluster-multicast.sh with an image and settings that work, and try again.
 --volumes deletes the data and all exports."
+        fi
     fi
 fi
 mapfile -t running < <(running_nodes)
@@ -78,7 +80,7 @@ fi
 if [ "$volumes" = yes ]; then
     mapfile -t kept < <(docker volume ls --quiet --filter "label=$own_label")
     [ ${#kept[@]} -eq 0 ] || say "Removed: volumes $(docker volume rm "${kept[@]}" | tr '\n' ' ')"
-    for file in "$exports"/{pending,restored}/*.export{,.*} "$exports"/volumes/*.tar{,.part}; do
+    for file in "$exports"/{pending,restored}/*.export{,.*} "$exports"/volumes/*.tar{,.*}; do
         [ ! -e "$file" ] || { rm "$file" && say "Removed: export $file"; }
     done
 fi
