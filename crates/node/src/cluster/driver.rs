@@ -429,6 +429,7 @@ impl Driver {
             Outcome::Looked(node, Err(refusal)) => self.membership.dial_failed(now, &node, refusal),
             Outcome::Done => {}
             Outcome::Mesh(by, nodes) => {
+                self.visibility.listed_together(&by, &nodes);
                 for node in nodes {
                     self.membership.known(now, &node, &by);
                 }

@@ -98,7 +98,7 @@ impl Visibility {
         name: AskAs,
     ) -> Result<(), DialError> {
         // This spares a new node of a known cluster the hidden connection.
-        let _ = timeout(SECOND_HAND, self.ask_member_about(peer)).await;
+        self.ask_second_hand(peer).await;
         if self.state.borrow().permits(peer) {
             return Ok(());
         }
@@ -140,12 +140,17 @@ impl Visibility {
         }
     }
 
+    /// Gives a connected member a moment to answer for `peer`.
+    pub(super) async fn ask_second_hand(&self, peer: &NodeName) {
+        let _ = timeout(SECOND_HAND, self.ask_member_about(peer)).await;
+    }
+
     /// Asks a connected member again if it lists `peer`, so that its answer covers that node.
     async fn ask_member_about(&self, peer: &NodeName) -> Option<()> {
         let node = self.node.upgrade()?;
         let mut members = node.peers();
         members.retain(|info| !info.hidden && info.name.is_of_member());
-        members.retain(|info| self.state.borrow().permits(&info.name));
+        members.retain(|info| self.state.borrow().may_answer_for_others(&info.name));
         let member = &members.choose(&mut rand::rng())?.name;
         if !mesh::nodes_of(&node, member).await.contains(peer) {
             return None;

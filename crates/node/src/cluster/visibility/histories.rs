@@ -122,7 +122,11 @@ fn is_excused(guest: &Guest<'_>, at: usize) -> bool {
         let peer = &history.peers[at];
         let dials_hidden_node =
             can_dial(guest, at) && peer.source == Source::Heard && !history.has_fixed_port;
+        let answers_for_it = |member: usize| {
+            member != at && guest.witness.peers[member].is_exesdb && world.is_visible_to(member)
+        };
         !peer.closes_hidden && (peer.is_reachable || dials_hidden_node)
+            || world.listed_by(at).into_iter().any(answers_for_it)
     };
     if guest.state.why_hidden().is_some() {
         // The guest hides until a node with the defect, to which it is connected, admits it.

@@ -201,6 +201,11 @@ impl Visibility {
         }
         self.confirm_admission().await;
         if !self.state.borrow().asks_caller(Instant::now(), peer) {
+            // An undecided node may still be listed by members. If it cannot dial the caller, and
+            // that does not hear its heartbeats, only they can ever answer for it.
+            if !self.state.borrow().accepts(Instant::now(), peer) {
+                self.ask_second_hand(peer).await;
+            }
             return self.state.borrow().accepts(Instant::now(), peer);
         }
         // A dial under our own name would collide with the one that is waiting for this decision.
@@ -365,6 +370,11 @@ impl Visibility {
     /// Returns whether the sender of a heartbeat must be [asked](Visibility::ask_discovered).
     pub(super) fn heard(&self, node: &NodeName) -> bool {
         self.update(|state, _| state.heard(node))
+    }
+
+    /// Notes that the connected `peer` lists `nodes`.
+    pub(super) fn listed_together(&self, peer: &NodeName, nodes: &[NodeName]) {
+        self.update(|state, _| state.listed_together(peer, nodes));
     }
 
     pub(super) fn credentials_changed(&self) {

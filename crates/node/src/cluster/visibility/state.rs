@@ -38,7 +38,7 @@
 mod form;
 mod refusals;
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -233,6 +233,12 @@ impl State {
 
     pub(super) fn restricts(&self, node: &NodeName) -> bool {
         self.restricting.contains(node)
+    }
+
+    /// Returns whether `member`, which has a visible connection, may be asked about a node that it
+    /// lists. One that restricts guests admits this node without a turn, because it lists it.
+    pub(super) fn may_answer_for_others(&self, member: &NodeName) -> bool {
+        self.permits(member) || self.restricts(member)
     }
 
     /// Returns whether the BEAM `peer`, which dials this node, may connect.
@@ -508,6 +514,15 @@ impl State {
         next
     }
 
+    /// Notes that `peer` lists `nodes`. A node that was alone when it was permitted has then joined
+    /// their cluster, so its restart no longer ends an admission.
+    pub(super) fn listed_together(&mut self, peer: &NodeName, nodes: &[NodeName]) {
+        let admissions = self.admissions_of(nodes.iter().chain([peer]));
+        if let Some(oldest) = admissions.first() {
+            self.merge(&admissions, *oldest);
+        }
+    }
+
     /// Notes that no restricting node lists this one any more, which ends the admission of the time
     /// `admitted`. Nothing happens if a later answer has renewed that.
     pub(super) fn unlisted(&mut self, now: Instant, admitted: Instant) {
@@ -538,14 +553,28 @@ impl State {
 
     /// Permits `nodes`, and renews what earlier answers have permitted in their cluster.
     fn admit(&mut self, now: Instant, nodes: Vec<NodeName>) {
-        let earlier = nodes.iter().filter_map(|node| self.permitted.get(node));
-        let earlier = HashSet::<Instant>::from_iter(earlier.copied());
+        self.merge(&self.admissions_of(&nodes), now);
+        self.permit(now, nodes);
+    }
+
+    /// Returns the times of the admissions that cover `nodes`. Only those that restrict guests
+    /// count, because a guest such as this one may be listed in several clusters.
+    fn admissions_of<'a>(
+        &self,
+        nodes: impl IntoIterator<Item = &'a NodeName>,
+    ) -> BTreeSet<Instant> {
+        let restricting = nodes.into_iter().filter(|node| self.restricts(node));
+        let times = restricting.filter_map(|node| self.permitted.get(node));
+        times.copied().collect()
+    }
+
+    /// Makes one admission, of the time `merged`, out of `admissions`.
+    fn merge(&mut self, admissions: &BTreeSet<Instant>, merged: Instant) {
         for at in self.permitted.values_mut() {
-            if earlier.contains(at) {
-                *at = now;
+            if admissions.contains(at) {
+                *at = merged;
             }
         }
-        self.permit(now, nodes);
     }
 
     fn hide(&mut self, now: Instant, objector: &NodeName, reason: Event) -> Next {

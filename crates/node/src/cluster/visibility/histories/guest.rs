@@ -367,6 +367,8 @@ impl<'a> Guest<'a> {
     }
 
     fn ask_for_nodes(&mut self, by: usize) {
+        let nodes = self.world.names(&self.world.listed_by(by));
+        self.state.listed_together(&self.peer(by).name, &nodes);
         for at in self.world.listed_by(by).into_iter().filter(|at| *at != by) {
             self.witness
                 .reported(at, self.world.now, self.world.links[at].is_some());

@@ -265,3 +265,35 @@ fn an_answer_covers_only_the_nodes_that_its_peer_lists() {
     state.answered(now + GUARD, now, &name("p"), admitted());
     assert!(state.permits(&laptop) && state.permits(&store));
 }
+
+/// Returns a node that `store` and then `other` have admitted. Both also list that node itself.
+fn admitted_twice() -> (State, Instant) {
+    let (mut state, mut now) = restarted();
+    for peer in [name("store"), name("other")] {
+        now += GUARD;
+        state.restrict(std::slice::from_ref(&peer), |_| true);
+        let answer = PeerAnswer::Admitted(vec![peer.clone(), name("own")]);
+        state.answered(now, now, &peer, answer);
+    }
+    (state, now)
+}
+
+#[test]
+fn a_guest_that_two_clusters_list_does_not_make_them_one() {
+    let (mut state, now) = admitted_twice();
+    state.listed_together(&name("other"), &[name("own")]);
+    state.unlisted(now, now);
+    assert!(state.permits(&name("store")) && !state.permits(&name("other")));
+}
+
+#[test]
+fn a_node_that_was_admitted_alone_shares_the_admission_of_the_cluster_that_it_joins() {
+    let (mut state, now) = admitted_twice();
+    state.listed_together(&name("store"), &[name("other")]);
+    // The older time stays, because a list proves nothing about the guest's place.
+    assert_eq!(
+        Vec::from_iter(state.admissions().into_keys()),
+        [now - GUARD]
+    );
+    assert!(state.permits(&name("store")) && state.permits(&name("other")));
+}

@@ -114,6 +114,9 @@ impl Guest<'_> {
     pub(super) fn accept(&mut self, peer: usize) {
         self.confirm_admission();
         let (now, name) = (self.instant(), &self.peer(peer).name);
+        if !self.state.asks_caller(now, name) && !self.state.accepts(now, name) {
+            self.ask_member_about(peer);
+        }
         if self.state.asks_caller(now, name) || self.state.accepts(now, name) {
             self.begin(peer, Purpose::Accept);
         }
@@ -133,7 +136,7 @@ impl Guest<'_> {
     fn ask_member_about(&mut self, peer: usize) {
         let mut members = self.connected();
         members.retain(|at| self.world.is_visible_to(*at));
-        members.retain(|at| self.state.permits(&self.peer(*at).name));
+        members.retain(|at| self.state.may_answer_for_others(&self.peer(*at).name));
         if let Some(member) = members.choose(&mut self.rng).copied()
             && self.world.listed_by(member).contains(&peer)
         {
