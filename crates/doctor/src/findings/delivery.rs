@@ -12,6 +12,9 @@ const BROADCAST: &str = "the network drops multicast, as many do: set broadcast_
 const NO_GOSSIP: &str = "the network drops broadcast, as those of clouds do, or a router lies \
     between the nodes: use DNSPoll or Epmd instead of Gossip";
 
+const NO_GROUP: &str = "the heartbeats go to a multicast group, which a node with broadcast_only \
+    does not join: set multicast_addr: \"255.255.255.255\" on all nodes";
+
 /// Returns the remedy for heartbeats that are known to get lost.
 pub(super) fn remedy_for_loss(survey: &Survey) -> String {
     let mut settings = survey.answering_members().flat_map(|node| &node.facts);
@@ -26,9 +29,13 @@ pub(super) fn remedy_for_loss(survey: &Survey) -> String {
 /// Returns the cause that is left if UDP is allowed, and what to do about it.
 pub(super) fn remedy(survey: &Survey) -> String {
     let gossiping = Vec::from_iter(survey.answering_members().filter(|node| node.gossips()));
+    let mut settings = (gossiping.iter()).filter_map(|node| node.facts.as_ref()?.gossip.as_ref());
+    if settings.any(|gossip| gossip.broadcast_only && gossip.multicast_addr.is_multicast()) {
+        return NO_GROUP.to_owned();
+    }
     let broadcasts = |node: &&Examined| {
         let gossip = node.facts.as_ref().and_then(|facts| facts.gossip.as_ref());
-        gossip.is_some_and(|gossip| gossip.broadcast_only || !gossip.multicast_addr.is_multicast())
+        gossip.is_some_and(|gossip| !gossip.multicast_addr.is_multicast())
     };
     let is_broadcast = !gossiping.is_empty() && gossiping.iter().all(broadcasts);
     let mut astray = gossiping.iter();

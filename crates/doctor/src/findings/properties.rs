@@ -412,6 +412,22 @@ fn no_remedy_advises_broadcast_to_nodes_that_broadcast() {
 }
 
 #[test]
+fn nodes_that_send_to_a_group_which_they_do_not_join_are_told_the_address() {
+    let scenario = Scenario {
+        discovery: Discovery::Multicast,
+        fault: Fault::None,
+        sizes: [1, 0],
+        named_groups: 1,
+    };
+    let mut survey = scenario.survey(Variation::default());
+    let facts = survey.nodes[0].facts.as_mut().unwrap();
+    facts.gossip.as_mut().unwrap().broadcast_only = true;
+    let remedy = &crate::findings(&survey)[0].remedy;
+    assert!(remedy.contains("255.255.255.255"), "{remedy}");
+    assert!(!remedy.contains("broadcast_only: true"), "{remedy}");
+}
+
+#[test]
 fn members_are_not_told_to_take_the_secret_of_a_larger_cluster() {
     check(|scenario| {
         let member = scenario.name(0, Variation::default());
