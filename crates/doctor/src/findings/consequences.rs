@@ -170,7 +170,10 @@ fn explained(found: Vec<Finding>, cause: Code, consequences: &[Code]) -> Vec<Fin
         let about = nodes(&finding);
         let explains = |cause: &&mut Finding| {
             let known = nodes(cause);
-            !about.is_empty() && about.iter().all(|node| known.contains(node))
+            // Cookies that differ are a hint if the nodes are connected, which explains no gap.
+            let is_harmless =
+                (cause.code, cause.severity) == (Code::CookieMismatch, Severity::Hint);
+            !is_harmless && !about.is_empty() && about.iter().all(|node| known.contains(node))
         };
         let is_consequence = consequences.contains(&finding.code);
         match causes.iter_mut().find(explains).filter(|_| is_consequence) {
@@ -276,6 +279,18 @@ mod tests {
         assert_eq!(left(&found), ["cookie-mismatch d@h, e@h"]);
         let one = [(Code::CookieMismatch, "ab"), (Code::MissingEdge, "ab")];
         assert_eq!(left(&one), ["cookie-mismatch a@h, b@h"]);
+    }
+
+    #[test]
+    fn a_hint_about_cookies_hides_no_partition() {
+        for pairs in [&["ab"][..], &["ab", "ac"]] {
+            let hints = pairs
+                .iter()
+                .map(|pair| finding(Code::CookieMismatch, pair).hint());
+            let found = hints.chain([finding(Code::Partitioned, "a")]).collect();
+            let left = without_consequences(found);
+            assert!(left.iter().any(|finding| finding.code == Code::Partitioned));
+        }
     }
 
     #[test]

@@ -116,8 +116,15 @@ pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Fi
     };
     let finding = finding.evidence(CONNECTED_TO, &peer.node);
     if survey.answering_members().all(has_pair_cookie) {
+        let finding = finding
+            .means("it was not examined. The others use another cookie for it, and are connected");
+        if may_hold_data(node, survey) {
+            return finding.remedy(
+                "give it the others' cookie (Node.set_cookie/1 on it), and run the doctor again: \
+                 it may run another side of the store or of Mnesia",
+            );
+        }
         return finding
-            .means("it was not examined. The others use another cookie for it, and are connected")
             .remedy(
                 "nothing, if Node.set_cookie/2 was called on purpose. To examine it, run the \
                 doctor with its cookie",
@@ -130,6 +137,14 @@ pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Fi
             "find what has changed a cookie while the nodes ran (Node.set_cookie), and set the \
              same one on all of them",
         )
+}
+
+/// Returns whether a split could hide on `node` as long as nobody examines it.
+fn may_hold_data(node: &NodeName, survey: &Survey) -> bool {
+    let mut facts = survey.answering_members().flat_map(|peer| &peer.facts);
+    let mut databases = (survey.services.values()).flat_map(|services| &services.mnesia);
+    facts.any(|facts| facts.runs_a_store() || facts.runs_exesdb())
+        || databases.any(|mnesia| mnesia.members.contains(node))
 }
 
 /// Compares cookies pair by pair: two nodes connect if each uses for the other the cookie that the other uses for it.

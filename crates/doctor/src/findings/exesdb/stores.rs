@@ -296,8 +296,10 @@ fn unfinished(store: &str, judgement: &Judgement, rescue: &Rescue<'_>) -> Option
     let finding = new(Vec::from_iter(rescue.noted.iter().copied()), seen, steps)
         .means("the store is whole again, but some events may be only in those files")
         .remedy(
-            "run the commands that the doctor prints in the directory with those files. Only if \
-             the files are gone for good, run just the `rpc` at the end, which ends this finding",
+            "if a node of another cluster, such as staging, was exported too, move its file away: \
+             the import takes all. Run the commands that the doctor prints in the directory with \
+             those files. Only if the files are gone for good, run just the `rpc` at the end, \
+             which ends this finding",
         );
     Some(finding)
 }

@@ -97,6 +97,23 @@ const FROZEN: (Stage, Obstacle) = (Stage::Ping, Obstacle::Silent);
 const CUT_OFF: (Stage, Obstacle) = (Stage::Tcp, Obstacle::Tcp(None));
 
 #[test]
+fn a_node_with_a_cookie_of_its_own_may_hide_a_side() {
+    let mut survey = cluster("a:a:a b:b:b");
+    let refused = Obstacle::Handshake(crate::dist::HandshakeError::CookieRefused);
+    silence(&mut survey, "b", (Stage::Handshake, refused), true);
+    survey.nodes[0].facts.as_mut().unwrap().cookie = Some(crate::Cookie::new("ours"));
+    survey.nodes[0].reach.address = Some([192, 0, 2, 1].into());
+    survey.nodes[0].others = vec![crate::survey::Other {
+        node: name('b'),
+        address: None,
+        cookie: Some(crate::Cookie::new("its own")),
+    }];
+    let first = &crate::findings(&survey)[0];
+    assert!(first.remedy.contains("another side"), "{first}");
+    assert_eq!(first.severity, crate::Severity::Fault);
+}
+
+#[test]
 fn a_member_that_only_we_cannot_reach_is_not_down() {
     let mut survey = cluster("a:abcd:a b:abcd:a c:abcd:a d:abcd:a");
     let codes = |survey: &Survey| {
@@ -298,6 +315,20 @@ fn the_next_plan_continues_a_rescue() {
     assert_eq!(next_plans(whole, "", ""), [""; 0]);
     // The import waits for b, because a could still join the empty store that b starts with.
     assert_eq!(next_plans("a:a:a b:-", "ab", ""), ["command b"]);
+}
+
+/// The user has exported two sides, and then kept them apart because they are two clusters.
+#[test]
+fn the_last_import_warns_of_the_files_of_another_cluster() {
+    let mut survey = cluster("a:a:a");
+    let services = survey.services.get_mut(&name('a')).unwrap();
+    let gateway = services.gateway.as_mut().unwrap().as_mut().unwrap();
+    gateway.in_rescue = vec!["s".to_owned()];
+    let remedy = &crate::findings(&survey)[0].remedy;
+    assert!(
+        remedy.starts_with("if a node of another cluster"),
+        "{remedy}"
+    );
 }
 
 #[test]
