@@ -43,6 +43,51 @@ fn a_suspension_that_is_left_in_a_whole_store_is_ended() {
     }]);
 }
 
+/// A busy port or connection also suspends a process, for example while a peer is slow.
+#[test]
+#[ignore = "system"]
+fn a_process_that_waits_for_a_busy_port_is_no_rescue() {
+    on_ground(&[prepare, |ground| {
+        let fill = r#"port = Port.open({:spawn, "sleep 30"}, []);
+            for _ <- 1..9, do: Port.command(port, :binary.copy("x", 1_000_000))"#;
+        let fill = fill.replace('\n', " ");
+        let replace = format!(":sys.replace_state(store_cluster(), fn own -> {fill}; own end)");
+        ground.ask(1, &format!("spawn(fn -> {replace} end)"));
+        let status = "Process.info(Process.whereis(store_cluster()), :status)";
+        ground.wait(1, &format!("{status} == {{:status, :suspended}}"));
+        let report = doctor(ground, &tempfile::tempdir().unwrap());
+        assert_ne!(report["verdict"], "faults", "{:#}", report["findings"]);
+    }]);
+}
+
+#[test]
+#[ignore = "system"]
+fn an_import_of_several_files_names_the_one_with_a_conflict() {
+    on_ground(&[prepare, |ground| {
+        let directory = tempfile::tempdir().unwrap();
+        ground.ask(2, "run_alone()");
+        for (member, file) in [(0, "larger"), (2, "smaller")] {
+            append_on(ground, member, "stream", file);
+            let node = ground.cluster.members[member].name();
+            let export = format!("beamlink events export {file} --replica --node {node}");
+            run(ground, &directory, &export, 0);
+        }
+        let report = doctor(ground, &directory);
+        let mut plan = commands(&report["findings"][0]);
+        plan.retain(|line| !line.contains("events import") && !line.contains("events compare"));
+        for line in plan {
+            run(ground, &directory, line, 0);
+        }
+        let node = ground.cluster.members[0].name();
+        let import = format!("beamlink events import smaller larger --node {node}");
+        let output = spawn(ground, &directory, &import).wait_with_output();
+        let error = String::from_utf8(output.unwrap().stderr).unwrap();
+        for part in ["smaller: ", "The next files were not imported"] {
+            assert!(error.contains(part), "{error}");
+        }
+    }]);
+}
+
 #[test]
 #[ignore = "long"]
 fn a_rescue_can_stop_after_each_command() {

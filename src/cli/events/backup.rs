@@ -220,6 +220,13 @@ impl Import {
         imported.map_err(|error| match error {
             BackupError::Store(error) => incomplete(error.into()),
             BackupError::Format(error) => self.refused(path, &error, is_checked_first),
+            BackupError::Conflict { .. } if !self.keep_both && self.files.len() > 1 => {
+                Failure::remote(format!(
+                    "{}: {error}; --keep-both imports them under other names. The next files \
+                     were not imported",
+                    Import::name(path)
+                ))
+            }
             BackupError::Conflict { .. } if !self.keep_both => Failure::remote(format!(
                 "{error}; --keep-both imports them under other names"
             )),

@@ -29,8 +29,17 @@ IsJoinDue = fun(Store) ->
         _:_ -> true
     end
 end,
+%% A process that sends over a busy connection has that status, too, but no process suspends it.
 IsSuspended = fun(Store) ->
-    Try(fun() -> process_info(whereis(StoreCluster(Store)), status) end) =:= {status, suspended}
+    Held = whereis(StoreCluster(Store)),
+    Suspends = fun(Pid) ->
+        case process_info(Pid, suspending) of
+            {suspending, All} -> lists:keymember(Held, 1, All);
+            undefined -> false
+        end
+    end,
+    Try(fun() -> process_info(Held, status) end) =:= {status, suspended}
+        andalso lists:any(Suspends, processes())
 end,
 Workers = [Store || {{gateway_worker, Store, Node, _}, _} <- Try(fun 'Elixir.Swarm':registered/0),
                     Node =:= node()],
