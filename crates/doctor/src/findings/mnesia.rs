@@ -20,13 +20,13 @@ pub(crate) fn findings(
         .iter()
         .filter_map(|(node, services)| Some((node, services.mnesia.as_ref()?)));
     let views: Views<'_> = views.collect();
-    let mut found = splits(&views);
+    let mut found = splits(&views, nodes);
     found.extend(stopped(&views, nodes, services));
     found
 }
 
 /// Finds members that run and do not exchange changes. Each part is compared with the largest one of the same database.
-fn splits(views: &Views<'_>) -> Vec<Finding> {
+fn splits(views: &Views<'_>, nodes: &[Examined]) -> Vec<Finding> {
     let running = views.iter().filter(|(_, mnesia)| mnesia.is_running);
     let matrix = Matrix::of_lists(running.map(|(node, mnesia)| (*node, &mnesia.running)));
     let mut databases: Vec<Vec<Vec<NodeName>>> = Vec::new();
@@ -43,10 +43,13 @@ fn splits(views: &Views<'_>) -> Vec<Finding> {
             None => databases.push(vec![part]),
         }
     }
-    databases.iter().filter_map(|parts| split(parts)).collect()
+    databases
+        .iter()
+        .filter_map(|parts| split(parts, nodes))
+        .collect()
 }
 
-fn split(parts: &[Vec<NodeName>]) -> Option<Finding> {
+fn split(parts: &[Vec<NodeName>], nodes: &[Examined]) -> Option<Finding> {
     let [largest, others @ ..] = parts else {
         return None;
     };
@@ -66,11 +69,14 @@ fn split(parts: &[Vec<NodeName>]) -> Option<Finding> {
         parts.len(),
         parts.iter().map(shown).collect::<Vec<_>>().join("; ")
     );
-    Some(Finding::new(
-        Code::MnesiaSplit,
-        subject(apart.concat()),
-        seen,
-    ))
+    let mut finding = Finding::new(Code::MnesiaSplit, subject(apart.concat()), seen);
+    let members = parts.concat();
+    let lists_all =
+        |node: &Examined| (members.iter()).all(|other| *other == node.node || node.lists(other));
+    if (nodes.iter().filter(|node| members.contains(&node.node))).all(lists_all) {
+        finding.remedy = finding.remedy.replace("connect the nodes, and ", "");
+    }
+    Some(finding)
 }
 
 /// Finds members on which Mnesia does not run. Why a node is not reached is another finding.
@@ -118,7 +124,7 @@ mod tests {
 
     /// `ab:abc` is that the node a, whose members are a, b and c, exchanges changes with a and b. `:abc` is that it is
     /// stopped. The nodes are a, b, c, …; `-` is one that is not reached, `?` one that nobody examined.
-    fn found(nodes: &str) -> Vec<String> {
+    fn cluster(nodes: &str) -> (Vec<Examined>, BTreeMap<NodeName, Services>) {
         let (mut all, mut services) = (Vec::new(), BTreeMap::new());
         for (own, view) in ('a'..).zip(nodes.split_whitespace()) {
             let own = name(&own.to_string());
@@ -150,8 +156,23 @@ mod tests {
                 others: Vec::new(),
             });
         }
+        (all, services)
+    }
+
+    fn found(nodes: &str) -> Vec<String> {
+        let (all, services) = cluster(nodes);
         let shown = |finding: &Finding| format!("{} {}", finding.code, finding.subject);
         findings(&all, &services).iter().map(shown).collect()
+    }
+
+    #[test]
+    fn only_nodes_that_are_apart_are_told_to_connect() {
+        let (mut all, services) = cluster("a:ab b:ab");
+        assert!(findings(&all, &services)[0].remedy.starts_with("connect"));
+        for (node, peer) in all.iter_mut().zip(["b", "a"]) {
+            node.facts.as_mut().unwrap().nodes = vec![name(peer)];
+        }
+        assert!(findings(&all, &services)[0].remedy.starts_with("decide"));
     }
 
     #[test]

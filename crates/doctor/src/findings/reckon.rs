@@ -30,7 +30,15 @@ fn in_clear(node: &ReckonNode) -> Option<Finding> {
     };
     let subject = Subject::Node(node.node.clone());
     let finding = Finding::new(Code::ReckonSecretInClear, subject, seen);
-    Some(finding.evidence("address", node.address))
+    let mut finding = finding.evidence("address", node.address);
+    if !is_ours {
+        // One secret for all would merge two clusters.
+        finding.remedy = format!(
+            "if it is of another cluster, keep the secrets different. In its own cluster: {}",
+            finding.remedy
+        );
+    }
+    Some(finding)
 }
 
 fn other_secret(nodes: &[ReckonNode]) -> Option<Finding> {
@@ -90,7 +98,12 @@ fn clocks(nodes: &[ReckonNode], here: &str) -> Vec<Finding> {
             _ => "most others",
         };
         let seen = format!("its clock is {} s {direction} {others}", error / 1000);
-        let finding = Finding::new(Code::ReckonClockDiffers, subject, seen);
+        let mut finding = Finding::new(Code::ReckonClockDiffers, subject, seen);
+        if clocks.len() == 2 {
+            finding = finding.remedy(
+                "either clock may be wrong: check both hosts (timedatectl), and enable NTP there",
+            );
+        }
         let name =
             |host: &Option<IpAddr>| host.map_or_else(|| here.to_owned(), |ip| ip.to_string());
         Some(ignoring.into_iter().fold(finding, |finding, (host, _)| {
@@ -121,6 +134,10 @@ mod tests {
 
     /// What is found if hosts have these secrets, and clocks that are so many seconds ahead of that of this host.
     fn found(hosts: &[(&str, i64)]) -> Vec<String> {
+        shown(&answers(hosts))
+    }
+
+    fn answers(hosts: &[(&str, i64)]) -> ReckonAnswers {
         let now = SystemTime::now();
         let mut answers = ReckonAnswers::new(Some(GossipSecret::new(SECRET)));
         for (last, (secret, ahead)) in (2u8..).zip(hosts) {
@@ -132,7 +149,7 @@ mod tests {
                 answers.note([10, 0, 0, last].into(), &packet, now);
             }
         }
-        shown(&answers)
+        answers
     }
 
     fn shown(answers: &ReckonAnswers) -> Vec<String> {
@@ -165,6 +182,13 @@ mod tests {
     }
 
     #[test]
+    fn of_two_clocks_either_may_be_wrong() {
+        let remedy = |hosts| findings(&answers(hosts), "rust0").remove(0).remedy;
+        assert!(remedy(&[(SECRET, 75)][..]).starts_with("either clock"));
+        assert!(remedy(&[(SECRET, 75), (SECRET, 0)][..]).starts_with("correct that host's"));
+    }
+
+    #[test]
     fn nodes_with_another_secret_are_one_finding() {
         let others =
             "reckon-secret-differs: a@h3, a@h4: the gossip is not signed with this host's secret";
@@ -188,6 +212,11 @@ mod tests {
             assert_eq!(shown(&answers), [expected]);
             let all = format!("{:?} {answers:?}", findings(&answers, "rust0"));
             assert!(!all.contains(SECRET), "{all}");
+            assert_eq!(
+                all.contains("of another cluster"),
+                secret.is_none(),
+                "{all}"
+            );
         }
     }
 }
