@@ -173,6 +173,25 @@ fn the_filters_of_the_node_apply_and_metadata_is_shown() {
     });
 }
 
+/// A persistent term takes none of the heap that the limit is meant for.
+#[test]
+fn a_process_with_a_heap_limit_survives_logging_a_large_map() {
+    with_each(|ground| {
+        let mut listening = logs(ground, &[]);
+        let reason = ground.beam.value(
+            "table = Map.new(1..5000, &{&1, &1}); :persistent_term.put(:table, table); \
+             arguments = [\"beside a table\", [], %{table: :persistent_term.get(:table)}]; \
+             limit = {:max_heap_size, %{size: 10_000, error_logger: false}}; \
+             {_, ref} = :erlang.spawn_opt(:logger, :error, arguments, [:monitor, limit]); \
+             receive do: ({:DOWN, ^ref, _, _, reason} -> reason)",
+        );
+        assert_eq!(reason, ":normal");
+        assert!(listening.line().ends_with("[error] beside a table\n"));
+        listening.signal("TERM");
+        assert_eq!(listening.end().0, Some(0));
+    });
+}
+
 /// Reductions count work, so this does not depend on the speed of the machine.
 #[test]
 fn five_commands_cost_a_caller_what_one_does() {

@@ -4,7 +4,14 @@
 % Call it before erlang:external_size/1 or erts_debug:flat_size/1 on a term of the application.
 % They visit all references without yielding, and a term of 1 MB can have billions. A message keeps
 % such sharing, too, in the parts that are persistent terms. Only maps and funs cost heap here.
+%
+% To look into a map takes four words for each entry, also with an iterator. So a process whose heap
+% limit has no room for that counts only the entries of such a map, and not their parts.
 fun(Whole, Most) ->
+    HasRoomFor = fun(Entries) ->
+        {_, #{size := Limit}} = process_info(self(), max_heap_size),
+        Limit =:= 0 orelse Limit > 100 * Entries
+    end,
     % The second argument is the next position in a tuple.
     Count = fun
         Count(_, _, Left) when Left < 0 -> Left;
@@ -24,8 +31,12 @@ fun(Whole, Most) ->
             Count(element(At, Tuple), 1, Left - 1);
         Count(Map, _, Left) when 2 * map_size(Map) > Left -> -1;
         Count(Map, _, Left) when is_map(Map) ->
-            Later = Count(maps:keys(Map), 1, Left),
-            Count(maps:values(Map), 1, Later);
+            case map_size(Map) =< 32 orelse HasRoomFor(map_size(Map)) of
+                true ->
+                    Later = Count(maps:keys(Map), 1, Left),
+                    Count(maps:values(Map), 1, Later);
+                false -> Left - 2 * map_size(Map)
+            end;
         Count(Fun, _, Left) when is_function(Fun) ->
             Count(element(2, erlang:fun_info(Fun, env)), 1, Left);
         Count(_, _, Left) -> Left
