@@ -554,6 +554,22 @@ fn the_port_of_a_node_without_epmd_is_lent_to_any_name_of_another_machine() {
 
 #[test]
 #[ignore = "system"]
+fn a_node_that_lends_its_port_does_not_answer_for_a_name_that_leads_back_to_it() {
+    on_hosts(|web1, _| {
+        // As with NAT, the address leads to this host although no interface has it.
+        let route = ["route", "add", "local", "192.0.2.7", "dev", "lo"];
+        assert!(web1.command("ip").args(route).status().unwrap().success());
+        web1.set_hosts(&format!("{HOSTS}192.0.2.7 blue\n"));
+        let _green = erl(web1, &format!("-sname shop@green {WITHOUT_EPMD}"));
+        for flags in [["--settings-of", "shop"], ["--via", "env"]] {
+            let mut blue = who(web1, "shop@blue");
+            expect(blue.args(flags), 13, "is called shop@green");
+        }
+    });
+}
+
+#[test]
+#[ignore = "system"]
 fn a_command_that_waits_takes_a_found_cookie_to_no_other_machine() {
     on_hosts(|web1, web2| {
         let twin = |host: &Namespace, text: &str| {

@@ -159,15 +159,16 @@ impl Host {
         survey.resolve(given)
     }
 
-    /// Returns whether the written host is known to be another machine. A far end does not tell its
-    /// addresses, so there the node that answers must be none of its own.
+    /// Returns whether the written host is known to be another machine. An address does not tell,
+    /// because it may lead back through NAT. So the node that answers must be none of this host.
     fn leads_to_other_machine<N: Network>(&self, plan: &Plan) -> bool {
-        let Some(via) = &self.via else {
-            let addresses = N::addresses(plan.peer.node.host());
-            return !addresses.is_empty() && !addresses.into_iter().any(is_own_address);
-        };
+        if self.via.is_none()
+            && (N::addresses(plan.peer.node.host()).into_iter()).any(is_own_address)
+        {
+            return false;
+        }
         let is_here = |name: &NodeName| self.survey.at(None).any(|node| node.is_called(name));
-        N::ask(plan, Some(via)).is_some_and(|answer| !is_here(&answer.name))
+        N::ask(plan, self.via.as_ref()).is_some_and(|answer| !is_here(&answer.name))
     }
 
     /// Returns the flags that a printed command needs; see [`Survey::flags`].
