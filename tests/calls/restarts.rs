@@ -282,10 +282,15 @@ fn a_node_that_cannot_reach_its_own_host_does_not_lock_its_visitor_out() {
 #[test]
 fn a_node_that_allows_only_its_own_host_admits_a_visitor() {
     with_each(|ground| {
+        let early = beamlink::connect("shop@127.0.0.9=127.0.0.1").epmd_port(ground.epmd.port());
+        let early = ground.run(early.cookie(COOKIE).allow_down().into_future());
+        let early = early.unwrap().timeout(LIMIT);
         let mut shop = ground.another("shop@127.0.0.9", COOKIE);
         shop.value(":net_kernel.allow([:\"127.0.0.9\"])");
-        let app = connect(ground, "shop@127.0.0.9=127.0.0.1");
-        assert_eq!(app.name().host(), "127.0.0.9");
+        for app in [connect(ground, "shop@127.0.0.9=127.0.0.1"), early] {
+            let sum = app.apply::<i64>("erlang", "+", (1, 2));
+            assert_eq!(ground.run(sum.into_future()), Ok(3));
+        }
     });
 }
 

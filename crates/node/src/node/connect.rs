@@ -176,9 +176,10 @@ impl Connect {
         match self.connect_first().await {
             Err(error) if self.allows_down && error.is_transient() => {
                 crate::log!(warn, "cannot connect to {} yet: {error}", self.node);
-                // Only the node could tell whether a clone of this machine has our usual name.
+                // Only the node could tell whether a clone of this machine has our usual name, and
+                // whether its `net_kernel:allow/1` admits another host than its own.
                 let route = self.written_route()?;
-                self.lasting_visitor(&route, lasting_host(&route.node), Claim::random())
+                self.lasting_visitor(&route, route.node.host(), Claim::random())
             }
             connected => connected,
         }
