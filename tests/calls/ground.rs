@@ -37,8 +37,10 @@ impl Pair {
 
     /// With a node whose pause for ExESDB is longer than any test waits.
     pub(crate) fn with_long_guard(otp: &Otp) -> Result<Pair, Missing> {
-        let mut membership = MembershipConfig::default();
-        membership.guard = 10 * LIMIT;
+        let membership = MembershipConfig {
+            guard: 10 * LIMIT,
+            ..MembershipConfig::default()
+        };
         Pair::with(otp, 60, membership)
     }
 
