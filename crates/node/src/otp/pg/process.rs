@@ -71,7 +71,7 @@ impl Core {
         Ok(core)
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unpoisoned()
     }
 

@@ -44,8 +44,11 @@ impl Groups {
         match lasting {
             // Other nodes may leave meanwhile, but a visitor has only this one.
             Some((node, line)) if !line.is_up() => return Err(node),
-            Some((_, line)) => *self.0.exchanged.lock().unpoisoned() = Some(line),
-            None => {}
+            // A node that boots may start its scope later, so the next broadcast must ask again.
+            Some((node, line)) if self.0.core.lock().scope.knows_scope_of(&node) => {
+                *self.0.exchanged.lock().unpoisoned() = Some(line);
+            }
+            _ => {}
         }
         Ok(())
     }

@@ -228,9 +228,14 @@ impl Scope {
 
     /// Asks a connected node now if its scope has not answered, because it may have started since.
     pub(super) fn ask_if_unknown(&mut self, node: &Atom) {
-        if self.nodes.contains_key(node) && self.peers.keys().all(|scope| scope.node != *node) {
+        if self.nodes.contains_key(node) && !self.knows_scope_of(node) {
             self.ask(node);
         }
+    }
+
+    /// Returns whether the scope of `node` has answered.
+    pub(super) fn knows_scope_of(&self, node: &Atom) -> bool {
+        self.peers.keys().any(|scope| scope.node == *node)
     }
 
     /// Asks by the protocol that all releases know.
