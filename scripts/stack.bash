@@ -223,7 +223,7 @@ export_count=0
 # Kills the nodes in the given containers, and copies their volumes to volumes/. Unlike a graceful
 # stop, that leaves their replicas as they are. Sets `copies` to the files. Exits if a copy fails.
 kill_and_copy() {
-    local container file
+    local container file names
     copies=()
     (umask 077 && mkdir -p "$exports/volumes")
     # Docker refuses to kill a container that has exited.
@@ -231,11 +231,11 @@ kill_and_copy() {
     for container; do
         file=$exports/volumes/$(date -u +%Y%m%dT%H%M%SZ)-$$-$container.tar
         if is_running "$container" || ! docker cp "$container:/data" - >"$file.part" ||
-            ! sync "$file.part"; then
+            ! sync "$file.part" || ! names=$(tar -tf "$file.part"); then
             rm -f "$file.part"
             fail 1 "The volume of $container is unchanged, but was not copied to $exports/volumes.
 Remove the cause, such as a full disk, and run this script again."
-        elif [ -z "$(tar -tf "$file.part" | grep -v '/$')" ]; then
+        elif ! grep -qv '/$' <<<"$names"; then
             rm "$file.part"
         else
             mv "$file.part" "$file"
