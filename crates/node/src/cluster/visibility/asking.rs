@@ -102,6 +102,12 @@ impl Visibility {
         if self.state.borrow().permits(peer) {
             return Ok(());
         }
+        // A node in C may exit at the end of its first connection. An undecided node spares itself
+        // this look-up, because it would delay each join.
+        let is_decided = self.state.borrow().is_decided();
+        if is_decided && self.running_node(peer)?.is_foreign(peer, address).await? {
+            return Ok(());
+        }
         let _only_one = match name {
             AskAs::OwnName => Some(self.own_name.lock().await),
             AskAs::HiddenNode => None,

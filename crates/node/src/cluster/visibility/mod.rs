@@ -212,15 +212,21 @@ impl Visibility {
         let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode);
         let mut asked = std::pin::pin!(self.unless_permitted(peer, asked));
         // A question that is under way counts in the decision, so it is dropped only afterwards.
-        match timeout(ANSWER, &mut asked).await {
-            // The peer can be asked under our own name, but only once its dial has ended.
-            Ok(Err(error)) if is_refusal(&error) => {
-                self.update(|state, _| state.call_back(peer));
-                false
-            }
-            _ => self
-                .update(|state, now| state.decide_on_caller(now, peer, self.listen_at.is_some())),
+        let asked_in_time = timeout(ANSWER, &mut asked).await;
+        // The peer can be asked under our own name, but only once its dial has ended. A visible
+        // node does without that, because a BEAM's only `Node.connect/1` would fail.
+        if matches!(asked_in_time, Ok(Err(error)) if is_refusal(&error))
+            && !self.state.borrow().is_decided()
+        {
+            self.update(|state, _| state.call_back(peer));
+            return false;
         }
+        // The answer of another cluster must not shorten its time to dial the hidden node.
+        if self.config.seeks {
+            let is_permitted = self.wait_for(|state| state.permits(peer));
+            let _ = timeout_at(self.begun + ANSWER, is_permitted).await;
+        }
+        self.update(|state, now| state.decide_on_caller(now, peer, self.listen_at.is_some()))
     }
 
     /// Notes the connected `beams`, which have proven the cookie.

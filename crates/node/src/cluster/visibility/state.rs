@@ -7,7 +7,7 @@
 //! | undecided | the hidden node | after asking it | at 10 s, or if the hidden node listens |
 //! | waiting | the hidden node | after asking it | at 10 s |
 //! | unasked | the hidden node, or else us | after asking it | yes |
-//! | visible | us | once an answer covers it | at 10 s |
+//! | visible | us | once an answer covers it | yes |
 //! | hidden | us | at once, as a hidden node | yes |
 //!
 //! "At 10 s" means from [`Config::free_at`] on. Unless we are hidden, such a BEAM is refused if we
@@ -56,6 +56,8 @@ const PATIENCE: Duration = Duration::from_secs(300);
 const ARRIVAL: Duration = Duration::from_secs(7);
 /// How long the hidden node stays after the decision, for BEAMs that dial it late.
 const LATE_DIALS: Duration = Duration::from_secs(3);
+/// How long a BEAM may take to dial: the default of `net_setuptime`.
+const SLOWEST_DIAL: Duration = Duration::from_secs(7);
 /// How many senders of heartbeats are asked. Heartbeats are easily forged.
 const MOST_HEARD: usize = 8;
 /// With more restricting nodes than this, those that are not connected are forgotten.
@@ -156,6 +158,8 @@ pub(super) struct State {
     /// The name under which BEAMs can dial the hidden node, or since when they cannot.
     registered: Result<NodeName, Instant>,
     stop_hidden_node_at: Option<Instant>,
+    /// How long the hidden node stays after a decision.
+    late_dials: Duration,
     /// The number of peers that are being asked, or whose answer makes us wait.
     asking: usize,
     /// Whether a peer was found that the hidden node cannot connect to.
@@ -254,6 +258,7 @@ impl State {
                     // A node that seeks nobody would never get an answer.
                     is_free || has_had_its_chance || !self.config.seeks
                 }
+                Phase::Visible => is_idle,
                 _ => (is_free || !self.config.seeks) && is_idle,
             }
     }
@@ -345,6 +350,7 @@ impl State {
             since: now,
             registered: Err(now),
             stop_hidden_node_at: None,
+            late_dials: LATE_DIALS,
             asking: 0,
             has_failed: false,
             is_explained: false,
@@ -418,15 +424,18 @@ impl State {
         peer: &NodeName,
         can_listen: bool,
     ) -> bool {
-        let is_visible = self.phase == Phase::Visible;
+        // That counts only for this dial: the peer may have stopped, and its next run may answer.
         if self.accepts(now, peer) {
-            return !is_visible || self.skip_question(now, peer);
+            return true;
         }
         self.call_back(peer);
         // This peer must be asked, and we cannot dial it. So it must dial the hidden node, which
         // only an undecided node announces. The other peers get some seconds for their dials first.
         let needs_hidden_node = !self.may_skip_question(peer) && self.asking == 0;
+        let is_visible = self.phase == Phase::Visible;
         if is_visible && needs_hidden_node && can_listen && now > self.since + ARRIVAL {
+            // Another peer may answer long before the dial of this one arrives.
+            self.late_dials = SLOWEST_DIAL;
             self.enter(now, Phase::Undecided);
         }
         false
@@ -596,7 +605,7 @@ impl State {
             self.permitted.clear();
         }
         (self.phase, self.since) = (phase, now);
-        self.stop_hidden_node_at = self.is_decided().then(|| now + LATE_DIALS);
+        self.stop_hidden_node_at = self.is_decided().then(|| now + self.late_dials);
     }
 }
 

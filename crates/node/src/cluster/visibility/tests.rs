@@ -9,7 +9,7 @@ use interop::{Epmd, ForeignNode, Missing};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::{Config, ListenAt, Visibility};
+use super::{ANSWER, Config, ListenAt, PeerAnswer, Visibility};
 use crate::cluster::AtGuestLimit;
 use crate::cluster::exesdb::ExEsdb;
 use crate::dist::HandshakeError;
@@ -272,6 +272,45 @@ async fn a_beam_that_dials_and_refuses_the_hidden_node_is_asked_and_called_back(
     assert_eq!(ground.answers.turns.load(Ordering::SeqCst), 1);
 }
 
+/// Returns a node that has just started, and that a BEAM of another cluster has made visible.
+fn visible_elsewhere(own: &Runtime) -> Arc<Visibility> {
+    let free_at = Instant::now() + LIMIT;
+    let visibility = visibility_of(
+        own,
+        Config {
+            free_at,
+            ..config()
+        },
+        None,
+    );
+    let app: NodeName = "app@localhost".parse().unwrap();
+    let answer = PeerAnswer::Unrestricted(vec![app.clone()]);
+    visibility.update(|state, now| _ = state.answered(now, now, &app, answer));
+    visibility
+}
+
+/// The first cannot be dialled, and the second has our cookie only by `erlang:set_cookie/2`.
+#[tokio::test]
+async fn a_visible_node_accepts_the_first_dial_of_a_beam_that_cannot_be_asked() {
+    let ground = Ground::new("other", 1).await;
+    for address in [PeerAddress::Unknown, ground.at] {
+        let (begun, visibility) = (Instant::now(), visible_elsewhere(&ground.own));
+        assert!(visibility.accepts(ground.beam.name(), address).await);
+        assert!(
+            begun.elapsed() >= ANSWER,
+            "it may dial the hidden node first"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_visible_node_asks_a_beam_of_another_cluster_before_it_accepts() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.answers.is_taken.store(true, Ordering::SeqCst);
+    let visibility = visible_elsewhere(&ground.own);
+    assert!(!visibility.accepts(ground.beam.name(), ground.at).await);
+}
+
 type Start = fn(&str, &str, u16) -> Result<ForeignNode, Missing>;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -297,6 +336,11 @@ async fn nodes_of_c_and_java_are_not_asked() {
         let permitted = timeout(Duration::from_secs(2), permitted).await;
         permitted.expect("it is not asked").unwrap();
         assert!(!visibility.state.borrow().is_decided());
+        // A visible node opens no connection to ask, so it does not notice the wrong cookie.
+        let own = runtime("guest@localhost", "other");
+        let permitted = visible_elsewhere(&own);
+        let permitted = permitted.permit(&peer, PeerAddress::Epmd(epmd.port()));
+        permitted.await.unwrap();
     }
 }
 

@@ -20,6 +20,8 @@ use crate::tls::Tls;
 
 /// How long our attempt waits while the peer dials us.
 const COURTESY: Duration = Duration::from_millis(250);
+/// How long EPMD may take to tell the type of a node. The dial that follows reports a silent one.
+const TYPE_LIMIT: Duration = Duration::from_millis(500);
 /// How long a heartbeat under our name shows that its sender runs: four of its longest pauses.
 const NAMESAKE: Duration = Duration::from_secs(20);
 
@@ -224,6 +226,25 @@ impl Runtime {
             self.settings().setup_time,
         )
         .await
+    }
+
+    /// Returns whether EPMD says that `peer` is no BEAM, as for a node in C or Java.
+    pub(crate) async fn is_foreign(
+        &self,
+        peer: &NodeName,
+        address: PeerAddress,
+    ) -> Result<bool, DialError> {
+        let PeerAddress::Epmd(port) = address else {
+            return Ok(false);
+        };
+        let limit = self.settings().setup_time;
+        let epmds = look_up(peer, &self.host_of(peer), PeerAddress::Port(port), limit).await?;
+        let Some(&epmd) = epmds.first() else {
+            return Ok(false);
+        };
+        // Each BEAM registers as a visible node, even a hidden one.
+        let entry = epmd::lookup(epmd, peer.name(), TYPE_LIMIT).await;
+        Ok(entry.is_ok_and(|entry| entry.node_type != epmd::NodeType::Visible))
     }
 
     /// Sets the host name or IP address at which this node dials `peer`.

@@ -3,7 +3,7 @@
 
 use super::history::Millis;
 use super::world::World;
-use crate::cluster::RefusalKind;
+use crate::cluster::{Direction, RefusalKind};
 
 /// How long an admission is valid unless a node lists the guest.
 const ARRIVAL: Millis = 7_000;
@@ -62,15 +62,25 @@ impl Witness {
     }
 
     /// Checks the guest's decision to make or accept a visible connection with the peer `at`.
-    pub(super) fn arrives(&mut self, world: &World<'_>, at: usize, is_decided: bool) {
+    pub(super) fn arrives(
+        &mut self,
+        world: &World<'_>,
+        at: usize,
+        is_decided: bool,
+        by: Direction,
+    ) {
         let (peer, now) = (&world.history.peers[at], world.now);
         let admitted_at = world.clusters[peer.cluster].admitted_at;
         let is_admitted = world.lists_guest(peer.cluster)
             || admitted_at.is_some_and(|admitted_at| now <= admitted_at + ARRIVAL);
         let can_be_asked = peer.is_reachable && peer.latency < 1_990 && !peer.closes_hidden;
-        // A BEAM that remembers the last run would have dialled the temporary hidden node.
-        let has_waited =
-            now >= self.started + GUARD || !is_decided && !world.history.has_fixed_port;
+        // A BEAM that remembers the last run would have dialled the temporary hidden node. A guest
+        // that is visible already accepts a BEAM that dials it, which may not dial again.
+        let has_waited = now >= self.started + GUARD
+            || match is_decided {
+                true => by == Direction::Inbound,
+                false => !world.history.has_fixed_port,
+            };
         let is_excused = !can_be_asked && has_waited && !self.peers[at].is_exesdb;
         let is_safe = !peer.has_defect || is_admitted || is_excused;
         self.check(is_safe, "it is visible to ExESDB without an admission");

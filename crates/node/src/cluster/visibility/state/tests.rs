@@ -256,7 +256,7 @@ fn an_answer_covers_only_the_nodes_that_its_peer_lists() {
     let (mut state, now) = restarted();
     let (laptop, store) = (name("toy"), name("store"));
     state.answered(now, now, &laptop, unrestricted("toy"));
-    assert!(state.permits(&laptop) && !state.permits(&store) && !state.accepts(now, &store));
+    assert!(state.permits(&laptop) && !state.permits(&store) && state.asks_caller(now, &store));
     state.restrict(std::slice::from_ref(&store), |_| true);
     let busy = PeerAnswer::Wait("busy".to_owned());
     assert_eq!(state.answered(now, now, &store, busy), Next::Repeat);

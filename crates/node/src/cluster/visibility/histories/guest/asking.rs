@@ -249,7 +249,7 @@ impl Guest<'_> {
         let kind = result.as_ref().err().map(kind_of);
         match (task.purpose, result) {
             (Purpose::Dial, Ok(())) => {
-                self.check_arrival(at);
+                self.check_arrival(at, Direction::Outbound);
                 self.wait(
                     self.task(at, Purpose::Dial),
                     self.peer(at).latency,
@@ -262,7 +262,9 @@ impl Guest<'_> {
                 self.begin(at, Purpose::Dial);
             }
             (Purpose::Dial, Err(error)) => self.fail(at, kind_of(&error)),
-            (Purpose::Accept, Err(error)) if is_refusal(&error) => self.state.call_back(name),
+            (Purpose::Accept, Err(error)) if is_refusal(&error) && !self.state.is_decided() => {
+                self.state.call_back(name);
+            }
             (Purpose::Accept, _) => {
                 let is_waiting = self.world.links[at].is_none() && self.world.has_cookie(at);
                 let can_listen = !self.world.history.has_fixed_port;
@@ -270,7 +272,7 @@ impl Guest<'_> {
                     .state
                     .decide_on_caller(self.instant(), name, can_listen);
                 if is_accepted && is_waiting && task.was_hidden == self.is_hidden() {
-                    self.check_arrival(at);
+                    self.check_arrival(at, Direction::Inbound);
                     self.connect(at, Direction::Inbound);
                 }
             }
@@ -284,10 +286,10 @@ impl Guest<'_> {
         }
     }
 
-    fn check_arrival(&mut self, peer: usize) {
+    fn check_arrival(&mut self, peer: usize, by: Direction) {
         if !self.is_hidden() {
             self.witness
-                .arrives(&self.world, peer, self.state.is_decided());
+                .arrives(&self.world, peer, self.state.is_decided(), by);
         }
     }
 
