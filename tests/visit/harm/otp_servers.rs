@@ -108,7 +108,12 @@ fn a_command_runs_only_if_its_own_atoms_fit() {
             fill(&mut ground, 40);
             // This command has created its atoms.
             ground.expect(&rpc, "1\n");
-            for words in [&["logs", PEER][..], &["trace", PEER, "lists:sum/1"]] {
+            let streams = ["events", "streams", "--node", PEER];
+            for words in [
+                &["logs", PEER][..],
+                &["trace", PEER, "lists:sum/1"],
+                &streams,
+            ] {
                 ground.expect_failure(words, 17, &["atom_limit", "a higher +t"]);
             }
             assert_eq!(ground.beam.value("1 + 1"), "2");

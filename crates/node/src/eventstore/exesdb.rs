@@ -37,6 +37,7 @@ pub(super) struct Host {
 pub(super) async fn stores(link: &Link, peer: &NodeName) -> Result<Vec<Host>, StoreError> {
     let script = Script::new(include_bytes!("stores.etf"));
     let script = script.import("StoreIds", Replicas::store_ids());
+    let script = script.checking_atoms();
     match script.run(link.runtime(), peer, AT_ONCE).await {
         // The peer is not a BEAM.
         Err(RpcError::Undefined { .. } | RpcError::Error { .. }) => Ok(Vec::new()),

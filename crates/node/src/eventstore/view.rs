@@ -106,7 +106,8 @@ impl Replica {
         let script = Script::new(include_bytes!("view.etf"));
         let script = script.bind("Functions", Term::list(functions));
         let script = script.import("Replicas", Replicas::script(true));
-        self.within(AT_ONCE).evaluate(script).await
+        // Each node is asked this first. The check leaves room for the atoms of reads and writes.
+        self.within(AT_ONCE).evaluate(script.checking_atoms()).await
     }
 
     /// Returns whether the node, which may be of any kind, runs the store.

@@ -154,8 +154,13 @@ impl Script {
         node: &NodeName,
         limit: Duration,
     ) -> Result<T, RpcError> {
-        let value = call(caller, self.request(node).timeout(limit)).await?;
-        from_term(&value).map_err(RpcError::Answer)
+        match call(caller, self.request(node).timeout(limit)).await {
+            Err(RpcError::Error {
+                reason: Term::Atom(reason),
+                ..
+            }) if reason.as_str() == "atom_limit" => Err(RpcError::NotStarted(reason)),
+            value => from_term(&value?).map_err(RpcError::Answer),
+        }
     }
 }
 
