@@ -192,6 +192,27 @@ fn a_process_with_a_heap_limit_survives_logging_a_large_map() {
     });
 }
 
+/// The stack counts towards the limit, too.
+#[test]
+fn a_process_with_a_heap_limit_survives_logging_a_deep_term() {
+    with_each(|ground| {
+        let deep = ":persistent_term.put(:deep, Enum.reduce(1..5000, [], &[&2, &1]))";
+        ground.beam.value(deep);
+        let log = |ground: &mut Target| {
+            ground.beam.value(
+                "arguments = [\"beside a tree\", [], %{tree: :persistent_term.get(:deep)}]; \
+                 limit = {:max_heap_size, %{size: 10_000, error_logger: false}}; \
+                 {_, ref} = :erlang.spawn_opt(:logger, :error, arguments, [:monitor, limit]); \
+                 receive do: ({:DOWN, ^ref, _, _, reason} -> reason)",
+            )
+        };
+        assert_eq!(log(ground), ":normal");
+        let mut listening = logs(ground, &[]);
+        assert_eq!(log(ground), ":normal");
+        assert!(listening.line().ends_with("[error] beside a tree\n"));
+    });
+}
+
 /// Reductions count work, so this does not depend on the speed of the machine.
 #[test]
 fn five_commands_cost_a_caller_what_one_does() {
