@@ -33,6 +33,14 @@ need_docker() {
         fail 1 "no Docker daemon answers at ${DOCKER_HOST:-its usual socket}: start it (systemctl start docker), or join the group docker"
 }
 
+# Waits until no other start or stop script runs. Each would stop nodes that the other exports.
+wait_for_other_scripts() {
+    command -v flock >/dev/null || return 0
+    (umask 077 && mkdir -p "$exports")
+    exec 9<"$exports"
+    flock --nonblock 9 || { say "Waiting for another start or stop script to finish." && flock 9; }
+}
+
 # Runs docker-compose 1.29, or Docker's own compose.
 compose_output() {
     local command=(docker-compose)

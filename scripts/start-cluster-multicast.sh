@@ -46,6 +46,7 @@ if [ -z "$gater" ] && [ -t 0 ]; then
 fi
 
 need_docker
+wait_for_other_scripts
 need_no_paused_node
 there=$(node_count)
 [ -n "$nodes" ] || nodes=$((there > 5 ? there : 5))

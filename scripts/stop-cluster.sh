@@ -24,6 +24,7 @@ for argument; do
 done
 
 need_docker
+wait_for_other_scripts
 remove_copy_runner
 mapfile -t all < <(containers | tac)
 saved=()

@@ -171,6 +171,18 @@ impl Operator {
         self.has_all_events("a write before the import");
     }
 
+    /// The start script begins while the stop script is between its export and the stop.
+    fn survives_two_scripts_at_once(&mut self) {
+        self.append();
+        let mut stop = self.command(STOP, None);
+        let mut stop = stop.stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(stop.stdout.take().unwrap()).lines();
+        assert!(lines.any(|line| line.unwrap().contains("Exported")));
+        self.run(START, None).succeeds();
+        assert!(stop.wait().unwrap().success());
+        self.has_all_events("two scripts at once");
+    }
+
     /// A script that takes an unchanged node for a changed one fails while an application writes.
     fn leaves_an_unchanged_cluster_alone(&self) {
         let before = self.stack.containers();
@@ -197,6 +209,7 @@ fn no_event_is_lost(stack: Stack) {
         }
     }
     operator.survives_a_write_before_the_import();
+    operator.survives_two_scripts_at_once();
 }
 
 #[test]
