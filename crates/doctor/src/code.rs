@@ -721,13 +721,12 @@ codes! {
     MnesiaSplit = "mnesia-split", Whole, Fault {
         title: "Mnesia is split",
         means: "each side keeps its own changes, even after the nodes reconnect",
-        remedy: "connect the nodes, and decide which side loses its changes. Restart Mnesia on \
-            that side, one node at a time (RabbitMQ: `rabbitmqctl stop_app`, then `start_app`; \
-            ejabberd: restart the node)",
-        more: "The doctor compares Mnesia's `db_nodes` and `running_db_nodes`. Mnesia never \
-            merges tables: a restarted node copies those of the running side. RabbitMQ restarts a \
-            side by itself if `cluster_partition_handling` is `pause_minority` or `autoheal`; the \
-            default is `ignore`.",
+        remedy: "decide which side loses its changes. Restart Mnesia on that side, one node at a \
+            time (RabbitMQ: `rabbitmqctl stop_app`, then `start_app`; ejabberd: restart the node)",
+        more: "Connect the nodes first. The doctor compares Mnesia's `db_nodes` and \
+            `running_db_nodes`. Mnesia never merges tables: a restarted node copies those of the \
+            running side. RabbitMQ restarts a side by itself if `cluster_partition_handling` is \
+            `pause_minority` or `autoheal`; the default is `ignore`.",
     }
     MnesiaStopped = "mnesia-stopped", Whole, Fault {
         title: "Mnesia is stopped on a member",

@@ -16,15 +16,7 @@ pub fn own_addresses() -> io::Result<Vec<IpAddr>> {
 
 /// Returns the interface whose network contains `source`: a datagram from there arrived on it, unless it was routed.
 pub fn interface_towards(source: IpAddr) -> Option<String> {
-    let interfaces = if_addrs::get_if_addrs().ok()?.into_iter();
-    let towards = |interface: &if_addrs::Interface| match (&interface.addr, source) {
-        (IfAddr::V4(own), IpAddr::V4(source)) => own.ip & own.netmask == source & own.netmask,
-        _ => false,
-    };
-    interfaces
-        .filter(towards)
-        .map(|interface| interface.name)
-        .next()
+    crate::cluster::unresolved::interface_towards(source)
 }
 
 /// Returns the IPv4 addresses of this host, with their networks.

@@ -73,8 +73,8 @@ fn split(parts: &[Vec<NodeName>], nodes: &[Examined]) -> Option<Finding> {
     let members = parts.concat();
     let lists_all =
         |node: &Examined| (members.iter()).all(|other| *other == node.node || node.lists(other));
-    if (nodes.iter().filter(|node| members.contains(&node.node))).all(lists_all) {
-        finding.remedy = finding.remedy.replace("connect the nodes, and ", "");
+    if !(nodes.iter().filter(|node| members.contains(&node.node))).all(lists_all) {
+        finding.remedy.insert_str(0, "connect the nodes, and ");
     }
     Some(finding)
 }

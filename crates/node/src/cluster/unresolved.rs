@@ -39,17 +39,17 @@ pub fn container_command(network: &str, run: &str) -> String {
 
 /// Returns the id of the Docker network to which `source` belongs, if this host has its bridge.
 pub fn docker_network(source: IpAddr) -> Option<String> {
-    let interfaces = if_addrs::get_if_addrs().ok()?;
-    interfaces
-        .iter()
-        .find_map(|interface| match (&interface.addr, source) {
-            (IfAddr::V4(own), IpAddr::V4(source))
-                if own.ip & own.netmask == source & own.netmask =>
-            {
-                network_of_bridge(&interface.name).map(str::to_owned)
-            }
-            _ => None,
-        })
+    network_of_bridge(&interface_towards(source)?).map(str::to_owned)
+}
+
+/// Returns the interface whose network contains `source`.
+pub fn interface_towards(source: IpAddr) -> Option<String> {
+    let mut interfaces = if_addrs::get_if_addrs().ok()?.into_iter();
+    let towards = |interface: &if_addrs::Interface| match (&interface.addr, source) {
+        (IfAddr::V4(own), IpAddr::V4(source)) => own.ip & own.netmask == source & own.netmask,
+        _ => false,
+    };
+    Some(interfaces.find(towards)?.name)
 }
 
 /// Docker names a bridge by the first twelve digits of its network's id.
