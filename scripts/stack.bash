@@ -331,10 +331,12 @@ save_replicas() {
             complete+="$container "
         fi
     done
-    # The cause may be on this side, and the nodes may work.
-    ((export_count > 0 || ${#majority[@]} + ${#outside[@]} == 0)) ||
-        fail 1 "Nothing was stopped, because no replica could be exported. Remove the cause above,
-and run this script again. If the nodes do not work, run \`docker kill $*\` first."
+    # If a node is healthy, the cause may be on this side.
+    for container; do
+        ((export_count > 0)) || [ "$(state_of "$container")" != 'running healthy' ] ||
+            fail 1 "Nothing was stopped, because no replica could be exported. Remove the cause
+above, and run this script again. If the nodes do not work, run \`docker kill $*\` first."
+    done
     kill_and_copy "$@"
     for copy in ${copies[@]+"${copies[@]}"}; do
         [[ $complete == *" $(container_of "$copy") "* ]] && ! hides_a_replica "$copy" && continue
