@@ -356,6 +356,7 @@ impl Driver {
                     self.survey(&info);
                 }
                 if !info.hidden {
+                    self.visibility.connected(&info.name);
                     self.ask_for_nodes(info.name);
                 }
             }

@@ -29,7 +29,9 @@ impl Visibility {
     ) {
         // All guests get a heartbeat at the same time. The delay keeps them from asking together.
         sleep(Duration::from_millis(rand::random_range(0..250))).await;
-        let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode).await;
+        let asked = self
+            .dial_and_ask(peer, address, AskAs::HiddenNode, false)
+            .await;
         // The membership will dial this peer, too. Keep the refusal for that dial, because a second
         // attempt would cost the peer a second error in its log.
         if let Err(error) = asked
@@ -44,7 +46,7 @@ impl Visibility {
     pub(in crate::cluster) async fn ask_caller(&self, peer: &NodeName) {
         let hidden = self.hidden_node.borrow().clone();
         if let Some(hidden) = hidden {
-            let _asking = Asking::begin(self);
+            let _asking = Asking::begin(self, peer);
             let asked = self.unless_permitted(peer, self.ask(hidden.runtime(), peer));
             // After a lost connection, the peer dials again at our next heartbeat.
             if asked.await.is_err() && self.update(|state, _| state.hung_up(peer)) {
@@ -63,19 +65,21 @@ impl Visibility {
         }
     }
 
-    /// Opens a hidden connection to `peer`, and asks it.
+    /// Opens a hidden connection to `peer`, and asks it. If it `checks_type`, it first asks EPMD
+    /// whether `peer` is a BEAM, which costs a look-up.
     pub(super) async fn dial_and_ask(
         self: &Arc<Self>,
         peer: &NodeName,
         address: PeerAddress,
         name: AskAs,
+        checks_type: bool,
     ) -> Result<(), DialError> {
         let stopped = Err(DialError::Stopped { peer: peer.clone() });
         // The caller may stop polling this future while it holds a lock. So a task does the work,
         // which ends with the future.
         let (mut task, this, asked) = (JoinSet::new(), self.clone(), peer.clone());
         task.spawn(async move {
-            this.unless_permitted(&asked, this.dial(&asked, address, name))
+            this.unless_permitted(&asked, this.dial(&asked, address, name, checks_type))
                 .await
         });
         // It has a result unless tokio shuts down.
@@ -96,16 +100,15 @@ impl Visibility {
         peer: &NodeName,
         address: PeerAddress,
         name: AskAs,
+        checks_type: bool,
     ) -> Result<(), DialError> {
         // This spares a new node of a known cluster the hidden connection.
         self.ask_second_hand(peer).await;
         if self.state.borrow().permits(peer) {
             return Ok(());
         }
-        // A node in C may exit at the end of its first connection. An undecided node spares itself
-        // this look-up, because it would delay each join.
-        let is_decided = self.state.borrow().is_decided();
-        if is_decided && self.running_node(peer)?.is_foreign(peer, address).await? {
+        // A node in C may exit at the end of its first connection.
+        if checks_type && self.running_node(peer)?.is_foreign(peer, address).await? {
             return Ok(());
         }
         let _only_one = match name {
@@ -116,7 +119,7 @@ impl Visibility {
         let (mut asking, mut connections) = (None, 0);
         loop {
             hidden.runtime().connect(peer, address).await?;
-            asking.get_or_insert_with(|| Asking::begin(self));
+            asking.get_or_insert_with(|| Asking::begin(self, peer));
             let mut peers = hidden.runtime().peers().into_iter();
             let connected_at = peers
                 .find(|info| info.name == *peer)
@@ -130,6 +133,7 @@ impl Visibility {
             }
             // A lost connection is not an answer, so connect and ask again.
             connections += 1;
+            self.update(|state, _| state.hung_up(peer));
             if connections >= ATTEMPTS {
                 // The application closes the connections of nodes that it does not know. If it
                 // does so for our own name, too, then it closes all hidden ones.
@@ -266,17 +270,17 @@ impl Visibility {
 }
 
 /// Counts a peer as being asked, until it is dropped.
-struct Asking<'a>(&'a Visibility);
+struct Asking<'a>(&'a Visibility, &'a NodeName);
 
-impl Asking<'_> {
-    fn begin(visibility: &Visibility) -> Asking<'_> {
-        visibility.update(|state, _| state.begin_asking());
-        Asking(visibility)
+impl<'a> Asking<'a> {
+    fn begin(visibility: &'a Visibility, peer: &'a NodeName) -> Asking<'a> {
+        visibility.update(|state, _| state.begin_asking(peer));
+        Asking(visibility, peer)
     }
 }
 
 impl Drop for Asking<'_> {
     fn drop(&mut self) {
-        self.0.update(|state, _| state.end_asking());
+        self.0.update(|state, _| state.end_asking(self.1));
     }
 }

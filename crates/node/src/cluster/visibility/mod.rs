@@ -8,8 +8,8 @@
 //!
 //! Until then, a BEAM that dials our name is refused. After this node has restarted, Swarm on the
 //! BEAMs keeps dialling that name for ten seconds. If no peer can be asked, BEAMs may connect once
-//! these ten seconds are over, and this node still asks those that it finds itself. Guests, and
-//! nodes in C and Java, may always connect.
+//! these ten seconds are over, and this node still asks those that it finds itself. A node that is
+//! visible already does not wait for that. Guests, and nodes in C and Java, may always connect.
 //!
 //! # Who asks
 //! | when | method | over which connection | for how long |
@@ -21,7 +21,7 @@
 //! | we hide, every 3 s | `ask_again` | our own | one question |
 //!
 //! The first three call `dial_and_ask`, which first tries a connected member that lists the node.
-//! All five end in `ask`, and stop as soon as any answer covers their node. `ask` holds the lock
+//! All five lead to `ask`, and stop as soon as any answer covers their node. `ask` holds the lock
 //! `question`, so only one question is under way. A connection under our own name, for a peer that
 //! has refused the hidden node, first takes the lock `own_name`.
 //!
@@ -33,8 +33,8 @@
 //! | 0 s | `permit` dials both under the name `remsh16` |
 //! | 0.1 s | `app` knows of no ExESDB, so our own dial of it begins |
 //! | 0.2 s | a node beside `store` has just restarted, so `ask` repeats its question |
-//! | 3.1 s | the hidden node is no longer offered to BEAMs, but keeps its connection to `store` |
 //! | 6 s | `store` admits us, so we dial it, and accept the nodes that it lists |
+//! | 7.1 s | the hidden node stops |
 
 mod asking;
 mod hidden_node;
@@ -161,7 +161,8 @@ impl Visibility {
     /// Waits until this node may dial `peer`, which is at `address`.
     ///
     /// There are only two ways to that permission: `peer` or a BEAM that lists it has answered, or
-    /// `peer` has shown that it cannot. After a refusal, this node asks under its own name.
+    /// `peer` or its EPMD has shown that it cannot. After a refusal, this node asks under its own
+    /// name.
     ///
     /// # Errors
     /// Returns the error of the hidden connection, because a visible one would fail the same way.
@@ -179,12 +180,13 @@ impl Visibility {
                 return Err(error);
             }
             let name = self.state.borrow().ask_as(peer);
-            let asked = self.dial_and_ask(peer, address, name).await;
-            match (name, asked.as_ref().map_err(kind_of)) {
-                // The peer objects to the name. A wrong cookie is more often just wrong, and a
-                // second attempt would cost the peer a second line in its log.
-                (AskAs::HiddenNode, Err(RefusalKind::NotAllowed)) => {
-                    self.dial_and_ask(peer, address, AskAs::OwnName).await
+            // An undecided node does without the look-up of the type, which would delay each join.
+            let is_decided = self.state.borrow().is_decided();
+            let asked = self.dial_and_ask(peer, address, name, is_decided).await;
+            match asked.as_ref().map_err(kind_of) {
+                Err(kind) if self.state.borrow().tries_own_name(name, kind) => {
+                    self.dial_and_ask(peer, address, AskAs::OwnName, false)
+                        .await
                 }
                 _ => asked,
             }
@@ -193,8 +195,8 @@ impl Visibility {
     }
 
     /// Returns whether the BEAM `peer`, which has dialled us and proven the cookie, may connect. It
-    /// waits for the first answer of any peer. If there is none, the hidden node tries to ask
-    /// `peer` itself, at `address`.
+    /// waits for the first answer of any peer. Unless an answer covers `peer`, the hidden node
+    /// tries to ask `peer` itself, at `address`.
     pub(crate) async fn accepts(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) -> bool {
         if self.config.seeks {
             let _ = timeout_at(self.begun + ANSWER, self.wait_for(State::has_answer)).await;
@@ -209,7 +211,7 @@ impl Visibility {
             return self.state.borrow().accepts(Instant::now(), peer);
         }
         // A dial under our own name would collide with the one that is waiting for this decision.
-        let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode);
+        let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode, false);
         let mut asked = std::pin::pin!(self.unless_permitted(peer, asked));
         // A question that is under way counts in the decision, so it is dropped only afterwards.
         let asked_in_time = timeout(ANSWER, &mut asked).await;
@@ -221,7 +223,7 @@ impl Visibility {
             self.update(|state, _| state.call_back(peer));
             return false;
         }
-        // The answer of another cluster must not shorten its time to dial the hidden node.
+        // The answer of another cluster must not shorten the peer's time to dial the hidden node.
         if self.config.seeks {
             let is_permitted = self.wait_for(|state| state.permits(peer));
             let _ = timeout_at(self.begun + ANSWER, is_permitted).await;
@@ -376,6 +378,11 @@ impl Visibility {
     /// Returns whether the sender of a heartbeat must be [asked](Visibility::ask_discovered).
     pub(super) fn heard(&self, node: &NodeName) -> bool {
         self.update(|state, _| state.heard(node))
+    }
+
+    /// Notes that a visible connection to `peer` has come up.
+    pub(super) fn connected(&self, peer: &NodeName) {
+        self.update(|state, now| state.connected(now, peer));
     }
 
     /// Notes that the connected `peer` lists `nodes`.

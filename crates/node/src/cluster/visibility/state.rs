@@ -11,7 +11,8 @@
 //! | hidden | us | at once, as a hidden node | yes |
 //!
 //! "At 10 s" means from [`Config::free_at`] on. Unless we are hidden, such a BEAM is refused if we
-//! have met ExESDB but have no admission. It may also have to wait while another one is asked.
+//! have met ExESDB but have no admission. Before the decision, it is also refused while we ask
+//! any BEAM.
 //!
 //! # Transitions
 //! | from | [answer](PeerAnswer) yes | answer wait | answer hide | otherwise |
@@ -31,7 +32,7 @@
 //! | 0 s | the node starts, and announces `remsh16` | undecided |
 //! | 0.1 s | an ExESDB node dials that, and says that a node has just left | waiting |
 //! | 5 s | it admits us, for itself and the two nodes that it lists | visible |
-//! | 8 s | the hidden node stops | visible |
+//! | 12 s | the hidden node stops | visible |
 //! | 60 s | all three connections are lost, so another guest may take the place | undecided |
 //! | 75 s | the nodes are back, and another guest is visible | hidden |
 
@@ -54,10 +55,8 @@ const UNHEARD: Duration = Duration::from_secs(60);
 const PATIENCE: Duration = Duration::from_secs(300);
 /// How long this node may take to connect after it was admitted. Peers keep its place for 10 s.
 const ARRIVAL: Duration = Duration::from_secs(7);
-/// How long the hidden node stays after the decision, for BEAMs that dial it late.
-const LATE_DIALS: Duration = Duration::from_secs(3);
-/// How long a BEAM may take to dial: the default of `net_setuptime`.
-const SLOWEST_DIAL: Duration = Duration::from_secs(7);
+/// How long the hidden node stays after the decision. A BEAM may take its `net_setuptime` to dial.
+const LATE_DIALS: Duration = Duration::from_secs(7);
 /// How many senders of heartbeats are asked. Heartbeats are easily forged.
 const MOST_HEARD: usize = 8;
 /// With more restricting nodes than this, those that are not connected are forgotten.
@@ -158,10 +157,8 @@ pub(super) struct State {
     /// The name under which BEAMs can dial the hidden node, or since when they cannot.
     registered: Result<NodeName, Instant>,
     stop_hidden_node_at: Option<Instant>,
-    /// How long the hidden node stays after a decision.
-    late_dials: Duration,
-    /// The number of peers that are being asked, or whose answer makes us wait.
-    asking: usize,
+    /// The peers that are being asked, or whose answer makes us wait, once for each task.
+    asking: Vec<NodeName>,
     /// Whether a peer was found that the hidden node cannot connect to.
     has_failed: bool,
     is_explained: bool,
@@ -173,7 +170,7 @@ pub(super) struct State {
     heard: HashSet<NodeName>,
     /// The peers that have refused the hidden node.
     refusing: HashSet<NodeName>,
-    /// How often in a row each peer has dialled the hidden node, and hung up without an answer.
+    /// How often in a row each peer has hung up without an answer, or has not run the question.
     hang_ups: HashMap<NodeName, usize>,
     /// The refusals of heard peers. The first dial of such a peer reports its refusal instead of
     /// repeating it, because each one costs the peer a line in its log.
@@ -207,7 +204,7 @@ impl State {
     }
 
     pub(super) fn is_asking(&self) -> bool {
-        self.asking > 0
+        !self.asking.is_empty()
     }
 
     pub(super) fn why_hidden(&self) -> Option<&Event> {
@@ -247,7 +244,7 @@ impl State {
 
     /// Returns whether the BEAM `peer`, which dials this node, may connect.
     pub(super) fn accepts(&self, now: Instant, peer: &NodeName) -> bool {
-        let (is_free, is_idle) = (now >= self.config.free_at, self.asking == 0);
+        let (is_free, is_idle) = (now >= self.config.free_at, self.asking.is_empty());
         !self.is_leaving
             && match self.phase {
                 _ if self.permits(peer) => true,
@@ -258,7 +255,7 @@ impl State {
                     // A node that seeks nobody would never get an answer.
                     is_free || has_had_its_chance || !self.config.seeks
                 }
-                Phase::Visible => is_idle,
+                Phase::Visible => !self.asking.contains(peer) || self.hang_ups.contains_key(peer),
                 _ => (is_free || !self.config.seeks) && is_idle,
             }
     }
@@ -327,7 +324,7 @@ impl State {
     fn unasked_at(&self) -> Option<Instant> {
         let unreachable_since = *self.registered.as_ref().err()?;
         let is_unseen = matches!(self.phase, Phase::Undecided | Phase::Waiting);
-        let is_alone = self.config.seeks && self.asking == 0 && self.restricting.is_empty();
+        let is_alone = self.config.seeks && self.asking.is_empty() && self.restricting.is_empty();
         (is_unseen && is_alone).then(|| match self.has_failed {
             true => self.config.free_at,
             false => self.config.free_at.max(unreachable_since + UNHEARD),
@@ -350,8 +347,7 @@ impl State {
             since: now,
             registered: Err(now),
             stop_hidden_node_at: None,
-            late_dials: LATE_DIALS,
-            asking: 0,
+            asking: Vec::new(),
             has_failed: false,
             is_explained: false,
             obstacle: None,
@@ -395,12 +391,14 @@ impl State {
         is_wanted && self.heard.len() < MOST_HEARD && self.heard.insert(node.clone())
     }
 
-    pub(super) fn begin_asking(&mut self) {
-        self.asking += 1;
+    pub(super) fn begin_asking(&mut self, peer: &NodeName) {
+        self.asking.push(peer.clone());
     }
 
-    pub(super) fn end_asking(&mut self) {
-        self.asking = self.asking.saturating_sub(1);
+    pub(super) fn end_asking(&mut self, peer: &NodeName) {
+        if let Some(at) = self.asking.iter().position(|asked| asked == peer) {
+            self.asking.swap_remove(at);
+        }
     }
 
     /// Notes that a peer could not be asked.
@@ -424,21 +422,26 @@ impl State {
         peer: &NodeName,
         can_listen: bool,
     ) -> bool {
-        // That counts only for this dial: the peer may have stopped, and its next run may answer.
+        // Only its connection permits the peer. It may have stopped, and its next run may answer.
         if self.accepts(now, peer) {
             return true;
         }
         self.call_back(peer);
         // This peer must be asked, and we cannot dial it. So it must dial the hidden node, which
         // only an undecided node announces. The other peers get some seconds for their dials first.
-        let needs_hidden_node = !self.may_skip_question(peer) && self.asking == 0;
+        let needs_hidden_node = !self.may_skip_question(peer) && self.asking.is_empty();
         let is_visible = self.phase == Phase::Visible;
         if is_visible && needs_hidden_node && can_listen && now > self.since + ARRIVAL {
-            // Another peer may answer long before the dial of this one arrives.
-            self.late_dials = SLOWEST_DIAL;
             self.enter(now, Phase::Undecided);
         }
         false
+    }
+
+    /// Notes that `peer` lists this node, so that asking it would come too late.
+    pub(super) fn connected(&mut self, now: Instant, peer: &NodeName) {
+        if self.phase == Phase::Visible && !self.permits(peer) {
+            self.permit(now, vec![peer.clone()]);
+        }
     }
 
     /// Permits `peer`, which cannot be asked, unless the rules forbid that. Returns whether this
@@ -503,7 +506,10 @@ impl State {
             _ if self.permits(peer) => return Next::Finish,
             // This peer will never answer. Unless ExESDB was seen, it is enough to wait until our
             // last run is long enough ago.
-            PeerAnswer::Refused if self.may_skip_question(peer) => Next::GiveUp,
+            PeerAnswer::Refused if self.may_skip_question(peer) => {
+                self.hung_up(peer);
+                Next::GiveUp
+            }
             _ if now >= begun + PATIENCE => {
                 return self.hide(now, peer, Event::Hidden { guest: None });
             }
@@ -605,7 +611,7 @@ impl State {
             self.permitted.clear();
         }
         (self.phase, self.since) = (phase, now);
-        self.stop_hidden_node_at = self.is_decided().then(|| now + self.late_dials);
+        self.stop_hidden_node_at = self.is_decided().then(|| now + LATE_DIALS);
     }
 }
 

@@ -304,6 +304,16 @@ async fn a_visible_node_accepts_the_first_dial_of_a_beam_that_cannot_be_asked() 
 }
 
 #[tokio::test]
+async fn a_visible_node_tries_its_own_name_at_once_after_a_cookie_mismatch() {
+    let ground = Ground::new("other", 1).await;
+    let (beam, cookie) = (ground.beam.name(), Cookie::new(COOKIE));
+    ground.beam.set_peer_cookie(ground.own.name(), cookie);
+    let visibility = visible_elsewhere(&ground.own);
+    visibility.permit(beam, ground.at).await.unwrap();
+    assert_eq!(ground.answers.turns.load(Ordering::SeqCst), 1);
+}
+
+#[tokio::test]
 async fn a_visible_node_asks_a_beam_of_another_cluster_before_it_accepts() {
     let ground = Ground::new(COOKIE, 1).await;
     ground.answers.is_taken.store(true, Ordering::SeqCst);

@@ -408,6 +408,7 @@ impl<'a> Guest<'a> {
         self.set(1, Timer::Survey(at));
         self.set(5_001, Timer::Survey(at));
         if !is_hidden {
+            self.state.connected(self.instant(), &peer.name);
             self.ask_for_nodes(at);
         }
     }

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 
 use super::{AskAs, State};
 use crate::NodeName;
+use crate::cluster::RefusalKind;
 use crate::runtime::DialError;
 
 /// How many peers are remembered that have refused the name of the hidden node.
@@ -23,6 +24,18 @@ impl State {
         }
     }
 
+    /// Returns whether a peer that has refused `name` for the reason `kind` is asked again at once,
+    /// under our own name. That costs it a second line in its log. A cookie is most often just
+    /// wrong, unless another peer has accepted it.
+    pub(in crate::cluster::visibility) fn tries_own_name(
+        &self,
+        name: AskAs,
+        kind: RefusalKind,
+    ) -> bool {
+        let is_of_name = kind == RefusalKind::Cookie && self.is_decided();
+        name == AskAs::HiddenNode && (is_of_name || kind == RefusalKind::NotAllowed)
+    }
+
     /// Notes that `peer` has refused the hidden node.
     pub(in crate::cluster::visibility) fn refused(&mut self, peer: &NodeName) {
         if self.refusing.len() < MOST_REFUSALS {
@@ -30,8 +43,8 @@ impl State {
         }
     }
 
-    /// Notes that `peer` has dialled the hidden node, and has closed the connection without an
-    /// answer. Returns whether it cannot be asked.
+    /// Notes that `peer` has ended a question without an answer. Returns whether it does so on
+    /// purpose.
     pub(in crate::cluster::visibility) fn hung_up(&mut self, peer: &NodeName) -> bool {
         if self.hang_ups.len() > MOST_REFUSALS {
             self.hang_ups.clear();

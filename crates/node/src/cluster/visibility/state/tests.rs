@@ -79,8 +79,8 @@ fn run(inputs: &[Input], mut check: impl FnMut(&Input, &State, Instant, &[Action
         match input.clone() {
             Input::Pass(millis) => now += Duration::from_millis(millis),
             Input::Registered(is) => state.registered(now, is.then(|| name("remsh16"))),
-            Input::BeginAsking => state.begin_asking(),
-            Input::EndAsking => state.end_asking(),
+            Input::BeginAsking => state.begin_asking(&name("p")),
+            Input::EndAsking => state.end_asking(&name("p")),
             Input::DialFailed => {
                 state.dial_failed(&DialError::Stopped { peer: name("p") });
             }
@@ -166,13 +166,13 @@ fn a_beam_is_refused_until_a_quick_restart_is_ruled_out() {
     assert!(!state.accepts(now, &name("p")) && state.accepts(now + GUARD, &name("p")));
     state.registered(now, Some(name("remsh16")));
     assert!(state.accepts(now, &name("p")));
-    state.begin_asking();
+    state.begin_asking(&name("p"));
     assert!(!state.accepts(now, &name("p")));
     let silent = PeerAnswer::Wait("silent".to_owned());
     assert_eq!(state.answered(now, now, &name("p"), silent), Next::Repeat);
     assert_eq!(state.why_waiting(), Some("silent"));
     assert!(!state.accepts(now + GUARD, &name("p")));
-    state.end_asking();
+    state.end_asking(&name("p"));
     assert!(state.accepts(now + GUARD, &name("p")));
 }
 
@@ -264,6 +264,26 @@ fn an_answer_covers_only_the_nodes_that_its_peer_lists() {
     assert!(!state.permits(&store) && !state.accepts(now + GUARD, &store));
     state.answered(now + GUARD, now, &name("p"), admitted());
     assert!(state.permits(&laptop) && state.permits(&store));
+}
+
+#[test]
+fn a_visible_node_refuses_a_beam_only_while_its_own_answer_may_come() {
+    let ((mut state, now), beam) = (restarted(), name("beam"));
+    state.answered(now, now, &name("p"), unrestricted("p"));
+    state.begin_asking(&beam);
+    assert!(!state.accepts(now, &beam) && state.accepts(now, &name("third")));
+    state.answered(now, now, &beam, PeerAnswer::Refused);
+    assert!(state.accepts(now, &beam));
+}
+
+#[test]
+fn an_exesdb_node_that_could_not_be_asked_keeps_no_other_beam_out() {
+    let ((mut state, now), store) = (restarted(), name("store"));
+    state.answered(now, now, &name("p"), unrestricted("p"));
+    assert!(state.decide_on_caller(now, &store, false) && !state.permits(&store));
+    state.connected(now, &store);
+    state.restrict(&[store], |_| true);
+    assert!(state.accepts(now, &name("third")));
 }
 
 /// Returns a node that `store` and then `other` have admitted. Both also list that node itself.

@@ -146,7 +146,7 @@ impl Guest<'_> {
 
     fn hidden_connection_up(&mut self, mut task: Task) {
         if !std::mem::replace(&mut task.is_asking, true) {
-            self.state.begin_asking();
+            self.state.begin_asking(&self.peer(task.peer).name);
         }
         task.connected = (self.world.now, self.instant());
         self.wait(task, 5, Step::Ask);
@@ -168,7 +168,7 @@ impl Guest<'_> {
             .position(|task| task.is(peer, Purpose::Dial))
         {
             if self.tasks.swap_remove(at).is_asking {
-                self.state.end_asking();
+                self.state.end_asking(&self.peer(peer).name);
             }
             self.fail(peer, RefusalKind::AlreadyConnected);
         }
@@ -190,10 +190,9 @@ impl Guest<'_> {
             },
             Step::Ask if peer.closes_hidden || !is_running => {
                 task.closings += 1;
+                let is_on_purpose = self.state.hung_up(&peer.name);
                 match task.purpose {
-                    Purpose::Caller if self.state.hung_up(&peer.name) => {
-                        self.skip_closing_peer(task)
-                    }
+                    Purpose::Caller if is_on_purpose => self.skip_closing_peer(task),
                     Purpose::Caller => self.finish(task, Ok(())),
                     _ if task.closings < ATTEMPTS => {
                         self.wait(task, pause + peer.latency, Step::Connect);
@@ -238,7 +237,7 @@ impl Guest<'_> {
         // A question that is still under way counts in the decision about a peer that has dialled.
         let is_late = self.world.now >= task.deadline;
         if task.is_asking && !is_late {
-            self.state.end_asking();
+            self.state.end_asking(name);
         }
         if let Err(error) = &result {
             self.state.dial_failed(error);
@@ -256,8 +255,8 @@ impl Guest<'_> {
                     Step::Handshake,
                 );
             }
-            (Purpose::Dial, Err(_))
-                if (task.name, kind) == (AskAs::HiddenNode, Some(RefusalKind::NotAllowed)) =>
+            (Purpose::Dial, Err(error))
+                if self.state.tries_own_name(task.name, kind_of(&error)) =>
             {
                 self.begin(at, Purpose::Dial);
             }
@@ -282,7 +281,7 @@ impl Guest<'_> {
             (Purpose::Discovered | Purpose::Caller, _) => {}
         }
         if task.is_asking && is_late {
-            self.state.end_asking();
+            self.state.end_asking(name);
         }
     }
 
