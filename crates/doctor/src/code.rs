@@ -607,8 +607,8 @@ codes! {
         title: "A ReckonDB node exposes the secret",
         means: "anybody on the network can read the secret, and reckon-db 5.1 or later ignores \
             this node",
-        remedy: "update it to reckon-db 5.1 or later. Then give all nodes a new secret \
-            (RECKON_DB_CLUSTER_SECRET)",
+        remedy: "update it to reckon-db 5.1 or later. Then give all nodes a new secret of 32 \
+            characters (RECKON_DB_CLUSTER_SECRET)",
         more: "Up to 5.0, the gossip contains the secret itself instead of a signature.",
     }
     ReckonSecretDiffers = "reckon-secret-differs", Discovery, Fault {

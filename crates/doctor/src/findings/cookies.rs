@@ -120,8 +120,15 @@ pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Fi
             .means("it was not examined. The others use another cookie for it, and are connected");
         if may_hold_data(node, survey) {
             return finding.remedy(
-                "give it the others' cookie (Node.set_cookie/1 on it), and run the doctor again: \
-                 it may run another side of the store or of Mnesia",
+                "run the doctor with its cookie, too: it may run another side of the store or of \
+                 Mnesia. To use one cookie, call Node.set_cookie/1 on it, and Node.set_cookie/2 \
+                 for it on each other node",
+            );
+        }
+        if survey.refusing().iter().any(|other| *other != node) {
+            return finding.remedy(
+                "run the doctor with its cookie, too: it may not be connected to the other nodes \
+                 that refuse ours",
             );
         }
         return finding
