@@ -248,6 +248,7 @@ mod tests {
     }
 
     fn shown(survey: &Survey) -> Vec<String> {
+        crate::findings::variations::check(survey, &|_| true);
         let shown = |finding: &Finding| format!("{} {}", finding.code, finding.subject);
         findings(survey).iter().map(shown).collect()
     }

@@ -41,6 +41,8 @@ mod tls;
 #[cfg(feature = "tls")]
 mod tls_options;
 mod unexamined;
+#[cfg(any(test, debug_assertions))]
+mod variations;
 
 use self::exesdb::{cluster_monitor, restarts, stores, swarm, version};
 use super::code::{Code, Section};
@@ -74,6 +76,14 @@ pub fn findings(survey: &Survey) -> Vec<Finding> {
 
 /// The same for some sections only. A finding is not left out because of one that nobody wants to see.
 pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) -> Vec<Finding> {
+    #[cfg(any(test, debug_assertions))]
+    if cfg!(test) || option_env!("BEAMLINK_CHECK_VERDICTS").is_some() {
+        variations::check(survey, &is_wanted);
+    }
+    detect(survey, &is_wanted)
+}
+
+fn detect(survey: &Survey, is_wanted: &dyn Fn(Section) -> bool) -> Vec<Finding> {
     let mut found = all(survey);
     found.retain(|finding| is_wanted(finding.code.section()));
     // These nodes have no other findings, so they must not vanish without a word.
@@ -253,6 +263,7 @@ mod tests {
                 "doubt.rs",
                 "restarts.rs",
                 "properties.rs",
+                "variations.rs",
             ];
             if !others.iter().any(|name| path.ends_with(name)) {
                 files.push((path, code.to_owned()));

@@ -95,6 +95,11 @@ fn scenarios() -> Vec<Scenario> {
     all
 }
 
+/// These tests vary their scenarios themselves.
+fn findings(survey: &Survey) -> Vec<Finding> {
+    super::detect(survey, &|_| true)
+}
+
 fn wish(strategy: &str, wants: Wants) -> Wish {
     Wish {
         topology: "app".to_owned(),
@@ -281,7 +286,7 @@ impl Scenario {
 
     /// Returns the first fault that is not about a guest.
     fn first_fault(self, variation: Variation) -> Option<Finding> {
-        let mut found = crate::findings(&self.survey(variation)).into_iter();
+        let mut found = findings(&self.survey(variation)).into_iter();
         found.find(|finding| {
             finding.severity == Severity::Fault && !finding.subject.to_string().starts_with("zz_")
         })
@@ -387,7 +392,7 @@ fn advice_that_can_merge_two_clusters_states_its_condition_first() {
                 has_guest,
                 ..Variation::default()
             });
-            let wrong = crate::findings(&survey).into_iter().find(|finding| {
+            let wrong = findings(&survey).into_iter().find(|finding| {
                 let words = ["other nodes' cookie", "other nodes' secret", "Node.connect"];
                 let merges = words.iter().any(|words| finding.remedy.contains(words))
                     || finding.evidence.iter().any(|(step, _)| step == "delete");
@@ -422,9 +427,33 @@ fn nodes_that_send_to_a_group_which_they_do_not_join_are_told_the_address() {
     let mut survey = scenario.survey(Variation::default());
     let facts = survey.nodes[0].facts.as_mut().unwrap();
     facts.gossip.as_mut().unwrap().broadcast_only = true;
-    let remedy = &crate::findings(&survey)[0].remedy;
+    let remedy = &findings(&survey)[0].remedy;
     assert!(remedy.contains("255.255.255.255"), "{remedy}");
     assert!(!remedy.contains("broadcast_only: true"), "{remedy}");
+}
+
+#[test]
+fn two_nodes_with_cookies_of_their_own_may_be_apart() {
+    for (count, severity) in [(1, Severity::Hint), (2, Severity::Fault)] {
+        let scenario = Scenario {
+            discovery: Discovery::ByHand,
+            fault: Fault::Cookie,
+            sizes: [1, count],
+            named_groups: 2,
+        };
+        let mut survey = scenario.survey(Variation::default());
+        let peers = survey.named[1..].to_vec();
+        let view = |node: &NodeName| crate::survey::Other {
+            node: node.clone(),
+            address: None,
+            cookie: Some(crate::Cookie::new(node.as_str())),
+        };
+        survey.nodes[0].others = peers.iter().map(view).collect();
+        let facts = survey.nodes[0].facts.as_mut().unwrap();
+        (facts.cookie, facts.nodes) = (Some(crate::Cookie::new("ours")), peers);
+        let first = &findings(&survey)[0];
+        assert_eq!(first.severity, severity, "{first}");
+    }
 }
 
 #[test]
@@ -432,7 +461,7 @@ fn members_are_not_told_to_take_the_secret_of_a_larger_cluster() {
     check(|scenario| {
         let member = scenario.name(0, Variation::default());
         let is_known = scenario.sizes[0] > 1 && scenario.named_groups == 1;
-        let found = crate::findings(&scenario.survey(Variation::default()));
+        let found = findings(&scenario.survey(Variation::default()));
         let mut about_it = found
             .iter()
             .filter(|finding| finding.subject.nodes().contains(&member));

@@ -499,6 +499,7 @@ mod tests {
     }
 
     fn shown(survey: &Survey) -> Vec<String> {
+        crate::findings::variations::check(survey, &|_| true);
         let shown = |finding: &Finding| {
             let severity = finding.severity;
             format!(

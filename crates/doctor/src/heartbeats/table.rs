@@ -234,6 +234,11 @@ impl Table {
         &self.nodes
     }
 
+    #[cfg(any(test, debug_assertions))]
+    pub(crate) fn nodes_mut(&mut self) -> &mut [HeardNode] {
+        &mut self.nodes
+    }
+
     /// Returns the entries for unreadable datagrams, in order of first arrival.
     pub fn unreadable(&self) -> &[Unreadable] {
         &self.unreadable
