@@ -151,7 +151,6 @@ fn one_and_one(ground: &mut OpenStore) {
 fn worker_without_store(ground: &mut OpenStore) {
     ground.append("kept", Any, "a").unwrap();
     settle(ground);
-    (0..3).for_each(|member| ground.wait(member, "worker() != nil"));
     assert!(done(ground, "health").starts_with("reg_gh accepts appends\n"));
     ground.ask(2, "lose_store()");
     let finding = all_find(ground, "gateway requests without running the store");

@@ -23,6 +23,10 @@ use crate::term::{Atom, Pid, Term, from_term};
 /// The time limit for an answer that a healthy node gives at once.
 pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
 
+/// How many atoms the other scripts add to a node with ExESDB. Only the first one checks for room,
+/// so that no read or write gets slower.
+const ATOMS_OF_LATER_SCRIPTS: i64 = 70;
+
 /// A node that seems to run a store.
 #[derive(Deserialize)]
 pub(super) struct Host {
@@ -37,7 +41,7 @@ pub(super) struct Host {
 pub(super) async fn stores(link: &Link, peer: &NodeName) -> Result<Vec<Host>, StoreError> {
     let script = Script::new(include_bytes!("stores.etf"));
     let script = script.import("StoreIds", Replicas::store_ids());
-    let script = script.checking_atoms();
+    let script = script.leaving_atoms(ATOMS_OF_LATER_SCRIPTS);
     match script.run(link.runtime(), peer, AT_ONCE).await {
         // The peer is not a BEAM.
         Err(RpcError::Undefined { .. } | RpcError::Error { .. }) => Ok(Vec::new()),

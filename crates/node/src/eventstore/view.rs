@@ -106,8 +106,7 @@ impl Replica {
         let script = Script::new(include_bytes!("view.etf"));
         let script = script.bind("Functions", Term::list(functions));
         let script = script.import("Replicas", Replicas::script(true));
-        // Each node is asked this first. The check leaves room for the atoms of reads and writes.
-        self.within(AT_ONCE).evaluate(script.checking_atoms()).await
+        self.within(AT_ONCE).evaluate(script).await
     }
 
     /// Returns whether the node, which may be of any kind, runs the store.

@@ -103,7 +103,13 @@ impl Script {
 
     /// Lets the script raise `atom_limit` before it begins, if the peer has no room for its atoms.
     /// A peer creates them as it decodes a message, so the script travels as a binary.
+    /// Variables that are bound afterwards do not reach it.
     pub fn checking_atoms(self) -> Script {
+        self.leaving_atoms(ATOMS_OF_MODULE)
+    }
+
+    /// Does the same, and leaves room for `reserve` further atoms.
+    pub(crate) fn leaving_atoms(self, reserve: i64) -> Script {
         let arguments = Term::list(self.clone().arguments());
         let encoded = arguments.to_external().ok();
         let encoded = encoded.filter(|encoded| encoded.len() <= LARGEST_CHECKED);
@@ -114,7 +120,7 @@ impl Script {
         Script::new(include_bytes!("script/unpack.etf"))
             .bind("Arguments", Term::Binary(encoded))
             .bind("Names", Term::Binary(names))
-            .bind("Reserve", ATOMS_OF_MODULE)
+            .bind("Reserve", reserve)
     }
 
     /// Returns the call that runs the script on `node`.
