@@ -259,6 +259,28 @@ fn groups_and_pubsub_fail_while_the_node_is_down_and_return_by_themselves() {
     });
 }
 
+/// A node that boots accepts connections before it starts its scope, which asks no hidden node.
+#[test]
+fn a_broadcast_reaches_a_scope_that_starts_after_the_visitor_has_reconnected() {
+    with_one(|ground| {
+        let (file, path) = shared_file();
+        let shop = ground.another(SHOP, COOKIE);
+        let app = connect(ground, SHOP);
+        let groups = ground.run(async { scope(&app) });
+        shop.kill9();
+        ground.until(|| app.runtime().peers().len(), 0);
+        let mut shop = ground.another(SHOP, COOKIE);
+        ground.until(|| app.runtime().peers().len(), 1);
+        let broadcast = |id: &str| ground.run(groups.broadcast(Term::atom("ids"), &id));
+        assert_eq!(broadcast("early"), Ok(0));
+        // The visitor asks by itself 3.1 s after it has connected, and then only after 6.3 s.
+        std::thread::sleep(Duration::from_millis(3300));
+        start_feed(&mut shop, 2, &path, &app);
+        assert_eq!(broadcast("late"), Ok(1));
+        ground.until(|| std::fs::read_to_string(&file).unwrap(), "late".into());
+    });
+}
+
 /// As behind NAT, the address in the node's name is silent for the node itself.
 #[test]
 fn a_node_that_cannot_reach_its_own_host_does_not_lock_its_visitor_out() {
