@@ -194,10 +194,13 @@ fn a_process_with_a_heap_limit_survives_logging_a_large_map() {
 
 /// The stack counts towards the limit, too.
 #[test]
-fn a_process_with_a_heap_limit_survives_logging_a_deep_term() {
+fn a_process_with_a_heap_limit_survives_logging_a_deep_term_and_many_maps() {
     with_each(|ground| {
-        let deep = ":persistent_term.put(:deep, Enum.reduce(1..5000, [], &[&2, &1]))";
-        ground.beam.value(deep);
+        ground.beam.value(
+            "maps = Enum.reduce(1..30, [], fn _, inner -> Map.new(1..90, &{&1, &1}) |> \
+             Map.put(1, inner) end); \
+             :persistent_term.put(:deep, {maps, Enum.reduce(1..5000, [], &[&2, &1])})",
+        );
         let log = |ground: &mut Target| {
             ground.beam.value(
                 "arguments = [\"beside a tree\", [], %{tree: :persistent_term.get(:deep)}]; \

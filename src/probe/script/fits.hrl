@@ -6,8 +6,9 @@
 % such sharing, too, in the parts that are persistent terms. Only maps and funs cost heap here.
 %
 % To look into a map takes four words for each entry, also with an iterator, and each level takes as
-% many on the stack. So a process with a heap limit does not count the parts for which it has no
-% room. Under the smallest limits, any garbage could cause a collection that kills the process.
+% many on the stack. A map for which a heap limit has no room does not fit. Under a limit of 100,000
+% words that would be true of ordinary events, so the parts of such a map are not counted instead.
+% Under the smallest limits, any garbage could cause a collection that kills the process.
 fun(Whole, Most) ->
     Room = case process_info(self(), max_heap_size) of
         {_, #{size := 0}} -> Most;
@@ -32,8 +33,10 @@ fun(Whole, Most) ->
             Count(Tuple, At + 1, Depth, Count(element(At, Tuple), 1, Depth + 1, Left - 1));
         Count(Tuple, At, Depth, Left) when At =:= tuple_size(Tuple) ->
             Count(element(At, Tuple), 1, Depth, Left - 1);
-        Count(Map, _, _, Left) when 2 * map_size(Map) > Left -> -1;
-        Count(Map, _, _, Left) when map_size(Map) > Room -> Left - 2 * map_size(Map);
+        Count(Map, _, _, Left) when 2 * map_size(Map) > Left; map_size(Map) > Room, Room >= 1000 ->
+            -1;
+        Count(Map, _, _, Left) when Room < 1000, Most - Left + map_size(Map) > Room ->
+            Left - 2 * map_size(Map);
         Count(Map, _, Depth, Left) when is_map(Map) ->
             Later = Count(maps:keys(Map), 1, Depth + 1, Left),
             Count(maps:values(Map), 1, Depth, Later);

@@ -64,6 +64,18 @@ fn the_logger_stays_small_beside_many_persistent_terms() {
     });
 }
 
+#[test]
+#[ignore = "system"]
+fn the_probe_runs_under_a_heap_limit_for_all_processes() {
+    for otp in Otp::each() {
+        let limited = |otp| Target::with(&otp, PEER, |options| options.erl("+hmax 300000"));
+        on_ground(otp.and_then(limited), |ground| {
+            let said = ground.command(&["inspect", PEER, "logger"], "");
+            assert_eq!(said.status, Some(0), "{said:?}");
+        });
+    }
+}
+
 /// The first visit would create more atoms than are left.
 #[test]
 fn a_node_with_few_free_atoms_is_not_probed() {
