@@ -23,9 +23,10 @@ use crate::term::{Atom, Pid, Term, from_term};
 /// The time limit for an answer that a healthy node gives at once.
 pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
 
-/// How many atoms the other scripts add to a node with ExESDB. Only the first one checks for room,
-/// so that no read or write gets slower.
+/// How many atoms the scripts after the first add to a node with ExESDB.
 const ATOMS_OF_LATER_SCRIPTS: i64 = 70;
+/// How many of these belong to reads and writes. They do not check for room, which takes time.
+const ATOMS_OF_REQUESTS: i64 = 25;
 
 /// A node that seems to run a store.
 #[derive(Deserialize)]
@@ -91,6 +92,20 @@ impl Replica {
         self.run(&self.route().await?, script).await
     }
 
+    /// Does the same for a script that may be the first on its node, unless its atoms do not fit.
+    pub(super) async fn evaluate_first<T: DeserializeOwned>(
+        &self,
+        script: Script,
+    ) -> Result<T, StoreError> {
+        let script = self.with_variables(script).leaving_atoms(ATOMS_OF_REQUESTS);
+        self.evaluate(script).await
+    }
+
+    fn with_variables(&self, script: Script) -> Script {
+        let script = script.bind("Store", self.id());
+        script.bind("Timeout", millis(self.limit))
+    }
+
     async fn route(&self) -> Result<Route<'_>, StoreError> {
         Box::pin(self.link.route(&self.node, self.limit)).await
     }
@@ -100,9 +115,7 @@ impl Replica {
         route: &Route<'_>,
         script: Script,
     ) -> Result<T, StoreError> {
-        let mut script = script
-            .bind("Store", self.id())
-            .bind("Timeout", millis(self.limit));
+        let mut script = self.with_variables(script);
         if let Some(server) = &self.server {
             let check = Script::new(include_bytes!("same_server.etf"));
             script = (check.bind("Surveyed", server.clone())).import("Result", script);

@@ -106,7 +106,7 @@ impl Replica {
         let script = Script::new(include_bytes!("view.etf"));
         let script = script.bind("Functions", Term::list(functions));
         let script = script.import("Replicas", Replicas::script(true));
-        self.within(AT_ONCE).evaluate(script).await
+        self.within(AT_ONCE).evaluate_first(script).await
     }
 
     /// Returns whether the node, which may be of any kind, runs the store.
@@ -116,7 +116,7 @@ impl Replica {
         if machine.await? != Term::charlist("BEAM") {
             return Ok(false);
         }
-        let replicas: Replicas = self.evaluate(Replicas::script(false)).await?;
+        let replicas: Replicas = self.evaluate_first(Replicas::script(false)).await?;
         Ok(replicas.get(self.store.as_str()).is_some())
     }
 
