@@ -33,13 +33,14 @@ fun(Whole, Most) ->
             Count(Tuple, At + 1, Depth, Count(element(At, Tuple), 1, Depth + 1, Left - 1));
         Count(Tuple, At, Depth, Left) when At =:= tuple_size(Tuple) ->
             Count(element(At, Tuple), 1, Depth, Left - 1);
-        Count(Map, _, _, Left) when 2 * map_size(Map) > Left; map_size(Map) > Room, Room >= 1000 ->
-            -1;
+        Count(Map, _, _, Left) when 2 * map_size(Map) > Left -> -1;
+        Count(Map, _, Depth, _) when Room >= 1000, Depth + map_size(Map) > Room -> -1;
         Count(Map, _, _, Left) when Room < 1000, Most - Left + map_size(Map) > Room ->
             Left - 2 * map_size(Map);
         Count(Map, _, Depth, Left) when is_map(Map) ->
-            Later = Count(maps:keys(Map), 1, Depth + 1, Left),
-            Count(maps:values(Map), 1, Depth, Later);
+            % The list stays on the heap while its elements are counted.
+            Later = Count(maps:keys(Map), 1, Depth + map_size(Map), Left),
+            Count(maps:values(Map), 1, Depth + map_size(Map), Later);
         Count(Fun, _, Depth, Left) when is_function(Fun) ->
             Count(element(2, erlang:fun_info(Fun, env)), 1, Depth, Left);
         Count(_, _, _, Left) -> Left
