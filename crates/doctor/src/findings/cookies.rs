@@ -122,7 +122,7 @@ pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Fi
             return finding.remedy(
                 "run the doctor with its cookie, too: it may run another side of the store or of \
                  Mnesia. To use one cookie, call Node.set_cookie/1 on it, and Node.set_cookie/2 \
-                 for it on each other node",
+                 on both nodes of each pair with it",
             );
         }
         if survey.refusing().iter().any(|other| *other != node) {
