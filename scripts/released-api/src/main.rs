@@ -36,17 +36,18 @@ fn main() -> ExitCode {
         Ok(items) => BTreeSet::from_iter(items.iter().map(|item| with_former_paths(item))),
         Err(error) => return failed(&format!("{}: {error}", files.join(", "))),
     };
+    let released: BTreeSet<String> = match fs::read_to_string(&list) {
+        Ok(text) => text.lines().map(str::to_owned).collect(),
+        Err(error) => return failed(&format!("{}: {error}", list.display())),
+    };
     if is_release {
-        let text: String = items.iter().map(|item| format!("{item}\n")).collect();
-        return match fs::write(&list, text) {
+        // The items of earlier releases must stay, also those that are hidden today.
+        let lines = released.union(&items).map(|item| format!("{item}\n"));
+        return match fs::write(&list, String::from_iter(lines)) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => failed(&format!("{}: {error}", list.display())),
         };
     }
-    let released = match fs::read_to_string(&list) {
-        Ok(text) => text.lines().map(str::to_owned).collect(),
-        Err(error) => return failed(&format!("{}: {error}", list.display())),
-    };
     let faults = faults(&released, &items);
     for fault in &faults {
         println!("{fault}");
