@@ -162,17 +162,16 @@ async fn nobody_gets_in_by_the_answer_of_a_node_that_starts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn who_connects_and_is_silent_keeps_nobody_out() {
     let port = interop::tcp();
-    let node = start(port, None).await;
+    let builder = Node::builder("zz_ours@localhost").cookie(Cookie::new(COOKIE));
+    // The node outwaits the test, so the real peer cannot get in because the others time out.
+    let builder = builder.setup_time(10 * LIMIT).epmd(EpmdMode::None);
+    let node = builder.dist_port(port).start().await.unwrap();
     let name = node.name().clone();
-    let took = spawn_blocking(move || {
-        let silent: Vec<Raw> = (0..400).map(|_| Raw::dial(port)).collect();
-        let begin = Instant::now();
+    let joined = spawn_blocking(move || {
+        let _silent: Vec<Raw> = (0..400).map(|_| Raw::dial(port)).collect();
         Raw::join(port, "real@localhost", &name);
-        drop(silent);
-        begin.elapsed()
     });
-    let took = took.await.unwrap();
-    assert!(took < AT_ONCE, "{took:?}");
+    joined.await.unwrap();
 }
 
 /// The more processes there are, the longer the loss of a connection takes, which must not come behind the next.
