@@ -164,7 +164,11 @@ fn with_sort_key(name: &NodeName, mask: u8) -> NodeName {
         String::from_iter(bytes.map(|byte| format!("{:02x}", byte ^ mask))) + text
     };
     let basename = part(name.name(), !name.is_of_member());
-    let host = part(name.host(), name.host().parse::<IpAddr>().is_ok());
+    let is_number = name.host().parse::<u32>().is_ok();
+    let host = part(
+        name.host(),
+        is_number || name.host().parse::<IpAddr>().is_ok(),
+    );
     // The new name can be too long for an atom.
     NodeName::new(&format!("{basename}@{host}")).unwrap_or_else(|_| name.clone())
 }
