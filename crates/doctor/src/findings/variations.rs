@@ -78,11 +78,14 @@ fn compare(variation: &str, before: &[Finding], after: &[Finding]) {
     );
 }
 
-/// Returns the words of the remedy, without node names, addresses and numbers.
+/// Returns the words of the remedy, without node names, hosts and numbers.
 fn remedy_without_names(finding: &Finding) -> Vec<&str> {
     let is_name = |word: &str| word.contains(|it: char| it == '@' || it.is_ascii_digit());
+    let is_host = |word: &str| finding.seen.ends_with(&format!("@{word}"));
     let words = finding.remedy.split(' ');
-    words.filter(|word| !is_name(word)).collect()
+    words
+        .filter(|word| !is_name(word) && !is_host(word))
+        .collect()
 }
 
 /// Returns whether the doctor asks `node` for its strategies.
