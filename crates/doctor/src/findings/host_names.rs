@@ -101,7 +101,8 @@ pub(super) fn add_cures(survey: &Survey, found: &mut [Finding]) {
         let Some((_, source)) = heard.iter().find(|(node, _)| is_about(finding, node)) else {
             continue;
         };
-        let add = "check the addresses of the heartbeats in the command `hosts`, and run it";
+        let add = "add the host to /etc/hosts: check the addresses of the heartbeats in the \
+                   command `hosts`, and run it";
         finding.remedy = add.to_owned();
         if let Some(network) = survey.docker_networks.get(source) {
             finding.remedy = format!(

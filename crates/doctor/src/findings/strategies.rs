@@ -40,12 +40,16 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
                 .filter(|_| wish.runs)
                 .filter_map(|name| Some((name.to_string(), wrong_name(node, wish, name, survey)?)));
             let (names, wrong): (Vec<_>, Vec<_>) = wrong.unzip();
+            let are_all_wrong = names.len() == missing(node, wish).count();
             let is_about_them = |finding: &Finding| {
                 let about = nodes(finding);
+                // A finding can stand for several dials, of which it names only the first.
+                let has_no_other = finding.evidence.len() == 1
+                    || are_all_wrong && finding.code == Code::NodeUnknown;
                 let is_dialled =
                     |(key, name): &(String, String)| key == "node" && names.contains(name);
                 !about.is_empty() && about.iter().all(|name| names.contains(name))
-                    || finding.evidence.len() == 1 && finding.evidence.iter().any(is_dialled)
+                    || has_no_other && finding.evidence.iter().any(is_dialled)
             };
             found.retain(|finding| !is_about_them(finding));
             found.extend(wrong.into_iter().next());
@@ -72,9 +76,14 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     let is_explained = found
         .iter()
         .any(|finding| explains_separation(finding, survey));
-    found.extend(of_idle.into_iter().map(|finding| match is_explained {
-        true => finding.hint(),
-        false => finding,
+    let lists_nobody = found.iter().chain(&of_idle).any(|finding| {
+        finding.code == Code::StrategyListsNobody && finding.severity == Severity::Fault
+    });
+    found.extend(of_idle.into_iter().map(|finding| {
+        match is_explained || lists_nobody && finding.code == Code::StrategyNotRunning {
+            true => finding.hint(),
+            false => finding,
+        }
     }));
     let has_cause = found.iter().any(is_cause);
     found.extend(never_retrying(survey, has_cause));

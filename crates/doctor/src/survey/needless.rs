@@ -31,7 +31,12 @@ pub(super) fn is_needless(name: &Examined, survey: &Survey) -> bool {
                 // Nodes on several hosts may all be called app@127.0.0.1.
                 (_, Some(real)) if real == node.node => address.is_none_or(|ip| node.is_at(ip)),
                 (_, Some(real)) if is_covered(&real) => true,
-                (Wants::Present(_), _) => name.node.name() != node.node.name() && !node.is_alone(),
+                // Another basename is another application if the node has or dials likelier peers.
+                (Wants::Present(_), _) => {
+                    let is_namesake = |other: &NodeName| other.name() == node.node.name();
+                    let mut others = wish.nodes().iter().filter(|other| **other != node.node);
+                    !is_namesake(&name.node) && (!node.is_alone() || others.any(is_namesake))
+                }
                 (Wants::Addresses(_), _) => {
                     let mut peers = survey.nodes.iter().filter(|peer| is_covered(&peer.node));
                     let is_there = |peer: &Examined| address.is_some_and(|ip| peer.is_at(ip));
