@@ -11,12 +11,12 @@ use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::severity::Severity;
-use crate::survey::{Belonging, Examined, Stage, Survey, Wants, Wish, judge};
+use crate::survey::{Belonging, Examined, ProbeOutcome, Stage, Survey, Wants, Wish, judge};
 
 /// Adds the findings about strategies to `found`, which has all others.
 pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     let belonging = judge(survey);
-    let mut of_idle = Vec::new();
+    let (mut of_idle, mut of_unused) = (Vec::new(), Vec::new());
     for node in &survey.nodes {
         let wishes = survey
             .services
@@ -34,13 +34,17 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
             match (broken(node, wish, is_apart), &wish.wants) {
                 (finding, Wants::Malformed(_)) => found.extend(finding),
                 (finding, _) if wish.runs => found.extend(finding),
+                (finding, Wants::Nobody) => of_unused.extend(finding),
                 (finding, _) => of_idle.extend(finding),
             }
             let wrong = missing(node, wish)
                 .filter(|_| wish.runs)
                 .filter_map(|name| Some((name.to_string(), wrong_name(node, wish, name, survey)?)));
             let (names, wrong): (Vec<_>, Vec<_>) = wrong.unzip();
-            let are_all_wrong = names.len() == missing(node, wish).count();
+            let are_all_wrong = survey.probes.iter().all(|probe| {
+                !matches!(probe.outcome, ProbeOutcome::Unregistered(..))
+                    || names.contains(&probe.to.to_string())
+            });
             let is_about_them = |finding: &Finding| {
                 let about = nodes(finding);
                 // A finding can stand for several dials, of which it names only the first.
@@ -79,12 +83,15 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     let lists_nobody = found.iter().chain(&of_idle).any(|finding| {
         finding.code == Code::StrategyListsNobody && finding.severity == Severity::Fault
     });
-    found.extend(of_idle.into_iter().map(|finding| {
-        match is_explained || lists_nobody && finding.code == Code::StrategyNotRunning {
+    for (findings, is_hint) in [
+        (of_unused, is_explained || lists_nobody),
+        (of_idle, is_explained),
+    ] {
+        found.extend(findings.into_iter().map(|finding| match is_hint {
             true => finding.hint(),
             false => finding,
-        }
-    }));
+        }));
+    }
     let has_cause = found.iter().any(is_cause);
     found.extend(never_retrying(survey, has_cause));
     if !survey.is_from_inside

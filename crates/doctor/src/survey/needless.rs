@@ -33,9 +33,13 @@ pub(super) fn is_needless(name: &Examined, survey: &Survey) -> bool {
                 (_, Some(real)) if is_covered(&real) => true,
                 // Another basename is another application if the node has or dials likelier peers.
                 (Wants::Present(_), _) => {
-                    let is_namesake = |other: &NodeName| other.name() == node.node.name();
-                    let mut others = wish.nodes().iter().filter(|other| **other != node.node);
-                    !is_namesake(&name.node) && (!node.is_alone() || others.any(is_namesake))
+                    let is_likelier = |other: &Examined| {
+                        let real = other.real_name().unwrap_or_else(|| other.node.clone());
+                        let is_namesake = real.name() == node.node.name() && real != node.node;
+                        is_namesake && wish.nodes().contains(&other.node)
+                    };
+                    name.node.name() != node.node.name()
+                        && (!node.is_alone() || survey.nodes.iter().any(is_likelier))
                 }
                 (Wants::Addresses(_), _) => {
                     let mut peers = survey.nodes.iter().filter(|peer| is_covered(&peer.node));
