@@ -20,8 +20,6 @@ use crate::tls::Tls;
 
 /// How long our attempt waits while the peer dials us.
 const COURTESY: Duration = Duration::from_millis(250);
-/// How long EPMD may take to tell the type of a node. The dial that follows reports a silent one.
-const TYPE_LIMIT: Duration = Duration::from_millis(500);
 /// How long a heartbeat under our name shows that its sender runs: four of its longest pauses.
 const NAMESAKE: Duration = Duration::from_secs(20);
 
@@ -228,7 +226,8 @@ impl Runtime {
         .await
     }
 
-    /// Returns whether EPMD says that `peer` is no BEAM, as for a node in C or Java.
+    /// Returns whether EPMD says that `peer` is no BEAM, as for a node in C or Java. It fails as a
+    /// dial would, so that a forged name costs its host no second look-up.
     pub(crate) async fn is_foreign(
         &self,
         peer: &NodeName,
@@ -239,12 +238,22 @@ impl Runtime {
         };
         let limit = self.settings().setup_time;
         let epmds = look_up(peer, &self.host_of(peer), PeerAddress::Port(port), limit).await?;
-        let Some(&epmd) = epmds.first() else {
-            return Ok(false);
-        };
-        // Each BEAM registers as a visible node, even a hidden one.
-        let entry = epmd::lookup(epmd, peer.name(), TYPE_LIMIT).await;
-        Ok(entry.is_ok_and(|entry| entry.node_type != epmd::NodeType::Visible))
+        let mut failure = None;
+        for address in epmds {
+            match epmd::lookup(address, peer.name(), limit).await {
+                // Each BEAM registers as a visible node, even a hidden one.
+                Ok(entry) => return Ok(entry.node_type != epmd::NodeType::Visible),
+                Err(error) => _ = failure.get_or_insert((address, error)),
+            }
+        }
+        let peer = peer.clone();
+        failure.map_or(Ok(false), |(address, error)| {
+            Err(DialError::Epmd {
+                peer,
+                address,
+                error,
+            })
+        })
     }
 
     /// Sets the host name or IP address at which this node dials `peer`.
