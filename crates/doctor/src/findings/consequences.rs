@@ -216,6 +216,11 @@ pub(super) fn explains_separation(finding: &Finding, survey: &Survey) -> bool {
         }
 }
 
+/// Returns whether `finding` says that an EPMD lacks a name, which a wrong basename explains.
+pub(super) fn is_unregistered(finding: &Finding) -> bool {
+    finding.code == Code::NodeUnknown
+}
+
 /// Returns whether a finding says that `node` does not gossip, although the others do.
 pub(super) fn lacks_gossip(found: &[Finding], node: &NodeName) -> bool {
     let subject = Subject::Node(node.clone());

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use beamlink_wire::shell::quoted;
 
-use super::consequences::{explains_separation, lacks_gossip, nodes};
+use super::consequences::{explains_separation, is_unregistered, lacks_gossip, nodes};
 use super::delivery;
 use super::majority::subject;
 use crate::NodeName;
@@ -48,8 +48,8 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
             let is_about_them = |finding: &Finding| {
                 let about = nodes(finding);
                 // A finding can stand for several dials, of which it names only the first.
-                let has_no_other = finding.evidence.len() == 1
-                    || are_all_wrong && finding.code == Code::NodeUnknown;
+                let has_no_other =
+                    finding.evidence.len() == 1 || are_all_wrong && is_unregistered(finding);
                 let is_dialled =
                     |(key, name): &(String, String)| key == "node" && names.contains(name);
                 !about.is_empty() && about.iter().all(|name| names.contains(name))
