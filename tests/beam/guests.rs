@@ -8,6 +8,7 @@ use crate::beam::exesdb::stores;
 use crate::harness::{
     COOKIE, ENCRYPTED, LONG_LIMIT, Network, is_event, lists, logged_nothing, on_ground, ready,
 };
+use crate::http::client::{PORT, wait_text};
 
 const VISIBLE: &str = r#"Enum.count(Node.list(), &(to_string(&1) =~ "_maint_"))"#;
 const HIDDEN: &str = r#"Enum.count(Node.list(:hidden), &(to_string(&1) =~ "_maint_"))"#;
@@ -277,12 +278,11 @@ fn a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault() {
         let _first = guest(&ground, 0);
         expect(&mut nodes, 1, 0);
         let _limited = with(1, &["--http", "4001"]);
-        let _by_choice = with(2, &["--hidden", "--http", "4002"]);
+        let _by_choice = with(2, &["--hidden", "--http", PORT]);
         expect(&mut nodes, 1, 2);
         let ready = run(&["health", "http://127.0.0.1:4001/readyz"], 0);
         assert!(ready.contains("not in Node.list()"), "{ready}");
-        let ready = run(&["health", "http://127.0.0.1:4002/readyz"], 0);
-        assert!(ready.contains(r#""warnings":[]"#), "{ready}");
+        wait_text(&ground.hosts[0], "/readyz", r#""warnings":[]"#);
         let said = run(&doctor, 0);
         assert!(
             said.contains(&format!("keeps {} hidden", name(1))),

@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 use interop::Namespace;
 use serde_json::Value;
 
+use crate::harness::LONG_LIMIT;
+
 pub(crate) const PORT: &str = "4000";
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -39,6 +41,20 @@ pub(crate) fn answer(mut stream: TcpStream) -> Answer {
         status: head.split(' ').nth(1).unwrap().parse().unwrap(),
         head: head.to_ascii_lowercase(),
         body: body.to_owned(),
+    }
+}
+
+/// Returns the body of `path` once it contains `part`.
+#[track_caller]
+pub(crate) fn wait_text(host: &Namespace, path: &str, part: &str) -> String {
+    let begin = Instant::now();
+    loop {
+        let text = get(host, path).body;
+        if text.contains(part) {
+            return text;
+        }
+        assert!(begin.elapsed() < LONG_LIMIT, "{part} is not in\n{text}");
+        std::thread::sleep(Duration::from_millis(50));
     }
 }
 

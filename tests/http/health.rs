@@ -8,7 +8,7 @@ use interop::{BeamNode, BeamlinkOptions, Namespace};
 use crate::harness::{
     COOKIE, ENCRYPTED, LIMIT, LONG_LIMIT, Network, SECRET, lists, on_ground, ready,
 };
-use crate::http::client::{PORT, answer, connect, get};
+use crate::http::client::{PORT, answer, connect, get, wait_text};
 
 /// `beamlink health` on a host: its status and what it says.
 fn health(host: &Namespace, words: &[&str]) -> (Option<i32>, String) {
@@ -76,18 +76,12 @@ fn a_guest_that_waits_for_a_frozen_node_names_it() {
         nodes[1].freeze();
         let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
         let _beamlink = ready(options.args(&["--http", PORT]));
-        let readyz = || get(&ground.hosts[0], "/readyz").body;
-        let begin = Instant::now();
-        while !readyz().contains("no answer from ex_esdb1@node0") {
-            if begin.elapsed() > LONG_LIMIT {
-                let events = nodes[0].value("Fixture.Nodes.events()");
-                panic!("{}\nex_esdb0 saw {events}", readyz());
-            }
-            std::thread::sleep(Duration::from_millis(100));
-        }
+        let wait_for = |text| wait_text(&ground.hosts[0], "/readyz", text);
+        wait_for("no answer from ex_esdb1@node0");
         nodes[1].thaw();
         lists(&mut nodes[0], &ground.guest(0), LONG_LIMIT);
-        assert!(readyz().contains(r#""warnings":[]"#), "{}", readyz());
+        // A member lists the guest a moment before the guest counts it as one.
+        wait_for(r#""warnings":[]"#);
     });
 }
 
@@ -102,13 +96,7 @@ fn a_member_that_refuses_is_a_warning_until_it_is_rolled_back() {
         let peers = ["--peer", "seed@node0", "--peer", "app@node0"];
         let options = ground.beamlink(0).args(&peers);
         let _beamlink = ready(options.args(&["--no-gossip", "--http", PORT]));
-        let wait_for = |text: &str| {
-            let begin = Instant::now();
-            while !get(&ground.hosts[0], "/readyz").body.contains(text) {
-                assert!(begin.elapsed() < LONG_LIMIT, "no {text}");
-                std::thread::sleep(Duration::from_millis(100));
-            }
-        };
+        let wait_for = |text| wait_text(&ground.hosts[0], "/readyz", text);
         wait_for(r#""warnings":["refused by app@node0 (cookie mismatch), and tries again in"#);
         nodes[1].value(&format!(
             "Node.set_cookie(:{COOKIE:?}); Node.connect(:seed@node0)"

@@ -8,10 +8,8 @@ use std::time::{Duration, Instant};
 
 use interop::{Missing, Namespace};
 
-use crate::harness::{
-    ENCRYPTED, LIMIT, LONG_LIMIT, Network, lists, logged_nothing, on_ground, ready,
-};
-use crate::http::client::{Answer, PORT, answer, connect, get};
+use crate::harness::{ENCRYPTED, LIMIT, Network, lists, logged_nothing, on_ground, ready};
+use crate::http::client::{Answer, PORT, answer, connect, get, wait_text};
 
 /// For how long the node is scraped once a second; `SLOW_SECS` for more of it.
 fn seconds() -> u64 {
@@ -37,7 +35,7 @@ fn promtool_has_nothing_to_say_against_the_metrics() {
         }
         // One of their heartbeats may arrive after they have dialled us.
         let heard = "gossip_heartbeats_total{result=\"heartbeat\",source=\"172.20.0.2\"}";
-        let text = wait_text(host, heard);
+        let text = wait_text(host, "/metrics", heard);
         for part in [
             &format!("erlang_vm_dist_node_state{{node=\"{guest}\",peer=\"ex_esdb0@node0\"}} 3"),
             "erlang_vm_dist_recv_bytes{",
@@ -69,19 +67,6 @@ fn promtool_has_nothing_to_say_against_the_metrics() {
         let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(output.status.success() && said.is_empty(), "{said}\n{text}");
     });
-}
-
-#[track_caller]
-fn wait_text(host: &Namespace, part: &str) -> String {
-    let begin = Instant::now();
-    loop {
-        let text = get(host, "/metrics").body;
-        if text.contains(part) {
-            return text;
-        }
-        assert!(begin.elapsed() < LONG_LIMIT, "{part} is not in\n{text}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 /// Ends the clients, whatever becomes of the test.
