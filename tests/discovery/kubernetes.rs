@@ -197,10 +197,15 @@ fn follows(ground: &Pods) {
 
     // A node that has left is forgotten, and nobody knocks at its door.
     let address = ground.hosts[4].address();
-    server.change(|cluster| cluster.pods.retain(|(pod, _)| pod != address));
-    let begin = Instant::now();
-    guest.finds(|view| view.nodes.len() == 3);
-    assert!(begin.elapsed() < Duration::from_secs(3));
+    // It must be gone from the first answer without it, which another pod marks.
+    let marker = "172.20.0.98";
+    server.change(|cluster| {
+        cluster.pods.retain(|(pod, _)| pod != address);
+        cluster.pods.push((marker.to_owned(), true));
+    });
+    let has = |view: &StrategyView, host| view.nodes.iter().any(|node| node.host() == host);
+    assert!(!has(&guest.finds(|view| has(view, marker)), address));
+    server.change(|cluster| cluster.pods.pop());
     nodes.pop().unwrap().stop();
     drop(epmds.pop());
     let knocks = ground.hosts[4].inside(|| {

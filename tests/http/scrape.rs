@@ -88,43 +88,47 @@ fn number(text: &str, name: &str) -> f64 {
 #[test]
 #[ignore = "system"]
 fn a_thousand_slow_clients_delay_neither_ticks_nor_scrapes() {
-    on_ground(Network::new(&["node0"]), |ground| {
-        let host = &ground.hosts[0];
+    on_ground(Network::new(&["node0", "node1"]), |ground| {
+        // A twin without slow clients shows what a busy machine costs.
+        let hosts = [&ground.hosts[0], &ground.hosts[1]];
         // Their net_ticktime is four seconds: they would drop a node whose ticks are late.
         let mut nodes = ground.cluster(2, ENCRYPTED);
-        let options = ENCRYPTED.of_beamlink(ground.beamlink(0));
-        let beamlink = ready(options.args(&["--http", PORT, "--net-ticktime", "4"]));
-        for node in &mut nodes {
-            lists(node, &ground.guest(0), LIMIT);
-        }
-        let (ended, came) = (AtomicBool::new(false), AtomicU64::new(0));
+        let [beamlink, _twin] = [0, 1].map(|at| {
+            let options = ENCRYPTED.of_beamlink(ground.beamlink(at));
+            let beamlink = ready(options.args(&["--http", PORT, "--net-ticktime", "4"]));
+            for node in &mut nodes {
+                lists(node, &ground.guest(at), LIMIT);
+            }
+            beamlink
+        });
+        let (ended, came) = (&AtomicBool::new(false), &AtomicU64::new(0));
         let slowest = std::thread::scope(|scope| {
-            let _end = End(&ended);
+            let _end = End(ended);
             for _ in 0..2 {
-                scope.spawn(|| slow_clients(host, 500, &ended, &came));
+                scope.spawn(|| slow_clients(hosts[0], 500, ended, came));
             }
             let begin = Instant::now();
             while came.load(Ordering::Relaxed) < 1000 {
                 assert!(begin.elapsed() < Duration::from_secs(60), "{came:?} came");
                 std::thread::sleep(Duration::from_millis(10));
             }
-            let mut slowest = Duration::ZERO;
-            for _ in 0..seconds() {
-                let begin = Instant::now();
-                assert_eq!(scrape_at_once(host, &came).status, 200);
-                slowest = slowest.max(begin.elapsed());
-                std::thread::sleep(Duration::from_secs(1));
-            }
-            slowest
+            let slowest_scrape = move |host| {
+                let scrapes = (0..seconds()).map(|_| {
+                    std::thread::sleep(Duration::from_secs(1));
+                    let begin = Instant::now();
+                    assert_eq!(scrape_at_once(host, came).status, 200);
+                    begin.elapsed().as_secs_f64()
+                });
+                scrapes.fold(0.0, f64::max)
+            };
+            let threads = hosts.map(|host| scope.spawn(move || slowest_scrape(host)));
+            threads.map(|thread| thread.join().unwrap())
         });
-        let text = get(host, "/metrics").body;
-        let gap = number(&text, "dist_tick_gap_max_seconds");
-        println!(
-            "{came:?} connections; the slowest scrape took {slowest:?}, the longest gap of ticks {gap} s"
-        );
-        // Ten times what is expected of a loaded machine.
-        assert!(slowest < Duration::from_secs(2), "{slowest:?}");
-        assert!(gap < 2.5, "{gap}");
+        let gap =
+            hosts.map(|host| number(&get(host, "/metrics").body, "dist_tick_gap_max_seconds"));
+        println!("{came:?} connections; slowest scrapes {slowest:?} s, gaps of ticks {gap:?} s");
+        assert!(slowest[0] < slowest[1] + 2.0, "{slowest:?}");
+        assert!(gap[0] < gap[1] + 1.5, "{gap:?}");
         assert!(
             !beamlink
                 .events()
