@@ -4,7 +4,7 @@
 //! Neither dials the source of a heartbeat instead, because anybody can replay a heartbeat.
 
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use if_addrs::IfAddr;
 
@@ -44,12 +44,25 @@ pub fn docker_network(source: IpAddr) -> Option<String> {
 
 /// Returns the interface whose network contains `source`.
 pub fn interface_towards(source: IpAddr) -> Option<String> {
-    let mut interfaces = if_addrs::get_if_addrs().ok()?.into_iter();
-    let towards = |interface: &if_addrs::Interface| match (&interface.addr, source) {
-        (IfAddr::V4(own), IpAddr::V4(source)) => own.ip & own.netmask == source & own.netmask,
-        _ => false,
+    let interfaces = if_addrs::get_if_addrs().ok()?.into_iter();
+    let networks = interfaces.filter_map(|interface| match interface.addr {
+        IfAddr::V4(own) => Some((interface.name, own.ip, own.netmask)),
+        IfAddr::V6(_) => None,
+    });
+    narrowest_network(networks, source)
+}
+
+/// Returns the name of the narrowest network that contains `source`, as the kernel chooses a route.
+/// Each network is a name, an address and a netmask.
+fn narrowest_network<Name>(
+    networks: impl Iterator<Item = (Name, Ipv4Addr, Ipv4Addr)>,
+    source: IpAddr,
+) -> Option<Name> {
+    let IpAddr::V4(source) = source else {
+        return None;
     };
-    Some(interfaces.find(towards)?.name)
+    let containing = networks.filter(|(_, address, netmask)| address & netmask == source & netmask);
+    Some(containing.min_by_key(|(_, _, netmask)| !netmask)?.0)
 }
 
 /// Docker names a bridge by the first twelve digits of its network's id.
@@ -93,5 +106,17 @@ mod tests {
         for other in ["docker0", "br-lan", "br-0123456789a;", "eth0"] {
             assert_eq!(network_of_bridge(other), None, "{other}");
         }
+    }
+
+    #[test]
+    fn a_wider_network_does_not_hide_a_bridge() {
+        let networks = [
+            ("vpn", [172, 16, 0, 2].into(), [255, 240, 0, 0].into()),
+            ("bridge", [172, 18, 0, 1].into(), [255, 255, 0, 0].into()),
+        ];
+        let towards = |source: [u8; 4]| narrowest_network(networks.into_iter(), source.into());
+        assert_eq!(towards([172, 18, 0, 5]), Some("bridge"));
+        assert_eq!(towards([172, 19, 0, 5]), Some("vpn"));
+        assert_eq!(towards([10, 0, 0, 5]), None);
     }
 }
