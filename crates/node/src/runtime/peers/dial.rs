@@ -12,7 +12,7 @@ use super::stream::Stream;
 use super::table::{AttemptId, DialVerdict, ReachVerdict};
 use crate::NodeName;
 use crate::dist::{Connected, HandshakeError, InitiateProgress, Initiator, Local};
-use crate::epmd::{self, LookupError};
+use crate::epmd::{self, LookupError, NodeEntry};
 use crate::lock::Lock;
 use crate::resolve::{LOOPBACK, lookup_host};
 use crate::runtime::Runtime;
@@ -238,22 +238,10 @@ impl Runtime {
         };
         let limit = self.settings().setup_time;
         let epmds = look_up(peer, &self.host_of(peer), PeerAddress::Port(port), limit).await?;
-        let mut failure = None;
-        for address in epmds {
-            match epmd::lookup(address, peer.name(), limit).await {
-                // Each BEAM registers as a visible node, even a hidden one.
-                Ok(entry) => return Ok(entry.node_type != epmd::NodeType::Visible),
-                Err(error) => _ = failure.get_or_insert((address, error)),
-            }
-        }
-        let peer = peer.clone();
-        failure.map_or(Ok(false), |(address, error)| {
-            Err(DialError::Epmd {
-                peer,
-                address,
-                error,
-            })
-        })
+        let found = find_entry(&epmds, peer.name(), limit).await;
+        let found = found.map_err(|failure| epmd_failed(peer, failure))?;
+        // Each BEAM registers as a visible node, even a hidden one.
+        Ok(found.is_some_and(|(_, entry)| entry.node_type != epmd::NodeType::Visible))
     }
 
     /// Sets the host name or IP address at which this node dials `peer`.
@@ -351,11 +339,7 @@ async fn look_up(
         return Ok(hosts);
     }
     let found = ask_epmd(&hosts, peer.name(), limit).await;
-    found.map_err(|(address, error)| DialError::Epmd {
-        peer: peer.clone(),
-        address,
-        error,
-    })
+    found.map_err(|failure| epmd_failed(peer, failure))
 }
 
 /// Resolves `host` as [`resolve`] does. If this machine's own name fails, it returns loopback.
@@ -377,22 +361,33 @@ pub async fn ask_epmd(
     name: &str,
     limit: Duration,
 ) -> Result<Vec<SocketAddr>, (SocketAddr, LookupError)> {
+    let Some((address, entry)) = find_entry(epmds, name, limit).await? else {
+        return Ok(Vec::new());
+    };
+    // EPMD does not tell whether the node listens on IPv4 or on IPv6. Other addresses of the same
+    // family may be those of other machines.
+    let others = epmds
+        .iter()
+        .filter(|epmd| epmd.is_ipv6() != address.is_ipv6());
+    let ips = std::iter::once(&address).chain(others).map(SocketAddr::ip);
+    Ok(ips.map(|ip| SocketAddr::new(ip, entry.port)).collect())
+}
+
+/// Returns the first of these EPMDs that knows `name`, and its entry. The error is that of the
+/// first.
+async fn find_entry(
+    epmds: &[SocketAddr],
+    name: &str,
+    limit: Duration,
+) -> Result<Option<(SocketAddr, NodeEntry)>, (SocketAddr, LookupError)> {
     let mut failure = None;
     for &address in epmds {
         match epmd::lookup(address, name, limit).await {
-            Ok(node) => {
-                // EPMD does not tell whether the node listens on IPv4 or on IPv6. Other addresses
-                // of the same family may be those of other machines.
-                let others = epmds
-                    .iter()
-                    .filter(|epmd| epmd.is_ipv6() != address.is_ipv6());
-                let ips = std::iter::once(&address).chain(others).map(SocketAddr::ip);
-                return Ok(ips.map(|ip| SocketAddr::new(ip, node.port)).collect());
-            }
+            Ok(entry) => return Ok(Some((address, entry))),
             Err(error) => _ = failure.get_or_insert((address, error)),
         }
     }
-    failure.map_or(Ok(Vec::new()), Err)
+    failure.map_or(Ok(None), Err)
 }
 
 /// Returns the addresses of the host of `peer`, IPv4 first, each with `port`.
@@ -533,6 +528,14 @@ pub(super) async fn shake(
             }
             InitiateProgress::Done(connected) => return Ok(Some(connected)),
         }
+    }
+}
+
+fn epmd_failed(peer: &NodeName, (address, error): (SocketAddr, LookupError)) -> DialError {
+    DialError::Epmd {
+        peer: peer.clone(),
+        address,
+        error,
     }
 }
 
