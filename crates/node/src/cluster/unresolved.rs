@@ -45,7 +45,9 @@ pub fn docker_network(source: IpAddr) -> Option<String> {
 /// Returns the interface whose network contains `source`.
 pub fn interface_towards(source: IpAddr) -> Option<String> {
     let interfaces = if_addrs::get_if_addrs().ok()?.into_iter();
-    let networks = interfaces.filter_map(|interface| match interface.addr {
+    // Docker keeps the bridge of a network that has no containers.
+    let running = interfaces.filter(if_addrs::Interface::is_oper_up);
+    let networks = running.filter_map(|interface| match interface.addr {
         IfAddr::V4(own) => Some((interface.name, own.ip, own.netmask)),
         IfAddr::V6(_) => None,
     });
