@@ -2,6 +2,7 @@
 
 use super::cluster::Survey;
 use super::node::Examined;
+use super::reach::Stage;
 use super::wishes::Wants;
 use crate::NodeName;
 
@@ -36,7 +37,9 @@ pub(super) fn is_needless(name: &Examined, survey: &Survey) -> bool {
                     let is_likelier = |other: &Examined| {
                         let real = other.real_name().unwrap_or_else(|| other.node.clone());
                         let is_namesake = real.name() == node.node.name() && real != node.node;
-                        is_namesake && wish.nodes().contains(&other.node)
+                        // For a host that does not answer, the name is only our guess.
+                        let exists = other.stopped().is_none_or(|(stage, _)| stage > Stage::Epmd);
+                        is_namesake && exists && wish.nodes().contains(&other.node)
                     };
                     name.node.name() != node.node.name()
                         && (!node.is_alone() || survey.nodes.iter().any(is_likelier))
@@ -58,7 +61,18 @@ mod tests {
     use super::*;
     use crate::dist::HandshakeError;
     use crate::survey::belonging::separate;
-    use crate::survey::{Facts, Obstacle, Reach, Stage, Wish};
+    use crate::survey::{Facts, Obstacle, Reach, Wish};
+
+    fn wish(strategy: &str, wants: Wants) -> Wish {
+        Wish {
+            topology: "app".to_owned(),
+            strategy: strategy.to_owned(),
+            runs: true,
+            retries: true,
+            is_outdated: false,
+            wants,
+        }
+    }
 
     /// Returns the names that remain if DNS gives `own`, at 10.0.0.1, the address of `real`.
     fn remaining(own: &str, address: [u8; 4], real: &str) -> usize {
@@ -90,14 +104,7 @@ mod tests {
             ..Survey::default()
         };
         let services = survey.services.entry(own.parse().unwrap()).or_default();
-        services.wishes = Ok(vec![Wish {
-            topology: "app".to_owned(),
-            strategy: "DNSPoll".to_owned(),
-            runs: true,
-            retries: true,
-            is_outdated: false,
-            wants: Wants::Addresses(vec![dialled]),
-        }]);
+        services.wishes = Ok(vec![wish("DNSPoll", Wants::Addresses(vec![dialled]))]);
         separate(&mut survey);
         survey.nodes.len()
     }
@@ -112,6 +119,34 @@ mod tests {
             remaining("app@127.0.0.1", [10, 0, 0, 2], "app@127.0.0.1"),
             2
         );
+    }
+
+    #[test]
+    fn only_a_namesake_that_exists_is_likelier_than_another_basename() {
+        let node = |name: &str, stage: Option<Stage>| Examined {
+            node: name.parse().unwrap(),
+            reach: Reach {
+                stopped: stage.map(|stage| (stage, Obstacle::Tcp(None))),
+                ..Reach::default()
+            },
+            facts: stage.is_none().then(Facts::default),
+            stores: None,
+            others: Vec::new(),
+        };
+        for (stage, is_left_out) in [(Stage::Epmd, false), (Stage::Tcp, true)] {
+            let mut survey = Survey {
+                nodes: vec![
+                    node("web@h1", None),
+                    node("worker@h2", Some(Stage::Tcp)),
+                    node("web@h3", Some(stage)),
+                ],
+                ..Survey::default()
+            };
+            let present = survey.nodes.iter().map(|it| it.node.clone()).collect();
+            let services = survey.services.entry("web@h1".parse().unwrap());
+            services.or_default().wishes = Ok(vec![wish("ErlangHosts", Wants::Present(present))]);
+            assert_eq!(is_needless(&survey.nodes[1], &survey), is_left_out);
+        }
     }
 
     #[test]
