@@ -385,6 +385,30 @@ fn an_unused_library_is_blamed_only_if_nothing_else_explains_the_fault() {
 }
 
 #[test]
+fn an_unused_library_is_not_blamed_beside_a_topology_that_does_not_run() {
+    let scenario = Scenario {
+        discovery: Discovery::Epmd,
+        fault: Fault::Apart,
+        sizes: [1, 1],
+        named_groups: 2,
+    };
+    for unused in 0..2 {
+        let mut survey = scenario.survey(Variation::default());
+        for (at, services) in survey.services.values_mut().enumerate() {
+            let wishes = services.wishes.as_mut().unwrap();
+            wishes[0].runs = false;
+            if at == unused {
+                wishes[0] = wish("DNSCluster", Wants::Nobody);
+            }
+        }
+        let mut found = findings(&survey).into_iter();
+        let first = found.find(|it| it.severity == Severity::Fault).unwrap();
+        let idle = &survey.nodes[1 - unused].node;
+        assert_eq!(first.subject.to_string(), idle.as_str());
+    }
+}
+
+#[test]
 fn advice_that_can_merge_two_clusters_states_its_condition_first() {
     check(|scenario| {
         [false, true].into_iter().find_map(|has_guest| {

@@ -80,11 +80,10 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     let is_explained = found
         .iter()
         .any(|finding| explains_separation(finding, survey));
-    let lists_nobody = found.iter().chain(&of_idle).any(|finding| {
-        finding.code == Code::StrategyListsNobody && finding.severity == Severity::Fault
-    });
+    // Phoenix adds dns_cluster to each project, but somebody has written a topology.
+    let is_idle = of_idle.iter().any(|it| it.severity == Severity::Fault);
     for (findings, is_hint) in [
-        (of_unused, is_explained || lists_nobody),
+        (of_unused, is_explained || is_idle),
         (of_idle, is_explained),
     ] {
         found.extend(findings.into_iter().map(|finding| match is_hint {
