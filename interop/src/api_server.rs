@@ -34,6 +34,8 @@ pub struct ApiState {
     pub unknown: Vec<&'static str>,
     /// All requests fail with this status.
     pub broken: Option<u16>,
+    /// How often each token has got the beginning of a list.
+    pub polls: HashMap<String, usize>,
 }
 
 /// A running API server of Kubernetes.
@@ -130,7 +132,7 @@ impl ApiServer {
     }
 
     fn answer(&self, target: &str, token: &str) -> (u16, Value) {
-        let cluster = self.cluster.lock().unwrap();
+        let mut cluster = self.cluster.lock().unwrap();
         let failure = |status: u16, reason: &str, message: String| {
             let body = json!({
                 "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
@@ -171,6 +173,7 @@ impl ApiServer {
             (true, true) => FIRST_PAGE.min(cluster.pods.len())..cluster.pods.len(),
             (false, _) => 0..cluster.pods.len(),
         };
+        *cluster.polls.entry(token.to_owned()).or_default() += usize::from(part.start == 0);
         let has_more = part.end < cluster.pods.len();
         let mut list = list(resource, cluster.pods[part].iter());
         if has_more {

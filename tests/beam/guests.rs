@@ -280,9 +280,9 @@ fn a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault() {
         let _limited = with(1, &["--http", "4001"]);
         let _by_choice = with(2, &["--hidden", "--http", PORT]);
         expect(&mut nodes, 1, 2);
+        wait_text(&ground.hosts[0], "/readyz", r#""warnings":[]"#);
         let ready = run(&["health", "http://127.0.0.1:4001/readyz"], 0);
         assert!(ready.contains("not in Node.list()"), "{ready}");
-        wait_text(&ground.hosts[0], "/readyz", r#""warnings":[]"#);
         let said = run(&doctor, 0);
         assert!(
             said.contains(&format!("keeps {} hidden", name(1))),

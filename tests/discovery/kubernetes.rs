@@ -208,6 +208,7 @@ fn follows(ground: &Pods) {
     server.change(|cluster| cluster.pods.pop());
     nodes.pop().unwrap().stop();
     drop(epmds.pop());
+    server.change(|cluster| cluster.polls.clear());
     let knocks = ground.hosts[4].inside(|| {
         let epmd = TcpListener::bind("0.0.0.0:4369").unwrap();
         epmd.set_nonblocking(true).unwrap();
@@ -216,6 +217,9 @@ fn follows(ground: &Pods) {
         epmd.accept().is_ok()
     });
     assert_eq!(knocks, Ok(false));
+    // The guest has polled as often as each of the three BEAMs, not at the default of 5 s.
+    let polls = server.change(|cluster| cluster.polls.clone());
+    assert!(2 * polls["third"] > polls["token-of-app"] / 3, "{polls:?}");
     assert_eq!(guest.peers(), 3);
     for node in &mut nodes {
         node.wait_until("length(Node.list())", "3", LIMIT);
