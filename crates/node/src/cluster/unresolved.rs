@@ -45,9 +45,9 @@ pub fn docker_network(source: IpAddr) -> Option<String> {
 /// Returns the interface whose network contains `source`.
 pub fn interface_towards(source: IpAddr) -> Option<String> {
     let interfaces = if_addrs::get_if_addrs().ok()?.into_iter();
-    // Docker keeps the bridge of a network that has no containers.
-    let running = interfaces.filter(if_addrs::Interface::is_oper_up);
-    let networks = running.filter_map(|interface| match interface.addr {
+    // Only this host can send from an interface that is down, such as an unused bridge of Docker.
+    let usable = interfaces.filter(|interface| interface.is_oper_up() || interface.ip() == source);
+    let networks = usable.filter_map(|interface| match interface.addr {
         IfAddr::V4(own) => Some((interface.name, own.ip, own.netmask)),
         IfAddr::V6(_) => None,
     });
