@@ -132,7 +132,11 @@ async fn stay_joined(
         () = service::tell(node.observer()) => Stop::Exit(Exit::Done),
         // We had to guess between a short and a long name, and a BEAM has the other form.
         corrected = own_name::corrected(node, settings) => {
-            tracing::info!("starting again as {corrected}, in the form of the cluster's names");
+            tracing::info!(
+                "starting again as {corrected}, in the form of the cluster's names; if that form \
+                 is wrong, set --name or BEAMLINK_NAME to {}",
+                node.name()
+            );
             Stop::Rename(corrected)
         }
     }
