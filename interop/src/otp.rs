@@ -131,17 +131,21 @@ impl Otp {
     /// Returns the releases for a test that repeats on each: those that `TEST_OTP` names, with
     /// commas between them, or else this host's own.
     pub fn each() -> Vec<Result<Otp, Missing>> {
-        let names = std::env::var("TEST_OTP").unwrap_or_else(|_| "host".to_owned());
-        names.split(',').map(Otp::named).collect()
+        Otp::names().split(',').map(Otp::named).collect()
+    }
+
+    fn names() -> String {
+        std::env::var("TEST_OTP").unwrap_or_else(|_| "host".to_owned())
     }
 
     /// Returns the first and the last of [`Otp::each`], for a test that takes minutes on each. It
     /// reports the others as skipped.
     pub fn first_and_last() -> Vec<Result<Otp, Missing>> {
         let mut all = Otp::each();
-        for otp in all.drain(1..(all.len() - 1).max(1)) {
-            match otp.map(|otp| otp.name) {
-                Ok(name) => Missing(format!(
+        let others = all.drain(1..(all.len() - 1).max(1));
+        for (otp, name) in others.zip(Otp::names().split(',').skip(1)) {
+            match otp {
+                Ok(_) => Missing(format!(
                     "it is too long for each release: set TEST_OTP={name}"
                 ))
                 .skip_even_in_ci(),
