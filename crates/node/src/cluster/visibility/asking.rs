@@ -88,7 +88,7 @@ impl Visibility {
             self.update(|state, _| {
                 state.dial_failed(error);
                 if is_refusal(error) {
-                    state.refused(peer, name);
+                    state.refused(peer);
                 }
             });
         })

@@ -215,9 +215,12 @@ impl Visibility {
         let mut asked = std::pin::pin!(self.unless_permitted(peer, asked));
         // A question that is under way counts in the decision, so it is dropped only afterwards.
         let asked_in_time = timeout(ANSWER, &mut asked).await;
+        // The peer can be asked under our own name, but only once its dial has ended. A visible
+        // node does without that, because a BEAM's only `Node.connect/1` would fail.
         if matches!(asked_in_time, Ok(Err(error)) if is_refusal(&error))
-            && self.update(|state, _| state.turns_away(peer))
+            && !self.state.borrow().is_decided()
         {
+            self.update(|state, _| state.call_back(peer));
             return false;
         }
         // The answer of another cluster must not shorten the peer's time to dial the hidden node.

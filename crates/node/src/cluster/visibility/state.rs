@@ -45,7 +45,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use self::refusals::Refusing;
 use crate::NodeName;
 use crate::cluster::{Event, NameForm};
 use crate::runtime::DialError;
@@ -171,7 +170,7 @@ pub(super) struct State {
     restricting: HashSet<NodeName>,
     heard: HashSet<NodeName>,
     /// The peers that have refused the hidden node.
-    refusing: HashMap<NodeName, Refusing>,
+    refusing: HashSet<NodeName>,
     /// How often in a row each peer has hung up without an answer, or has not run the question.
     hang_ups: HashMap<NodeName, usize>,
     /// The refusals of heard peers. The first dial of such a peer reports its refusal instead of
@@ -331,7 +330,7 @@ impl State {
             is_leaving: false,
             restricting: HashSet::new(),
             heard: HashSet::new(),
-            refusing: HashMap::new(),
+            refusing: HashSet::new(),
             hang_ups: HashMap::new(),
             unreported: HashMap::new(),
             form: None,
@@ -387,7 +386,7 @@ impl State {
     }
 
     /// Notes that the dial of `peer` is refused, because the question was not answered in time.
-    fn call_back(&mut self, peer: &NodeName) {
+    pub(super) fn call_back(&mut self, peer: &NodeName) {
         self.actions.push_back(Action::CallBack(peer.clone()));
     }
 

@@ -16,20 +16,9 @@ const RECENT: Duration = Duration::from_secs(10);
 /// A peer that hangs up so often in a row does it on purpose, and has not merely crashed.
 const MOST_HANG_UPS: usize = 3;
 
-/// What has followed after a peer has refused the hidden node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Refusing {
-    /// Nothing has followed.
-    HiddenNode,
-    /// It has dialled us with the cookie, and was turned away to be asked under our own name.
-    CalledBack,
-    /// That was refused, too. So its name leads to another node, and it cannot be asked.
-    Namesake,
-}
-
 impl State {
     pub(in crate::cluster::visibility) fn ask_as(&self, peer: &NodeName) -> AskAs {
-        match self.refusing.contains_key(peer) {
+        match self.refusing.contains(peer) {
             true => AskAs::OwnName,
             false => AskAs::HiddenNode,
         }
@@ -47,28 +36,11 @@ impl State {
         name == AskAs::HiddenNode && (is_of_name || kind == RefusalKind::NotAllowed)
     }
 
-    /// Notes that `peer` has refused a hidden connection under `name`.
-    pub(in crate::cluster::visibility) fn refused(&mut self, peer: &NodeName, name: AskAs) {
-        let has_room = self.refusing.len() < MOST_REFUSALS;
-        match (self.refusing.get_mut(peer), name) {
-            (Some(known @ Refusing::CalledBack), AskAs::OwnName) => *known = Refusing::Namesake,
-            (None, _) if has_room => _ = self.refusing.insert(peer.clone(), Refusing::HiddenNode),
-            _ => {}
+    /// Notes that `peer` has refused the hidden node.
+    pub(in crate::cluster::visibility) fn refused(&mut self, peer: &NodeName) {
+        if self.refusing.len() < MOST_REFUSALS {
+            self.refusing.insert(peer.clone());
         }
-    }
-
-    /// Returns whether the dial of `peer`, which has refused the hidden node, is turned away. It
-    /// can be asked under our own name only once that dial has ended. A visible node does without
-    /// that, because a BEAM's only `Node.connect/1` would fail.
-    pub(in crate::cluster::visibility) fn turns_away(&mut self, peer: &NodeName) -> bool {
-        if self.is_decided() || self.refusing.get(peer) == Some(&Refusing::Namesake) {
-            return false;
-        }
-        if let Some(known) = self.refusing.get_mut(peer) {
-            *known = Refusing::CalledBack;
-        }
-        self.call_back(peer);
-        true
     }
 
     /// Notes that `peer` has ended a question without an answer. Returns whether it does so on

@@ -317,17 +317,3 @@ fn a_node_that_was_admitted_alone_shares_the_admission_of_the_cluster_that_it_jo
     );
     assert!(state.permits(&name("store")) && state.permits(&name("other")));
 }
-
-#[test]
-fn a_caller_is_turned_away_until_its_name_has_led_to_another_node() {
-    let ((mut state, _), peer) = (restarted(), name("p"));
-    // This refusal may be that of the caller's last run.
-    state.refused(&peer, AskAs::OwnName);
-    for _ in 0..2 {
-        state.refused(&peer, AskAs::HiddenNode);
-        assert!(state.turns_away(&peer));
-    }
-    state.refused(&peer, AskAs::OwnName);
-    state.refused(&peer, AskAs::HiddenNode);
-    assert!(!state.turns_away(&peer));
-}

@@ -242,7 +242,7 @@ impl Guest<'_> {
         if let Err(error) = &result {
             self.state.dial_failed(error);
             if is_refusal(error) {
-                self.state.refused(name, task.name);
+                self.state.refused(name);
             }
         }
         let kind = result.as_ref().err().map(kind_of);
@@ -261,7 +261,9 @@ impl Guest<'_> {
                 self.begin(at, Purpose::Dial);
             }
             (Purpose::Dial, Err(error)) => self.fail(at, kind_of(&error)),
-            (Purpose::Accept, Err(error)) if is_refusal(&error) && self.state.turns_away(name) => {}
+            (Purpose::Accept, Err(error)) if is_refusal(&error) && !self.state.is_decided() => {
+                self.state.call_back(name);
+            }
             (Purpose::Accept, _) => {
                 let is_waiting = self.world.links[at].is_none() && self.world.has_cookie(at);
                 let can_listen = !self.world.history.has_fixed_port;
