@@ -37,9 +37,13 @@ pub(super) fn is_needless(name: &Examined, survey: &Survey) -> bool {
                     let is_likelier = |other: &Examined| {
                         let real = other.real_name().unwrap_or_else(|| other.node.clone());
                         let is_namesake = real.name() == node.node.name() && real != node.node;
-                        // For a host that does not answer, the name is only our guess.
+                        // For a host that does not answer, the name is only our guess. That is
+                        // likelier only than another basename on the node's own host.
                         let exists = other.stopped().is_none_or(|(stage, _)| stage > Stage::Epmd);
-                        is_namesake && exists && wish.nodes().contains(&other.node)
+                        let is_neighbour = name.node.host() == node.node.host();
+                        is_namesake
+                            && (exists || is_neighbour)
+                            && wish.nodes().contains(&other.node)
                     };
                     name.node.name() != node.node.name()
                         && (!node.is_alone() || survey.nodes.iter().any(is_likelier))
@@ -122,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_namesake_that_exists_is_likelier_than_another_basename() {
+    fn a_guessed_namesake_is_likelier_only_than_a_neighbour() {
         let node = |name: &str, stage: Option<Stage>| Examined {
             node: name.parse().unwrap(),
             reach: Reach {
@@ -133,11 +137,15 @@ mod tests {
             stores: None,
             others: Vec::new(),
         };
-        for (stage, is_left_out) in [(Stage::Epmd, false), (Stage::Tcp, true)] {
+        for (worker, stage, is_left_out) in [
+            ("worker@h2", Stage::Epmd, false),
+            ("worker@h2", Stage::Tcp, true),
+            ("worker@h1", Stage::Epmd, true),
+        ] {
             let mut survey = Survey {
                 nodes: vec![
                     node("web@h1", None),
-                    node("worker@h2", Some(Stage::Tcp)),
+                    node(worker, Some(Stage::Tcp)),
                     node("web@h3", Some(stage)),
                 ],
                 ..Survey::default()
