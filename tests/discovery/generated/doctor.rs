@@ -16,9 +16,10 @@ pub(super) fn judge(cluster: &mut Cluster) -> Result<(), String> {
             cluster.nodes[0].wait_until(count, &others, LIMIT);
         }
         let mut report = doctor(cluster, &[]);
-        // libcluster sends no heartbeat while it dials a closed port. The remedy then says to name
-        // the nodes.
-        if fault == Fault::ClosedPort && report.blames(&["node-alone"]).is_ok() {
+        // libcluster sends no heartbeat while it dials a closed port or looks up a host. The remedy
+        // then says to name the nodes.
+        let may_be_silent = matches!(fault, Fault::ClosedPort | Fault::Resolver);
+        if may_be_silent && report.blames(&["node-alone"]).is_ok() {
             report = doctor(cluster, &[&cluster.name(0), &cluster.name(1)]);
         }
         if cluster
