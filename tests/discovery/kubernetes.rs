@@ -197,18 +197,15 @@ fn follows(ground: &Pods) {
 
     // A node that has left is forgotten, and nobody knocks at its door.
     let address = ground.hosts[4].address();
-    // It must be gone from the first answer without it, which another pod marks.
-    let marker = "172.20.0.98";
     server.change(|cluster| {
         cluster.pods.retain(|(pod, _)| pod != address);
-        cluster.pods.push((marker.to_owned(), true));
+        cluster.polls.clear();
     });
-    let has = |view: &StrategyView, host| view.nodes.iter().any(|node| node.host() == host);
-    assert!(!has(&guest.finds(|view| has(view, marker)), address));
-    server.change(|cluster| cluster.pods.pop());
+    // The guest has taken one answer without it when it polls for the second time.
+    guest.finds(|_| server.change(|cluster| cluster.polls.get("third") >= Some(&2)));
+    assert_eq!(guest.finds(|_| true).nodes.len(), 3);
     nodes.pop().unwrap().stop();
     drop(epmds.pop());
-    server.change(|cluster| cluster.polls.clear());
     let knocks = ground.hosts[4].inside(|| {
         let epmd = TcpListener::bind("0.0.0.0:4369").unwrap();
         epmd.set_nonblocking(true).unwrap();
