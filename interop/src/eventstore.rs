@@ -30,7 +30,8 @@ const SOURCES: [(&str, &str); 2] = [("EX_ESDB_PATH", FROM_PATH), ("EX_ESDB_IMAGE
 /// A cluster that runs `Fixture.EventStore`.
 ///
 /// It runs the real ExESDB if `EX_ESDB_PATH` names a folder with its compiled applications, such as `_build/prod/lib`, or if
-/// `EX_ESDB_IMAGE` names a local image with its release. `TEST_OTP` selects an OTP that can load them.
+/// `EX_ESDB_IMAGE` names a local image with its release.
+/// `TEST_OTP` selects an OTP that can load them.
 #[derive(Debug)]
 pub struct EventStore {
     /// The members that run.

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::case::Fault;
+use super::case::{Fault, Strategy};
 use super::cluster::{Cluster, MEMBERS, STARTED};
 use crate::discovery::ground::LIMIT;
 use crate::doctor::catalogue::codes;
@@ -18,7 +18,8 @@ pub(super) fn judge(cluster: &mut Cluster) -> Result<(), String> {
         let mut report = doctor(cluster, &[]);
         // libcluster sends no heartbeat while it dials a closed port or looks up a host. The remedy
         // then says to name the nodes.
-        let may_be_silent = matches!(fault, Fault::ClosedPort | Fault::Resolver);
+        let may_be_silent = fault == Fault::ClosedPort
+            || fault == Fault::Resolver && cluster.case.strategy == Strategy::Gossip;
         if may_be_silent && report.blames(&["node-alone"]).is_ok() {
             report = doctor(cluster, &[&cluster.name(0), &cluster.name(1)]);
         }

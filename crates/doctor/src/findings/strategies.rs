@@ -16,7 +16,7 @@ use crate::survey::{Belonging, Examined, ProbeOutcome, Stage, Survey, Wants, Wis
 /// Adds the findings about strategies to `found`, which has all others.
 pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     let belonging = judge(survey);
-    let (mut of_idle, mut of_unused) = (Vec::new(), Vec::new());
+    let (mut of_idle, mut of_unused, mut of_neighbours) = (Vec::new(), Vec::new(), Vec::new());
     for node in &survey.nodes {
         let wishes = survey
             .services
@@ -39,8 +39,9 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
             }
             let wrong = missing(node, wish)
                 .filter(|_| wish.runs)
-                .filter_map(|name| Some((name.to_string(), wrong_name(node, wish, name, survey)?)));
-            let (names, wrong): (Vec<_>, Vec<_>) = wrong.unzip();
+                .filter_map(|name| Some((name, wrong_name(node, wish, name, survey)?)));
+            let wrong = Vec::from_iter(wrong);
+            let names = Vec::from_iter(wrong.iter().map(|(name, _)| name.to_string()));
             let are_all_wrong = survey.probes.iter().all(|probe| {
                 !matches!(probe.outcome, ProbeOutcome::Unregistered(..))
                     || names.contains(&probe.to.to_string())
@@ -56,7 +57,14 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
                     || has_no_other && finding.evidence.iter().any(is_dialled)
             };
             found.retain(|finding| !is_about_them(finding));
-            found.extend(wrong.into_iter().next());
+            // A strategy that takes all nodes of a host also finds other applications.
+            let is_neighbour = |name: &NodeName| {
+                matches!(wish.wants, Wants::Present(_)) && name.name() != node.node.name()
+            };
+            match wrong.into_iter().min_by_key(|(name, _)| is_neighbour(name)) {
+                Some((name, finding)) if is_neighbour(name) => of_neighbours.push(finding),
+                first => found.extend(first.map(|(_, finding)| finding)),
+            }
         }
     }
     for finding in found.iter_mut().filter(|finding| is_cause(finding)) {
@@ -85,6 +93,7 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     for (findings, is_hint) in [
         (of_unused, is_explained || is_idle),
         (of_idle, is_explained),
+        (of_neighbours, found.iter().any(is_cause)),
     ] {
         found.extend(findings.into_iter().map(|finding| match is_hint {
             true => finding.hint(),

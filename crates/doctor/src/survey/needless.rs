@@ -2,7 +2,6 @@
 
 use super::cluster::Survey;
 use super::node::Examined;
-use super::reach::Stage;
 use super::wishes::Wants;
 use crate::NodeName;
 
@@ -32,22 +31,7 @@ pub(super) fn is_needless(name: &Examined, survey: &Survey) -> bool {
                 // Nodes on several hosts may all be called app@127.0.0.1.
                 (_, Some(real)) if real == node.node => address.is_none_or(|ip| node.is_at(ip)),
                 (_, Some(real)) if is_covered(&real) => true,
-                // Another basename is another application if the node has or dials likelier peers.
-                (Wants::Present(_), _) => {
-                    let is_likelier = |other: &Examined| {
-                        let real = other.real_name().unwrap_or_else(|| other.node.clone());
-                        let is_namesake = real.name() == node.node.name() && real != node.node;
-                        // For a host that does not answer, the name is only our guess. That is
-                        // likelier only than another basename on the node's own host.
-                        let exists = other.stopped().is_none_or(|(stage, _)| stage > Stage::Epmd);
-                        let is_neighbour = name.node.host() == node.node.host();
-                        is_namesake
-                            && (exists || is_neighbour)
-                            && wish.nodes().contains(&other.node)
-                    };
-                    name.node.name() != node.node.name()
-                        && (!node.is_alone() || survey.nodes.iter().any(is_likelier))
-                }
+                (Wants::Present(_), _) => name.node.name() != node.node.name() && !node.is_alone(),
                 (Wants::Addresses(_), _) => {
                     let mut peers = survey.nodes.iter().filter(|peer| is_covered(&peer.node));
                     let is_there = |peer: &Examined| address.is_some_and(|ip| peer.is_at(ip));
@@ -65,18 +49,7 @@ mod tests {
     use super::*;
     use crate::dist::HandshakeError;
     use crate::survey::belonging::separate;
-    use crate::survey::{Facts, Obstacle, Reach, Wish};
-
-    fn wish(strategy: &str, wants: Wants) -> Wish {
-        Wish {
-            topology: "app".to_owned(),
-            strategy: strategy.to_owned(),
-            runs: true,
-            retries: true,
-            is_outdated: false,
-            wants,
-        }
-    }
+    use crate::survey::{Facts, Obstacle, Reach, Stage, Wish};
 
     /// Returns the names that remain if DNS gives `own`, at 10.0.0.1, the address of `real`.
     fn remaining(own: &str, address: [u8; 4], real: &str) -> usize {
@@ -108,7 +81,14 @@ mod tests {
             ..Survey::default()
         };
         let services = survey.services.entry(own.parse().unwrap()).or_default();
-        services.wishes = Ok(vec![wish("DNSPoll", Wants::Addresses(vec![dialled]))]);
+        services.wishes = Ok(vec![Wish {
+            topology: "app".to_owned(),
+            strategy: "DNSPoll".to_owned(),
+            runs: true,
+            retries: true,
+            is_outdated: false,
+            wants: Wants::Addresses(vec![dialled]),
+        }]);
         separate(&mut survey);
         survey.nodes.len()
     }
@@ -123,38 +103,6 @@ mod tests {
             remaining("app@127.0.0.1", [10, 0, 0, 2], "app@127.0.0.1"),
             2
         );
-    }
-
-    #[test]
-    fn a_guessed_namesake_is_likelier_only_than_a_neighbour() {
-        let node = |name: &str, stage: Option<Stage>| Examined {
-            node: name.parse().unwrap(),
-            reach: Reach {
-                stopped: stage.map(|stage| (stage, Obstacle::Tcp(None))),
-                ..Reach::default()
-            },
-            facts: stage.is_none().then(Facts::default),
-            stores: None,
-            others: Vec::new(),
-        };
-        for (worker, stage, is_left_out) in [
-            ("worker@h2", Stage::Epmd, false),
-            ("worker@h2", Stage::Tcp, true),
-            ("worker@h1", Stage::Epmd, true),
-        ] {
-            let mut survey = Survey {
-                nodes: vec![
-                    node("web@h1", None),
-                    node(worker, Some(Stage::Tcp)),
-                    node("web@h3", Some(stage)),
-                ],
-                ..Survey::default()
-            };
-            let present = survey.nodes.iter().map(|it| it.node.clone()).collect();
-            let services = survey.services.entry("web@h1".parse().unwrap());
-            services.or_default().wishes = Ok(vec![wish("ErlangHosts", Wants::Present(present))]);
-            assert_eq!(is_needless(&survey.nodes[1], &survey), is_left_out);
-        }
     }
 
     #[test]
