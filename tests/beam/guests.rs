@@ -283,6 +283,8 @@ fn a_hidden_guest_says_why_and_a_second_visible_one_is_a_fault() {
         wait_text(&ground.hosts[0], "/readyz", r#""warnings":[]"#);
         let ready = run(&["health", "http://127.0.0.1:4001/readyz"], 0);
         assert!(ready.contains("not in Node.list()"), "{ready}");
+        let ready = run(&["health", &format!("http://127.0.0.1:{PORT}/readyz")], 0);
+        assert!(ready.contains(r#""warnings":[]"#), "{ready}");
         let said = run(&doctor, 0);
         assert!(
             said.contains(&format!("keeps {} hidden", name(1))),
