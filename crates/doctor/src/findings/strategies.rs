@@ -57,11 +57,11 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
                     || has_no_other && finding.evidence.iter().any(is_dialled)
             };
             found.retain(|finding| !is_about_them(finding));
-            // A strategy that takes all nodes of a host also finds other applications.
-            let is_neighbour = |name: &NodeName| {
-                matches!(wish.wants, Wants::Present(_)) && name.name() != node.node.name()
-            };
-            match wrong.into_iter().min_by_key(|(name, _)| is_neighbour(name)) {
+            let is_neighbour = |name| is_other_application(node, wish, name, survey);
+            match wrong
+                .into_iter()
+                .min_by_key(|(name, _)| is_neighbour(*name))
+            {
                 Some((name, finding)) if is_neighbour(name) => of_neighbours.push(finding),
                 first => found.extend(first.map(|(_, finding)| finding)),
             }
@@ -130,6 +130,20 @@ fn may_be_virtual(node: &Examined, wish: &Wish, survey: &Survey) -> bool {
     wish.asks_dns()
         && name.host().parse().is_ok_and(|ip| !node.is_at(ip))
         && unreached.any(|other| other.node == *name)
+}
+
+/// Returns whether `name` is less likely a peer of `node` than a namesake that `wish` lists, too. A
+/// strategy that takes all nodes of a host also finds other applications.
+fn is_other_application(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) -> bool {
+    let own = &node.node;
+    let is_likelier = |other: &Examined| {
+        let real = other.real_name().unwrap_or_else(|| other.node.clone());
+        // For a host that does not answer, the name is only our guess, and the host may be retired.
+        let exists = other.stopped().is_none_or(|(stage, _)| stage > Stage::Epmd);
+        real.name() == own.name() && real != *own && (exists || name.host() == own.host())
+    };
+    let mut listed = (survey.nodes.iter()).filter(|other| wish.nodes().contains(&other.node));
+    matches!(wish.wants, Wants::Present(_)) && name.name() != own.name() && listed.any(is_likelier)
 }
 
 /// Returns whether the finding can explain why nodes are not connected.
@@ -386,4 +400,62 @@ fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
     let (own, name) = (quoted(node.node.as_str()), quoted(name.as_str()));
     let finding = finding.means("it cannot reach the nodes that it dials");
     Some(finding.remedy(format!("run `beamlink doctor {own} {name}`")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::dist::HandshakeError;
+    use crate::survey::{Facts, Obstacle, Reach};
+
+    fn examined(name: &str, stopped: Option<(Stage, Obstacle)>) -> Examined {
+        Examined {
+            node: name.parse().unwrap(),
+            facts: stopped.is_none().then(Facts::default),
+            reach: Reach {
+                stopped,
+                ..Reach::default()
+            },
+            stores: None,
+            others: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_wrong_name_stays_a_fault_unless_a_namesake_is_likelier() {
+        for (worker, other, stage, is_fault) in [
+            ("worker@h2", "web@h3", Stage::Epmd, true),
+            ("worker@h1", "rabbit@h1", Stage::Tcp, true),
+            ("worker@h2", "web@h3", Stage::Tcp, false),
+            ("worker@h1", "web@h3", Stage::Epmd, false),
+        ] {
+            let wrong = Obstacle::Handshake(HandshakeError::WrongName {
+                wanted: worker.parse().unwrap(),
+                got: "worker@10.0.0.2".to_owned(),
+            });
+            let mut survey = Survey {
+                nodes: vec![
+                    examined("web@h1", None),
+                    examined(worker, Some((Stage::Handshake, wrong))),
+                    examined(other, Some((stage, Obstacle::Tcp(None)))),
+                ],
+                ..Survey::default()
+            };
+            let wish = Wish {
+                topology: "app".to_owned(),
+                strategy: "ErlangHosts".to_owned(),
+                runs: true,
+                retries: true,
+                is_outdated: false,
+                wants: Wants::Present(survey.nodes.iter().map(|it| it.node.clone()).collect()),
+            };
+            let services = survey.services.entry("web@h1".parse().unwrap());
+            services.or_default().wishes = Ok(vec![wish]);
+            let subject = Subject::Node(other.parse().unwrap());
+            let mut found = vec![Finding::new(Code::PortClosed, subject, String::new())];
+            add(&survey, &mut found);
+            let wrong = found.iter().find(|it| it.code == Code::StrategyWrongNames);
+            assert_eq!(is_cause(wrong.unwrap()), is_fault, "{worker} and {other}");
+        }
+    }
 }
