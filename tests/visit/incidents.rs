@@ -272,7 +272,9 @@ fn each_incident_among_innocents_is_the_first_finding() {
                 assert_values(first, kind, values);
                 let rates = ["per_second", "objects_per_second", "seconds_left"];
                 let mut rates = rates.iter().filter_map(|rate| first.get(rate));
-                assert!(rates.all(|rate| rate.as_f64() > Some(0.0)), "{first}");
+                let grows = rates.all(|rate| rate.as_f64() > Some(0.0));
+                // On a busy host, the leak can use up all ports before the inspection ends.
+                assert!(grows || first["usage"]["count"] == 1024, "{first}");
                 others[0].value("Fixture.Incident.clear()");
             }
         });
