@@ -22,7 +22,9 @@ impl Watch {
             ground.start(&[&["inspect", PEER, "--watch", "--interval", "1s"], words].concat());
         let stdout = BufReader::new(child.stdout.take().unwrap());
         let (sender, lines) = channel();
-        std::thread::spawn(move || stdout.lines().try_for_each(|it| sender.send(it.unwrap())));
+        // A failure shows the lines, because an exit status alone does not name the finding.
+        let mut printed = (stdout.lines().map(Result::unwrap)).inspect(|line| println!("{line}"));
+        std::thread::spawn(move || printed.try_for_each(|line| sender.send(line)));
         Watch { child, lines }
     }
 
