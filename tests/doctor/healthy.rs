@@ -152,6 +152,8 @@ fn the_shape_of_the_answer(cluster: &Cluster) {
     keys(&told.json, "", &mut found);
     found.sort();
     found.dedup();
+    // Only nodes with the real libcluster have these.
+    found.retain(|key| !key.starts_with(".nodes.strategies"));
     let expected: Vec<&str> = include_str!("answer.keys").lines().collect();
     assert_eq!(found, expected, "{}", found.join("\n"));
 }
