@@ -34,8 +34,6 @@ fn who_is_heard_with_which_secret_and_where_a_dial_would_go() {
         ])
         .unwrap();
         nodes[0].wait_until("Node.list()", "[:near@n1]", LIMIT);
-        // The real libcluster loads these when it first hears a peer.
-        nodes[0].value("Enum.each([Cluster.Strategy, MapSet, :sets], &Code.ensure_loaded/1)");
         // What a question burns at its first time is not our doing.
         let questions = ["Node.list(:connected)", ATOMS, ATOMS];
         let [.., atoms] = questions.map(|question| nodes[0].value(question));
