@@ -55,7 +55,8 @@ defmodule Fixture do
     if Code.ensure_loaded?(Cluster.Supervisor) do
       {:ok, _} = Application.ensure_all_started(libcluster())
       # libcluster would load these when it first hears a peer, while a test counts atoms.
-      Enum.each([Cluster.Strategy, MapSet, :sets], &Code.ensure_loaded/1)
+      modules = [Cluster.Strategy, MapSet, :sets, String.Chars, String.Chars.Atom]
+      Enum.each(modules, &Code.ensure_loaded/1)
       topologies = [fixture: [strategy: Cluster.Strategy.Gossip, config: config]]
       {:ok, _} = apply(Cluster.Supervisor, :start_link, [[topologies, [name: :gossip]]])
     else
