@@ -97,7 +97,12 @@ fn each_way_in_which_a_strategy_fails_is_found() {
         ));
         nodes[0].wait_until("Node.list()", "[:two@localhost]", LIMIT);
         assert_eq!(doctor.finds(&app), ["hint strategy-never-retries"]);
-        nodes[0].value("Node.disconnect(:two@localhost)");
+        // After `Node.disconnect/1`, a message of `global` could connect the two again.
+        nodes.remove(1).kill9();
+        nodes[0].wait_until("Node.list()", "[]", LIMIT);
+        let otp = Otp::host().unwrap();
+        let two = BeamOptions::new(&otp, "two@localhost", COOKIE, doctor.0.port());
+        let _two = BeamNode::start(two).unwrap();
         for words in [&app[..], &["app@localhost", "--via", "sh -c"]] {
             assert_eq!(
                 doctor.finds(words),
