@@ -152,8 +152,9 @@ fn the_shape_of_the_answer(cluster: &Cluster) {
     keys(&told.json, "", &mut found);
     found.sort();
     found.dedup();
-    // Only nodes with the real libcluster have these.
-    found.retain(|key| !key.starts_with(".nodes.strategies"));
-    let expected: Vec<&str> = include_str!("answer.keys").lines().collect();
+    let mut expected: Vec<&str> = include_str!("answer.keys").lines().collect();
+    // Only nodes with the real libcluster have strategies.
+    let is_real = ["LIBCLUSTER_PATH", "FIXTURE_HEX"].map(std::env::var_os) != [None, None];
+    expected.retain(|key| is_real || !key.starts_with(".nodes.strategies"));
     assert_eq!(found, expected, "{}", found.join("\n"));
 }
