@@ -43,6 +43,37 @@ fn a_suspension_that_is_left_in_a_whole_store_is_ended() {
     }]);
 }
 
+/// ExESDB can join the kept node with a replica just before the plan deletes that one.
+#[test]
+#[ignore = "long"]
+fn a_rescue_whose_kept_node_loses_its_quorum_is_finished_by_the_next_plan() {
+    if !EventStore::is_chosen() {
+        return EventStore::missing().skip_even_in_ci();
+    }
+    on_ground(&[prepare, |ground| {
+        let directory = tempfile::tempdir().unwrap();
+        strand(ground, "stream");
+        let report = doctor(ground, &directory);
+        let plan = commands(&report["findings"][0]);
+        let is_join = |line: &&str| line.contains("khepri_cluster.join");
+        let join = plan.iter().position(is_join).unwrap();
+        for line in &plan[..join] {
+            run(ground, &directory, line, 0);
+        }
+        append_on(ground, 0, "kept", "saved");
+        let deleted = format!("{{:reg_gh, :{:?}}}", ground.cluster.members[2].name());
+        let lose_quorum = format!(
+            "own = {{:reg_gh, node()}}; {{:ok, _, _}} = :ra.add_member(own, {deleted}); \
+             Process.sleep(500); :ra.stop_server(:khepri, own); :ra.restart_server(:khepri, own)"
+        );
+        ground.ask(0, &lose_quorum);
+        run(ground, &directory, plan[join], 16);
+        follow(ground, &directory);
+        wait_until_saved(ground, "stream");
+        wait_until_saved(ground, "kept");
+    }]);
+}
+
 /// A busy port or connection also suspends a process, for example while a peer is slow.
 #[test]
 #[ignore = "system"]
@@ -198,12 +229,17 @@ fn interrupt(
         }
     });
     follow(ground, &directory);
+    wait_until_saved(ground, stream);
+    has_stopped
+}
+
+/// Waits until the store is whole, and each replica has the event `saved` in `stream`.
+fn wait_until_saved(ground: &mut OpenStore, stream: &str) {
     for member in 0..3 {
         ground.wait(member, "Fixture.EventStore.Witness.lack(3) == :none");
         let events = "Fixture.EventStore.Witness.events()";
         ground.wait(member, &format!(r#"{events} =~ "{stream} 000000 saved""#));
     }
-    has_stopped
 }
 
 /// Runs the commands of the first finding until the doctor calls the store healthy.

@@ -246,20 +246,24 @@ impl<'a> Cluster<'a> {
         self.check_doctor("--only exesdb");
     }
 
-    /// Runs the commands of a remedy as they are printed.
+    /// Runs the commands of a remedy as they are printed, and stops if one fails.
     fn follow(&mut self, fault: &Value) {
-        commands(fault).into_iter().for_each(|it| self.run(it));
+        commands(fault).into_iter().all(|command| self.run(command));
     }
 
-    fn run(&mut self, command: &str) {
+    /// Returns whether the command has succeeded. Only a join may time out: ExESDB can join the
+    /// kept node with a replica that is then deleted, and the next plan must repair that.
+    fn run(&mut self, command: &str) -> bool {
         let output = self.clients.run(self.count(), command);
         self.clients.history.note(format!("REMEDY {command}"));
+        let may_time_out = command.contains("khepri_cluster.join") && !command.contains("delete");
         assert!(
-            output.status.success(),
+            output.status.success() || may_time_out && output.status.code() == Some(16),
             "{}{}",
             said(&output),
             self.states()
         );
+        output.status.success()
     }
 
     /// Checks that the guest of the last fault is listed, and replaces it by a new one.
