@@ -233,10 +233,16 @@ impl<'a> Cluster<'a> {
                 // A fault can interrupt a node that joins. The others then lack it as a member.
                 let deletes = faults.iter().any(|it| !it["evidence"]["delete"].is_null());
                 let is_outside = deletes && self.lacks().iter().any(|lack| lack == ":members");
-                faults.iter().for_each(|fault| self.follow(fault));
+                let is_finished = faults.iter().all(|fault| self.follow(fault));
+                if !is_finished {
+                    self.finish_rescue();
+                }
                 if is_outside {
                     let outside = Outcome::Outside(self.last_fault);
                     self.clients.history.add("-", begin, outside);
+                }
+                if !is_finished {
+                    return self.recover();
                 }
             }
             sleep(Duration::from_millis(500));
@@ -246,16 +252,27 @@ impl<'a> Cluster<'a> {
         self.check_doctor("--only exesdb");
     }
 
-    /// Runs the commands of a remedy as they are printed, and stops if one fails.
-    fn follow(&mut self, fault: &Value) {
-        commands(fault).into_iter().all(|command| self.run(command));
+    /// Runs the commands of a remedy as they are printed. Returns whether none has failed.
+    fn follow(&mut self, fault: &Value) -> bool {
+        commands(fault).into_iter().all(|command| self.run(command))
+    }
+
+    /// Follows the doctor until it finds no fault. The store can be whole before the import.
+    fn finish_rescue(&mut self) {
+        eprintln!("a join of the rescue has timed out");
+        let begin = Instant::now();
+        while let Some(first) = self.clients.doctor(0, "--only exesdb").first() {
+            assert!(begin.elapsed() < 4 * LIMIT, "{first:#}{}", self.states());
+            self.follow(first);
+            sleep(Duration::from_secs(2));
+        }
     }
 
     /// Returns whether the command has succeeded. Only a join may time out: ExESDB can join the
     /// kept node with a replica that is then deleted, and the next plan must repair that.
     fn run(&mut self, command: &str) -> bool {
         let output = self.clients.run(self.count(), command);
-        self.clients.history.note(format!("REMEDY {command}"));
+        (self.clients.history).note(format!("REMEDY {command}: {}", output.status));
         let may_time_out = command.contains("khepri_cluster.join") && !command.contains("delete");
         assert!(
             output.status.success() || may_time_out && output.status.code() == Some(16),
@@ -306,7 +323,7 @@ impl<'a> Cluster<'a> {
             }
             let is_stuck = (0..self.count()).any(|at| self.ask(at, "swarm_stuck?()") == "true");
             match is_stuck && faults.iter().all(|it| it["code"] == "swarm-stuck") {
-                true => faults.iter().for_each(|fault| self.follow(fault)),
+                true => assert!(faults.iter().all(|fault| self.follow(fault))),
                 false => doubted += 1,
             }
             assert!(doubted < 3, "the store is whole, but: {faults:#?}");
