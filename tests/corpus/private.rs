@@ -10,7 +10,8 @@ pub(crate) fn env_file(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return;
     };
-    let lines = 1..=text.split('\n').count();
+    let line_end = if text.contains('\n') { '\n' } else { '\r' };
+    let lines = 1..=text.split(line_end).count();
     let entries = env_file::parse(text);
     for (name, entry) in entries.variables {
         assert!(text.contains(&name) && lines.contains(&entry.line));
