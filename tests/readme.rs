@@ -114,7 +114,7 @@ fn demo_shows_the_cluster(said: &str) {
     assert_eq!(lists.count(), 3, "{said}");
     let logs = said.lines().filter(|line| line.ends_with(" none"));
     assert_eq!(logs.count(), 3, "{said}");
-    let is_real = ["LIBCLUSTER_PATH", "FIXTURE_HEX"].map(std::env::var_os) != [None, None];
+    let is_real = interop::chosen_gossip_library().contains("real");
     let library = if is_real {
         "real libcluster"
     } else {

@@ -81,8 +81,7 @@ fn cluster(host: &Loopback, env: &[(&str, &str)]) -> Vec<BeamNode> {
         node.wait_until("length(Node.list())", "1", LIMIT);
     }
     let library = interop::gossip_library(&mut nodes[0]);
-    let wants_real = ["LIBCLUSTER_PATH", "FIXTURE_HEX"].map(std::env::var_os) != [None, None];
-    assert_eq!(library.contains("real"), wants_real, "{library}");
+    assert_eq!(library, interop::chosen_gossip_library());
     interop::used(library);
     nodes
 }

@@ -154,7 +154,7 @@ fn the_shape_of_the_answer(cluster: &Cluster) {
     found.dedup();
     let mut expected: Vec<&str> = include_str!("answer.keys").lines().collect();
     // Only nodes with the real libcluster have strategies.
-    let is_real = ["LIBCLUSTER_PATH", "FIXTURE_HEX"].map(std::env::var_os) != [None, None];
+    let is_real = interop::chosen_gossip_library().contains("real");
     expected.retain(|key| is_real || !key.starts_with(".nodes.strategies"));
     assert_eq!(found, expected, "{}", found.join("\n"));
 }
