@@ -234,14 +234,12 @@ impl<'a> Cluster<'a> {
                 let deletes = faults.iter().any(|it| !it["evidence"]["delete"].is_null());
                 let is_outside = deletes && self.lacks().iter().any(|lack| lack == ":members");
                 let is_finished = faults.iter().all(|fault| self.follow(fault));
-                if !is_finished {
-                    self.finish_rescue();
-                }
                 if is_outside {
                     let outside = Outcome::Outside(self.last_fault);
                     self.clients.history.add("-", begin, outside);
                 }
                 if !is_finished {
+                    self.finish_rescue();
                     return self.recover();
                 }
             }
