@@ -34,9 +34,6 @@
 
 % This saves most garbage collections. A larger heap would need a dirty scheduler for each.
 process_flag(min_heap_size, 75000),
-% The worker can refer to the encoded script, which is a binary of 400 KB. Above the default of this
-% flag, such an old binary makes every third garbage collection a full one.
-process_flag(min_bin_vheap_size, 120000),
 % Another probe, or a tool of the operator, then shows whose memory and work these are.
 put('$process_label', beamlink_probe),
 
