@@ -11,7 +11,7 @@ use beamlink::runtime::{Destination, Item, Process, Received, Runtime};
 use beamlink::term::{Term, Typed};
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 
-use crate::calls::ground::{LIMIT, Pair, peer, ticking_with_each, with_each};
+use crate::calls::ground::{LIMIT, Pair, peer, ticking_with_each};
 
 /// Counts what is allocated: what the system shows may be kept by the allocator for next time.
 #[global_allocator]
@@ -58,23 +58,6 @@ fn large_messages_and_small_calls_share_a_connection() {
         eprintln!("ours and the BEAM's memory before {before:?} and after {after:?}");
         let lost = "for {_, :nodedown, ^rust, why} <- Fixture.Nodes.events(), do: why";
         ground.expect(lost, "[]");
-    });
-}
-
-/// A call travels as one binary, as the probe's script does, and its process keeps that.
-#[test]
-fn large_arguments_cause_no_more_full_garbage_collections() {
-    with_each(|ground| {
-        let source = include_str!("collections.ex");
-        ground.expect(&format!("Code.eval_string({source:?}); :ok"), ":ok");
-        let [few, many @ ..] = [0, 40_000, 80_000, 150_000, 300_000].map(|length| {
-            let list = Term::list((0..length).map(|number| Term::Int(1000 + number)));
-            let (node, peer) = (ground.node(), peer());
-            let call = node.apply::<u32>(&peer, "Elixir.Collections", "count", (list,));
-            ground.run(call.timeout(LIMIT).into_future()).unwrap()
-        });
-        assert!(few > 0, "the collections were not counted");
-        assert!(many.iter().all(|&count| count < few + 10), "{few} {many:?}");
     });
 }
 

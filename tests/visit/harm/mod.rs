@@ -2,6 +2,7 @@
 //! random ways. A twin that nobody visits shows what they have cost. `HARM_SEED` selects other
 //! commands and endings, and `--nocapture` prints the figures.
 
+mod collections;
 mod commands;
 mod endings;
 mod growth;
