@@ -12,13 +12,22 @@ fn large_arguments_cause_no_more_full_garbage_collections() {
         let define = format!("Code.eval_string({source:?}); :ok");
         ground.beam.value(&define);
         let visitor = visit(ground);
-        let [few, many @ ..] = [0, 40_000, 80_000, 150_000, 300_000].map(|length| {
-            let list = Term::list((0..length).map(|number| Term::Int(1000 + number)));
-            let call = visitor.apply::<u32>("Elixir.Collections", "count", (list,));
+        let count = |argument: Term, kept_bytes: usize| {
+            let arguments = (argument, kept_bytes);
+            let call = visitor.apply::<u32>("Elixir.Collections", "count", arguments);
             let call = call.ends_with_call().timeout(LIMIT);
             ground.run(call.into_future()).unwrap()
-        });
-        assert!(few > 0, "the collections were not counted");
-        assert!(many.iter().all(|&count| count < few + 10), "{few} {many:?}");
+        };
+        let usual = count(Term::nil(), 0);
+        assert!(usual > 0, "the collections were not counted");
+        // By default, a process has room for binaries of 371 KB.
+        let counts = [
+            count(Term::list((0..80_000).map(Term::Int)), 0),
+            count(Term::nil(), 360_000),
+            count(Term::Binary(vec![0; 150_000].into()), 200_000),
+            count(Term::Binary(vec![0; 340_000].into()), 0),
+        ];
+        let are_usual = counts.iter().all(|&count| count < usual + 10);
+        assert!(are_usual, "{usual} {counts:?}");
     });
 }
