@@ -10,8 +10,8 @@ Free < byte_size(Names) + Reserve andalso begin
                    not is_atom(catch binary_to_existing_atom(Name))],
     New =/= [] andalso Free < length(New) + Reserve andalso error(atom_limit)
 end,
-% erpc keeps both binaries until the script ends, so they must not take its room for binaries. Old
-% ones of more words than this flag make every third garbage collection a full one.
+% If the old binaries of a process have more words than this flag, every third garbage collection is
+% a full one. erpc keeps Arguments and Names until the script ends, so the flag grows by their size.
 process_flag(min_bin_vheap_size, element(2, erlang:system_info(min_bin_vheap_size))
     + (byte_size(Arguments) + byte_size(Names)) div erlang:system_info(wordsize)),
 apply(erl_eval, expr, binary_to_term(Arguments)).
