@@ -15,7 +15,7 @@ use std::collections::HashMap;
 
 use crate::NodeName;
 
-/// Identifies an attempt, and later its connection.
+/// Identifies an attempt, and later its connection. An attempt that begins later has a greater id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct AttemptId(pub(crate) u64);
 
@@ -235,7 +235,8 @@ impl ConnectionTable {
                 entry.up = Some(id);
                 UpVerdict::Up
             }
-            Some(old) if kind == Kind::Replacing => {
+            // An attempt that the peer has given up may get here late, and must not end its next.
+            Some(old) if kind == Kind::Replacing && old < id => {
                 entry.up = Some(id);
                 UpVerdict::Replaced(old)
             }
@@ -272,6 +273,8 @@ impl ConnectionTable {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
     fn name(text: &str) -> NodeName {
@@ -463,5 +466,44 @@ mod tests {
         assert_eq!(table.up(&peer, ours), UpVerdict::Up);
         table.ended(&peer, stranger);
         assert!(table.is_up(&peer));
+    }
+
+    proptest! {
+        /// A peer connects and closes several times, and keeps its last connection. The task of
+        /// each attempt may be delayed, both after its last message and before it sees the end.
+        #[test]
+        fn the_last_connection_of_a_peer_stays_in_any_order_of_the_tasks(
+            delays in prop::collection::vec((0..8_usize, 0..8_usize), 1..6),
+        ) {
+            #[derive(PartialEq, Eq, PartialOrd, Ord)]
+            enum Step { Authenticated, Up, Ended }
+
+            let mut steps = Vec::new();
+            for (attempt, (until_up, until_ended)) in delays.iter().enumerate() {
+                let up = attempt + until_up;
+                steps.extend([(attempt, Step::Authenticated, attempt), (up, Step::Up, attempt)]);
+                if attempt + 1 < delays.len() {
+                    steps.push((up + until_ended, Step::Ended, attempt));
+                }
+            }
+            steps.sort();
+            let (mut table, peer, mut ids) = (table(), name("a@host"), Vec::new());
+            for (_, step, attempt) in steps {
+                match step {
+                    Step::Authenticated => {
+                        let verdict = table.accept(&peer);
+                        let (AcceptVerdict::Ok(id) | AcceptVerdict::Alive(id)) = verdict else {
+                            panic!("we dial nobody, but answer {verdict:?}");
+                        };
+                        prop_assert!(table.authenticated(&peer, id));
+                        ids.push(id);
+                    }
+                    Step::Up => _ = table.up(&peer, ids[attempt]),
+                    Step::Ended => table.ended(&peer, ids[attempt]),
+                }
+            }
+            let up = table.entries.get(&peer).and_then(|entry| entry.up);
+            prop_assert_eq!(up, ids.last().copied());
+        }
     }
 }
