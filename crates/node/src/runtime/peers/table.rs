@@ -28,7 +28,7 @@ enum Kind {
     /// The peer dialled us.
     Accepted,
     /// The peer dialled us while it was connected, or while another attempt was running. This attempt replaces the other one
-    /// when it is authenticated.
+    /// when it is authenticated, unless a newer one is up by then.
     Replacing,
     /// The peer dialled us, but our own attempt takes precedence.
     Overtaken,
@@ -117,7 +117,7 @@ pub(crate) enum UpVerdict {
     Up,
     /// It is the connection now. Close this one, which it replaces.
     Replaced(AttemptId),
-    /// Another attempt was faster. Close this one.
+    /// Another attempt is the connection, and stays. Close this one.
     Lost,
 }
 
@@ -235,7 +235,8 @@ impl ConnectionTable {
                 entry.up = Some(id);
                 UpVerdict::Up
             }
-            // An attempt that the peer has given up may get here late, and must not end its next.
+            // Only a newer attempt replaces the connection. An older one was given up by the peer,
+            // and is late because its task was delayed.
             Some(old) if kind == Kind::Replacing && old < id => {
                 entry.up = Some(id);
                 UpVerdict::Replaced(old)
@@ -476,12 +477,12 @@ mod tests {
             delays in prop::collection::vec((0..8_usize, 0..8_usize), 1..6),
         ) {
             #[derive(PartialEq, Eq, PartialOrd, Ord)]
-            enum Step { Authenticated, Up, Ended }
+            enum Step { Handshake, Up, Ended }
 
             let mut steps = Vec::new();
             for (attempt, (until_up, until_ended)) in delays.iter().enumerate() {
                 let up = attempt + until_up;
-                steps.extend([(attempt, Step::Authenticated, attempt), (up, Step::Up, attempt)]);
+                steps.extend([(attempt, Step::Handshake, attempt), (up, Step::Up, attempt)]);
                 if attempt + 1 < delays.len() {
                     steps.push((up + until_ended, Step::Ended, attempt));
                 }
@@ -490,7 +491,7 @@ mod tests {
             let (mut table, peer, mut ids) = (table(), name("a@host"), Vec::new());
             for (_, step, attempt) in steps {
                 match step {
-                    Step::Authenticated => {
+                    Step::Handshake => {
                         let verdict = table.accept(&peer);
                         let (AcceptVerdict::Ok(id) | AcceptVerdict::Alive(id)) = verdict else {
                             panic!("we dial nobody, but answer {verdict:?}");
