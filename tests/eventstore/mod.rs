@@ -10,6 +10,7 @@ mod commands;
 mod copies;
 mod faults;
 pub(crate) mod ground;
+mod lone;
 mod memory;
 mod partition;
 mod random_faults;

@@ -20,10 +20,13 @@ fn every_command_finds_a_worker_without_its_store() {
     on_ground(&[worker_without_store]);
 }
 
+/// Is true on a node that no longer counts as starting.
+pub(crate) const IS_SETTLED: &str = "elem(:erlang.statistics(:wall_clock), 0) > 31_000";
+
 /// Waits until no node counts as starting.
 pub(crate) fn settle(ground: &mut OpenStore) {
     for member in 0..ground.cluster.members.len() {
-        ground.wait(member, "elem(:erlang.statistics(:wall_clock), 0) > 31_000");
+        ground.wait(member, IS_SETTLED);
     }
 }
 

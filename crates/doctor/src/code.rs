@@ -672,12 +672,13 @@ codes! {
     NodeAlone = "node-alone", Whole, Fault {
         title: "A node wants peers, and has none",
         means: "no other node runs, or their heartbeats do not reach it",
-        remedy: "start another node. If one runs, name both: beamlink doctor NODE NODE. If the \
-            network drops multicast, as many do, set broadcast_only: true and multicast_addr: \
+        remedy: "if another node runs, name both: beamlink doctor NODE NODE. If the network drops \
+            multicast, as many do, set broadcast_only: true and multicast_addr: \
             \"255.255.255.255\" on all nodes. Clouds drop broadcast, too: use DNSPoll or Epmd \
-            there",
-        more: "A node without a strategy is \
-            no fault, and neither is a `single` node of ExESDB.",
+            there. If no other node runs, start another",
+        more: "An ExESDB node that is alone in its store deletes its events when it meets another \
+            node, so save them first: see docs/BACKUP.md. A node without a strategy is no fault, \
+            and neither is a `single` node of ExESDB.",
     }
     Partitioned = "partitioned", Whole, Fault {
         title: "The cluster is partitioned",

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::code::{Code, Section};
 use super::finding::{Finding, Subject, ranked};
-use super::findings::{of_sections, with_those_of_sources};
+use super::findings::{add_precautions, of_sections, with_those_of_sources};
 use super::heartbeats::{Candidates, HeardNode, Key, LeftOut, Reason, Table, Unreadable};
 use super::host;
 use super::sources::{SourceAnswers, Sources};
@@ -130,7 +130,7 @@ impl Doctor {
 
     /// Runs the selected checks once, and returns the report. Must be called in a Tokio runtime.
     pub async fn round(&self) -> Report {
-        self.round_over(&Sources::default()).await
+        self.round_with(&Sources::default()).await
     }
 
     async fn round_over(&self, sources: &Sources) -> Report {
@@ -180,6 +180,10 @@ impl Doctor {
         let (mut report, answers) = tokio::join!(doctor.round_over(sources), examine);
         report.sources = answers.texts;
         report.findings = with_those_of_sources(report.findings, answers.findings, &report.nodes);
+        // The nodes of other clusters have no services, and no remedy changes them.
+        let mut members = report.nodes.clone();
+        members.retain(|node| report.services.contains_key(&node.node));
+        add_precautions(&mut report.findings, &members, &report.services);
         report
     }
 

@@ -10,7 +10,9 @@ pub fn troubleshooting() -> String {
         `beamlink doctor [NODE…]` reports these findings, the likeliest cause first, and\n\
         `beamlink explain CODE` shows one. `beamlink explain --all` generates this page.\n\n\
         **An ExESDB node deletes its replica when it stops.** Before you restart one, read\n\
-        [EXESDB.md](EXESDB.md#6-restarts).\n\n"
+        [EXESDB.md](EXESDB.md#6-restarts). If it is alone in its store, it also does so when it\n\
+        meets another node, so [save its events](BACKUP.md#a-node-that-is-alone) before you\n\
+        follow any remedy.\n\n"
         .to_owned();
     for code in Code::ALL {
         // Writing to a string does not fail.

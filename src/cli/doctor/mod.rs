@@ -9,7 +9,7 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::doctor::host::name_cookie;
-use beamlink::doctor::{Code, Doctor, Report, Section, Severity};
+use beamlink::doctor::{Code, Doctor, Finding, Report, Section, Severity, take_precaution};
 use beamlink_node::block_on;
 use tokio::runtime::Builder;
 
@@ -132,13 +132,36 @@ async fn watch(settings: &Examine, args: &DoctorArgs) -> Exit {
     }
 }
 
+/// Appends `flags` to the commands below a finding, and to those for a store in its remedy.
+fn add_flags(finding: &mut Finding, flags: &str) {
+    let add = |text: &str, separator: &str, starts: &[&str]| {
+        let part = |part: &str| match starts.iter().any(|start| part.starts_with(start)) {
+            true => format!("{part}{flags}"),
+            false => part.to_owned(),
+        };
+        Vec::from_iter(text.split(separator).map(part)).join(separator)
+    };
+    finding.remedy = add(
+        &finding.remedy,
+        "`",
+        &["beamlink events ", "beamlink validate "],
+    );
+    for (_, command) in &mut finding.evidence {
+        if command.starts_with("beamlink ") {
+            *command = add(command, " && ", &["beamlink "]);
+        }
+    }
+}
+
 /// Prints the report. The error says that nobody reads the output any more.
 fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io::Result<()>) {
-    let evidence = report.findings.iter_mut().flat_map(|it| &mut it.evidence);
-    for (_, command) in evidence.filter(|(_, text)| text.starts_with("beamlink ")) {
-        let flags = &settings.command_flags;
-        *command = command.replace(" && beamlink ", &format!("{flags} && beamlink ")) + flags;
+    for finding in &mut report.findings {
+        add_flags(finding, &settings.command_flags);
     }
+    let precaution = match settings.json {
+        true => None,
+        false => take_precaution(&mut report.findings),
+    };
     if !args.verbose && !settings.json {
         report.findings = brief::findings(&report.findings, &report.matrix);
     }
@@ -162,7 +185,7 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
             Conclusion::Incomplete => &[Section::Whole, Section::ExEsdb],
             _ => &[Section::Whole],
         };
-        let mut text = text::report(report, conclusion, settings, shown, terminal);
+        let mut text = text::report(report, precaution, conclusion, settings, shown, terminal);
         if !left_out.is_empty() {
             text += &format!("not examined through --via: {}\n", left_out.join(", "));
         }

@@ -30,9 +30,10 @@ const ALARMS: [&str; 5] = [
 ];
 
 /// Returns the report in the form for `terminal`, or as plain text if there is none. It has the
-/// tables of the sections in `shown`.
+/// tables of the sections in `shown`, and `precaution` above the findings.
 pub(super) fn report(
     report: &Report,
+    precaution: Option<String>,
     conclusion: Conclusion,
     settings: &Examine,
     shown: &[Section],
@@ -56,6 +57,11 @@ pub(super) fn report(
     section(Section::Nodes, nodes(report));
     section(Section::Whole, matrix(report));
     section(Section::ExEsdb, stores(report));
+    if let Some(precaution) = precaution {
+        let steps = foreign::line(&precaution).replace(". ", ".\n  ");
+        let first = terminal.map_or("FIRST".to_owned(), |_| terminal::fault("FIRST").to_string());
+        let _ = writeln!(text, "{}.\n", steps.replacen("first", &first, 1));
+    }
     for finding in &report.findings {
         let _ = match terminal {
             None => writeln!(text, "{finding}\n"),

@@ -44,7 +44,7 @@ mod unexamined;
 #[cfg(any(test, debug_assertions))]
 mod variations;
 
-use self::exesdb::{cluster_monitor, restarts, stores, swarm, version};
+use self::exesdb::{cluster_monitor, precautions, stores, swarm, version};
 use super::code::{Code, Section};
 use super::finding::{Finding, ranked};
 use super::survey::Survey;
@@ -62,6 +62,8 @@ pub(super) use host_names::on_loopback;
 pub(super) use kubernetes::findings as of_kubernetes;
 pub(super) use mnesia::findings as of_mnesia;
 pub(super) use names::differs_from_releases;
+pub(super) use precautions::add_precautions;
+pub use precautions::take_precaution;
 pub(super) use reckon::findings as of_reckon;
 pub(super) use secrets::{open_files, weak_secrets};
 pub(super) use stores::findings as of_stores;
@@ -71,10 +73,13 @@ pub(super) use version::finding as of_version;
 
 /// Returns what is wrong with a cluster, the likeliest cause first.
 pub fn findings(survey: &Survey) -> Vec<Finding> {
-    of_sections(survey, |_| true)
+    let mut found = of_sections(survey, |_| true);
+    add_precautions(&mut found, &survey.nodes, &survey.services);
+    found
 }
 
-/// The same for some sections only. A finding is not left out because of one that nobody wants to see.
+/// The same for some sections only, and without the precautions, which need the finished report. A
+/// finding is not left out because of one that nobody wants to see.
 pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) -> Vec<Finding> {
     #[cfg(any(test, debug_assertions))]
     if cfg!(test) || option_env!("BEAMLINK_CHECK_VERDICTS").is_some() {
@@ -106,7 +111,6 @@ fn detect(survey: &Survey, is_wanted: &dyn Fn(Section) -> bool) -> Vec<Finding> 
     for partition in found.iter_mut().filter(|it| it.code == Code::Partitioned) {
         partition.seen += &stores::quorums(&survey.nodes, &survey.services);
     }
-    restarts::add_precautions(&mut found, &survey.nodes, &survey.services);
     ranked(found)
 }
 
@@ -261,7 +265,7 @@ mod tests {
                 "mod.rs",
                 "consequences.rs",
                 "doubt.rs",
-                "restarts.rs",
+                "precautions.rs",
                 "properties.rs",
                 "variations.rs",
             ];

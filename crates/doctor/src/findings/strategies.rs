@@ -389,8 +389,8 @@ fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
     if node.gossips() {
         let finding = new("it runs libcluster's Gossip, and has no peer".to_owned());
         return Some(finding.remedy(format!(
-            "start another node. If one runs, name both: beamlink doctor NODE NODE. Most likely \
-             then, {}",
+            "if another node runs, name both: beamlink doctor NODE NODE. Most likely then, {}. If \
+             none runs, start another",
             delivery::remedy(survey)
         )));
     }

@@ -117,7 +117,8 @@ async fn answers(peer: Peer<'_>, with_stores: bool, with_wishes: bool) -> Option
     // Whether a node of ExESDB should have peers, and how they may be named, depends on its store.
     let asks_store = with_stores || with_wishes && facts.runs("ex_esdb");
     let stores = async {
-        if asks_store && facts.runs("khepri") {
+        // Each section can have a remedy that costs a lone replica.
+        if (asks_store || facts.runs("ex_esdb")) && facts.runs("khepri") {
             stores(peer, facts.runs("ex_esdb")).await
         } else {
             None

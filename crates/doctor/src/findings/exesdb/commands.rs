@@ -2,6 +2,8 @@
 //!
 //! The tests in `tests/eventstore/` run each of them against the real ExESDB.
 
+use std::fmt::Display;
+
 use beamlink_wire::shell::quoted;
 
 use crate::NodeName;
@@ -171,7 +173,7 @@ pub(super) fn wait_for_copy(store: &str, node: &NodeName) -> String {
     rpc_within(600, node, &code)
 }
 
-pub(super) fn wait(node: &NodeName, replicas: usize) -> String {
+pub(super) fn wait(node: &NodeName, replicas: impl Display) -> String {
     let node = quoted(node.as_str());
     format!("beamlink validate {node} --replicas {replicas} --wait 120")
 }
@@ -205,6 +207,27 @@ fn events(command: &str, files: &str, store: &str, node: &NodeName) -> String {
 /// `--force` keeps the file of an earlier repair under another name, if it has other events.
 fn export(store: &str, source: &NodeName) -> String {
     events("export", &file(store, source), store, source) + " --replica --force"
+}
+
+/// Exports the replica of a node that is alone in its store. Without an id, the command finds it.
+pub(super) fn export_lone(node: &NodeName, store: Option<&str>) -> String {
+    of_lone("export", node, store) + " --replica --force"
+}
+
+pub(super) fn import_lone(node: &NodeName, store: Option<&str>) -> String {
+    of_lone("import", node, store) + " --keep-both"
+}
+
+/// The file is not among [`all_files`], because no rescue may import it.
+fn of_lone(command: &str, node: &NodeName, store: Option<&str>) -> String {
+    let file = quoted(&format!("saved-{}-{node}.events", store.unwrap_or("store")));
+    match store {
+        Some(store) => events(command, &file, store, node),
+        None => format!(
+            "beamlink events {command} {file} --node {}",
+            quoted(node.as_str())
+        ),
+    }
 }
 
 /// The key of the note by which a later run of the doctor knows of files that wait for their

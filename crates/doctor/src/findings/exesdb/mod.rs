@@ -2,8 +2,8 @@
 
 pub(super) mod cluster_monitor;
 mod commands;
+pub(super) mod precautions;
 mod rescue;
-pub(super) mod restarts;
 pub(super) mod stores;
 pub(super) mod swarm;
 pub(super) mod version;

@@ -113,7 +113,7 @@ pub(crate) fn quorums(all: &[Examined], services: &BTreeMap<NodeName, Services>)
 }
 
 /// Returns whether the node may run stores, and has not said which.
-fn withheld_stores(node: &Examined) -> bool {
+pub(super) fn withheld_stores(node: &Examined) -> bool {
     node.stores.is_none() && node.facts.as_ref().is_some_and(|it| it.runs("khepri"))
 }
 

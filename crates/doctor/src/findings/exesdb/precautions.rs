@@ -1,0 +1,209 @@
+//! Adds precautions to the remedies that may cost an ExESDB node its replica.
+//!
+//! No remedy restarts such a node, but some settings take effect only at its next start. A node
+//! deletes its replica when it stops, so restarts that overlap erase the store. A node that is
+//! alone in its store also deletes it when it meets another one. Almost any remedy can cause that,
+//! so the state of the store decides on this precaution, and not the finding.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use beamlink_wire::shell::quoted;
+
+use super::stores::withheld_stores;
+use super::{commands, version};
+use crate::NodeName;
+use crate::cluster::exesdb::{LocalReplica, Replicas};
+use crate::code::Code;
+use crate::finding::Finding;
+use crate::findings::majority::answered;
+use crate::severity::Severity;
+use crate::survey::{Examined, Services};
+
+/// The findings whose remedy changes how a node is started.
+const AT_NEXT_START: &[Code] = &[
+    Code::NameForm,
+    Code::HostResolvesElsewhere,
+    Code::StrategyMalformed,
+    Code::StrategyNotRunning,
+    Code::StrategyWrongNames,
+    Code::StrategyNeverRetries,
+    Code::NodeAlone,
+    Code::GossipBlocked,
+    Code::SameNameTwice,
+    Code::TlsOnly,
+    Code::PlainOnly,
+    Code::CookieMismatch,
+    Code::PlainHeartbeats,
+    Code::SecretDiffers,
+    Code::AddressDiffers,
+    Code::PortDiffers,
+    Code::NotGossiping,
+    Code::TlsOptionsDiffer,
+    Code::TlsOld,
+    Code::KernelDiffers,
+    Code::NearLimit,
+    Code::HiddenMember,
+];
+
+/// The findings whose remedy only waits or looks. That of any other may start or connect a node.
+const PASSIVE: &[Code] = &[
+    Code::NodeUnexamined,
+    Code::ConnectionLost,
+    Code::NoLeader,
+    Code::VersionUnsupported,
+    Code::StoreUnexamined,
+    Code::StoreStarting,
+];
+
+/// Separates the advice to save the lone replicas from a finding's own remedy.
+const OTHER_ADVICE: &str = ". The other advice: ";
+
+/// Adds the precautions to a finished report about the nodes `all`.
+pub(crate) fn add_precautions(
+    found: &mut [Finding],
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) {
+    let mut lone = Vec::from_iter(all.iter().flat_map(|node| lone_replicas(node, services)));
+    // The plan for a split store begins with its own exports.
+    lone.retain(|(node, store)| {
+        let export = store.map(|store| commands::save(store, node));
+        let mut steps = found.iter().flat_map(|finding| &finding.evidence);
+        !steps.any(|(_, command)| Some(command) == export.as_ref())
+    });
+    let mut others = all.to_vec();
+    others.retain(|other| lone.iter().all(|(node, _)| **node != other.node));
+    add_those_for_restarts(found, &others, services);
+    if lone.is_empty() || found.iter().all(is_passive) {
+        return;
+    }
+    let first = saving(&lone, all, services);
+    for finding in found {
+        finding.remedy = format!("{first}{OTHER_ADVICE}{}", finding.remedy);
+    }
+}
+
+/// Removes the advice to save the lone replicas from all remedies, and returns it.
+#[doc(hidden)]
+pub fn take_precaution(findings: &mut [Finding]) -> Option<String> {
+    let mut precaution = None;
+    for finding in findings {
+        if let Some((first, remedy)) = finding.remedy.split_once(OTHER_ADVICE) {
+            (precaution, finding.remedy) = (Some(first.to_owned()), remedy.to_owned());
+        }
+    }
+    precaution
+}
+
+fn is_passive(finding: &Finding) -> bool {
+    let remedy = &finding.remedy;
+    PASSIVE.contains(&finding.code)
+        || remedy.starts_with("nothing") && !remedy.contains("Otherwise")
+}
+
+/// Returns each store that `node` runs alone and may leave, unless it is known to be empty. The id
+/// is `None` if the node has no peer, and did not say which stores it runs.
+fn lone_replicas<'a>(
+    node: &'a Examined,
+    services: &'a BTreeMap<NodeName, Services>,
+) -> Vec<(&'a NodeName, Option<&'a str>)> {
+    let (Some(facts), Some(services)) = (&node.facts, services.get(&node.node)) else {
+        return Vec::new();
+    };
+    if withheld_stores(node) && services.replicas == Replicas::default() {
+        let may_be_lone = facts.runs("ex_esdb") && node.is_alone();
+        return Vec::from_iter(may_be_lone.then_some((&node.node, None)));
+    }
+    let has_events = |replica: &&LocalReplica| match services.streams.get(replica.id.as_str()) {
+        Some(streams) => *streams > 0,
+        // A node that restarts beside its peers is often too busy to count its new, empty store.
+        None => replica.is_starting != Some(true) || node.is_alone(),
+    };
+    let lone = services
+        .replicas
+        .stores
+        .iter()
+        .filter(|replica| replica.may_join);
+    let lone = lone.filter(has_events);
+    Vec::from_iter(lone.map(|replica| (&node.node, Some(replica.id.as_str()))))
+}
+
+/// Returns why and how to save the `lone` replicas, as sentences in the order of the steps.
+fn saving(
+    lone: &[(&NodeName, Option<&str>)],
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) -> String {
+    let mut steps = vec!["first save the events".to_owned()];
+    steps.extend(lone.iter().map(|(node, store)| {
+        let is_alone = match store {
+            Some(store) => format!("is the only member of the store {store}"),
+            None => "may be the only member of its store".to_owned(),
+        };
+        format!("{node} {is_alone}, and deletes its replica when it stops or meets another node")
+    }));
+    if version::finding(services).is_some() {
+        steps.push(format!("Use ExESDB's own tools, because {CANNOT_EXPORT}"));
+        return steps.join(". ");
+    }
+    let run = |command: fn(&NodeName, Option<&str>) -> String| {
+        (lone.iter()).map(move |(node, store)| format!("Run `{}`", command(node, *store)))
+    };
+    steps.push("Stop the applications that write".to_owned());
+    steps.extend(run(commands::export_lone));
+    if all
+        .iter()
+        .any(|node| node.facts.is_none() && !node.is_guest())
+    {
+        steps
+            .push("If a node runs that did not answer, run the doctor on its host, too".to_owned());
+    }
+    steps.push("Only then follow the other advice".to_owned());
+    steps.extend(lone.first().map(|(node, _)| {
+        let wait = commands::wait(node, "N");
+        format!("Wait until `{wait}` succeeds, with the number of ExESDB nodes for N")
+    }));
+    steps.extend(run(commands::import_lone));
+    steps.join(". ")
+}
+
+const CANNOT_EXPORT: &str = "beamlink cannot export the store of this version";
+
+fn add_those_for_restarts(
+    found: &mut [Finding],
+    all: &[Examined],
+    services: &BTreeMap<NodeName, Services>,
+) {
+    let nodes = answered(all).filter(|(_, facts)| facts.runs("ex_esdb"));
+    let mut members: BTreeSet<&NodeName> = nodes.map(|(node, _)| node).collect();
+    let Some(node) = members.first().copied() else {
+        return;
+    };
+    members.extend(all.iter().flat_map(Examined::store_members));
+    let has_exports = |finding: &Finding| finding.evidence.iter().any(|it| it.0 == "export");
+    let split = found.iter().find(|it| has_exports(it)).map(|it| it.code);
+    let before_restart = match version::finding(services) {
+        Some(_) => format!("and {CANNOT_EXPORT}"),
+        None => format!(
+            "so export first (`beamlink events export FILE --node {}`), and stop no other node \
+             until `{}` succeeds",
+            quoted(node.as_str()),
+            commands::wait(node, members.len())
+        ),
+    };
+    for finding in found.iter_mut().filter(|it| !has_exports(it)) {
+        // An ordinary export has only one side of a split store.
+        if let Some(split) = split.filter(|_| finding.severity == Severity::Fault) {
+            finding.remedy += &format!(
+                ". First run the export commands of {split}: a node deletes its replica when it \
+                 stops, or when it is alone in its store and gets connected"
+            );
+        } else if AT_NEXT_START.contains(&finding.code) {
+            finding.remedy +=
+                &format!(". An ExESDB node deletes its replica when it stops, {before_restart}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

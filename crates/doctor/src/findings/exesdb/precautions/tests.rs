@@ -1,0 +1,244 @@
+use super::*;
+use crate::code::Section;
+use crate::finding::Subject;
+use crate::survey::{Facts, Gateway, Reach, Store, Stores, Survey};
+use crate::term::{Atom, Term};
+
+fn remedy(code: Code, applications: &[&str]) -> String {
+    let node = |application: &&str| Examined {
+        node: format!("{application}@h").parse().unwrap(),
+        reach: Reach::default(),
+        facts: Some(Facts {
+            applications: vec![(*application).to_owned()],
+            ..Facts::default()
+        }),
+        stores: None,
+        others: Vec::new(),
+    };
+    let mut found = [Finding::new(code, Subject::Host("h".to_owned()), "seen")];
+    add_precautions(
+        &mut found,
+        &applications.iter().map(node).collect::<Vec<_>>(),
+        &BTreeMap::new(),
+    );
+    found[0].remedy.clone()
+}
+
+#[test]
+fn no_remedy_restarts_a_node_of_exesdb() {
+    let of_others = [Code::MnesiaSplit, Code::ReckonSecretDiffers];
+    for code in Code::ALL.iter().filter(|code| !of_others.contains(code)) {
+        let harmless = ["restart is not", "restart no ", "restart EPMD"];
+        let remedy = harmless
+            .iter()
+            .fold(code.remedy().to_owned(), |it, words| it.replace(words, ""));
+        assert!(!remedy.contains("restart"), "{code}: {remedy}");
+    }
+}
+
+#[test]
+fn a_setting_for_the_next_start_comes_with_precautions_beside_exesdb() {
+    for code in Code::ALL {
+        assert_eq!(remedy(*code, &["phoenix"]), code.remedy());
+        if code.remedy().contains("next start") && *code != Code::TicktimeDiffers {
+            let remedy = remedy(*code, &["ex_esdb", "ex_esdb_gater"]);
+            assert!(remedy.contains("--replicas 1 "), "{code}: {remedy}");
+        }
+    }
+}
+
+/// The replica on `a@h`.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum State {
+    Lone,
+    /// It is alone, and has not counted its streams.
+    Uncounted,
+    /// The node has no peer, and has not said which stores it runs.
+    Withheld,
+    /// It is alone, and its version cannot be exported.
+    Unsupported,
+    Empty,
+    Single,
+    /// It has just started beside its peers, and has not counted its streams.
+    Restarting,
+    OneOfTwo,
+    NoExEsdb,
+}
+
+const AT_RISK: [State; 4] = [
+    State::Lone,
+    State::Uncounted,
+    State::Withheld,
+    State::Unsupported,
+];
+const SAFE: [State; 5] = [
+    State::Empty,
+    State::Single,
+    State::Restarting,
+    State::OneOfTwo,
+    State::NoExEsdb,
+];
+
+fn name(text: &str) -> NodeName {
+    text.parse().unwrap()
+}
+
+/// Adds a node that gossips, and whose replica is in `state`.
+fn add_node(survey: &mut Survey, node: &str, state: State) {
+    let peers = matches!(state, State::Restarting | State::OneOfTwo).then(|| name("b@h"));
+    let mut members = vec![name(node)];
+    members.extend(peers.clone().filter(|_| state == State::OneOfTwo));
+    let has_store = !matches!(state, State::Withheld | State::NoExEsdb);
+    let streams = match state {
+        State::Uncounted | State::Restarting => None,
+        _ => Some(u64::from(state != State::Empty)),
+    };
+    let applications = match state {
+        State::NoExEsdb => &["khepri"][..],
+        _ => &["khepri", "ex_esdb"],
+    };
+    let store = Store {
+        id: "s".to_owned(),
+        members: Some(members.clone()),
+        leader: Some(name(node)),
+    };
+    survey.nodes.push(Examined {
+        node: name(node),
+        reach: Reach::default(),
+        facts: Some(Facts {
+            nodes: Vec::from_iter(peers),
+            machine: Some("BEAM".to_owned()),
+            gossips: Some(true),
+            applications: Vec::from_iter(applications.iter().map(ToString::to_string)),
+            ..Facts::default()
+        }),
+        stores: has_store.then(|| Stores {
+            stores: vec![store],
+            swarm: None,
+        }),
+        others: Vec::new(),
+    });
+    let services = survey.services.entry(name(node)).or_default();
+    if has_store {
+        services
+            .streams
+            .extend(streams.map(|count| ("s".to_owned(), count)));
+        services.replicas.stores.push(LocalReplica {
+            id: Atom::new("s").unwrap(),
+            server: Term::atom("nil"),
+            streams,
+            may_join: members.len() == 1 && state != State::Single,
+            members: members.into_iter().collect(),
+            leader: Some(name(node)),
+            is_starting: Some(state == State::Restarting),
+        });
+        services.gateway = Ok(Some(Gateway {
+            version: (state == State::Unsupported).then(|| "0.0.17".to_owned()),
+            workers: vec!["s".to_owned()],
+            ..Gateway::default()
+        }));
+    }
+}
+
+fn survey(state: State) -> Survey {
+    let mut survey = Survey::default();
+    add_node(&mut survey, "a@h", state);
+    survey
+}
+
+/// Returns a finished report with these codes.
+fn report(state: State, codes: &[Code]) -> Vec<Finding> {
+    let finding = |code: &Code| Finding::new(*code, Subject::Node(name("a@h")), "seen");
+    let (survey, mut found) = (survey(state), Vec::from_iter(codes.iter().map(finding)));
+    add_precautions(&mut found, &survey.nodes, &survey.services);
+    found
+}
+
+/// Returns whether `text` has all `parts`, in their order.
+fn has_in_order(text: &str, parts: &[&str]) -> bool {
+    let after = |rest, part| Some(str::split_once(rest, part)?.1);
+    parts.iter().copied().try_fold(text, after).is_some()
+}
+
+/// The doctor once told the owner of a lone node to start another, which erased the store.
+#[test]
+fn each_remedy_begins_with_saving_a_lone_replica() {
+    let steps = [
+        "deletes its replica",
+        "Stop the applications that write",
+        "events export saved-",
+        "--node a@h --replica",
+        "follow the other advice",
+        "beamlink validate a@h",
+        "events import saved-",
+        "--keep-both",
+    ];
+    for (code, state) in Code::ALL
+        .iter()
+        .flat_map(|code| AT_RISK.map(|state| (*code, state)))
+    {
+        let usual = Finding::new(code, Subject::Node(name("a@h")), "seen").remedy;
+        // The precaution comes first also if the first finding only waits.
+        let mut found = report(state, &[code, Code::EpmdDown]);
+        let remedy = &found[0].remedy;
+        assert!(remedy.starts_with("first save the events"), "{remedy}");
+        assert!(remedy.ends_with(&usual), "{remedy}");
+        let steps = match state {
+            State::Unsupported => &["deletes its replica", "cannot export"][..],
+            _ => &steps,
+        };
+        assert!(has_in_order(remedy, steps), "{state:?}: {remedy}");
+        assert!(take_precaution(&mut found).is_some());
+        assert_eq!(found[0].remedy, usual, "the text says it once");
+    }
+}
+
+#[test]
+fn only_advice_to_wait_or_to_look_needs_no_precaution() {
+    let is_bare = |code: &&Code| take_precaution(&mut report(State::Lone, &[**code])).is_none();
+    let bare = Vec::from_iter(Code::ALL.iter().filter(is_bare).map(|code| code.name()));
+    let expected = "node-unexamined connection-lost no-leader exesdb-version-unsupported \
+                    store-unexamined store-starting other-cluster";
+    assert_eq!(bare.join(" "), expected);
+    let finding = Finding::new(Code::StrategyListsNobody, Subject::Host("h".into()), "seen");
+    assert!(!is_passive(&finding.remedy(
+        "nothing, if it is the only node. Otherwise add others"
+    )));
+}
+
+#[test]
+fn other_stores_get_no_such_precaution() {
+    for state in SAFE {
+        assert_eq!(
+            take_precaution(&mut report(state, Code::ALL)),
+            None,
+            "{state:?}"
+        );
+    }
+}
+
+#[test]
+fn a_lone_node_is_told_to_save_then_to_name_both_and_then_to_start_another() {
+    let found = crate::findings(&survey(State::Lone));
+    assert_eq!(found[0].code, Code::NodeAlone);
+    let steps = ["events export", "name both", "start another"];
+    assert!(has_in_order(&found[0].remedy, &steps), "{}", found[0]);
+}
+
+#[test]
+fn a_split_store_keeps_its_own_exports() {
+    let mut survey = survey(State::Lone);
+    add_node(&mut survey, "b@h", State::Lone);
+    let mut found = crate::findings(&survey);
+    assert_eq!(take_precaution(&mut found), None);
+    assert!(found[0].remedy.contains("export commands of split-brain"));
+
+    // Without the section about stores, no finding has those commands.
+    let mut found = crate::findings::of_sections(&survey, |section| section == Section::Whole);
+    add_precautions(&mut found, &survey.nodes, &survey.services);
+    let exports = ["export saved-s-a@h.events", "export saved-s-b@h.events"];
+    assert!(has_in_order(
+        &take_precaution(&mut found).unwrap(),
+        &exports
+    ));
+}

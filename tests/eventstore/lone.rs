@@ -1,0 +1,177 @@
+//! The doctor's advice for a node that is alone in its store, followed as it is printed.
+
+use std::fs;
+
+use interop::{BeamNode, BeamOptions, EventStore, Missing, Otp};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::eventstore::ground::LIMIT;
+use crate::eventstore::sides::IS_SETTLED;
+use crate::harness::{COOKIE, ENCRYPTED, EPMD_PORT, Network, SECRET, on_ground, ready};
+use crate::http::client::{PORT, wait_cluster};
+
+const GUEST: usize = 2;
+
+/// The node on `node0` runs alone and has an event. None runs on `node1` yet.
+struct Lone {
+    store: EventStore,
+    network: Network,
+    directory: TempDir,
+}
+
+impl Lone {
+    fn start() -> Result<Lone, Missing> {
+        let network = Network::of(Otp::chosen()?, &["node0", "node1", "guest"])?.with_epmds(2)?;
+        let options = BeamOptions::new(&network.otp, "", COOKIE, EPMD_PORT)
+            .erl("-phoenix_pubsub name ex_esdb_system")
+            .env("EX_ESDB_DB_TYPE", "cluster")
+            .env("EX_ESDB_CLUSTER_SECRET", SECRET)
+            .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", ENCRYPTED.address);
+        let mut store = EventStore::start_on(&network.hosts[..1], options)?;
+        interop::used(match store.is_real() {
+            true => "the real ExESDB",
+            false => "our stand-in for ExESDB",
+        });
+        append(&mut store.members[0], "first");
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(
+            directory.path().join("env"),
+            format!("RELEASE_COOKIE={COOKIE}\n"),
+        )
+        .unwrap();
+        Ok(Lone {
+            store,
+            network,
+            directory,
+        })
+    }
+
+    /// Runs a command line on `host`, where only the file `env` has the cookie.
+    fn run(&self, host: usize, line: &str) -> (bool, String) {
+        let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {line}");
+        let mut shell = self.network.hosts[host].command("sh");
+        shell.args(["-c", &script, env!("CARGO_BIN_EXE_beamlink")]);
+        let output = shell.current_dir(&self.directory).output().unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        (output.status.success(), said)
+    }
+
+    fn doctor(&self, host: usize, words: &str) -> String {
+        let line = format!("beamlink doctor --env-file env --listen 0.1 {words}");
+        self.run(host, &line).1
+    }
+
+    /// Runs the commands above the findings of `text` that are among `steps`.
+    #[track_caller]
+    fn follow(&self, host: usize, text: &str, steps: &[&str]) {
+        let (precaution, _) = text.split_once("to do: ").expect(text);
+        for step in steps {
+            let command = precaution.split('`').find(|span| span.starts_with(step));
+            let command = command.expect(text).replace("--replicas N", "--replicas 2");
+            let (has_succeeded, said) = self.run(host, &command);
+            assert!(has_succeeded, "{command}: {said}");
+        }
+    }
+}
+
+const BEFORE: &[&str] = &["beamlink events export"];
+const AFTER: &[&str] = &["beamlink validate", "beamlink events import"];
+
+fn append(node: &mut BeamNode, stream: &str) {
+    node.wait_until(IS_SETTLED, "true", LIMIT);
+    let append = format!("elem(Fixture.EventStore.append({stream:?}, \"saved\"), 0)");
+    assert_eq!(node.value(&append), ":ok");
+}
+
+#[test]
+#[ignore = "system"]
+fn each_form_of_the_report_first_saves_a_lone_replica() {
+    on_ground(Lone::start(), |lone| {
+        // The findings about DNS and about this host are the last to be added.
+        let (node, silent) = ("ex_esdb@node0", "ex_esdb@node1");
+        for words in [
+            node.to_owned(),
+            format!("{node} {silent} --verbose"),
+            format!("{node} {silent} --only nodes"),
+            format!("{node} --discover dns=none.invalid"),
+        ] {
+            let text = lone.doctor(GUEST, &words);
+            assert_eq!(text.matches("events export").count(), 1, "{text}");
+            lone.follow(GUEST, &text, BEFORE);
+            let json = lone.doctor(GUEST, &format!("{words} --json 2>/dev/null"));
+            let json: Value = serde_json::from_str(&json).unwrap();
+            for finding in json["findings"].as_array().unwrap() {
+                let remedy = finding["remedy"].as_str().unwrap();
+                assert!(remedy.starts_with("first save the events"), "{finding:#}");
+            }
+        }
+        let page = lone
+            .network
+            .beamlink(GUEST)
+            .args(&[node, silent, "--hidden"]);
+        let _page = ready(page.args(&["--no-gossip", "--http", PORT]));
+        wait_cluster(&lone.network.hosts[GUEST], |page| {
+            page["findings"][0]["remedy"]
+                .to_string()
+                .contains("--replica ")
+        });
+    });
+}
+
+fn on_real_exesdb(test: impl FnOnce(Lone)) {
+    match EventStore::is_chosen() {
+        true => on_ground(Lone::start(), test),
+        false => EventStore::missing().skip_even_in_ci(),
+    }
+}
+
+/// Waits until both nodes have the event of each of `streams`.
+fn wait_until_saved(nodes: [&mut BeamNode; 2], streams: &[&str]) {
+    let events = Vec::from_iter(
+        streams
+            .iter()
+            .map(|stream| format!("{stream} 000000 saved")),
+    );
+    for node in nodes {
+        node.wait_until("Fixture.EventStore.Witness.lack(2)", ":none", LIMIT);
+        let events = format!("{:?}", events.join(" "));
+        node.wait_until("Fixture.EventStore.Witness.events()", &events, LIMIT);
+    }
+}
+
+/// The first node joins the empty store of the second, and deletes its replica for that.
+#[test]
+#[ignore = "long"]
+fn the_events_of_a_lone_node_survive_the_start_of_another() {
+    on_real_exesdb(|mut lone| {
+        let text = lone.doctor(GUEST, "ex_esdb@node0");
+        lone.follow(GUEST, &text, BEFORE);
+        let mut second = lone.store.boot(1, &lone.network.hosts[1]).unwrap();
+        lone.follow(GUEST, &text, AFTER);
+        wait_until_saved([&mut lone.store.members[0], &mut second], &["first"]);
+    });
+}
+
+#[test]
+#[ignore = "long"]
+fn the_events_of_two_lone_nodes_survive_the_end_of_a_firewall() {
+    on_real_exesdb(|mut lone| {
+        lone.network.hosts[1].set_apart(true);
+        let mut second = lone.store.boot(1, &lone.network.hosts[1]).unwrap();
+        append(&mut second, "second");
+        let texts = [GUEST, 1].map(|host| (host, lone.doctor(host, "ex_esdb@node0 ex_esdb@node1")));
+        for (host, text) in &texts {
+            assert!(text.contains("run the doctor on its host, too"), "{text}");
+            lone.follow(*host, text, BEFORE);
+        }
+        lone.network.hosts[1].set_apart(false);
+        for (host, text) in &texts {
+            lone.follow(*host, text, AFTER);
+        }
+        wait_until_saved(
+            [&mut lone.store.members[0], &mut second],
+            &["first", "second"],
+        );
+    });
+}
