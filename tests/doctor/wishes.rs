@@ -225,6 +225,23 @@ fn two_parts_that_nobody_named_may_be_two_clusters() {
     });
 }
 
+/// Adding the other node to the list would merge staging with production.
+#[test]
+fn a_folded_partition_leaves_its_condition_before_the_remedy_of_its_cause() {
+    with_two(("staging@localhost", COOKIE), |doctor, mut nodes| {
+        for node in &mut nodes {
+            configure(node, "Cluster.Strategy.Epmd", "[hosts: [node()]]");
+        }
+        let text = String::from_utf8(doctor.command(&[]).output().unwrap().stdout).unwrap();
+        assert!(text.contains("explains: partitioned"), "{text}");
+        assert_eq!(
+            text.matches("to do: if this is another").count(),
+            1,
+            "{text}"
+        );
+    });
+}
+
 #[test]
 fn a_strategy_stays_text_and_a_search_that_ends_early_is_named() {
     let second = ("two@localhost", COOKIE);

@@ -7,6 +7,7 @@
 //! - A [`Doctor`] collects that data over temporary hidden connections. [`ConnectedPeers`] uses the
 //!   existing connections of a running node instead.
 
+mod brief;
 mod code;
 pub mod discovery;
 mod error;
@@ -29,6 +30,8 @@ use beamlink_wire::{
     Cookie, GossipSecret, NodeName, dist, epmd, gossip, is_of_guest, lock, proc_net, tls,
 };
 
+#[doc(hidden)]
+pub use brief::brief;
 pub use code::{Code, Section};
 pub use finding::{Finding, Subject, ranked};
 pub use findings::findings;

@@ -1,6 +1,5 @@
 //! `beamlink doctor`: why a cluster does not form.
 
-mod brief;
 mod json;
 mod memory;
 mod text;
@@ -9,7 +8,7 @@ use std::io;
 use std::time::Duration;
 
 use beamlink::doctor::host::name_cookie;
-use beamlink::doctor::{Code, Doctor, Finding, Report, Section, Severity, take_precaution};
+use beamlink::doctor::{Code, Doctor, Finding, Report, Section, Severity, brief, take_precaution};
 use beamlink_node::block_on;
 use tokio::runtime::Builder;
 
@@ -163,7 +162,7 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
         false => take_precaution(&mut report.findings),
     };
     if !args.verbose && !settings.json {
-        report.findings = brief::findings(&report.findings, &report.matrix);
+        report.findings = brief(&report.findings, &report.matrix);
     }
     let report = &report;
     let conclusion = Conclusion::of(report, &settings.doctor);

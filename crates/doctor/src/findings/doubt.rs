@@ -20,6 +20,9 @@ const COMPARING: &[Code] = &[
     Code::NotGossiping,
 ];
 
+/// Separates the condition from the remedy.
+const OTHERWISE: &str = ". Only if all belong to one cluster: ";
+
 /// Adds the condition to each remedy that joins nodes of which one may be of another cluster.
 pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
     let (judge, is_guest) = (judge(survey), survey.guests());
@@ -79,9 +82,20 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
         };
         finding.remedy = format!(
             "if this is another cluster or application, such as staging, keep the two apart: give \
-             that one {separation}. Only if all belong to one cluster: {}",
+             that one {separation}{OTHERWISE}{}",
             finding.remedy
         );
+    }
+}
+
+/// Puts the condition of `effect` before the remedy of `cause`, unless that has one.
+pub(crate) fn share_condition(effect: &Finding, cause: &mut Finding) {
+    if let Some((condition, _)) = effect.remedy.split_once(OTHERWISE)
+        && !cause.remedy.contains(OTHERWISE)
+    {
+        cause.remedy = format!("{condition}{OTHERWISE}{}", cause.remedy);
+        let doubts = effect.evidence.iter().filter(|(name, _)| name == "doubt");
+        cause.evidence.extend(doubts.cloned());
     }
 }
 

@@ -55,6 +55,7 @@ pub(super) use cookies::{is_of_connected_node, is_of_odd_node};
 pub(super) use datagrams::findings as of_datagrams;
 #[cfg(feature = "dns")]
 pub(super) use dns::findings as of_dns;
+pub(super) use doubt::share_condition;
 pub(super) use gossip_address::findings as of_gossip_address;
 pub(super) use host::findings as of_host;
 pub(super) use host_names::on_loopback;

@@ -1,7 +1,7 @@
 use super::*;
 use crate::code::Section;
 use crate::finding::Subject;
-use crate::survey::{Facts, Gateway, Reach, Store, Stores, Survey};
+use crate::survey::{Facts, Gateway, Matrix, Reach, Store, Stores, Survey};
 use crate::term::{Atom, Term};
 
 fn remedy(code: Code, applications: &[&str]) -> String {
@@ -241,4 +241,45 @@ fn a_split_store_keeps_its_own_exports() {
         &take_precaution(&mut found).unwrap(),
         &exports
     ));
+}
+
+/// The text once dropped the warning against merging staging with production.
+#[test]
+fn folding_hides_no_precaution_and_no_condition() {
+    let warnings = [
+        "if this is another cluster",
+        "first save the events",
+        "so export first",
+        "restart no node",
+    ];
+    let mut folded = 0;
+    for state in [State::Lone, State::Empty, State::NoExEsdb] {
+        let mut survey = survey(state);
+        add_node(&mut survey, "staging@h", state);
+        let matrix = Matrix::of(&survey.nodes);
+        let finding = |code| Finding::new(code, Subject::Node(name("staging@h")), "seen");
+        let silent = finding(Code::Partitioned).remedy("restart no node, and look for a firewall");
+        let effects = Code::ALL.iter().copied().map(finding).chain([silent]);
+        for (cause, effect) in effects.flat_map(|effect| {
+            let causes = Code::ALL.iter().filter(move |code| **code < effect.code);
+            causes.map(move |code| (finding(*code), effect.clone()))
+        }) {
+            let mut found = [cause, effect.clone(), effect];
+            crate::findings::doubt::add_separation(&survey, &mut found);
+            add_precautions(&mut found, &survey.nodes, &survey.services);
+            let whole = found[1].remedy.clone();
+            let precaution = take_precaution(&mut found).unwrap_or_default();
+            let [shown] = &crate::brief(&found, &matrix)[..] else {
+                continue;
+            };
+            folded += 1;
+            let text = format!("{precaution} {shown}");
+            for warning in warnings.iter().filter(|warning| whole.contains(**warning)) {
+                assert_eq!(text.matches(warning).count(), 1, "{warning}: {text}");
+            }
+            let [condition, ..] = warnings;
+            assert!(!whole.contains(condition) || shown.remedy.starts_with(condition));
+        }
+    }
+    assert!(folded > 100, "{folded}");
 }

@@ -1,7 +1,10 @@
 //! Shortens the findings for the text without `--verbose`.
 
-use beamlink::NodeName;
-use beamlink::doctor::{Code, Finding, Matrix, Severity, Stage, Subject};
+use crate::code::Code;
+use crate::finding::{Finding, Subject};
+use crate::findings::share_condition;
+use crate::severity::Severity;
+use crate::survey::{Matrix, Stage};
 
 /// Evidence that repeats what the finding says, or that is a counter.
 const DETAILS: [&str; 7] = [
@@ -19,7 +22,8 @@ const OF_ONE_NODE: [&str; 2] = ["doubt", "wanted by"];
 
 /// Returns the findings without details. Those that differ only in their node become one, and a
 /// consequence becomes a line below its cause.
-pub(super) fn findings(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
+#[doc(hidden)]
+pub fn brief(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
     let mut kept: Vec<(Finding, Finding)> = Vec::new();
     // Each finding that is no consequence, and the place in `kept` at which it is shown.
     let mut places: Vec<(&Finding, usize)> = Vec::new();
@@ -29,7 +33,9 @@ pub(super) fn findings(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
             .find(|(cause, _)| causes(cause, finding, matrix));
         if let Some((_, place)) = cause {
             let line = format!("{}: {}: {}", finding.code, finding.subject, finding.seen);
-            kept[*place].1.evidence.push(("explains".to_owned(), line));
+            let (_, cause) = &mut kept[*place];
+            share_condition(finding, cause);
+            cause.evidence.push(("explains".to_owned(), line));
             continue;
         }
         let mut brief = finding.clone();
@@ -60,14 +66,16 @@ pub(super) fn findings(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
 /// Returns whether `effect` shows nothing but what follows from `cause`.
 fn causes(cause: &Finding, effect: &Finding, matrix: &Matrix) -> bool {
     let members = || matrix.nodes.iter().filter(|node| node.is_of_member());
-    let (about, apart) = (nodes(cause), nodes(effect));
+    let (about, apart) = (cause.subject.nodes(), effect.subject.nodes());
     let is_harmless = [
         Code::CookieFileMode,
         Code::NodeUnexamined,
         Code::TicktimeDiffers,
     ];
     let are_faults = cause.severity == Severity::Fault && effect.severity == Severity::Fault;
+    // The line below the cause has no remedy, so it would drop this precaution.
     are_faults
+        && !effect.remedy.contains("restart no node")
         && match effect.code {
             // A part that does not answer has a remedy of its own, and may have another cause.
             Code::Partitioned | Code::OverlappingPartition | Code::MissingEdge => {
@@ -89,14 +97,6 @@ fn causes(cause: &Finding, effect: &Finding, matrix: &Matrix) -> bool {
             }
             _ => false,
         }
-}
-
-fn nodes(finding: &Finding) -> &[NodeName] {
-    match &finding.subject {
-        Subject::Node(node) => std::slice::from_ref(node),
-        Subject::Nodes(nodes) => nodes,
-        Subject::Host(_) => &[],
-    }
 }
 
 /// Writes `NODE` for the name of the node that the finding is about.
@@ -132,7 +132,7 @@ mod tests {
             finding("h3", "give a@h33=PORT"),
             finding("h4", "give a@h4=PORT").evidence("command", "beamlink ping"),
         ];
-        let shown = findings(&all, &Matrix::default());
+        let shown = brief(&all, &Matrix::default());
         let [merged, other, with_command] = &shown[..] else {
             panic!("{shown:?}");
         };
