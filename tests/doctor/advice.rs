@@ -170,6 +170,29 @@ fn nodes_with_the_dns_names_of_their_pods_are_one_fault() {
     });
 }
 
+/// A release is named by its host by default, and containers do not resolve each other's names.
+#[test]
+#[ignore = "system"]
+fn short_names_under_dns_cluster_are_one_fault_with_the_line_that_cures_it() {
+    on_network("dnsmasq", |network| {
+        let _server = name_server(network, &[network.address(0), network.address(1)]);
+        for (at, host) in network.hosts[..2].iter().enumerate() {
+            host.set_hosts(&format!("{} {}\n", network.address(at), host.host()));
+        }
+        let mut nodes = start(network, |at| network.hosts[at].host().to_owned());
+        for node in &mut nodes {
+            discover(node, DNS_CLUSTER);
+        }
+        let mut command = network.command(0, &["doctor", "--listen=0.1"]);
+        command.env("RELEASE_COOKIE", COOKIE);
+        command.env("DNS_CLUSTER_QUERY", "app.internal");
+        let text = String::from_utf8(command.output().unwrap().stdout).unwrap();
+        assert_eq!(text.matches("FAULT").count(), 1, "{text}");
+        let line = "rel/env.sh.eex: export RELEASE_DISTRIBUTION=name RELEASE_NODE=app@IPV4_ADDRESS";
+        assert!(text.contains(line), "{text}");
+    });
+}
+
 #[test]
 #[ignore = "system"]
 fn a_cookie_that_the_application_sets_is_not_blamed_on_the_environment() {
@@ -214,7 +237,18 @@ fn the_doctor_examines_each_node_that_rpc_reaches() {
             let reached = reached.lines().next().unwrap();
             let is_it = |node: &Value| node["node"] == reached && !node["facts"].is_null();
             assert!(examined.any(is_it), "{given}: {:#}", report["findings"]);
+            if given.contains('@') && given != reached {
+                let found = report["findings"].to_string();
+                assert!(
+                    found.contains(&format!("use the name {reached}")),
+                    "{found}"
+                );
+                assert!(!found.contains("host-resolves-elsewhere"), "{found}");
+            }
         }
+        // The user expects two nodes here, so one of the two names resolves wrongly.
+        let both = doctor(network, &["app@alias", "app@b", "--only", "nodes"]);
+        advises(&both, "correct /etc/hosts");
     });
 }
 

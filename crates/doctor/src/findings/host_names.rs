@@ -1,7 +1,5 @@
 //! Host names that lead nowhere, or to another host.
 
-use std::net::IpAddr;
-
 use beamlink_wire::shell::quoted;
 
 use crate::NodeName;
@@ -191,12 +189,9 @@ pub(super) fn number_for_host(node: &NodeName) -> Option<Finding> {
 }
 
 /// Finds a node that was not reached at the address of its name, while its peers are connected to it at another one, or
-/// while another node answers at that address. `home` are the addresses of this host.
-pub(super) fn resolves_elsewhere(
-    node: &Examined,
-    all: &[Examined],
-    home: &[IpAddr],
-) -> Option<Finding> {
+/// while another node answers at that address.
+pub(super) fn resolves_elsewhere(node: &Examined, survey: &Survey) -> Option<Finding> {
+    let (all, home) = (&survey.nodes, &survey.own_addresses);
     let here = node.reach.address?;
     let host = node.node.host();
     if host.parse() == Ok(here) {
@@ -233,8 +228,32 @@ pub(super) fn resolves_elsewhere(
         other.node.host() == got_host && got_host != host && other.reach.address == Some(here)
     };
     all.iter().find(is_other_host)?;
+    if is_alias(node, survey) {
+        return None;
+    }
     let seen = seen(&format!("{got} answers there"));
     Some(Finding::new(Code::HostResolvesElsewhere, subject, seen).evidence("here", here))
+}
+
+/// Returns whether the user gave the name of `node`, and only that has led to the node that
+/// answered in its place. Nothing suggests then that the two names should lead to two hosts.
+fn is_alias(node: &Examined, survey: &Survey) -> bool {
+    let is_known = |name: &NodeName| {
+        survey.named.contains(name)
+            || survey
+                .heartbeats
+                .nodes()
+                .iter()
+                .any(|row| row.node == *name)
+    };
+    let is_known_otherwise = |real: NodeName| {
+        let names_it = |other: &Examined| match other.wants(&real, &survey.services) {
+            true => is_known(&other.node) || other.wants(&node.node, &survey.services),
+            false => is_known(&other.node) && other.lists(&real),
+        };
+        is_known(&real) || survey.nodes.iter().any(names_it)
+    };
+    survey.named.contains(&node.node) && !node.real_name().is_some_and(is_known_otherwise)
 }
 
 /// Finds a node whose name has the address of another host, which does not forward to it. `outcome`

@@ -8,7 +8,7 @@ use super::{host_names, reach};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::survey::{Examined, Facts, Matrix, Probe, ProbeOutcome, Survey};
+use crate::survey::{Examined, Facts, Matrix, Probe, ProbeOutcome, Survey, Wants};
 
 /// Returns one finding for each kind of failure. `known` are the other findings.
 pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
@@ -23,7 +23,11 @@ pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
         .probes
         .iter()
         .partition(|probe| probe.from == probe.to);
-    for probe in others.into_iter().filter(matters) {
+    for probe in others
+        .into_iter()
+        .filter(matters)
+        .filter(|probe| !is_of_wrong_name(probe, survey))
+    {
         if let Some(mut finding) = of_probe(probe, &survey.nodes) {
             if survey.via_errors.contains_key(&probe.to) {
                 // The texts of `reach.rs` are about a node that is known to run.
@@ -43,6 +47,22 @@ pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
         .filter_map(|probe| of_own_name(probe, &survey.nodes));
     own.chain(by_code.values().filter_map(|all| merged(all)))
         .collect()
+}
+
+/// Returns whether a host name does not resolve for a node that dials that peer by its address.
+/// The peer must be renamed, and then nobody needs that host name.
+fn is_of_wrong_name(probe: &Probe, survey: &Survey) -> bool {
+    let examined = |name: &NodeName| survey.nodes.iter().find(|node| node.node == *name);
+    let is_peer = |name| examined(name).and_then(Examined::real_name).as_ref() == Some(&probe.to);
+    let from = examined(&probe.from).filter(|from| !from.gossips());
+    let mut wishes = from
+        .into_iter()
+        .flat_map(|from| from.wishes(&survey.services));
+    matches!(probe.outcome, ProbeOutcome::Unresolved { .. })
+        && wishes.any(|wish| match &wish.wants {
+            Wants::Addresses(names) => wish.runs && names.iter().any(is_peer),
+            _ => false,
+        })
 }
 
 /// Judges the attempt of a node to reach itself by its name.

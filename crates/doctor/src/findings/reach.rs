@@ -79,7 +79,7 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
     if let Some(finding) = host_names::number_for_host(&node.node) {
         return Some(with_stages(finding, node));
     }
-    if let Some(finding) = host_names::resolves_elsewhere(node, all, home) {
+    if let Some(finding) = host_names::resolves_elsewhere(node, survey) {
         return Some(finding);
     }
     let (name, at) = (&node.node, place(node));

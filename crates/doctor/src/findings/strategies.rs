@@ -306,8 +306,8 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
     };
     let form = if name.is_long() { "name" } else { "sname" };
     let rename = format!(
-        "start each node under the name that is dialled \
-         (RELEASE_DISTRIBUTION={form} RELEASE_NODE={}@{host}){proto_dist}",
+        "start each node under the name that is dialled{proto_dist}, in rel/env.sh.eex: \
+         export RELEASE_DISTRIBUTION={form} RELEASE_NODE={}@{host}",
         quoted(name.name())
     );
     let (why, remedy) = if name.is_long() != own.is_long() {

@@ -43,7 +43,12 @@ const AT_NEXT_START: &[Code] = &[
     Code::KernelDiffers,
     Code::NearLimit,
     Code::HiddenMember,
+    Code::DnsFamilies,
+    Code::LoopbackName,
 ];
+
+/// The words by which a remedy of another code renames a node, which takes a restart, too.
+const RENAMES: [&str; 2] = ["RELEASE_NODE", "start that node as"];
 
 /// The findings whose remedy only waits or looks. That of any other may start or connect a node.
 const PASSIVE: &[Code] = &[
@@ -198,7 +203,9 @@ fn add_those_for_restarts(
                 ". First run the export commands of {split}: a node deletes its replica when it \
                  stops, or when it is alone in its store and gets connected"
             );
-        } else if AT_NEXT_START.contains(&finding.code) {
+        } else if AT_NEXT_START.contains(&finding.code)
+            || RENAMES.iter().any(|words| finding.remedy.contains(words))
+        {
             finding.remedy +=
                 &format!(". An ExESDB node deletes its replica when it stops, {before_restart}");
         }

@@ -283,3 +283,17 @@ fn folding_hides_no_precaution_and_no_condition() {
     }
     assert!(folded > 100, "{folded}");
 }
+
+#[test]
+fn advice_to_rename_a_member_has_the_precaution_for_restarts() {
+    let survey = survey(State::OneOfTwo);
+    let unknown = || Finding::new(Code::NodeUnknown, Subject::Node(name("a@alias")), "seen");
+    let mut found = [
+        unknown().remedy("use the name a@h, or start that node as a@alias"),
+        Finding::new(Code::DnsHostForm, Subject::Host("h".to_owned()), "seen"),
+        unknown(),
+    ];
+    add_precautions(&mut found, &survey.nodes, &survey.services);
+    let has_it = found.map(|finding| finding.remedy.contains("so export first"));
+    assert_eq!(has_it, [true, true, false]);
+}
