@@ -252,6 +252,30 @@ fn the_doctor_examines_each_node_that_rpc_reaches() {
     });
 }
 
+#[test]
+#[ignore = "system"]
+fn a_node_with_an_ipv6_name_that_listens_on_ipv4_is_told_of_the_flag() {
+    on_network("ip", |network| {
+        for at in 0..2 {
+            let add = format!("ip address add 2001:db8::{}/64 dev eth0 nodad", at + 1);
+            shell(&network.hosts[at], &add);
+        }
+        let name = "app@2001:db8::1";
+        let _node = BeamNode::start(network.named(name, 0)).unwrap();
+        for words in [&[][..], &["."], &["app"], &[name], &["--via", "env"]] {
+            advises(
+                &doctor(network, &[words, &["--listen=0.1"]].concat()),
+                "inet6_tcp",
+            );
+        }
+        let mut remote = network.command(1, &["doctor", name, "--listen=0.1"]);
+        advises(
+            &Report::of(remote.env("RELEASE_COOKIE", COOKIE)).0,
+            "inet6_tcp",
+        );
+    });
+}
+
 /// Having answered beamlink before does not make two nodes one cluster.
 #[test]
 #[ignore = "system"]

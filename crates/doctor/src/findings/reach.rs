@@ -116,7 +116,12 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
             let given = node.reach.given_port;
             let source = if given { "" } else { ", which EPMD returned" };
             let seen = format!("no connection to {at}{source}: {kind}");
-            Finding::new(of_tcp(*kind, given), subject, seen)
+            match (of_tcp(*kind, given), node.reach.address) {
+                (Code::StalePort, Some(IpAddr::V6(_))) => {
+                    Finding::new(Code::PortClosed, subject, seen).remedy(LISTEN_ON_IPV6)
+                }
+                (code, _) => Finding::new(code, subject, seen),
+            }
         }
         Obstacle::Handshake(HandshakeError::WrongName { got, .. })
             if got.split('@').next() == Some(name.name()) =>
@@ -169,6 +174,11 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
     };
     Some(with_stages(finding, node))
 }
+
+/// The remedy if EPMD, which listens on both families, knows a node that refuses IPv6.
+const LISTEN_ON_IPV6: &str = "start it with -proto_dist inet6_tcp (ERL_AFLAGS; inet6_tls for TLS), \
+    because a node listens only on IPv4 by default. If it has that, check where it listens \
+    (ss -ltnp), and the firewall";
 
 /// Whose port another node has tried.
 #[derive(Clone, Copy)]

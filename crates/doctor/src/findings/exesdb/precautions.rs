@@ -47,8 +47,8 @@ const AT_NEXT_START: &[Code] = &[
     Code::LoopbackName,
 ];
 
-/// The words by which a remedy of another code renames a node, which takes a restart, too.
-const RENAMES: [&str; 2] = ["RELEASE_NODE", "start that node as"];
+/// The words by which a remedy of another code gives a node a new name or flag.
+const OF_NEXT_START: [&str; 3] = ["RELEASE_NODE", "start that node as", "ERL_AFLAGS"];
 
 /// The findings whose remedy only waits or looks. That of any other may start or connect a node.
 const PASSIVE: &[Code] = &[
@@ -204,7 +204,9 @@ fn add_those_for_restarts(
                  stops, or when it is alone in its store and gets connected"
             );
         } else if AT_NEXT_START.contains(&finding.code)
-            || RENAMES.iter().any(|words| finding.remedy.contains(words))
+            || OF_NEXT_START
+                .iter()
+                .any(|words| finding.remedy.contains(words))
         {
             finding.remedy +=
                 &format!(". An ExESDB node deletes its replica when it stops, {before_restart}");
