@@ -276,6 +276,24 @@ fn a_node_with_an_ipv6_name_that_listens_on_ipv4_is_told_of_the_flag() {
     });
 }
 
+#[test]
+#[ignore = "system"]
+fn a_node_of_this_host_that_listens_on_one_address_is_found() {
+    on_network("ip", |network| {
+        for address in [network.address(0), "127.0.0.2"] {
+            let bind = format!(
+                "-kernel inet_dist_use_interface {{{}}}",
+                address.replace('.', ",")
+            );
+            let name = format!("app@{address}");
+            let _node = BeamNode::start(network.named(&name, 0).erl(&bind)).unwrap();
+            let report = doctor(network, &["--listen=0.1"]);
+            assert_eq!(report["nodes"][0]["node"], *name, "{report:#}");
+            assert_eq!(report["verdict"], "healthy", "{report:#}");
+        }
+    });
+}
+
 /// Having answered beamlink before does not make two nodes one cluster.
 #[test]
 #[ignore = "system"]

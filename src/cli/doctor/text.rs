@@ -430,7 +430,7 @@ pub(super) fn nobody(report: &Report) -> String {
         None => "beamlink doctor --only nodes shows why".to_owned(),
     };
     match report.nodes.as_slice() {
-        [] => "no node was given, no heartbeat arrived, and this host's EPMD lists no nodes; \
+        [] => "no node was given, no heartbeat arrived, and no node of this host has answered; \
             specify a node"
             .to_owned(),
         [one] => format!("{} did not answer; {why}", one.node),

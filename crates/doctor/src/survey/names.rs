@@ -1,15 +1,21 @@
 //! I/O: finds the full names of the nodes on a host.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 
 use super::node::Examined;
 use super::reach::{Obstacle, Reach, Stage};
-use crate::NodeName;
 use crate::dist::HandshakeError;
+use crate::interfaces::own_addresses;
+use crate::proc_net::{self, LISTEN};
 use crate::runtime::DialError;
+use crate::{NodeName, epmd};
 use beamlink_node::discovery::{Access, is_tool};
+
+/// The time limit for an EPMD that has just answered.
+const EPMD_LIMIT: Duration = Duration::from_secs(2);
 
 /// Returns the nodes on `host`. EPMD does not know the hosts in their names, so each is asked. One
 /// that stays silent, or does not agree on TLS with us, is an error under the address of its host.
@@ -22,6 +28,11 @@ pub(super) async fn names_at(host: IpAddr, access: &Access) -> Vec<Result<NodeNa
         // A busy node gets as much time as each stage of a visit.
         if matches!(&answer, Err(DialError::Handshake(it)) if is_silent(&it.error)) {
             answer = access.ask_name(&guess).await;
+        }
+        if host.is_loopback() && !matches!(answer, Ok(_) | Err(DialError::Handshake(_))) {
+            answer = ask_at_bound_address(name, host, access)
+                .await
+                .unwrap_or(answer);
         }
         let failure = match answer {
             Ok((node, _)) => return Some(Ok(node)),
@@ -46,6 +57,37 @@ pub(super) async fn names_at(host: IpAddr, access: &Access) -> Vec<Result<NodeNa
         }))
     });
     join_all(full).await.into_iter().flatten().collect()
+}
+
+/// Asks a node of this host that does not listen on loopback (`inet_dist_use_interface`).
+async fn ask_at_bound_address(
+    name: &str,
+    loopback: IpAddr,
+    access: &Access,
+) -> Option<Result<(NodeName, SocketAddr), DialError>> {
+    let entry = epmd::lookup((loopback, access.epmd_port).into(), name, EPMD_LIMIT).await;
+    let (port, sockets) = (entry.ok()?.port, proc_net::sockets("tcp"));
+    let listening = sockets
+        .iter()
+        .filter(|line| line.state == LISTEN && line.local.port() == port);
+    // Only Linux lists its sockets.
+    let addresses = match sockets.is_empty() {
+        true => own_addresses().ok()?,
+        false => Vec::from_iter(listening.map(|line| line.local.ip())),
+    };
+    let access = Access {
+        peer_port: Some(port),
+        ..access.clone()
+    };
+    for address in addresses {
+        let guess = NodeName::new(&format!("{name}@{address}")).ok()?;
+        match access.ask_name(&guess).await {
+            Ok((other, _)) if other.name() != name => {}
+            answer @ (Ok(_) | Err(DialError::Handshake(_))) => return Some(answer),
+            Err(_) => {}
+        }
+    }
+    None
 }
 
 fn is_silent(error: &HandshakeError) -> bool {
