@@ -31,7 +31,7 @@ fn each_remedy_works_without_a_restart() {
 /// Returns the commands of a finding, in the order of their steps.
 pub(crate) fn commands(finding: &Value) -> Vec<&str> {
     let steps = [
-        "command", "export", "resume", "delete", "join", "wait", "import", "compare",
+        "command", "export", "resume", "delete", "join", "wait", "import", "compare", "archive",
     ];
     let values = steps
         .iter()

@@ -119,6 +119,35 @@ fn an_import_of_several_files_names_the_one_with_a_conflict() {
     }]);
 }
 
+/// The files of a finished rescue once brought back events that the owner had deleted since.
+#[test]
+#[ignore = "system"]
+fn only_a_finished_rescue_moves_its_files_away() {
+    on_ground(&[prepare, |ground| {
+        let directory = tempfile::tempdir().unwrap();
+        let count = |pattern: &str| format!("ls -d {pattern} 2>/dev/null | wc -l");
+        for (rescues, stream) in [("1", "first"), ("2", "second")] {
+            split(ground, stream);
+            let report = doctor(ground, &directory);
+            let plan = commands(&report["findings"][0]);
+            let archive = plan.last().unwrap();
+            for line in &plan {
+                // The store lacks an event until the last import, so the files must stay.
+                if line.contains("events import") && !line.contains('*') {
+                    run(ground, &directory, archive, 17);
+                    assert_eq!(run(ground, &directory, &count("split-*"), 0).trim(), "3");
+                }
+                run(ground, &directory, line, 0);
+            }
+            wait_until_saved(ground, stream);
+            for (pattern, expected) in [("split-*", "0"), ("rescued-20*/*2@*.events", rescues)] {
+                assert_eq!(run(ground, &directory, &count(pattern), 0).trim(), expected);
+            }
+            follow(ground, &directory);
+        }
+    }]);
+}
+
 #[test]
 #[ignore = "long"]
 fn a_rescue_can_stop_after_each_command() {

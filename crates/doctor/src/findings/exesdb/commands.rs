@@ -262,10 +262,20 @@ pub(super) fn compare<'a>(
 ) -> String {
     let noted = Vec::from_iter(noted.into_iter().map(|node| atom(node.as_str()))).join(", ");
     let note = note(store);
-    let erase =
-        format!(":erpc.multicall([{noted}], :persistent_term, :erase, [{note}], 5000); :ok");
+    // A node that has stopped has lost its note, but one that is merely silent keeps it.
+    let erase = format!(
+        "for answer <- :erpc.multicall([{noted}], :persistent_term, :erase, [{note}], 5000), \
+         answer != {{:error, {{:erpc, :noconnection}}}}, do: {{:ok, _}} = answer; :ok"
+    );
     let compare = events("compare", &all_files(store), store, kept);
     format!("{compare} && {}", rpc(kept, &erase))
+}
+
+/// Moves the files of `store` into a new directory, so that no later rescue imports them. It
+/// repeats `compare`, because a user may paste all steps at once.
+pub(super) fn archive(store: &str, compare: &str) -> String {
+    let directory = r#""$(mktemp -d "rescued-$(date +%Y-%m-%d)-XXXXXX")""#;
+    format!("{compare} && mv {} {directory}", all_files(store))
 }
 
 #[cfg(test)]

@@ -105,12 +105,12 @@ impl<'a> Rescue<'a> {
         exported: impl IntoIterator<Item = &'b NodeName>,
     ) -> Steps {
         let noted = BTreeSet::from_iter(self.noted.iter().copied().chain(exported));
+        let compare = commands::compare(self.store, kept, noted);
+        let archive = commands::archive(self.store, &compare);
         vec![
             ("import".to_owned(), commands::import_all(self.store, kept)),
-            (
-                "compare".to_owned(),
-                commands::compare(self.store, kept, noted),
-            ),
+            ("compare".to_owned(), compare),
+            ("archive".to_owned(), archive),
         ]
     }
 

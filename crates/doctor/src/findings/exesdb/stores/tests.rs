@@ -271,13 +271,13 @@ fn one_plan_saves_every_replica_before_it_deletes_any() {
         (
             "a:ab:a b:ab:a c:c:c",
             "export a, export b, export c, delete c, join c, wait c, \
-             import a, import a, compare a",
+             import a, import a, compare a, archive a",
         ),
         // Two separate plans for b and c once ended with an empty store.
         (
             "a:a:a b:abc: c:ac:",
             "export a, export b, export c, delete b, delete c, join b, join c, wait b, wait c, \
-             import a, import a, compare a",
+             import a, import a, compare a, archive a",
         ),
     ] {
         let found = crate::findings(&cluster(views));
@@ -301,7 +301,8 @@ fn next_plans(views: &str, noted: &str, suspended: &str) -> Vec<String> {
 
 #[test]
 fn the_next_plan_continues_a_rescue() {
-    let deletes_b = "export a, export b, delete b, join b, wait b, import a, import a, compare a";
+    let deletes_b =
+        "export a, export b, delete b, join b, wait b, import a, import a, compare a, archive a";
     // Only b has events, and was made a leader for its export.
     assert_eq!(next_plans("a:a:a b:b:b", "ab", "b"), [deletes_b]);
     // The replica on c is deleted, and b may hold the lock that it needs to start.
@@ -311,7 +312,10 @@ fn the_next_plan_continues_a_rescue() {
         next_plans(whole, "ab", "b"),
         ["export a, export b, resume b"]
     );
-    assert_eq!(next_plans(whole, "b", ""), ["import a, compare a"]);
+    assert_eq!(
+        next_plans(whole, "b", ""),
+        ["import a, compare a, archive a"]
+    );
     assert_eq!(next_plans(whole, "", ""), [""; 0]);
     // The import waits for b, because a could still join the empty store that b starts with.
     assert_eq!(next_plans("a:a:a b:-", "ab", ""), ["command b"]);
