@@ -125,6 +125,16 @@ fn a_service_must_be_headless_and_list_pods_that_are_not_ready() {
                 advises(&doctor(network, way), words);
             }
         }
+        let only_itself = name_server(network, &[network.address(0)]);
+        for (function, is_named) in [("delete_env(name)", false), ("put_env(name, \"k\")", true)] {
+            nodes[0].value(&format!(
+                "name = \"KUBERNETES_SERVICE_HOST\"; System.{function}"
+            ));
+            let first = &doctor(network, &["--listen=0.1"])["findings"][0];
+            assert_eq!(first["code"], "strategy-lists-nobody", "{first:#}");
+            assert_eq!(first["remedy"].to_string().contains("Kubernetes"), is_named);
+        }
+        drop(only_itself);
         let _server = name_server(network, &[network.address(0), network.address(1)]);
         await_peer(&mut nodes[0]);
     });

@@ -337,12 +337,12 @@ codes! {
     CookieMismatch = "cookie-mismatch", Nodes, Fault {
         title: "A node's cookie differs",
         means: "it cannot connect to nodes with our cookie",
-        remedy: "give it the other nodes' cookie: RELEASE_COOKIE, --cookie, or ~/.erlang.cookie \
-            without a trailing newline. If it was started with that, its application changes it: \
-            look for Node.set_cookie",
-        more: "Only the accepting node logs it: \"Invalid challenge reply\". If all nodes refuse \
-            us, our own cookie is wrong. If several refuse it and one lone node accepts it, that \
-            node is suspected.",
+        remedy: "give it the other nodes' cookie (RELEASE_COOKIE, --cookie, ~/.erlang.cookie), \
+            and look for Node.set_cookie",
+        more: "An application can change its cookie after its start, and a trailing newline can \
+            make a cookie differ. Only the accepting node logs the mismatch: \"Invalid challenge \
+            reply\". If all nodes refuse us, our own cookie is wrong. If several refuse it and one \
+            lone node accepts it, that node is suspected.",
     }
     FlagsRejected = "flags-rejected", Nodes, Fault {
         title: "A required distribution feature is missing",

@@ -21,7 +21,7 @@ const COMPARING: &[Code] = &[
 ];
 
 /// Separates the condition from the remedy.
-const OTHERWISE: &str = ". Only if all belong to one cluster: ";
+const OTHERWISE: &str = ". If not: ";
 
 /// Adds the condition to each remedy that joins nodes of which one may be of another cluster.
 pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
@@ -77,12 +77,12 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
         let Some(reason) = reason else { continue };
         finding.evidence.push(("doubt".to_owned(), reason));
         let separation = match finding.code {
-            Code::CookieMismatch => "its own gossip secret or DNS name",
-            _ => "its own cookie",
+            Code::CookieMismatch => "different gossip secrets or DNS names",
+            _ => "different cookies",
         };
         finding.remedy = format!(
-            "if this is another cluster or application, such as staging, keep the two apart: give \
-             that one {separation}{OTHERWISE}{}",
+            "if this is another cluster or application, such as staging, keep the two apart with \
+             {separation}{OTHERWISE}{}",
             finding.remedy
         );
     }

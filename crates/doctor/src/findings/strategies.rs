@@ -260,7 +260,12 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
                 true => "add the other nodes to that list",
                 false => "nothing, if it is the only node. Otherwise add the others to that list",
             };
-            let remedy = match wish.asks_dns() {
+            let is_in_kubernetes = wish.strategy.starts_with("Kubernetes")
+                || node
+                    .facts
+                    .iter()
+                    .any(|facts| facts.environment.is_in_kubernetes());
+            let remedy = match wish.asks_dns() && is_in_kubernetes {
                 true => format!("{remedy}. Note that {UNREADY}"),
                 false => remedy.to_owned(),
             };

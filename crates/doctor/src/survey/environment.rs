@@ -15,6 +15,8 @@ const ADDRESS: &str = "EX_ESDB_GOSSIP_MULTICAST_ADDR";
 const PORTS: [&str; 2] = ["EX_ESDB_CLUSTER_PORT", "GOSSIP_PORT"];
 const INTERFACE: &str = "EX_ESDB_CLUSTER_INTERFACE";
 const NAMES: [&str; 5] = [SECRET, ADDRESS, PORTS[0], PORTS[1], INTERFACE];
+/// Kubernetes sets this in each container.
+const KUBERNETES: &str = "KUBERNETES_SERVICE_HOST";
 
 /// The environment variables that configure ExESDB's gossip on a node. The secret is shown only as
 /// a fingerprint.
@@ -23,6 +25,7 @@ pub struct Environment {
     secret: Option<GossipSecret>,
     others: Vec<(&'static str, String)>,
     flags: StartFlags,
+    is_in_kubernetes: bool,
 }
 
 /// The flags of `erl` that decide which nodes a node can connect to.
@@ -66,7 +69,7 @@ impl Eq for Environment {}
 
 impl Environment {
     pub(super) async fn ask(peer: Peer<'_>) -> Environment {
-        let names = NAMES.map(Term::charlist).to_vec();
+        let names = Vec::from_iter(NAMES.into_iter().chain([KUBERNETES]).map(Term::charlist));
         let (values, flags) =
             tokio::join!(peer.map(("os", "getenv"), names), StartFlags::ask(peer));
         let values = values.unwrap_or_default();
@@ -77,6 +80,9 @@ impl Environment {
         };
         Environment {
             flags,
+            is_in_kubernetes: values
+                .get(NAMES.len())
+                .is_some_and(|host| host.as_atom().is_none()),
             ..Environment::of(NAMES.into_iter().zip(&values).filter_map(set))
         }
     }
@@ -101,6 +107,10 @@ impl Environment {
     /// Returns the port at which the node dials all others instead of asking EPMD (`-erl_epmd_port`).
     pub(crate) fn peer_port(&self) -> Option<u16> {
         self.flags.peer_port
+    }
+
+    pub(crate) fn is_in_kubernetes(&self) -> bool {
+        self.is_in_kubernetes
     }
 
     pub(super) fn of(set: impl Iterator<Item = (&'static str, String)>) -> Environment {
