@@ -16,98 +16,135 @@ use crate::survey::{Belonging, Examined, ProbeOutcome, Stage, Survey, Wants, Wis
 /// Adds the findings about strategies to `found`, which has all others.
 pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     let belonging = judge(survey);
-    let (mut of_idle, mut of_unused, mut of_neighbours) = (Vec::new(), Vec::new(), Vec::new());
+    let mut deferred = Deferred::default();
     for node in &survey.nodes {
-        let wishes = survey
-            .services
-            .get(&node.node)
-            .map(|services| &services.wishes);
-        // `unexamined.rs` reports a node that did not say.
-        let Some(Ok(wishes)) = wishes else { continue };
-        // `not-gossiping` says the same, and knows the topology that the node lacks.
-        let is_known = lacks_gossip(found, &node.node);
-        for wish in wishes
-            .iter()
-            .filter(|wish| !is_known || wish.wants != Wants::Nobody)
-        {
-            let is_apart = is_apart(node, wish, survey, &belonging);
-            match (broken(node, wish, is_apart), &wish.wants) {
-                (finding, Wants::Malformed(_)) => found.extend(finding),
-                (finding, _) if wish.runs => found.extend(finding),
-                (finding, Wants::Nobody) => of_unused.extend(finding),
-                (finding, _) => of_idle.extend(finding),
+        for wish in wishes_to_judge(node, survey, found) {
+            let finding = broken(node, wish, is_apart(node, wish, survey, &belonging));
+            match &wish.wants {
+                Wants::Malformed(_) => found.extend(finding),
+                _ if wish.runs => found.extend(finding),
+                Wants::Nobody => deferred.unused.extend(finding),
+                _ => deferred.idle.extend(finding),
             }
-            let wrong = missing(node, wish)
-                .filter(|_| wish.runs)
-                .filter_map(|name| Some((name, wrong_name(node, wish, name, survey)?)));
-            let wrong = Vec::from_iter(wrong);
-            let names = Vec::from_iter(wrong.iter().map(|(name, _)| name.to_string()));
-            let are_all_wrong = survey.probes.iter().all(|probe| {
-                !matches!(probe.outcome, ProbeOutcome::Unregistered(..))
-                    || names.contains(&probe.to.to_string())
-            });
-            let is_about_them = |finding: &Finding| {
-                let about = nodes(finding);
-                // A finding can stand for several dials, of which it names only the first.
-                let has_no_other =
-                    finding.evidence.len() == 1 || are_all_wrong && is_unregistered(finding);
-                let is_dialled =
-                    |(key, name): &(String, String)| key == "node" && names.contains(name);
-                !about.is_empty() && about.iter().all(|name| names.contains(name))
-                    || has_no_other && finding.evidence.iter().any(is_dialled)
-            };
-            found.retain(|finding| !is_about_them(finding));
-            let is_neighbour = |name| is_other_application(node, wish, name, survey);
-            match wrong
-                .into_iter()
-                .min_by_key(|(name, _)| is_neighbour(*name))
-            {
-                Some((name, finding)) if is_neighbour(name) => of_neighbours.push(finding),
-                first => found.extend(first.map(|(_, finding)| finding)),
+            if wish.runs {
+                add_wrong_name(node, wish, survey, found, &mut deferred);
             }
         }
     }
-    for finding in found.iter_mut().filter(|finding| is_cause(finding)) {
-        let about = nodes(finding);
-        let wanting = survey.nodes.iter().find_map(|node| {
-            let is_it = |name: &NodeName| about.contains(&name.to_string());
-            let mut wishes = node.wishes(&survey.services);
-            Some((node, wishes.find(|wish| missing(node, wish).any(is_it))?))
-        });
-        if let Some((node, wish)) =
-            wanting.filter(|(node, _)| !about.contains(&node.node.to_string()))
-        {
-            let by = format!("{}, by its {wish}", node.node);
-            finding.evidence.push(("wanted by".to_owned(), by));
-            if may_be_virtual(node, wish, survey) {
-                finding.remedy = format!("{HEADLESS}. Otherwise {}", finding.remedy);
-            }
-        }
+    for cause in found.iter_mut().filter(|finding| is_cause(finding)) {
+        name_who_wants(cause, survey);
     }
-    // A strategy that does not run may be a leftover, so each other cause is likelier.
-    let is_explained = found
-        .iter()
-        .any(|finding| explains_separation(finding, survey));
-    // Phoenix adds dns_cluster to each project, but somebody has written a topology.
-    let is_idle = of_idle.iter().any(|it| it.severity == Severity::Fault);
-    for (findings, is_hint) in [
-        (of_unused, is_explained || is_idle),
-        (of_idle, is_explained),
-        (of_neighbours, found.iter().any(is_cause)),
-    ] {
-        found.extend(findings.into_iter().map(|finding| match is_hint {
-            true => finding.hint(),
-            false => finding,
-        }));
-    }
+    deferred.add_to(found, survey);
     let has_cause = found.iter().any(is_cause);
     found.extend(never_retrying(survey, has_cause));
-    if !survey.is_from_inside
-        && !found
-            .iter()
-            .any(|finding| finding.severity == Severity::Fault)
-    {
+    if !survey.is_from_inside && !has_fault(found) {
         found.extend(survey.nodes.iter().filter_map(|node| alone(node, survey)));
+    }
+}
+
+/// The findings that become hints if there is a likelier cause, so they wait for all others.
+#[derive(Default)]
+struct Deferred {
+    /// A library is there, but nothing is configured for it.
+    unused: Vec<Finding>,
+    /// A topology is configured, but does not run.
+    idle: Vec<Finding>,
+    /// A wrong name is probably that of another application on the same host.
+    of_neighbours: Vec<Finding>,
+}
+
+impl Deferred {
+    fn add_to(self, found: &mut Vec<Finding>, survey: &Survey) {
+        // A strategy that does not run may be a leftover, so each other cause is likelier.
+        let is_explained = found
+            .iter()
+            .any(|finding| explains_separation(finding, survey));
+        // Phoenix adds dns_cluster to each project, but somebody has written a topology.
+        let is_idle = has_fault(&self.idle);
+        for (findings, is_hint) in [
+            (self.unused, is_explained || is_idle),
+            (self.idle, is_explained),
+            (self.of_neighbours, found.iter().any(is_cause)),
+        ] {
+            found.extend(findings.into_iter().map(|finding| match is_hint {
+                true => finding.hint(),
+                false => finding,
+            }));
+        }
+    }
+}
+
+fn has_fault(found: &[Finding]) -> bool {
+    found
+        .iter()
+        .any(|finding| finding.severity == Severity::Fault)
+}
+
+/// Returns the strategies of `node`. `unexamined.rs` reports a node that did not name them.
+fn wishes_to_judge<'a>(node: &Examined, survey: &'a Survey, found: &[Finding]) -> Vec<&'a Wish> {
+    let services = survey.services.get(&node.node);
+    let wishes = services
+        .into_iter()
+        .flat_map(|services| services.wishes.iter().flatten());
+    // `not-gossiping` says the same, and knows the topology that the node lacks.
+    let is_known = lacks_gossip(found, &node.node);
+    Vec::from_iter(wishes.filter(|wish| !is_known || wish.wants != Wants::Nobody))
+}
+
+/// Replaces the findings about the wrong names that `wish` dials by one about the strategy.
+fn add_wrong_name(
+    node: &Examined,
+    wish: &Wish,
+    survey: &Survey,
+    found: &mut Vec<Finding>,
+    deferred: &mut Deferred,
+) {
+    let with_finding = |name| Some((name, wrong_name(node, wish, name, survey)?));
+    let wrong = Vec::from_iter(missing(node, wish).filter_map(with_finding));
+    let names = Vec::from_iter(wrong.iter().map(|(name, _)| name.to_string()));
+    found.retain(|finding| !is_only_about(finding, &names, survey));
+    let is_neighbour = |name| is_other_application(node, wish, name, survey);
+    match wrong
+        .into_iter()
+        .min_by_key(|(name, _)| is_neighbour(*name))
+    {
+        Some((name, finding)) if is_neighbour(name) => deferred.of_neighbours.push(finding),
+        first => found.extend(first.map(|(_, finding)| finding)),
+    }
+}
+
+/// Returns whether `finding` is about no node but those with these `names`.
+fn is_only_about(finding: &Finding, names: &[String], survey: &Survey) -> bool {
+    let about = nodes(finding);
+    if !about.is_empty() && about.iter().all(|name| names.contains(name)) {
+        return true;
+    }
+    // A finding can stand for several dials, of which it names only the first.
+    let are_all_among_them = survey.probes.iter().all(|probe| {
+        !matches!(probe.outcome, ProbeOutcome::Unregistered(..))
+            || names.contains(&probe.to.to_string())
+    });
+    let has_no_other =
+        finding.evidence.len() == 1 || are_all_among_them && is_unregistered(finding);
+    let is_dialled = |(key, name): &(String, String)| key == "node" && names.contains(name);
+    has_no_other && finding.evidence.iter().any(is_dialled)
+}
+
+/// Adds to `cause` the first node whose strategy dials one of its nodes in vain.
+fn name_who_wants(cause: &mut Finding, survey: &Survey) {
+    let about = nodes(cause);
+    let is_about = |name: &NodeName| about.contains(&name.to_string());
+    let wanting = survey.nodes.iter().find_map(|node| {
+        let mut wishes = node.wishes(&survey.services);
+        Some((node, wishes.find(|wish| missing(node, wish).any(is_about))?))
+    });
+    let Some((node, wish)) = wanting.filter(|(node, _)| !is_about(&node.node)) else {
+        return;
+    };
+    let by = format!("{}, by its {wish}", node.node);
+    cause.evidence.push(("wanted by".to_owned(), by));
+    if may_be_virtual(node, wish, survey) {
+        cause.remedy = format!("{HEADLESS}. Otherwise {}", cause.remedy);
     }
 }
 
