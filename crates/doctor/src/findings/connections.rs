@@ -92,41 +92,21 @@ fn lost(survey: &Survey) -> Option<Finding> {
 /// Finds the nodes from whose hosts nothing comes back to us, and which answer none of the BEAMs
 /// that answer us. A single node counts only if it is known to belong to them.
 fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
-    let this_side = || (survey.nodes.iter()).filter(|it| answered.nodes.contains(&it.node));
-    let is_listed = |node: &NodeName| this_side().any(|other| other.lists(node));
-    // The far end of a command does not tell a silent host from a stopped node, which nobody lists.
-    let is_silent = |node: &&Examined| match survey.via_errors.contains_key(&node.node) {
-        true => is_listed(&node.node),
-        false => node.stopped().is_some_and(|it| it.1.is_of_silent_host()),
-    };
-    // A host is up if its EPMD answers or its heartbeats arrive. A node that is only wanted may
-    // never have run.
-    let is_part = |node: &&Examined| {
-        let is_wanted = this_side().any(|it| it.wants(&node.node, &survey.services));
-        let is_of_store = this_side().any(|it| it.store_members().any(|it| *it == node.node));
-        let is_known = is_listed(&node.node) || is_of_store || survey.expected.contains(&node.node);
-        let gossips = (survey.heartbeats.nodes().iter()).any(|row| row.node == node.node);
-        node.reach.took(Stage::Epmd).is_none() && (is_known || !is_wanted && !gossips)
-    };
-    let silent = survey.nodes.iter().filter(is_silent).filter(is_part);
-    let silent = silent.map(|node| &node.node);
-    let is_heard = |node: &&NodeName| this_side().any(|it| it.hears(node, &survey.services));
-    let part = silent.chain(&survey.on_silent_hosts);
-    let mut part = Vec::from_iter(part.filter(|node| !is_heard(node)).cloned());
-    part.sort();
-    part.dedup();
-    let is_member = |node: &NodeName| {
-        let mut of_stores = this_side().flat_map(Examined::store_members);
-        node.is_of_member() && is_listed(node) || of_stores.any(|member| member == node)
-    };
-    if answered.nodes.is_empty() || part.len() < 2 && !part.iter().any(is_member) {
+    let side = ThisSide::of(survey, answered);
+    let silent = survey.nodes.iter();
+    let silent = silent.filter(|node| side.finds_silent(node) && side.may_have_lost(node));
+    let part = silent.map(|node| &node.node).chain(&survey.on_silent_hosts);
+    let part = BTreeSet::from_iter(part.filter(|node| !side.hears(node)));
+    let part = Vec::from_iter(part.into_iter().cloned());
+    let has_member = part.iter().any(|node| side.has_member(node));
+    if answered.nodes.is_empty() || part.len() < 2 && !has_member {
         return None;
     }
     let others = match answered.nodes.as_slice() {
         few @ ([_] | [_, _] | [_, _, _]) => listed(few),
         many => format!("the {} nodes that answer", many.len()),
     };
-    let seen = match part.iter().any(is_listed) {
+    let seen = match part.iter().any(|node| side.lists(node)) {
         true => {
             format!("cannot be reached from here; still listed, but no longer heard, by {others}")
         }
@@ -142,6 +122,75 @@ fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
              or a broken link between them and this side",
         );
     Some(finding)
+}
+
+/// The BEAMs that answer us, and what they know of other nodes.
+struct ThisSide<'a> {
+    survey: &'a Survey,
+    nodes: Vec<&'a Examined>,
+}
+
+impl<'a> ThisSide<'a> {
+    fn of(survey: &'a Survey, answered: &Matrix) -> ThisSide<'a> {
+        let nodes = survey
+            .nodes
+            .iter()
+            .filter(|node| answered.nodes.contains(&node.node));
+        ThisSide {
+            survey,
+            nodes: nodes.collect(),
+        }
+    }
+
+    fn lists(&self, name: &NodeName) -> bool {
+        self.nodes.iter().any(|node| node.lists(name))
+    }
+
+    fn hears(&self, name: &NodeName) -> bool {
+        self.nodes
+            .iter()
+            .any(|node| node.hears(name, &self.survey.services))
+    }
+
+    fn wants(&self, name: &NodeName) -> bool {
+        self.nodes
+            .iter()
+            .any(|node| node.wants(name, &self.survey.services))
+    }
+
+    fn has_in_store(&self, name: &NodeName) -> bool {
+        let mut members = self.nodes.iter().flat_map(|node| node.store_members());
+        members.any(|member| member == name)
+    }
+
+    fn has_member(&self, name: &NodeName) -> bool {
+        name.is_of_member() && self.lists(name) || self.has_in_store(name)
+    }
+
+    /// Returns whether nothing has come back from the host of `node`.
+    fn finds_silent(&self, node: &Examined) -> bool {
+        // The far end of a command does not tell a silent host from a stopped node, which nobody
+        // lists.
+        if self.survey.via_errors.contains_key(&node.node) {
+            return self.lists(&node.node);
+        }
+        node.stopped()
+            .is_some_and(|(_, obstacle)| obstacle.is_of_silent_host())
+    }
+
+    /// Returns whether the silent `node` may run behind a partition. A host is up if its EPMD
+    /// answers or its heartbeats arrive. A node that is only wanted may never have run.
+    fn may_have_lost(&self, node: &Examined) -> bool {
+        let (survey, name) = (self.survey, &node.node);
+        let is_known =
+            self.lists(name) || self.has_in_store(name) || survey.expected.contains(name);
+        let gossips = survey
+            .heartbeats
+            .nodes()
+            .iter()
+            .any(|row| row.node == *name);
+        node.reach.took(Stage::Epmd).is_none() && (is_known || !self.wants(name) && !gossips)
+    }
 }
 
 fn of_matrix(matrix: &Matrix) -> Vec<Finding> {
