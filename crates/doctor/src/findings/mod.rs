@@ -89,6 +89,30 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
     detect(survey, &is_wanted)
 }
 
+/// Runs the passes over the findings. Each may read and change those of the passes before it.
+///
+/// | pass | what it does | why it comes there |
+/// |---|---|---|
+/// | `all` | detects each fault by itself | it needs only the survey |
+/// | the sections | drops the unwanted findings | a dropped one must hide nothing |
+/// | `consequences` | turns a consequence into evidence | later passes see only causes |
+/// | `add_cures` | adds commands to unresolved hosts | only the remaining hosts need them |
+/// | `blame_odd_node` | turns many refusals into one finding | it counts the remaining ones |
+/// | `probes` | adds what the nodes have tried themselves | a partition must not swallow them |
+/// | `strategies` | adds faults of discovery, drops their effects | other causes make them hints |
+/// | `doubt` | puts the condition before a remedy that merges | the remedies are complete |
+/// | `quorums` | says which part of a partition has a quorum | no partition is added after it |
+///
+/// `round.rs` goes on with these passes. [`findings`] has only the last one.
+///
+/// | pass | what it does | why it comes there |
+/// |---|---|---|
+/// | this host | adds its findings, drops their twins and needless ones | the nodes tell which |
+/// | `with_those_of_sources` | adds DNS and Kubernetes, drops guessed names | nodes outrank them |
+/// | `add_precautions` | says how to save ExESDB's events | it must see every remedy |
+///
+/// The command then completes the findings about cookies (`host/cookies.rs`), and shortens all for
+/// its text (`brief.rs`). Both keep the conditions and precautions.
 fn detect(survey: &Survey, is_wanted: &dyn Fn(Section) -> bool) -> Vec<Finding> {
     let mut found = all(survey);
     found.retain(|finding| is_wanted(finding.code.section()));
