@@ -1,8 +1,10 @@
-# Runs the three tiers of CONTRIBUTING.md, which also says which steps are untested. The first two
-# use libcluster and phoenix_pubsub from Hex.
+# Runs the tiers of CONTRIBUTING.md, which also says which steps are untested. A push to main runs
+# only the first. That job and the part `ci` use libcluster and phoenix_pubsub from Hex.
 name: test
 
 on:
+  push:
+    branches: [main]
   pull_request:
     types: [opened, reopened, synchronize, labeled]
   schedule:
@@ -12,8 +14,9 @@ on:
 permissions:
   contents: read
 
+# A push must not cancel the weekly run, which has the same ref.
 concurrency:
-  group: test-${{ github.ref }}
+  group: test-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 env:
@@ -34,9 +37,10 @@ jobs:
       - run: ./scripts/test
       - run: rustup target add aarch64-apple-darwin && ./scripts/check-macos
 
-  # `scripts/test --all` runs weekly, on request, and for pull requests with the label "all tests".
-  # Its parts include the tiers of `.ci/run`, which runs otherwise.
+  # The part `ci` is `.ci/run`. The parts of `scripts/test --all` join it weekly, on request, and
+  # for pull requests with the label "all tests".
   parts:
+    if: github.event_name != 'push'
     runs-on: ubuntu-24.04
     outputs:
       names: ${{ steps.list.outputs.names }}
@@ -49,7 +53,7 @@ jobs:
             || contains(github.event.pull_request.labels.*.name, 'all tests') }}
         run: |
           names=ci
-          [ "$ALL_TESTS" != true ] || names=$(./scripts/test --all --list)
+          [ "$ALL_TESTS" != true ] || names=$(echo ci && ./scripts/test --all --list)
           echo "names=$(jq -Rnc '[inputs]' <<<"$names")" >>"$GITHUB_OUTPUT"
 
   # The higher tiers need Debian's packages, and root for namespaces.
