@@ -36,7 +36,7 @@ impl Lone {
         append(&mut store.members[0], "first");
         let directory = tempfile::tempdir().unwrap();
         fs::write(
-            directory.path().join("env"),
+            directory.path().join("my. env"),
             format!("RELEASE_COOKIE={COOKIE}\n"),
         )
         .unwrap();
@@ -47,7 +47,7 @@ impl Lone {
         })
     }
 
-    /// Runs a command line on `host`, where only the file `env` has the cookie.
+    /// Runs a command line on `host`, where only an env file has the cookie.
     fn run(&self, host: usize, line: &str) -> (bool, String) {
         let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {line}");
         let mut shell = self.network.hosts[host].command("sh");
@@ -58,7 +58,7 @@ impl Lone {
     }
 
     fn doctor(&self, host: usize, words: &str) -> String {
-        let line = format!("beamlink doctor --env-file env --listen 0.1 {words}");
+        let line = format!("beamlink doctor --env-file 'my. env' --listen 0.1 {words}");
         self.run(host, &line).1
     }
 
@@ -147,9 +147,14 @@ fn the_events_of_a_lone_node_survive_the_start_of_another() {
     on_real_exesdb(|mut lone| {
         let text = lone.doctor(GUEST, "ex_esdb@node0");
         lone.follow(GUEST, &text, BEFORE);
+        // A first attempt erases the store, so the next export keeps the file under another name.
+        lone.store.members.remove(0).terminate(LIMIT);
+        let mut first = lone.store.boot(0, &lone.network.hosts[0]).unwrap();
+        append(&mut first, "later");
+        lone.follow(GUEST, &text, BEFORE);
         let mut second = lone.store.boot(1, &lone.network.hosts[1]).unwrap();
         lone.follow(GUEST, &text, AFTER);
-        wait_until_saved([&mut lone.store.members[0], &mut second], &["first"]);
+        wait_until_saved([&mut first, &mut second], &["first", "later"]);
     });
 }
 

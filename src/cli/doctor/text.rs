@@ -58,7 +58,14 @@ pub(super) fn report(
     section(Section::Whole, matrix(report));
     section(Section::ExEsdb, stores(report));
     if let Some(precaution) = precaution {
-        let steps = foreign::line(&precaution).replace(". ", ".\n  ");
+        let precaution = foreign::line(&precaution);
+        let spans = precaution
+            .split('`')
+            .map(|span| match span.starts_with("beamlink ") {
+                true => span.to_owned(),
+                false => span.replace(". ", ".\n  "),
+            });
+        let steps = Vec::from_iter(spans).join("`");
         let first = terminal.map_or("FIRST".to_owned(), |_| terminal::fault("FIRST").to_string());
         let _ = writeln!(text, "{}.\n", steps.replacen("first", &first, 1));
     }

@@ -211,20 +211,21 @@ fn export(store: &str, source: &NodeName) -> String {
 
 /// Exports the replica of a node that is alone in its store. Without an id, the command finds it.
 pub(super) fn export_lone(node: &NodeName, store: Option<&str>) -> String {
-    of_lone("export", node, store) + " --replica --force"
+    of_lone("export", "", node, store) + " --replica --force"
 }
 
+/// The pattern includes what `--force` has kept of an earlier attempt, which has erased the store.
 pub(super) fn import_lone(node: &NodeName, store: Option<&str>) -> String {
-    of_lone("import", node, store) + " --keep-both"
+    of_lone("import", "*", node, store) + " --keep-both"
 }
 
-/// The file is not among [`all_files`], because no rescue may import it.
-fn of_lone(command: &str, node: &NodeName, store: Option<&str>) -> String {
-    let file = quoted(&format!("saved-{}-{node}.events", store.unwrap_or("store")));
+/// The files are not among [`all_files`], because no rescue may import them.
+fn of_lone(command: &str, pattern: &str, node: &NodeName, store: Option<&str>) -> String {
+    let files = quoted(&format!("saved-{}-{node}.events", store.unwrap_or("store"))) + pattern;
     match store {
-        Some(store) => events(command, &file, store, node),
+        Some(store) => events(command, &files, store, node),
         None => format!(
-            "beamlink events {command} {file} --node {}",
+            "beamlink events {command} {files} --node {}",
             quoted(node.as_str())
         ),
     }

@@ -163,12 +163,16 @@ fn saving(
         steps
             .push("If a node runs that did not answer, run the doctor on its host, too".to_owned());
     }
-    steps.push("Only then follow the other advice".to_owned());
+    steps.push(
+        "Only then follow the other advice. If you rename a node, use its new name from here on"
+            .to_owned(),
+    );
     steps.extend(lone.first().map(|(node, _)| {
         let wait = commands::wait(node, "N");
         format!("Wait until `{wait}` succeeds, with the number of ExESDB nodes for N")
     }));
     steps.extend(run(commands::import_lone));
+    steps.push("Move the files away once that has succeeded".to_owned());
     steps.join(". ")
 }
 
