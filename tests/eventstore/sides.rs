@@ -132,6 +132,14 @@ fn two_and_one(ground: &mut OpenStore) {
         follow(ground, &directory, &finding, "import");
         run(ground, &directory, compare, 0);
     }
+    // The killed node might only be cut off, and still have its note.
+    let archive = finding["evidence"]["archive"].as_str().unwrap();
+    let said = run(ground, &directory, archive, 17);
+    assert!(
+        said.contains("ex_esdb2@localhost] did not answer"),
+        "{said}"
+    );
+    assert!(kept.exists());
     let streams = ground.run(ground.store.streams()).unwrap();
     let streams = Vec::from_iter(streams.keys().map(|stream| ground.ids(stream)));
     assert_eq!(streams, ["c", "y z", "a b", "x"]);

@@ -2,6 +2,7 @@
 //!
 //! The tests in `tests/eventstore/` run each of them against the real ExESDB.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use beamlink_wire::shell::quoted;
@@ -256,27 +257,34 @@ pub(super) fn import_all(store: &str, kept: &NodeName) -> String {
 }
 
 /// Checks that the store has all that is in the files, and then erases the notes on `noted`.
-pub(super) fn compare<'a>(
-    store: &str,
-    kept: &NodeName,
-    noted: impl IntoIterator<Item = &'a NodeName>,
-) -> String {
-    let noted = Vec::from_iter(noted.into_iter().map(|node| atom(node.as_str()))).join(", ");
-    let note = note(store);
-    // A node that has stopped has lost its note, but one that is merely silent keeps it.
-    let erase = format!(
-        "for answer <- :erpc.multicall([{noted}], :persistent_term, :erase, [{note}], 5000), \
-         answer != {{:error, {{:erpc, :noconnection}}}}, do: {{:ok, _}} = answer; :ok"
-    );
+pub(super) fn compare(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>) -> String {
+    let erase = format!(":erpc.multicall({}); :ok", erase_arguments(store, noted));
     let compare = events("compare", &all_files(store), store, kept);
     format!("{compare} && {}", rpc(kept, &erase))
 }
 
 /// Moves the files of `store` into a new directory, so that no later rescue imports them. It
-/// repeats `compare`, because a user may paste all steps at once.
-pub(super) fn archive(store: &str, compare: &str) -> String {
+/// compares them again, because a user may paste all steps at once. A node that does not answer
+/// may still have its note, and the doctor would then ask for the files.
+pub(super) fn archive(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>) -> String {
+    let erase = format!(
+        "{{_, silent}} = :rpc.multicall({}); silent == [] || raise(\"#{{inspect(silent)}} did not \
+         answer: repeat this command later, or move the files yourself\"); :ok",
+        erase_arguments(store, noted)
+    );
+    let (files, erase) = (all_files(store), rpc(kept, &erase));
+    let compare = events("compare", &files, store, kept);
     let directory = r#""$(mktemp -d "rescued-$(date +%Y-%m-%d)-XXXXXX")""#;
-    format!("{compare} && mv {} {directory}", all_files(store))
+    format!("{compare} && {erase} && mv {files} {directory}")
+}
+
+/// Returns the arguments of a `multicall` that erases the notes on `noted`.
+fn erase_arguments(store: &str, noted: &BTreeSet<&NodeName>) -> String {
+    let noted = Vec::from_iter(noted.iter().map(|node| atom(node.as_str()))).join(", ");
+    format!(
+        "[{noted}], :persistent_term, :erase, [{}], 5000",
+        note(store)
+    )
 }
 
 #[cfg(test)]

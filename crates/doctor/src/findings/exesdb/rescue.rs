@@ -105,8 +105,8 @@ impl<'a> Rescue<'a> {
         exported: impl IntoIterator<Item = &'b NodeName>,
     ) -> Steps {
         let noted = BTreeSet::from_iter(self.noted.iter().copied().chain(exported));
-        let compare = commands::compare(self.store, kept, noted);
-        let archive = commands::archive(self.store, &compare);
+        let compare = commands::compare(self.store, kept, &noted);
+        let archive = commands::archive(self.store, kept, &noted);
         vec![
             ("import".to_owned(), commands::import_all(self.store, kept)),
             ("compare".to_owned(), compare),

@@ -298,8 +298,8 @@ fn unfinished(store: &str, judgement: &Judgement, rescue: &Rescue<'_>) -> Option
         .remedy(
             "if a node of another cluster, such as staging, was exported too, move its file away: \
              the import takes all. Run the commands that the doctor prints in the directory with \
-             those files. Only if the command `archive` has moved them, or they are gone for good, \
-             run just the `rpc` of the command `compare`, which ends this finding",
+             those files. Only if the files are gone for good, run just the `rpc` of the command \
+             `compare`, which ends this finding",
         );
     Some(finding)
 }
