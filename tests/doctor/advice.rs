@@ -200,6 +200,7 @@ fn short_names_under_dns_cluster_are_one_fault_with_the_line_that_cures_it() {
         assert_eq!(text.matches("FAULT").count(), 1, "{text}");
         let line = "rel/env.sh.eex: export RELEASE_DISTRIBUTION=name RELEASE_NODE=app@IPV4_ADDRESS";
         assert!(text.contains(line), "{text}");
+        assert!(text.contains("to do: start each node"), "{text}");
     });
 }
 

@@ -26,9 +26,15 @@ const OTHERWISE: &str = ". If not: ";
 /// Adds the condition to each remedy that joins nodes of which one may be of another cluster.
 pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
     let (judge, is_guest) = (judge(survey), survey.guests());
+    let is_named_by_alias = |node: &NodeName| {
+        let mut named = (survey.nodes.iter()).filter(|alias| survey.named.contains(&alias.node));
+        named.any(|alias| {
+            alias.node.name() == node.name() && alias.real_name().as_ref() == Some(node)
+        })
+    };
     let doubt = |node: &NodeName| {
         let why = match judge(node) {
-            _ if is_guest(node) => return None,
+            _ if is_guest(node) || is_named_by_alias(node) => return None,
             Belonging::Doubtful(why) | Belonging::Stranger(why) => why,
             Belonging::Member(Tie::Unsuspected) => Difference::Untied,
             Belonging::Member(_) | Belonging::Departed => return None,
