@@ -120,7 +120,10 @@ try
     % The size of a term with more elements is understated, because measuring does not yield.
     #{fits := Fits} = CallbacksFile,
     SizeOf = fun(Term) ->
-        case Fits(Term, 4000000) of true -> erlang:external_size(Term); false -> 4000000 end
+        case Fits(Term, 4000000, each_map) of
+            true -> erlang:external_size(Term);
+            false -> 4000000
+        end
     end,
     Small = fun(Term) ->
         case SizeOf(Term) of

@@ -216,6 +216,46 @@ fn a_process_with_a_heap_limit_survives_logging_a_deep_term_and_many_maps() {
     });
 }
 
+/// The event has 10 entries for each row, and fewer than 10 of its own. The limit allows 2,000.
+#[test]
+fn under_a_heap_limit_an_event_is_missed_only_if_its_maps_have_too_many_entries_together() {
+    const SHAPES: [&str; 4] = [
+        "Enum.map(ids, fn _ -> map.(10) end)",
+        "List.to_tuple(Enum.map(ids, &{:ok, [map.(10), &1]}))",
+        "Map.new(ids, &{&1, %{inner: map.(8)}})",
+        "Enum.map(ids, fn _ -> Access.key(map.(10)) end)",
+    ];
+    with_each(|ground| {
+        let mut listening = logs(ground, &["--json"]);
+        for shape in SHAPES {
+            let mut log = |rows: u32, words: u32, times: u64| {
+                ground.beam.value(&format!(
+                    "ids = 1..{rows}; map = &Map.from_keys(Enum.to_list(1..&1), 0); \
+                     arguments = [\"rows\", %{{rows: {shape}, text: List.duplicate(?x, 5000)}}]; \
+                     limit = {{:max_heap_size, %{{size: {words}, error_logger: false}}}}; \
+                     for _ <- 1..{times} do \
+                     {{_, ref}} = Process.spawn(:logger, :error, arguments, [:monitor, limit]); \
+                     receive do: ({{:DOWN, ^ref, _, _, reason}} -> :normal = reason) end; \
+                     :logger.error(\"plain\")"
+                ));
+                let (mut shown, mut missed) = (Vec::new(), 0);
+                while shown.len() as u64 + missed <= times {
+                    let object = object(&mut listening);
+                    missed += object["missed"].as_u64().unwrap_or(0);
+                    shown.extend(object["message"].as_str().map(str::to_owned));
+                }
+                shown
+            };
+            assert_eq!(log(199, 200_000, 1), ["rows", "plain"], "{shape}");
+            assert_eq!(log(201, 0, 1), ["rows", "plain"], "{shape}");
+            // So many missed events must not take the place of the next one.
+            assert_eq!(log(201, 200_000, 40), ["plain"], "{shape}");
+        }
+        listening.signal("TERM");
+        assert_eq!(listening.end().0, Some(0));
+    });
+}
+
 /// Reductions count work, so this does not depend on the speed of the machine.
 #[test]
 fn five_commands_cost_a_caller_what_one_does() {

@@ -5,10 +5,14 @@ Fits = script:include("../../probe/script/fits.hrl"),
 
 % An event with more elements than the window has bytes is not measured. It counts as 16 KiB, and
 % the process that logs formats it, as in AdmitLarge. The hub of an older version would measure it.
+%
+% A heap limit must have 100 words for each element. Smaller limits are ruled out first, because a
+% second count would double the garbage, and a missed event must not fill the window.
 AdmitHuge = fun(#{level := Level} = Event) ->
     {_, #{size := Limit}} = process_info(self(), max_heap_size),
-    case ets:update_counter(beamlink_logs_v1, bytes, 16384) < 262144
-         andalso (Limit =:= 0 orelse Fits(Event, Limit div 100))
+    case (Limit =:= 0 orelse Limit > 100 * 262144)
+         andalso ets:update_counter(beamlink_logs_v1, bytes, 16384) < 262144
+         andalso (Limit =:= 0 orelse Fits(Event, Limit div 100, all_maps))
          andalso ets:lookup(beamlink_logs_v1, format_huge) of
         [{_, Format}] -> beamlink_logs_v1 ! Format(Event);
         _ -> ets:update_counter(beamlink_logs_v1, Level, 1)
@@ -18,7 +22,7 @@ end,
 % counts further events by level. The hub may be that of another version, so its table says what
 % becomes of a large event.
 Filter = fun(#{level := Level, msg := Message, meta := Meta} = Event, _) ->
-    catch case Fits([Message | Meta], 262144) andalso erlang:external_size(Event) of
+    catch case Fits([Message | Meta], 262144, all_maps) andalso erlang:external_size(Event) of
         false -> AdmitHuge(Event);
         Size ->
             case ets:update_counter(beamlink_logs_v1, bytes, Size) < 262144 of

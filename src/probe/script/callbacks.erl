@@ -163,7 +163,7 @@ end,
 Fits = script:include("fits.hrl"),
 % Returns {ok, Value} if that has at most so many Elements and Bytes, or why it is refused.
 IfSmall = fun(Value, Elements, Bytes) ->
-    case Fits(Value, Elements) andalso erlang:external_size(Value) of
+    case Fits(Value, Elements, each_map) andalso erlang:external_size(Value) of
         false when Elements < Bytes -> heap_limit;
         false -> {too_large, Bytes};
         Size when Size > Bytes -> {too_large, Size};

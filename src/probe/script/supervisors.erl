@@ -113,7 +113,7 @@ AskSupervisors = fun(Supervisors, Since) ->
             end
     end)([], #{}, Supervisors, make_ref())
 end,
-IsShort = fun(Term) -> Fits(Term, 200) andalso erlang:external_size(Term) < 200 end,
+IsShort = fun(Term) -> Fits(Term, 200, each_map) andalso erlang:external_size(Term) < 200 end,
 % Returns {Name, Pid} of the children that are not as old as the previous sample.
 NewChildren = fun(Children) ->
     Spec = ets:fun2ms(fun({Child, []}) -> Child; ({Child, [{_, _, _, new}]}) -> Child end),

@@ -134,6 +134,8 @@ pub(super) const READERS: [Command; 5] = [
     STATE,
     COMMANDS[4],
 ];
+/// It lasts until each request of the extreme `many_maps` has run, even if all events are shown.
+pub(super) const REQUESTS: Command = command("logs NODE --level error --count 80", "over", LOGS, 1);
 pub(super) const STATE: Command = command("inspect NODE extreme --state", "Memory", INSPECT, 1);
 const ARGUMENTS: &str = "trace NODE Fixture.Extreme.share --args --count 2";
 const PRINTS: &str = "rpc NODE Enum.each(1..30,&{IO.puts(&1),Process.sleep(100)})";

@@ -18,7 +18,7 @@ use interop::{AskError, Otp};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use self::commands::{Budget, COMMANDS, Command, FOLLOWERS, READERS, STATE};
+use self::commands::{Budget, COMMANDS, Command, FOLLOWERS, READERS, REQUESTS, STATE};
 use self::twins::Twins;
 use crate::harness::{on_ground, pick};
 use crate::visit::ground::{LIMIT, PEER, Said, Target, signal, with_each};
@@ -89,6 +89,12 @@ fn following_the_log_does_not_enlarge_processes_that_log() {
 #[ignore = "system"]
 fn following_the_log_kills_no_process_with_a_heap_limit() {
     harm_run("heap_limits", &FOLLOWERS, 0);
+}
+
+#[test]
+#[ignore = "system"]
+fn following_the_log_kills_no_process_that_logs_many_maps_under_a_heap_limit() {
+    harm_run("many_maps", &[REQUESTS], 0);
 }
 
 #[test]

@@ -14,14 +14,17 @@ Send([ready]),
 SendEach = fun
     SendEach([]) -> true;
     SendEach([Message | Rest]) ->
-        HasRoom = case Fits(Message, 8388608) of
+        HasRoom = case Fits(Message, 8388608, each_map) of
             true -> Send([Message]);
             false -> Dropped(1), true
         end,
         if HasRoom -> SendEach(Rest); true -> Dropped(length(Rest)), false end
 end,
 SendAll = fun(Messages) ->
-    case Fits(Messages, 1000000) of true -> Send(Messages); false -> SendEach(Messages) end
+    case Fits(Messages, 1000000, each_map) of
+        true -> Send(Messages);
+        false -> SendEach(Messages)
+    end
 end,
 % It takes more and more at once, so that few messages are copied if they are large.
 Pass = fun Pass(Most) ->
