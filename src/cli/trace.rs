@@ -4,6 +4,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use beamlink::node::Visitor;
+use beamlink::otp::erpc::RpcError;
 use beamlink::otp::inspect::Inspector;
 use beamlink::probe::{Call, Coverage, Cut, Outcome, ProbeError, Trace, TraceBuilder, Value};
 use beamlink::term::{Atom, StructTexts, Term};
@@ -27,6 +28,9 @@ use super::{console, foreign};
 const LAST_EVENTS: Duration = Duration::from_secs(3);
 
 const UNPRINTED: &str = "timeout: the node did not answer, so the last calls are not printed";
+
+const TRACE_LESS: &str = ". It holds copies of the arguments and results, so trace fewer calls \
+    with --count 1, a pattern or --process, or leave out --args";
 
 /// Print the calls of functions, with caller and duration (OTP 27 or later)
 ///
@@ -140,6 +144,17 @@ impl TraceArgs {
         Ok(Some(started.map_err(with_name)?))
     }
 
+    /// Adds a remedy if the copies of arguments and results may have killed the tracer.
+    fn failure(&self, error: ProbeError) -> Failure {
+        let is_killed = matches!(&error, ProbeError::Rpc(RpcError::Signal(reason))
+            if reason.as_atom() == Some("killed"));
+        let mut failure = Failure::from(error);
+        if is_killed && self.args {
+            failure.message += TRACE_LESS;
+        }
+        failure
+    }
+
     /// Prints the calls until the trace is over, or nobody reads them.
     async fn print(
         &self,
@@ -162,7 +177,7 @@ impl TraceArgs {
                     is_stopped = true;
                     continue;
                 }
-                call = trace.next() => call?,
+                call = trace.next() => call.map_err(|error| self.failure(error))?,
             };
             let Some(call) = call else {
                 return Ok(());

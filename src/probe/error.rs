@@ -10,8 +10,8 @@ use crate::term::{Atom, Term, from_term};
 #[non_exhaustive]
 pub enum ProbeError {
     /// The node did not run the code, did not answer in time, or is gone.
-    #[error(transparent)]
-    Rpc(#[from] RpcError),
+    #[error("{}", describe(.0))]
+    Rpc(RpcError),
     /// The process does not exist, or has exited.
     #[error("noproc: {0} has no such process")]
     NoProcess(NodeName),
@@ -99,6 +99,22 @@ pub enum ProbeError {
     /// The node dropped an answer or trace events, because they were too large or not read in time.
     #[error("{0} has dropped data that was too large or was not read in time")]
     Dropped(NodeName),
+}
+
+/// The words of [`RpcError::Signal`] would read as if a process of the application had died.
+fn describe(error: &RpcError) -> String {
+    match error {
+        RpcError::Signal(reason) if reason.as_atom() == Some("killed") => {
+            "beamlink's own process on the node was killed, probably at its heap limit".to_owned()
+        }
+        error => error.to_string(),
+    }
+}
+
+impl From<RpcError> for ProbeError {
+    fn from(error: RpcError) -> ProbeError {
+        ProbeError::Rpc(error)
+    }
 }
 
 /// What the scripts throw.

@@ -4,7 +4,7 @@ use beamlink::probe::{Probe, ProbeError, WaitKind};
 use beamlink::term::Term;
 use serde_json::Value;
 
-use crate::visit::ground::{PEER, Target, with_each};
+use crate::visit::ground::{LIMIT, PEER, Said, Target, with_each};
 
 fn value(ground: &Target, words: &[&str]) -> Value {
     let said = ground.command(&[&["inspect", PEER, "--json"], words].concat(), "");
@@ -133,5 +133,24 @@ fn data_in_an_exit_reason_stays_on_the_node() {
             .value(":logger.set_primary_config(:level, :critical)");
         let said = ground.command(&words, "");
         assert!(said.stdout.contains("is above error"), "{said:?}");
+    });
+}
+
+#[test]
+fn a_killed_probe_is_called_our_own_process() {
+    // No other process of the fixture has a heap limit.
+    const PROBES: &str = "for(pid <- Process.list(), \
+        {_, %{size: size}} when size > 0 <- [Process.info(pid, :max_heap_size)], do: pid)";
+    with_each(|ground| {
+        let kill = format!("Enum.count({PROBES}, &Process.exit(&1, :kill)) > 0");
+        for [command, pause] in [["inspect", "--interval"], ["top", "--delay"]] {
+            let child = ground.start(&[command, PEER, pause, "3s"]);
+            ground.beam.wait_until(&kill, "true", LIMIT);
+            let said = Said::of(&child.wait_with_output().unwrap());
+            assert_eq!(said.status, Some(17), "{said:?}");
+            assert!(said.stderr.contains("beamlink's own process"), "{said:?}");
+        }
+        let words = ["rpc", PEER, "Process.exit(self(), :kill)"];
+        ground.expect_failure(&words, 17, &["the process that ran the code was killed"]);
     });
 }

@@ -66,6 +66,22 @@ fn assert_lines(text: &str, parts: &[&str]) {
 }
 
 #[test]
+fn a_killed_tracer_is_called_our_own_process() {
+    with_sessions(|ground| {
+        for words in [&[ECHO][..], &[ECHO, "--args"]] {
+            let child = start(ground, words);
+            let kill = "Process.exit(Process.whereis(:beamlink_trace_0), :kill)";
+            ground.beam.value(kill);
+            let said = Said::of(&child.wait_with_output().unwrap());
+            assert_eq!(said.status, Some(17), "{said:?}");
+            assert!(said.stderr.contains("beamlink's own process"), "{said:?}");
+            let has_remedy = said.stderr.contains("--count 1");
+            assert_eq!(has_remedy, words.contains(&"--args"), "{said:?}");
+        }
+    });
+}
+
+#[test]
 fn calls_are_printed_by_two_traces_at_once() {
     with_sessions(|ground| {
         let plain = start(ground, &[ECHO, "--count", "4", "--json"]);

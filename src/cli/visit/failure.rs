@@ -261,6 +261,7 @@ impl From<ProbeError> for Failure {
             ProbeError::Rpc(RpcError::Undefined { .. } | RpcError::RunsNoCode(_)) => {
                 Failure::remote("the node cannot evaluate code, because it is not a BEAM")
             }
+            ProbeError::Rpc(RpcError::Signal(_)) => Failure::remote(error),
             ProbeError::Rpc(error) => error.into(),
             ProbeError::Silent(_) | ProbeError::Stalled(_) | ProbeError::Loading { .. } => {
                 Failure::new(Exit::Timeout, error)
