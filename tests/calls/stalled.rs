@@ -2,8 +2,9 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::sync::mpsc;
-use std::time::Duration;
+use std::sync::{Arc, mpsc};
+use std::task::{Context, Poll, Wake};
+use std::time::{Duration, Instant};
 
 use beamlink::Visitor;
 use beamlink::otp::erpc::RpcError;
@@ -46,6 +47,86 @@ fn exactly_the_messages_that_have_not_failed_arrive_in_order() {
             let numbers =
                 "Enum.map(Fixture.Echo.received(), fn {:cast, {number, _}} -> number end)";
             ground.expect(&format!("{numbers} == Enum.to_list(0..{count})"), "true");
+        });
+    }
+}
+
+/// Runs `future` without a tokio runtime, as the executors of other crates do.
+fn outside_tokio<T>(future: impl Future<Output = T>) -> T {
+    struct Unpark(std::thread::Thread);
+    impl Wake for Unpark {
+        fn wake(self: Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+    assert!(tokio::runtime::Handle::try_current().is_err());
+    let waker = Arc::new(Unpark(std::thread::current())).into();
+    let (mut future, begin) = (std::pin::pin!(future), Instant::now());
+    loop {
+        if let Poll::Ready(value) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            return value;
+        }
+        std::thread::park_timeout(LIMIT);
+        assert!(begin.elapsed() < LIMIT, "the future hangs");
+    }
+}
+
+#[test]
+fn threads_outside_tokio_wait_and_give_up_in_the_same_way() {
+    for size in [10_000, 20_000_000] {
+        with_one(|ground| {
+            let app = connect(ground, PEER).timeout(SHORT);
+            ground.beam.freeze();
+            let count: usize = std::thread::scope(|scope| {
+                let threads = [(); 2].map(|()| scope.spawn(|| outside_tokio(fill(&app, size))));
+                threads.map(|thread| thread.join().unwrap()).iter().sum()
+            });
+            ground.beam.thaw();
+            let app = app.timeout(LIMIT);
+            outside_tokio(app.cast("echo", &"x".repeat(size))).unwrap();
+            assert!(ground.run(app.close(LIMIT)));
+            ground.expect("length(Fixture.Echo.received())", &(count + 1).to_string());
+        });
+    }
+}
+
+#[test]
+fn a_thread_outside_tokio_can_wait_for_a_new_connection() {
+    with_one(|ground| {
+        let app = beamlink::connect(PEER).epmd_port(ground.epmd.port());
+        let app = ground.run(app.cookie(COOKIE).reconnect().into_future());
+        let app = app.unwrap().timeout(LIMIT);
+        assert!(app.runtime().disconnect(app.peer()));
+        ground.until(|| app.runtime().peers().len(), 0);
+        outside_tokio(app.cast("echo", &1)).unwrap();
+        let received = "Fixture.Echo.received()";
+        ground.beam.wait_until(received, "[cast: 1]", LIMIT);
+    });
+}
+
+#[test]
+fn a_partly_sent_message_is_logged_once_and_close_says_whether_it_has_arrived() {
+    // With only one subscriber, `tracing` skips a line that another thread has reached first.
+    let _second = tracing::Dispatch::new(tracing_subscriber::registry());
+    for is_thawed in [true, false] {
+        with_one(|ground| {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            let log = tracing_subscriber::fmt().with_writer(file.reopen().unwrap());
+            let _log = tracing::subscriber::set_default(log.finish());
+            let app = connect(ground, PEER).timeout(SHORT);
+            ground.beam.freeze();
+            let text = "x".repeat(20_000_000);
+            ground.run(app.cast("echo", &text)).unwrap();
+            if is_thawed {
+                ground.beam.thaw();
+                assert!(ground.run(app.close(LIMIT)));
+                ground.expect("length(Fixture.Echo.received())", "1");
+            } else {
+                assert!(!ground.run(app.close(SHORT)));
+                ground.beam.thaw();
+            }
+            let log = std::fs::read_to_string(&file).unwrap();
+            assert_eq!(log.matches("only partly sent").count(), 1, "{log}");
         });
     }
 }

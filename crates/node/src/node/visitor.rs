@@ -248,8 +248,8 @@ impl Visitor {
         self.shared.visited.take_down_reason()
     }
 
-    /// Sets how long each call and evaluation may take, and how long a message may wait for a node
-    /// that reads nothing. The default is five seconds.
+    /// Sets how long each call and evaluation may take, and how long a message may wait for a
+    /// [stalled](Visitor::send) connection. The default is five seconds.
     #[must_use]
     pub fn timeout(mut self, limit: Duration) -> Visitor {
         self.limit = limit;

@@ -122,12 +122,18 @@ impl Visitor {
 
     /// Sends `message` to a process. As in Erlang, success does not mean that it was received.
     ///
-    /// It waits while 256 KiB are queued for the node, for as long as the node keeps reading.
+    /// It waits while 256 KiB are queued for the node, until the connection *stalls*: its socket
+    /// takes no data for the [time limit](Visitor::timeout). That happens if the node is paused,
+    /// but also on a very slow link. The caller may be on a thread outside tokio.
+    ///
+    /// If the connection stalls in the middle of a large message, this logs a warning and returns
+    /// `Ok`, because the rest is still sent in the background. It is lost if the program exits
+    /// first. [`Visitor::close`] waits for it up to its own limit, and returns false otherwise.
     ///
     /// # Errors
-    /// Fails with [`SendError::NotConnected`] if the connection is lost, or if the node has read
-    /// nothing for the [time limit](Visitor::timeout). The reason is logged. Also fails if the
-    /// message cannot be converted to a term.
+    /// Fails with [`SendError::NotConnected`] if the connection is lost, or if it stalls before the
+    /// message has begun. The reason is logged. Also fails if the message cannot be converted to a
+    /// term.
     pub async fn send(
         &self,
         to: impl Into<Recipient>,

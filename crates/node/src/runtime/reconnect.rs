@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
+use tokio::runtime::Handle;
 
 use super::{ConnectError, Connector, DialError, IfAlive, Line, Route, Runtime, Visited};
-use crate::NodeName;
 use crate::term::Atom;
 use crate::throttle::log_throttled;
+use crate::{NodeName, task};
 
 /// The pause between two attempts. A node logs each one with a wrong cookie.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -25,6 +26,8 @@ pub(crate) type FindRoute =
 pub(super) struct Reconnector {
     visited: Arc<Visited>,
     find_route: FindRoute,
+    /// Runs the attempts of a caller on a thread outside tokio.
+    tokio: Handle,
     /// Held during an attempt. Contains when the last one has failed, and why.
     failure: Arc<tokio::sync::Mutex<Option<(Instant, ConnectError)>>>,
 }
@@ -36,6 +39,7 @@ impl Runtime {
             Arc::new(Reconnector {
                 visited,
                 find_route,
+                tokio: Handle::current(),
                 failure: Arc::default(),
             })
         });
@@ -55,7 +59,11 @@ impl Runtime {
         if reconnector.is_lost(self) {
             let begin = Instant::now();
             let attempt = reconnector.clone().attempt(self.clone());
-            let attempt = tokio::time::timeout(limit, attempt).await;
+            let attempt = async move { tokio::time::timeout(limit, attempt).await.ok() };
+            let attempt = match Handle::try_current() {
+                Ok(_) => attempt.await,
+                Err(_) => task::run_on(&reconnector.tokio, attempt).await.flatten(),
+            };
             attempt.unwrap_or(Err(ConnectError::Timeout(limit)))?;
             limit = limit.saturating_sub(begin.elapsed());
         }

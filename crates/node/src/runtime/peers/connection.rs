@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes};
+use tokio::runtime::Handle;
 use tokio::sync::SetOnce;
 
 use super::batch::Batch;
@@ -115,6 +116,8 @@ pub(crate) struct Connection {
     /// Why the connection ends, once it does.
     closing: SetOnce<DownReason>,
     pub(super) drain: Drain,
+    /// The runtime of its reader and writer. A sender may be on a thread outside tokio.
+    pub(in crate::runtime) tokio: Handle,
     stream: Box<dyn WriteHalf>,
 }
 
@@ -147,6 +150,7 @@ impl Connection {
             started,
             closing: SetOnce::new(),
             drain: Drain::default(),
+            tokio: Handle::current(),
             stream,
             info,
         }

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use crate::dist::{
     Control, FRAGMENT_SIZE, Flags, Framing, Outgoing, encode_in_pieces, fragments_of,
 };
-use crate::log;
 use crate::runtime::SendError;
 use crate::runtime::peers::{Connection, Refused, When};
 use crate::term::{Encode, Pid, Pieces, SerializeError, has_written_record};
 use crate::throttle::log_throttled;
+use crate::{log, task};
 
 thread_local! {
     /// Signals are encoded here before they are added to an outbox, so that its lock is held only for a short time.
@@ -61,7 +61,7 @@ impl Connection {
         self.signals_with_room(&[(control, payload)], when).await
     }
 
-    /// Does the same, but waits no longer once the peer has read nothing for `limit`. An error
+    /// Does the same, but waits no longer once the socket has taken nothing for `limit`. An error
     /// means that no part of the signal was queued.
     pub(super) async fn signal_unless_stalled(
         self: &Arc<Self>,
@@ -75,11 +75,11 @@ impl Connection {
             self.until_it_reads().await;
             self.begin(&signals, When::Soon).await
         };
+        let peer = &self.info().name;
         let Some(begun) = self.unless_stalled(limit, beginning).await else {
-            let peer = &self.info().name;
             log_throttled!(
                 warn,
-                "nothing was sent to {peer}: it has read nothing for {limit:?}"
+                "nothing was sent to {peer}: its socket has taken no data for {limit:?}"
             );
             return Err(self.gone());
         };
@@ -90,24 +90,39 @@ impl Connection {
         // Fragments cannot be taken back, so another task sends the others. The caller goes on,
         // and its next signal must not overtake them.
         rest.sender = control.sender().cloned();
+        if sent.is_none() {
+            log_throttled!(
+                warn,
+                "a large message to {peer} is only partly sent: its socket has taken no data for \
+                 {limit:?}. The rest follows unless the connection or this program ends first"
+            );
+        }
         sent.unwrap_or(Ok(()))
     }
 
     /// Runs `work`, unless the socket takes no byte for `limit`.
-    async fn unless_stalled<T>(&self, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
-        const LOOKS: u32 = 10;
-        let stalled = async {
-            let (mut sent, mut looks) = (self.traffic().1, 0);
-            while looks < LOOKS {
-                tokio::time::sleep(limit / LOOKS).await;
-                let before = std::mem::replace(&mut sent, self.traffic().1);
-                looks = if sent == before { looks + 1 } else { 0 };
-            }
-        };
+    async fn unless_stalled<T>(
+        self: &Arc<Self>,
+        limit: Duration,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        // Most signals need not wait, and then this is never polled, and starts no task.
+        let stalled = async { task::run_on(&self.tokio, self.clone().stall(limit)).await };
         tokio::select! {
             biased;
             result = work => Some(result),
-            () = stalled => None,
+            _ = stalled => None,
+        }
+    }
+
+    /// Returns once the socket has taken no byte for `limit`.
+    async fn stall(self: Arc<Self>, limit: Duration) {
+        const LOOKS: u32 = 10;
+        let (mut sent, mut looks) = (self.traffic().1, 0);
+        while looks < LOOKS {
+            tokio::time::sleep(limit / LOOKS).await;
+            let before = std::mem::replace(&mut sent, self.traffic().1);
+            looks = if sent == before { looks + 1 } else { 0 };
         }
     }
 
@@ -272,22 +287,20 @@ impl Drop for Rest {
             return;
         };
         let (connection, sender) = (self.connection.clone(), self.sender.take());
-        if let Ok(tokio) = tokio::runtime::Handle::try_current() {
-            if let Some(sender) = &sender {
-                connection.leftovers().begun(sender);
-            }
-            tokio.spawn(async move {
-                let mut rest = Rest {
-                    connection: connection.clone(),
-                    sender: None,
-                    pieces: Some(pieces),
-                };
-                // This fails only if the connection ends, and then they are not needed.
-                let _ = rest.send().await;
-                if let Some(sender) = &sender {
-                    connection.leftovers().ended(sender);
-                }
-            });
+        if let Some(sender) = &sender {
+            connection.leftovers().begun(sender);
         }
+        self.connection.tokio.spawn(async move {
+            let mut rest = Rest {
+                connection: connection.clone(),
+                sender: None,
+                pieces: Some(pieces),
+            };
+            // This fails only if the connection ends, and then they are not needed.
+            let _ = rest.send().await;
+            if let Some(sender) = &sender {
+                connection.leftovers().ended(sender);
+            }
+        });
     }
 }

@@ -65,7 +65,7 @@ impl Runtime {
         Ok(())
     }
 
-    /// Does the same for a caller that is not a process, but gives up once the peer has read
+    /// Does the same for a caller that is not a process, but gives up once the socket has taken
     /// nothing for `limit`.
     pub(crate) async fn send_unless_stalled(
         &self,
