@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::{Router, extract::State};
 use beamlink::otp::pg::Groups;
@@ -273,11 +273,29 @@ fn a_broadcast_reaches_a_scope_that_starts_after_the_visitor_has_reconnected() {
         ground.until(|| app.runtime().peers().len(), 1);
         let broadcast = |id: &str| ground.run(groups.broadcast(Term::atom("ids"), &id));
         assert_eq!(broadcast("early"), Ok(0));
-        // The visitor asks by itself 3.1 s after it has connected, and then only after 6.3 s.
-        std::thread::sleep(Duration::from_millis(3300));
+        // From now on, the visitor asks by itself only every 0.8 s.
+        std::thread::sleep(Duration::from_millis(1550));
         start_feed(&mut shop, 2, &path, &app);
         assert_eq!(broadcast("late"), Ok(1));
         ground.until(|| std::fs::read_to_string(&file).unwrap(), "late".into());
+    });
+}
+
+/// With pauses that double, the visitor would ask after 6.3 s, and then only after 12.7 s.
+#[test]
+fn a_subscription_works_soon_after_a_slow_boot() {
+    with_one(|ground| {
+        let (_file, path) = shared_file();
+        let mut shop = ground.another(SHOP, COOKIE);
+        let app = connect(ground, SHOP);
+        let pubsub = PubSub::new(app.runtime(), PUBSUB).unwrap();
+        let mut runs = ground.run(async { pubsub.subscribe::<u8>("runs").unwrap() });
+        std::thread::sleep(Duration::from_millis(6600));
+        start_feed(&mut shop, 1, &path, &app);
+        let started = Instant::now();
+        assert_eq!(ground.run(runs.recv()), Some(Ok(1)));
+        let late = started.elapsed();
+        assert!(late < Duration::from_secs(4), "{late:?}");
     });
 }
 

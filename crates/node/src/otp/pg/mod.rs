@@ -169,7 +169,7 @@ impl Groups {
     /// # Errors
     /// Fails if the message cannot be encoded. On a visitor that
     /// [reconnects](crate::node::Connect::reconnect), fails with [`SendError::NotConnected`] and
-    /// sends nothing while the members of its node cannot be known.
+    /// sends nothing, not even to local members, while the members of its node cannot be known.
     pub async fn broadcast(
         &self,
         group: impl Into<Term>,

@@ -45,7 +45,7 @@ impl Core {
     pub(super) fn start(runtime: &Runtime, name: &Atom) -> Result<Arc<Core>, NameError> {
         // This pid stands for the process, which does not exist yet.
         let none = runtime.new_pid();
-        let scope = Scope::new(none.clone());
+        let scope = Scope::new(none.clone(), runtime.is_visit());
         let core = Arc::new(Core {
             runtime: runtime.clone(),
             name: name.clone(),

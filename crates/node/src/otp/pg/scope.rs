@@ -11,6 +11,10 @@ use crate::term::{Atom, Pid, Term};
 /// A node whose scope has not answered is asked again after this time, and then after twice as long each time.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+/// A visitor has this longest pause while its node may still be booting. A scope that starts does
+/// not ask hidden nodes, so the visitor's members miss all messages until its next question.
+const VISITOR_PAUSE: Duration = Duration::from_millis(800);
+const BOOT_TIME: Duration = Duration::from_secs(300);
 /// A node whose scope has answered is asked once more after this time. When a connection was lost and made again at once, a busy
 /// BEAM may handle the loss after our first message, and forget our members.
 const CONFIRMED_AFTER: Duration = Duration::from_secs(5);
@@ -45,6 +49,8 @@ pub(super) struct Scope {
     peers: HashMap<Pid, Peer>,
     /// The connected nodes that may have a scope.
     nodes: HashMap<Atom, Asking>,
+    /// Whether this is a visitor's scope, which has only one node to ask.
+    is_visit: bool,
     outputs: Vec<Output>,
 }
 
@@ -60,18 +66,20 @@ struct Peer {
 /// When a node is asked for its scope again.
 #[derive(Debug)]
 struct Asking {
+    since: Instant,
     pause: Duration,
     due: Option<Instant>,
 }
 
 impl Scope {
-    pub(super) fn new(own: Pid) -> Scope {
+    pub(super) fn new(own: Pid, is_visit: bool) -> Scope {
         Scope {
             own,
             local: Members::default(),
             joined: HashMap::new(),
             peers: HashMap::new(),
             nodes: HashMap::new(),
+            is_visit,
             outputs: Vec::new(),
         }
     }
@@ -212,7 +220,11 @@ impl Scope {
         for node in due {
             let has_answered = self.peers.keys().any(|scope| scope.node == node);
             if let Some(asking) = self.nodes.get_mut(&node) {
-                asking.pause = (2 * asking.pause).min(LONGEST_PAUSE);
+                let longest = match self.is_visit && now < asking.since + BOOT_TIME {
+                    true => VISITOR_PAUSE,
+                    false => LONGEST_PAUSE,
+                };
+                asking.pause = (2 * asking.pause).min(longest);
                 asking.due = (!has_answered).then(|| now + asking.pause);
             }
             self.ask(&node);
@@ -319,6 +331,7 @@ impl Scope {
 impl Asking {
     fn again_from(now: Instant) -> Asking {
         Asking {
+            since: now,
             pause: FIRST_PAUSE,
             due: Some(now + FIRST_PAUSE),
         }

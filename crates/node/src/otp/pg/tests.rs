@@ -75,7 +75,7 @@ fn each_scope_is_told_in_its_own_protocol() {
             "{:update, :scope, [{:g, [], [:member]}]}",
         ),
     ] {
-        let mut scope = Scope::new(own.clone());
+        let mut scope = Scope::new(own.clone(), false);
         let peer = pid("b@h", 9);
         let members = Message::Members(peer.clone(), version, Default::default());
         scope.receive(members, now);
@@ -94,7 +94,7 @@ fn each_scope_is_told_in_its_own_protocol() {
 #[test]
 fn a_node_is_asked_less_and_less_often_until_it_answers_and_then_once_more() {
     let begin = Instant::now();
-    let mut scope = Scope::new(pid("a@h", 1));
+    let mut scope = Scope::new(pid("a@h", 1), false);
     scope.node_up(&atom("b@h"), begin);
     assert_eq!(sent(&mut scope).len(), 1);
     let mut pauses = Vec::new();
@@ -119,6 +119,29 @@ fn a_node_is_asked_less_and_less_often_until_it_answers_and_then_once_more() {
     assert_eq!(scope.due(), Some(now + Duration::from_millis(100)));
     scope.node_down(&atom("b@h"));
     assert_eq!(scope.due(), None);
+}
+
+#[test]
+fn a_visitor_asks_each_second_in_the_first_minutes_of_each_connection() {
+    let mut scope = Scope::new(pid("a@h", 1), true);
+    let mut now = Instant::now();
+    for _connection in 0..2 {
+        let begin = now;
+        scope.node_up(&atom("b@h"), begin);
+        while now - begin < Duration::from_secs(600) {
+            assert_eq!(sent(&mut scope).len(), 1);
+            let pause = scope.due().unwrap() - now;
+            match (now - begin).as_secs() {
+                ..300 => assert!(pause < Duration::from_secs(1), "{pause:?}"),
+                400.. => assert_eq!(pause, Duration::from_secs(30)),
+                _ => {}
+            }
+            now += pause;
+            scope.tick(now);
+        }
+        scope.node_down(&atom("b@h"));
+        scope.outputs();
+    }
 }
 
 #[test]
@@ -151,7 +174,7 @@ fn only_messages_between_scopes_are_understood() {
 
 #[test]
 fn an_empty_group_is_neither_kept_nor_told() {
-    let mut scope = Scope::new(pid("a@h", 1));
+    let mut scope = Scope::new(pid("a@h", 1), false);
     let (now, peer) = (Instant::now(), pid("b@h", 1));
     let empty = elixir("{:sync, :scope, [{:g, []}]}", &peer, &peer);
     scope.receive(Message::of(&empty).unwrap(), now);

@@ -82,7 +82,7 @@ impl Cluster {
         let nodes = kinds.into_iter().enumerate().map(|(at, release)| {
             let own = pid(NAMES[at], 1);
             let kind = match release {
-                None => Kind::Rust(Box::new(Scope::new(own))),
+                None => Kind::Rust(Box::new(Scope::new(own, false))),
                 Some(release) => Kind::Beam(release, BeamScope::start(release, own, &[])),
             };
             Node {
