@@ -60,8 +60,8 @@ pub(crate) struct ValidateArgs {
     /// Each member must have a health endpoint at http://<its address>:PORT/PATH [default: 4000/health, where there is one]
     #[arg(long, value_name = "PORT/PATH")]
     health: Option<String>,
-    /// Retry every second until the checks pass, for this time at most. If they pass while Swarm is
-    /// too young to be judged, wait up to 30 s more for that
+    /// Retry every second for this time, until the checks pass. The command can take up to 30 s
+    /// longer than TIME, because it also waits for a Swarm that is too young to be judged
     #[arg(long, value_name = "TIME", value_parser = time)]
     wait: Option<Duration>,
     #[command(flatten)]

@@ -122,7 +122,11 @@ impl Connect {
     /// attempt, and the next begins half a second later at the earliest.
     ///
     /// While process groups or a PubSub subscription run on its runtime, the visitor reconnects
-    /// without a call. Their `broadcast` and `ready` fail while the node is down.
+    /// without a call. Their `broadcast` and `ready` fail while the node is down, and local members
+    /// get nothing then.
+    ///
+    /// If a later deployment adds `net_kernel:allow/1` without loopback, the node refuses the
+    /// visitor. Restart the program then, so that it takes the node's host into its name.
     ///
     /// A node that has restarted has forgotten the program's processes, so the visitor logs a
     /// warning if there are any. Each must subscribe again, as this one does at the server `feed`:
