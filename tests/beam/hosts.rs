@@ -72,6 +72,26 @@ fn the_warning_names_the_flag_that_leads_to_a_cluster_on_the_second_network() {
     });
 }
 
+/// After a name had not resolved, `join` used to wait for 30 s to 10 min.
+#[test]
+#[ignore = "system"]
+fn join_gets_in_soon_after_the_printed_lines_were_added_to_the_hosts_file() {
+    on_ground(Network::new(&["node0", "laptop"]), |ground| {
+        // As on Docker's host, neither side knows the other's name.
+        for (at, own) in ["node0", "laptop"].into_iter().enumerate() {
+            let table = format!("127.0.0.1 localhost\n{} {own}\n", ground.address(at));
+            ground.hosts[at].set_hosts(&table);
+        }
+        let mut nodes = ground.cluster(1, ENCRYPTED);
+        let beamlink = ready(ENCRYPTED.of_beamlink(ground.beamlink(1)));
+        let warning = beamlink.wait_stderr(LONG_LIMIT, |line| line.contains("/etc/hosts"));
+        let (_, command) = warning.split_once("add them: `").unwrap();
+        let command = command.replace("sudo ", "").replace('`', "");
+        shell(&ground.hosts[1], &command);
+        lists(&mut nodes[0], &ground.guest(1), Duration::from_secs(20));
+    });
+}
+
 #[test]
 #[ignore = "system"]
 fn a_host_that_gets_its_address_late_joins_under_that_address() {

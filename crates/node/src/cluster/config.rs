@@ -47,12 +47,13 @@ pub struct MembershipConfig {
     /// cookie. They also apply to strangers that were not found. The default is 30 s to 10 min.
     ///
     /// They grow only for strangers. Any other node is tried again after at most one and a half
-    /// times the shortest delay, or as soon as a peer or a strategy newly lists it.
+    /// times the shortest delay, or as soon as a peer or a strategy newly lists it. A stranger
+    /// whose host name does not resolve is looked up again after at most 5 s, while it is heard.
     pub quiet_retry: Backoff,
     /// The maximum number of concurrent dials and EPMD lookups. The default is 8.
     ///
     /// Some are reserved, so that nodes that do not answer never delay a healthy one. With a limit
-    /// below 5, there are too few for that.
+    /// below 6, there are too few for that.
     pub dials: usize,
     /// The maximum number of remembered nodes that are not connected, configured or listed by a
     /// strategy. The default is 1,024.

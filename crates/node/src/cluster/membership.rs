@@ -17,6 +17,10 @@ use super::record::{Attempt, Link, Next, Record};
 use super::snapshot::NodeView;
 use crate::{NodeName, is_of_guest};
 
+/// The average time between two look-ups of host names that have not resolved. It gives each of 16
+/// names its turn within 10 s.
+const UNRESOLVED_EVERY: Duration = Duration::from_millis(500);
+
 /// A state machine that decides which nodes to dial and when, and reports which nodes have joined
 /// and left.
 ///
@@ -56,6 +60,7 @@ pub struct Membership {
     stranger_reports: Pace,
     /// Limits the strangers whose first heartbeat is followed by look-ups.
     followed_strangers: Pace,
+    unresolved_look_ups: Pace,
     quiet_until: Duration,
     events: VecDeque<Event>,
     counters: Counters,
@@ -95,6 +100,7 @@ impl Membership {
                 config.stranger_every.saturating_mul(8),
                 config.stranger_burst / 4,
             ),
+            unresolved_look_ups: Pace::new(UNRESOLVED_EVERY, 1),
             quiet_until: config.quiet_start,
             events: VecDeque::new(),
             counters: Counters::default(),
@@ -114,7 +120,7 @@ impl Membership {
         if !record.is_connected() {
             record.source.get_or_insert(from.ip());
             // A guest is never stuck in a dial, so its next heartbeat will come.
-            let is_first = record.is_unseen() && node.is_of_member();
+            let is_first = record.is_unseen() && node.is_of_member() && !record.is_unresolved();
             record.sight(now, None, &self.config, &mut self.rng);
             if is_first && (record.is_trusted() || self.followed_strangers.take(now)) {
                 record.follow(&mut self.rng);
@@ -279,7 +285,11 @@ impl Membership {
         if let Some(record) = self.records.get_mut(node)
             && !record.is_connected()
         {
+            let was_unresolved = record.is_unresolved();
             record.sight(now, Some(attempt.since), &self.config, &mut self.rng);
+            if was_unresolved {
+                record.follow(&mut self.rng);
+            }
         }
         self.settle(node);
         self.trim(now);
@@ -350,8 +360,10 @@ impl Membership {
                 }
                 Next::Forget => self.forget(&node),
                 Next::Dial | Next::LookUp => {
-                    if queue == Queue::Stranger {
-                        self.stranger_dials.take(now);
+                    match queue {
+                        Queue::Stranger => _ = self.stranger_dials.take(now),
+                        Queue::Unresolved => _ = self.unresolved_look_ups.take(now),
+                        _ => {}
                     }
                     let is_look_up = next == Next::LookUp;
                     self.start_attempt(now, &node, is_look_up);
@@ -380,8 +392,7 @@ impl Membership {
             match next {
                 Next::Lapse | Next::Forget | Next::Miss => Some(*at),
                 Next::Dial | Next::LookUp if !self.has_slot(queue) => None,
-                _ if queue == Queue::Stranger => Some(self.stranger_dials.ready_at().max(*at)),
-                _ => Some(*at),
+                _ => Some(self.ready_at(queue).max(*at)),
             }
         };
         Queue::ALL.into_iter().filter_map(wakeup).min()
@@ -534,13 +545,19 @@ impl Membership {
                 next => next,
             };
             let is_attempt = matches!(next, Next::Dial | Next::LookUp);
-            let is_free = || {
-                let paced = queue == Queue::Stranger && self.stranger_dials.ready_at() > now;
-                self.has_slot(queue) && !paced
-            };
+            let is_free = || self.has_slot(queue) && self.ready_at(queue) <= now;
             (!is_attempt || is_free()).then(|| (queue, node.clone(), next))
         };
         Queue::ALL.into_iter().find_map(due)
+    }
+
+    /// Returns when the pace of `queue` allows its next attempt.
+    fn ready_at(&self, queue: Queue) -> Duration {
+        match queue {
+            Queue::Stranger => self.stranger_dials.ready_at(),
+            Queue::Unresolved => self.unresolved_look_ups.ready_at(),
+            _ => Duration::ZERO,
+        }
     }
 
     fn has_slot(&self, queue: Queue) -> bool {

@@ -110,6 +110,8 @@
 //! - At most 8 dials run concurrently. Strangers get fewer than half of these slots, and are
 //!   dialled at most 4 times a second after a burst of 16 dials. A peer that is configured or shows
 //!   signs of life never waits for the slot of one that is only listed or remembered.
+//! - A stranger whose host name does not resolve is looked up every 5 s while it is heard. All such
+//!   strangers together get two look-ups a second, and only slots that other peers do not need.
 //! - This node remembers at most 1,024 peers that are not connected, configured or listed by a
 //!   strategy. Of these, at most 64 are strangers from the same address, or from the same /64 in
 //!   IPv6. Forged heartbeats can evict strangers, but never a node that is or was connected, is

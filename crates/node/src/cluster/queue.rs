@@ -16,25 +16,28 @@ pub(super) enum Queue {
     Listed,
     /// Nodes that were connected once. Nothing says that they still exist.
     Lost,
+    /// Strangers whose host names have not resolved.
+    Unresolved,
 }
 
 /// The number of attempts that are under way, for each [`Queue`].
 pub(super) type Attempts = [usize; Queue::ALL.len()];
 
 impl Queue {
-    pub(super) const ALL: [Queue; 5] = [
+    pub(super) const ALL: [Queue; 6] = [
         Queue::Sound,
         Queue::Failed,
         Queue::Stranger,
         Queue::Listed,
         Queue::Lost,
+        Queue::Unresolved,
     ];
 
     /// Returns whether a node of this queue may begin an attempt, if there are `slots` in all.
     pub(super) fn has_slot(self, attempts: &Attempts, slots: usize) -> bool {
         let share = match self {
             Queue::Sound => slots,
-            Queue::Failed | Queue::Listed | Queue::Lost => slots / 2,
+            Queue::Failed | Queue::Listed | Queue::Lost | Queue::Unresolved => slots / 2,
             Queue::Stranger => (slots / 2).saturating_sub(1),
         };
         // Each queue, together with those after it, leaves one slot for each queue before it.
@@ -56,14 +59,14 @@ mod tests {
                 attempts[queue as usize] += 1;
             }
         }
-        assert_eq!(attempts, [1, 1, 1, 1, 4]);
+        assert_eq!(attempts, [1, 1, 1, 1, 1, 3]);
     }
 
     #[test]
     fn a_single_slot_serves_each_queue() {
         for queue in Queue::ALL {
             assert!(queue.has_slot(&Attempts::default(), 1));
-            assert!(!queue.has_slot(&[1, 0, 0, 0, 0], 1));
+            assert!(!queue.has_slot(&[1, 0, 0, 0, 0, 0], 1));
         }
     }
 }

@@ -19,6 +19,7 @@
 //! | only listed | up to 5 s | 30 to 45 s |
 //! | lost, or reported by a peer | up to 60 s | 30 to 45 s |
 //! | only heard | 30 s to 10 min | 30 s to 10 min |
+//! | only heard, and its host name does not resolve | 5 s | |
 //!
 //! # Example
 //! A given ExESDB node is deployed with a wrong cookie, and is then rolled back.
@@ -99,6 +100,8 @@ enum Contact {
     NotFound,
     /// The last dial found nobody. EPMD may still list the node although its port does not answer.
     NoAnswer,
+    /// The host name of a stranger has not resolved, so the attempt has not reached the node.
+    Unresolved,
 }
 
 /// What we do about a node that gives no sign of life. A node that was given by hand, or that a strategy lists, is always looked up.
@@ -213,6 +216,11 @@ impl Record {
         matches!(self.state, State::Unseen)
     }
 
+    /// Returns whether the node is a stranger whose host name has not resolved.
+    pub(super) fn is_unresolved(&self) -> bool {
+        self.contact == Contact::Unresolved && !self.is_trusted()
+    }
+
     pub(super) fn queue(&self) -> Queue {
         // A look-up that has asked nobody counts only if the node is given or listed, too.
         let look_ups_count = !self.has_fixed_port || self.is_wanted_always();
@@ -221,9 +229,11 @@ impl Record {
         let is_expected = match self.contact {
             Contact::Untried => has_signs || self.named,
             Contact::Tried => has_signs || self.lost.is_some_and(DownReason::is_renewal),
-            Contact::NotFound | Contact::NoAnswer => false,
+            Contact::NotFound | Contact::NoAnswer | Contact::Unresolved => false,
         };
-        if !self.is_trusted() {
+        if self.is_unresolved() {
+            Queue::Unresolved
+        } else if !self.is_trusted() {
             Queue::Stranger
         } else if is_expected {
             Queue::Sound
@@ -251,6 +261,10 @@ impl Record {
         let free = self.free_at(config);
         if self.search == Search::Dial || (self.named && self.contact == Contact::Untried) {
             return Some((free, Next::Dial));
+        }
+        let is_heard = |(at, _): (Duration, _)| free <= at.saturating_add(config.expiry);
+        if self.is_unresolved() && self.heard.is_some_and(is_heard) {
+            return Some((free, Next::LookUp));
         }
         let is_searched =
             self.is_wanted_always() || (self.search == Search::LookUp && free <= self.keep_until);
@@ -294,7 +308,7 @@ impl Record {
         if self.is_connected() || self.attempt.is_some() || self.is_wanted_always() {
             return None;
         }
-        let is_gone = matches!(self.contact, Contact::NotFound | Contact::NoAnswer);
+        let is_gone = !matches!(self.contact, Contact::Untried | Contact::Tried);
         let (trust, source) = match self.trust {
             Trust::Known | Trust::Proven => (Trustworthiness::Trusted, None),
             Trust::None if is_gone => (Trustworthiness::Doubted, self.source),
@@ -352,7 +366,7 @@ impl Record {
         };
         self.touched = now;
         self.not_before = self.soonest;
-        if found && self.contact == Contact::NotFound {
+        if found && matches!(self.contact, Contact::NotFound | Contact::Unresolved) {
             self.contact = Contact::Tried;
         }
         let grace_ends = signs.first.saturating_add(self.grace(config));

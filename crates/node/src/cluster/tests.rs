@@ -7,6 +7,7 @@ mod properties;
 mod refusals;
 mod returns;
 mod scale;
+mod unresolved;
 
 use std::time::Duration;
 

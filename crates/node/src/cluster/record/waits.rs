@@ -104,6 +104,15 @@ impl Record {
         if quiet != self.quiet {
             self.pace_anew(quiet, config);
         }
+        // The user may correct the resolver at any time. The backoff stays as it is, so a node that
+        // has refused us before gets its next long wait if it refuses us again.
+        if kind == RefusalKind::Unresolvable && !self.is_trusted() {
+            let wait = config.quiet_retry.first_delay(rng).min(POLL);
+            self.not_before = self.not_before.max(now.saturating_add(wait));
+            (self.soonest, self.contact) = (self.not_before, Contact::Unresolved);
+            self.state = State::Unseen;
+            return self.keep(now.saturating_add(config.expiry));
+        }
         // A node that is not there does not notice our attempts, so they need not become rare.
         let is_unnoticed = is_gone && !quiet && kind != RefusalKind::Closed;
         let is_awaited = self.named || (self.listed && self.trust != Trust::None);
