@@ -26,6 +26,36 @@ fn a_member_that_closes_each_hidden_connection_lists_the_guest() {
     });
 }
 
+/// The guests used to take that member for ExESDB, so all but one of them hid.
+#[test]
+#[ignore = "system"]
+fn a_member_with_a_busy_code_server_hides_no_guest() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let options = ["app", "busy", "new"].map(|name| ground.beam(name, 0));
+        let mut nodes = BeamNode::start_all(options.into()).unwrap();
+        let code_server = |call| format!(":rpc.call(:busy@node0, :sys, :{call}, [:code_server])");
+        nodes[0].value(&code_server("suspend"));
+        let names = ["zz_maint_0@node0", "zz_maint_1@node0"];
+        let guests = names.map(|name| {
+            let peers = ["--peer", "app@node0", "--peer", "busy@node0"];
+            let options = ground.beamlink(0).args(&["--no-gossip", "--name", name]);
+            ready(options.args(&peers))
+        });
+        for (name, guest) in names.iter().zip(&guests) {
+            lists(&mut nodes[0], name, LONG_LIMIT);
+            guest.wait_stderr(LONG_LIMIT, |line| line.contains("waiting for busy@node0"));
+            assert_eq!(nodes[2].value(&format!("Node.connect(:{name})")), "true");
+        }
+        let listed = nodes[0].value(":rpc.call(:busy@node0, :erlang, :nodes, [])");
+        assert!(!listed.contains("_maint_"), "{listed}");
+        nodes[0].value(&code_server("resume"));
+        for (name, guest) in names.iter().zip(&guests) {
+            lists(&mut nodes[1], name, LONG_LIMIT);
+            assert!(!guest.stderr().contains("ExESDB"), "{}", guest.stderr());
+        }
+    });
+}
+
 /// Each hidden connection would be a `nodeup` for those who monitor all nodes.
 #[test]
 #[ignore = "system"]

@@ -299,7 +299,7 @@ impl Driver {
         let (peer, address) = (node.clone(), self.address(&node));
         let credentials = runtime.credential_changes();
         let dial = task::spawn_in(&mut self.work, async move {
-            let result = match visibility.permit(&peer, address).await {
+            let result = match visibility.permit_without_limit(&peer, address).await {
                 Ok(()) => runtime.dial(&peer, address).await,
                 Err(error) => Err(error),
             };

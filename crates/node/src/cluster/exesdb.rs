@@ -140,6 +140,8 @@ struct Gateways<'a> {
     runtime: &'a Runtime,
     peer: &'a NodeName,
     nodes: Vec<NodeName>,
+    /// Those of `nodes` that count only because their code server did not answer.
+    suspected: Vec<NodeName>,
     /// The other nodes that did not answer, and may be among them.
     silent: Vec<NodeName>,
 }
@@ -159,14 +161,17 @@ impl<'a> Gateways<'a> {
             ask(("erlang", "whereis"), Term::atom(MONITOR)),
             ask(("code", "lib_dir"), Term::atom("ex_esdb_gater")),
         )?;
-        let (mut found, mut silent) = (Vec::new(), Vec::new());
+        let (mut found, mut suspected, mut silent) = (Vec::new(), Vec::new(), Vec::new());
         for ((node, monitor), directory) in nodes.into_iter().zip(monitors).zip(directories) {
             match (monitor, directory) {
                 (Answer::Timeout, _) if node == *peer => return Err(RpcError::Timeout(LIMIT)),
                 (Answer::Timeout, _) => silent.push(node),
                 (Answer::Value(Term::Pid(_)), _) => found.push(node),
                 // The code server of a booting node may be busy.
-                (Answer::Value(_), Answer::Timeout) => found.push(node),
+                (Answer::Value(_), Answer::Timeout) => {
+                    suspected.push(node.clone());
+                    found.push(node);
+                }
                 (_, Answer::Value(path)) if path.as_tuple().is_none() => found.push(node),
                 _ => {}
             }
@@ -175,6 +180,7 @@ impl<'a> Gateways<'a> {
             runtime,
             peer,
             nodes: found,
+            suspected,
             silent,
         })
     }

@@ -332,6 +332,14 @@ impl Membership {
         }
     }
 
+    /// Lets the attempt on `node` go on without a slot, because it may never end.
+    pub(crate) fn free_slot(&mut self, node: &NodeName) {
+        let record = self.records.get_mut(node);
+        if let Some(queue) = record.and_then(|record| record.attempt.as_mut()?.queue.take()) {
+            self.attempts[queue as usize] -= 1;
+        }
+    }
+
     /// Records that our cookie or certificate has changed, which ends the waits after refusals.
     pub(crate) fn credentials_changed(&mut self) {
         for node in Vec::from_iter(self.records.keys().cloned()) {
@@ -574,12 +582,8 @@ impl Membership {
 
     /// Returns the attempt that was under way.
     fn end_attempt(&mut self, node: &NodeName) -> Option<Attempt> {
-        let record = self.records.get_mut(node);
-        let attempt = record.and_then(|record| record.attempt.take());
-        if let Some(attempt) = &attempt {
-            self.attempts[attempt.queue as usize] -= 1;
-        }
-        attempt
+        self.free_slot(node);
+        self.records.get_mut(node)?.attempt.take()
     }
 
     /// Updates the queues and the candidates after the record of `node` has changed.

@@ -48,6 +48,9 @@
 //!   [`guard`](MembershipConfig::guard) time of 10 s. That time counts from its start, or from the
 //!   end of its previous run if a
 //!   [state directory](crate::node::NodeBuilder::state_folder) has recorded that.
+//! - If the peer does not answer, it may run ExESDB. This node does not dial it under its own name,
+//!   unless EPMD says that the peer is not a BEAM. It asks again at pauses that grow to a minute,
+//!   and connects to other peers meanwhile. Only if it has met ExESDB does it hide after 5 min.
 //!
 //! An answer counts only for the BEAM that gave it and for the nodes that it lists. Before this
 //! node connects to any other BEAM, it asks a connected node that lists that BEAM, or else the BEAM
@@ -107,9 +110,10 @@
 //!   is taken, a TLS mismatch, or a peer that is not an Erlang node. A new cookie ends that wait,
 //!   and so does a peer or a strategy that newly lists the node. It is at most 45 s, except for
 //!   strangers.
-//! - At most 8 dials run concurrently. Strangers get fewer than half of these slots, and are
-//!   dialled at most 4 times a second after a burst of 16 dials. A peer that is configured or shows
-//!   signs of life never waits for the slot of one that is only listed or remembered.
+//! - At most 8 dials run concurrently, besides those that wait for a peer which has proven the
+//!   cookie and does not answer. Strangers get fewer than half of these slots, and are dialled at
+//!   most 4 times a second after a burst of 16 dials. A peer that is configured or shows signs of
+//!   life never waits for the slot of one that is only listed or remembered.
 //! - A stranger whose host name does not resolve is looked up every 5 s while it is heard. All such
 //!   strangers together get two look-ups a second, and only slots that other peers do not need.
 //! - This node remembers at most 1,024 peers that are not connected, configured or listed by a

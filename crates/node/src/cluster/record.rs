@@ -73,7 +73,8 @@ pub(super) enum Next {
 /// A dial or a look-up that is under way.
 #[derive(Debug)]
 pub(super) struct Attempt {
-    pub(super) queue: Queue,
+    /// The queue whose slot it holds, if it still holds one.
+    pub(super) queue: Option<Queue>,
     pub(super) since: Duration,
     pub(super) is_look_up: bool,
 }
@@ -468,7 +469,7 @@ impl Record {
             self.search = Search::LookUp;
         }
         self.attempt = Some(Attempt {
-            queue,
+            queue: Some(queue),
             since: now,
             is_look_up,
         });

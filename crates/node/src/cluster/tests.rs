@@ -62,6 +62,28 @@ fn absent(bench: &mut Bench, action: &Action) {
 }
 
 #[test]
+fn dials_that_wait_for_silent_peers_leave_their_slots_to_others() {
+    let mut bench = Bench::new();
+    let silent = Vec::from_iter((0..20).map(|number| node(&format!("a{number}"))));
+    silent.iter().for_each(|node| bench.name(node));
+    bench.name(&node("member"));
+    bench.run(seconds(1.0), |bench, action| match action {
+        Action::Dial(node) if silent.contains(node) => {
+            (0..2).for_each(|_| bench.membership.free_slot(node));
+        }
+        _ => there(bench, action),
+    });
+    assert_eq!(
+        (bench.members(), dials(&bench).len()),
+        (vec!["member@h"], 21)
+    );
+    for node in &silent {
+        there(&mut bench, &Action::Dial(node.clone()));
+    }
+    assert_eq!(bench.members().len(), 21);
+}
+
+#[test]
 fn a_heard_node_is_left_alone_for_its_grace_and_then_dialled() {
     let mut bench = Bench::new();
     for at in [0.0, 1.4, 2.9] {

@@ -41,6 +41,7 @@ impl Driver {
                     self.tell(Event::OtherNameForm { node, own });
                 }
                 Action::CallBack(node) => self.membership.turned_away(self.now(), &node),
+                Action::FreeSlot(node) => self.membership.free_slot(&node),
                 Action::Reconnect => {
                     self.tell(Event::Visible);
                     // These were permitted as hidden connections, and would now be visible ones.

@@ -33,7 +33,7 @@ use tokio::time::Instant;
 
 use super::decision::{Decision, decide, is_quiet, split};
 use super::store::listed;
-use super::{Action, Gateways, ask_one, call};
+use super::{Action, Gateways, LIMIT, ask_one, call};
 use crate::cluster::Event;
 use crate::cluster::config::AtGuestLimit;
 use crate::cluster::visibility::{self, Admission, Visibility};
@@ -82,15 +82,23 @@ impl Admission for ExEsdb {
         use visibility::PeerAnswer::{Admitted, Hide, Unrestricted, Wait};
 
         Box::pin(async move {
-            let mut nodes = cluster(over, peer).await?;
-            let (is_alone, is_steady) = (nodes.len() == 1, self.is_steady(&nodes));
+            let nodes = cluster(over, peer).await?;
             let gateways = Gateways::find(over, peer, nodes.clone()).await?;
-            if gateways.nodes.is_empty() {
-                // A node that has not answered may run ExESDB.
-                nodes.retain(|node| !gateways.silent.contains(node));
-                return Ok(Unrestricted(nodes));
+            // A node that has not answered in full may run ExESDB, but is no proof of it.
+            let (mut answered, mut proven) = (nodes.clone(), gateways.nodes.clone());
+            answered.retain(|node| !gateways.silent.contains(node));
+            answered.retain(|node| !gateways.suspected.contains(node));
+            proven.retain(|node| !gateways.suspected.contains(node));
+            visibility.suspect(&gateways.suspected, &answered);
+            if proven.is_empty() {
+                return match answered.contains(peer) {
+                    true => Ok(Unrestricted(answered)),
+                    false => Err(RpcError::Timeout(LIMIT)),
+                };
             }
-            visibility.restrict(node, &gateways.nodes);
+            visibility.restrict(node, &proven);
+            // A busy code server can stall the boot of a node, so that time does not count.
+            let (is_alone, is_steady) = (nodes.len() == 1, self.is_steady(&nodes));
             // A BEAM may have dialled the guest while nobody could be asked. Then it cannot hide.
             if visibility.is_listed(node, &gateways.nodes).await {
                 return Ok(Admitted(nodes));

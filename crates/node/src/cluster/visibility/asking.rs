@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rand::seq::IndexedRandom as _;
+use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -12,13 +13,14 @@ use super::state::{AskAs, Next};
 use super::{ATTEMPTS, PeerAnswer, Visibility, is_refusal, kind_of, pause};
 use crate::cluster::{Event, RefusalKind, is_beam, mesh};
 use crate::dist::HandshakeError;
+use crate::lock::Lock;
 use crate::otp::erpc::RpcError;
 use crate::runtime::{DialError, HandshakeFailure, PeerAddress, Runtime};
 use crate::throttle::log_throttled;
 use crate::{NodeName, log};
 
 /// How long a member may take to answer for a new node, before that one is asked itself.
-const SECOND_HAND: Duration = Duration::from_millis(500);
+pub(super) const SECOND_HAND: Duration = Duration::from_millis(500);
 
 impl Visibility {
     /// Asks `peer`, which discovery has just found.
@@ -47,7 +49,8 @@ impl Visibility {
         let hidden = self.hidden_node.borrow().clone();
         if let Some(hidden) = hidden {
             let _asking = Asking::begin(self, peer);
-            let asked = self.unless_permitted(peer, self.ask(hidden.runtime(), peer));
+            let asked = self.ask(hidden.runtime(), peer, PeerAddress::Unknown);
+            let asked = self.unless_permitted(peer, asked);
             // After a lost connection, the peer dials again at our next heartbeat.
             if asked.await.is_err() && self.update(|state, _| state.hung_up(peer)) {
                 self.skip_closing_peer(peer).await;
@@ -61,7 +64,8 @@ impl Visibility {
         let objector = self.state.borrow().objector().cloned();
         let objector = objector.filter(|objector| node.is_connected(objector));
         if self.state.borrow().wants_to_reappear() && self.question.try_lock().is_ok() {
-            let _ = self.ask(node, objector.as_ref().unwrap_or(peer)).await;
+            let peer = objector.as_ref().unwrap_or(peer);
+            let _ = self.ask(node, peer, PeerAddress::Unknown).await;
         }
     }
 
@@ -112,7 +116,7 @@ impl Visibility {
             return Ok(());
         }
         let _only_one = match name {
-            AskAs::OwnName => Some(self.own_name.lock().await),
+            AskAs::OwnName => Some(self.own_name_for(peer).lock_owned().await),
             AskAs::HiddenNode => None,
         };
         let hidden = self.hidden_node_for(peer, name)?;
@@ -124,7 +128,7 @@ impl Visibility {
             let connected_at = peers
                 .find(|info| info.name == *peer)
                 .map(|info| info.address);
-            if self.ask(hidden.runtime(), peer).await.is_ok() {
+            if self.ask(hidden.runtime(), peer, address).await.is_ok() {
                 if !self.state.borrow().permits(peer) {
                     // The peer is not a BEAM and cannot decide, so the connection is of no use.
                     hidden.runtime().disconnect(peer);
@@ -165,7 +169,14 @@ impl Visibility {
         if !mesh::nodes_of(&node, member).await.contains(peer) {
             return None;
         }
-        self.ask(&node, member).await.ok()
+        self.ask(&node, member, PeerAddress::Unknown).await.ok()
+    }
+
+    /// Returns the lock for connections to `peer` under our own name.
+    fn own_name_for(&self, peer: &NodeName) -> Arc<Mutex<()>> {
+        let mut locks = self.own_name.lock().unpoisoned();
+        locks.retain(|_, lock| Arc::strong_count(lock) > 1);
+        locks.entry(peer.clone()).or_default().clone()
     }
 
     /// Returns the hidden node that asks `peer` under `name`.
@@ -182,15 +193,20 @@ impl Visibility {
     }
 
     /// Returns this node, or the error for a dial of `peer` after its stop.
-    fn running_node(&self, peer: &NodeName) -> Result<Runtime, DialError> {
+    pub(super) fn running_node(&self, peer: &NodeName) -> Result<Runtime, DialError> {
         let stopped = || DialError::Stopped { peer: peer.clone() };
         self.node.upgrade().ok_or_else(stopped)
     }
 
     /// Asks `peer`, which `over` is connected to, until its answer is final. Fails if that
-    /// connection is lost.
-    async fn ask(&self, over: &Runtime, peer: &NodeName) -> Result<(), RpcError> {
-        let begun = Instant::now();
+    /// connection is lost. After the first time-out, the EPMD at `address` may answer for `peer`.
+    async fn ask(
+        &self,
+        over: &Runtime,
+        peer: &NodeName,
+        address: PeerAddress,
+    ) -> Result<(), RpcError> {
+        let (begun, mut unchecked) = (Instant::now(), Some(address));
         let node = self.node.upgrade();
         let node = node.ok_or_else(|| RpcError::NoConnection(peer.clone()))?;
         let note = |answer| {
@@ -203,8 +219,26 @@ impl Visibility {
             })
         };
         loop {
-            let question = self.question.lock().await;
-            let answer = self.answer_of(&node, over, peer).await;
+            let mut question = None;
+            let answer = match is_beam(over, peer).await {
+                Ok(true) => {
+                    // Other peers must not wait for the time-outs of a silent one.
+                    if !self.state.borrow().is_silent(peer) {
+                        question = Some(self.question.lock().await);
+                    }
+                    self.settle_name(&node, peer).await;
+                    self.admission.ask(self, &node, over, peer).await
+                }
+                Ok(false) => Ok(PeerAnswer::NoBeam),
+                // A node of Ergo offers to run functions, and then ignores each call.
+                Err(RpcError::Timeout(_))
+                    if let Some(address) = unchecked.take()
+                        && node.is_foreign(peer, address).await == Ok(true) =>
+                {
+                    Ok(PeerAnswer::NoBeam)
+                }
+                Err(error) => Err(error),
+            };
             log!(debug, %peer, ?answer, "asked whether this node may become visible");
             let answer = match answer {
                 Ok(answer) => answer,
@@ -216,6 +250,14 @@ impl Visibility {
             };
             match note(answer) {
                 Some(Next::Repeat) => pause().await,
+                Some(Next::Pause(length)) => {
+                    drop(question);
+                    let end = Instant::now() + length;
+                    pause().await;
+                    while Instant::now() < end && over.is_connected(peer) {
+                        pause().await;
+                    }
+                }
                 Some(Next::GiveUp) => {
                     drop(question);
                     if self.skip_question(peer).await {
@@ -225,20 +267,6 @@ impl Visibility {
                 _ => return Ok(()),
             }
         }
-    }
-
-    /// Asks `peer` once.
-    async fn answer_of(
-        &self,
-        node: &Runtime,
-        over: &Runtime,
-        peer: &NodeName,
-    ) -> Result<PeerAnswer, RpcError> {
-        if !is_beam(over, peer).await? {
-            return Ok(PeerAnswer::NoBeam);
-        }
-        self.settle_name(node, peer).await;
-        self.admission.ask(self, node, over, peer).await
     }
 
     /// Lets `beam` decide the form of our name if it is the first, and waits until the name stays.

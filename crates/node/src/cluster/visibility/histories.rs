@@ -6,7 +6,7 @@
 //!
 //! 1. The [witness](witness::Witness) has seen no rule of docs/SAFETY.md broken.
 //! 2. Each peer lists the guest about as soon as it lists one that has just started.
-//! 3. Each peer lists the guest if it would list a BEAM of that name.
+//! 3. Each peer that answers lists the guest if it would list a BEAM of that name.
 //!
 //! `HISTORIES=100000` sets the number of histories. `HISTORY=N` runs only the one with that seed,
 //! and prints what happens.
@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use self::guest::Guest;
-use self::history::{History, Millis, Source};
+use self::history::{History, Millis, Silence, Source};
 use self::world::World;
 
 /// How much later than a new guest it may be listed.
@@ -29,6 +29,9 @@ const SOON: Millis = 10_000;
 const UNNOTICED: Millis = 60_000;
 /// A guest that is not listed after this time stays out.
 const NEVER: Millis = 280_000;
+
+/// A guest beside a silent peer runs for so long, which is longer than its patience.
+const PATIENT: Millis = 450_000;
 
 static TRACED: LazyLock<Option<u64>> = LazyLock::new(|| variable("HISTORY"));
 
@@ -78,6 +81,9 @@ fn judge(history: &History) -> Result<(), &'static str> {
     guest.run(last_change.now + SOON, |_| false);
     let is_in = |guest: &Guest<'_>| (0..history.peers.len()).all(|at| !is_missed(guest, at));
     guest.run(last_change.now + NEVER, is_in);
+    if (0..history.peers.len()).any(|at| guest.world.silence(at).is_some()) {
+        guest.run(last_change.now + PATIENT, |_| false);
+    }
     if let Some(rule) = guest.witness.broken_rule {
         return Err(rule);
     }
@@ -118,6 +124,14 @@ fn can_dial(guest: &Guest<'_>, at: usize) -> bool {
 /// Returns whether a rule lets the guest stay away from the peer `at`.
 fn is_excused(guest: &Guest<'_>, at: usize) -> bool {
     let (world, history) = (&guest.world, guest.world.history);
+    let is_silent = |at: usize| world.has_cookie(at) && world.silence(at).is_some();
+    let shows_type = world.silence(at) == Some(Silence::Foreign) && history.peers[at].is_reachable;
+    // Beside ExESDB, any silent node may keep the guest out.
+    if is_silent(at) && !shows_type
+        || guest.witness.has_met_exesdb() && (0..history.peers.len()).any(is_silent)
+    {
+        return true;
+    }
     let can_be_asked = |at: usize| {
         let peer = &history.peers[at];
         let dials_hidden_node =
@@ -172,6 +186,12 @@ fn deadline(guest: &Guest<'_>, at: usize, new: Millis) -> Millis {
         .filter_map(|cluster| cluster.admitted_at);
     // A peer that cannot be asked is accepted only 10 s after the start.
     let guards = guards.chain([guest.started + 10_000]);
+    // The pauses between the questions to a silent peer grow to a quarter of its silence.
+    let silence = peers[at]
+        .silence
+        .filter(|_| guest.world.silence(at).is_none());
+    let pause = silence.map(|(_, length)| guest.world.answers_from(at) + length / 4);
+    let guards = guards.chain(pause);
     let waits_end = guards.chain(admissions).chain([past.changed_at, new]).max();
     // A new guest dials a given peer at once. A lost one must first be found for the whole grace.
     let slowest = peers.iter().map(|peer| peer.latency).max().unwrap_or(0);

@@ -22,8 +22,9 @@
 //!
 //! The first three call `dial_and_ask`, which first tries a connected member that lists the node.
 //! All five lead to `ask`, and stop as soon as any answer covers their node. `ask` holds the lock
-//! `question`, so only one question is under way. A connection under our own name, for a peer that
-//! has refused the hidden node, first takes the lock `own_name`.
+//! `question` once the peer has said that it is a BEAM, so only one is asked about ExESDB at a
+//! time. A silent peer is asked without that lock. A connection under our own name, for a peer that
+//! has refused the hidden node, first takes that peer's lock in `own_name`.
 //!
 //! # Example
 //! The peers `app` and `store` are given, and belong to different clusters.
@@ -44,6 +45,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,7 +57,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use self::hidden_node::HiddenNode;
 pub(crate) use self::hidden_node::{ListenAt, is_hidden_node};
 pub(super) use self::state::Action;
-use self::state::{AskAs, State};
+use self::state::{AskAs, PATIENCE, State};
 pub(crate) use self::state::{Config, PeerAnswer};
 use super::{Event, Refusal, RefusalKind};
 use crate::otp::erpc::{self, Request, RpcError};
@@ -105,10 +107,12 @@ pub(crate) struct Visibility {
     listen_at: Option<ListenAt>,
     state: watch::Sender<State>,
     hidden_node: watch::Sender<Option<Arc<HiddenNode>>>,
-    /// Held by the one task that asks. A second task would take our turn for another guest's.
+    /// Held by the one task that asks. A second task would take our turn for another guest's, and
+    /// wait.
     question: Mutex<()>,
-    /// Held by the one task that asks under our own name. A peer would drop it for a second one.
-    own_name: Mutex<()>,
+    /// For each peer, held by the one task that asks it under our own name. The peer would drop
+    /// that connection for a second one.
+    own_name: std::sync::Mutex<HashMap<NodeName, Arc<Mutex<()>>>>,
 }
 
 impl Visibility {
@@ -128,7 +132,7 @@ impl Visibility {
             state: watch::Sender::new(State::new(begun, config)),
             hidden_node: watch::Sender::new(None),
             question: Mutex::default(),
-            own_name: Mutex::default(),
+            own_name: std::sync::Mutex::default(),
         })
     }
 
@@ -158,6 +162,30 @@ impl Visibility {
         }
     }
 
+    /// Does what [`Visibility::permit_without_limit`] does, for a caller that waits for the result.
+    /// It gives up if `peer` is silent after [`PATIENCE`].
+    pub(crate) async fn permit(
+        self: &Arc<Self>,
+        peer: &NodeName,
+        address: PeerAddress,
+    ) -> Result<(), DialError> {
+        let stays_silent = async {
+            sleep(PATIENCE).await;
+            self.wait_for(|state| state.is_silent(peer)).await;
+        };
+        tokio::select! {
+            permitted = self.permit_without_limit(peer, address) => return permitted,
+            () = stays_silent => {}
+        }
+        let addresses = self.running_node(peer)?.look_up(peer, address).await?;
+        Err(DialError::Connect {
+            peer: peer.clone(),
+            address: *addresses.first().unwrap_or(&([0, 0, 0, 0], 0).into()),
+            error: "it does not answer calls".to_owned(),
+            silent: true,
+        })
+    }
+
     /// Waits until this node may dial `peer`, which is at `address`.
     ///
     /// There are only two ways to that permission: `peer` or a BEAM that lists it has answered, or
@@ -166,7 +194,7 @@ impl Visibility {
     ///
     /// # Errors
     /// Returns the error of the hidden connection, because a visible one would fail the same way.
-    pub(crate) async fn permit(
+    pub(super) async fn permit_without_limit(
         self: &Arc<Self>,
         peer: &NodeName,
         address: PeerAddress,
@@ -181,6 +209,7 @@ impl Visibility {
             }
             let name = self.state.borrow().ask_as(peer);
             // An undecided node does without the look-up of the type, which would delay each join.
+            // It catches up on that if the peer does not answer.
             let is_decided = self.state.borrow().is_decided();
             let asked = self.dial_and_ask(peer, address, name, is_decided).await;
             match asked.as_ref().map_err(kind_of) {
@@ -259,6 +288,11 @@ impl Visibility {
     /// Notes that `nodes` restrict guests.
     pub(super) fn restrict(&self, node: &Runtime, nodes: &[NodeName]) {
         self.update(|state, _| state.restrict(nodes, |peer| node.is_connected(peer)));
+    }
+
+    /// Notes which nodes have answered only a part of a question, and which all of it.
+    pub(super) fn suspect(&self, suspected: &[NodeName], answered: &[NodeName]) {
+        self.update(|state, _| state.suspect(suspected, answered));
     }
 
     /// Notes that the connected `peer` restricts guests. Returns what users should hear of it.
@@ -409,7 +443,15 @@ impl Visibility {
     }
 
     pub(super) fn stop_hidden_node(&self) {
-        self.hidden_node.send_replace(None);
+        let Some(hidden) = self.hidden_node.send_replace(None) else {
+            return;
+        };
+        // It lives on while it asks a silent peer, and the others should not list it for so long.
+        for peer in hidden.runtime().peers() {
+            if self.state.borrow().permits(&peer.name) {
+                hidden.runtime().disconnect(&peer.name);
+            }
+        }
     }
 
     /// Notes that EPMD has lost our names.

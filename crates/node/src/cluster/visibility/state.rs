@@ -10,21 +10,24 @@
 //! | visible | us | once an answer covers it | yes |
 //! | hidden | us | at once, as a hidden node | yes |
 //!
-//! "At 10 s" means from [`Config::free_at`] on. Unless we are hidden, such a BEAM is refused if we
-//! have met ExESDB but have no admission. Before the decision, it is also refused while we ask
-//! any BEAM.
+//! "At 10 s" means from [`Config::free_at`] on. Unless we are hidden, such a BEAM is refused if it
+//! is known or suspected to run ExESDB, or if we have met ExESDB but have no admission. It is also
+//! refused if it has let our question run out of time. A question to another BEAM, unless that is
+//! [silent](silence), keeps it out while we are waiting or unasked, and until 10 s while we are
+//! undecided.
 //!
 //! # Transitions
 //! | from | [answer](PeerAnswer) yes | answer wait | answer hide | otherwise |
 //! |---|---|---|---|---|
 //! | undecided | visible | waiting | hidden | unasked, if nobody can be asked |
 //! | waiting | visible | waiting | hidden | the same |
-//! | unasked | visible | waiting | hidden | |
+//! | unasked | visible | waiting, if we have met ExESDB | hidden | |
 //! | visible | covers more nodes | visible | hidden | undecided, if the last admission ends |
 //! | hidden | visible, if it reappears | hidden | hidden | |
 //!
-//! A peer that makes us wait for 5 min makes us hide. A visible node also becomes undecided if it
-//! must ask a BEAM that it cannot dial, so that this BEAM dials the hidden node.
+//! A time-out counts as the answer wait. Once we have met ExESDB, a peer that makes us wait for
+//! 5 min makes us hide. A visible node also becomes undecided if it must ask a BEAM that it cannot
+//! dial, so that this BEAM dials the hidden node.
 //!
 //! # Example
 //! | time | what happens | phase |
@@ -39,6 +42,7 @@
 mod admissions;
 mod form;
 mod refusals;
+mod silence;
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
@@ -53,7 +57,7 @@ use crate::runtime::DialError;
 /// sends a dozen in that time, so the node then announces its own name to be found at all.
 const UNHEARD: Duration = Duration::from_secs(60);
 /// How long a node waits for its turn before it joins as a hidden node: enough for forty others.
-const PATIENCE: Duration = Duration::from_secs(300);
+pub(super) const PATIENCE: Duration = Duration::from_secs(300);
 /// How long this node may take to connect after it was admitted. Peers keep its place for 10 s.
 const ARRIVAL: Duration = Duration::from_secs(7);
 /// How long the hidden node stays after the decision. A BEAM may take its `net_setuptime` to dial.
@@ -114,6 +118,8 @@ pub(crate) enum PeerAnswer {
 pub(super) enum Next {
     Finish,
     Repeat,
+    /// Ask again after this time, or as soon as the connection is lost.
+    Pause(Duration),
     /// Wait until [`Config::free_at`], and then [do without an answer](State::skip_question).
     GiveUp,
 }
@@ -133,6 +139,8 @@ pub(in crate::cluster) enum Action {
     WarnOfForm(NodeName),
     /// Dial this BEAM. Its own dial was refused because it had not been asked, and may be its last.
     CallBack(NodeName),
+    /// Give the slot of this peer's dial to others, because the peer may never answer.
+    FreeSlot(NodeName),
 }
 
 /// The name under which a peer is asked. The connection is hidden in both cases.
@@ -160,6 +168,8 @@ pub(super) struct State {
     stop_hidden_node_at: Option<Instant>,
     /// The peers that are being asked, or whose answer makes us wait, once for each task.
     asking: Vec<NodeName>,
+    /// Those of them that have not answered, while this node has met no ExESDB.
+    silent: HashSet<NodeName>,
     /// Whether a peer was found that the hidden node cannot connect to.
     has_failed: bool,
     is_explained: bool,
@@ -168,6 +178,8 @@ pub(super) struct State {
     is_leaving: bool,
     /// The nodes that restrict guests. Once one is known, waiting no longer gives permission.
     restricting: HashSet<NodeName>,
+    /// The nodes that have answered only a part of the question, and so may restrict guests.
+    suspected: HashSet<NodeName>,
     heard: HashSet<NodeName>,
     /// The peers that have refused the hidden node.
     refusing: HashSet<NodeName>,
@@ -245,7 +257,7 @@ impl State {
 
     /// Returns whether the BEAM `peer`, which dials this node, may connect.
     pub(super) fn accepts(&self, now: Instant, peer: &NodeName) -> bool {
-        let (is_free, is_idle) = (now >= self.config.free_at, self.asking.is_empty());
+        let (is_free, is_idle) = (now >= self.config.free_at, self.is_idle_for(peer));
         !self.is_leaving
             && match self.phase {
                 _ if self.permits(peer) => true,
@@ -272,7 +284,8 @@ impl State {
     /// Returns whether this node may connect to `peer` if that cannot be asked. Once it has met a
     /// node that restricts guests, it needs an admission for that.
     fn may_skip_question(&self, peer: &NodeName) -> bool {
-        !self.restricts(peer) && (self.restricting.is_empty() || self.is_admitted())
+        let may_restrict = self.restricts(peer) || self.suspected.contains(peer);
+        !may_restrict && (self.restricting.is_empty() || self.is_admitted())
     }
 
     /// Returns the name that our heartbeats may contain.
@@ -300,7 +313,7 @@ impl State {
     fn unasked_at(&self) -> Option<Instant> {
         let unreachable_since = *self.registered.as_ref().err()?;
         let is_unseen = matches!(self.phase, Phase::Undecided | Phase::Waiting);
-        let is_alone = self.config.seeks && self.asking.is_empty() && self.restricting.is_empty();
+        let is_alone = self.config.seeks && !self.expects_answer() && self.restricting.is_empty();
         (is_unseen && is_alone).then(|| match self.has_failed {
             true => self.config.free_at,
             false => self.config.free_at.max(unreachable_since + UNHEARD),
@@ -324,11 +337,13 @@ impl State {
             registered: Err(now),
             stop_hidden_node_at: None,
             asking: Vec::new(),
+            silent: HashSet::new(),
             has_failed: false,
             is_explained: false,
             obstacle: None,
             is_leaving: false,
             restricting: HashSet::new(),
+            suspected: HashSet::new(),
             heard: HashSet::new(),
             refusing: HashSet::new(),
             hang_ups: HashMap::new(),
@@ -375,6 +390,7 @@ impl State {
         if let Some(at) = self.asking.iter().position(|asked| asked == peer) {
             self.asking.swap_remove(at);
         }
+        self.silent.retain(|silent| self.asking.contains(silent));
     }
 
     /// Notes that a peer could not be asked.
@@ -398,14 +414,16 @@ impl State {
         peer: &NodeName,
         can_listen: bool,
     ) -> bool {
+        // A peer that lets us ask and has not answered in time may run ExESDB.
+        let is_late = self.asking.contains(peer) && !self.hang_ups.contains_key(peer);
         // Only its connection permits the peer. It may have stopped, and its next run may answer.
-        if self.accepts(now, peer) {
+        if self.accepts(now, peer) && (!is_late || self.permits(peer)) {
             return true;
         }
         self.call_back(peer);
         // This peer must be asked, and we cannot dial it. So it must dial the hidden node, which
         // only an undecided node announces. The other peers get some seconds for their dials first.
-        let needs_hidden_node = !self.may_skip_question(peer) && self.asking.is_empty();
+        let needs_hidden_node = !self.may_skip_question(peer) && self.is_idle_for(peer);
         let is_visible = self.phase == Phase::Visible;
         if is_visible && needs_hidden_node && can_listen && now > self.since + ARRIVAL {
             self.enter(now, Phase::Undecided);
@@ -455,6 +473,7 @@ impl State {
         answer: PeerAnswer,
     ) -> Next {
         self.hang_ups.remove(peer);
+        let was_silent = self.silent.remove(peer);
         let is_hidden = self.why_hidden().is_some();
         if is_hidden && !self.config.reappears {
             return Next::Finish;
@@ -485,6 +504,17 @@ impl State {
             PeerAnswer::Refused if self.may_skip_question(peer) => {
                 self.hung_up(peer);
                 Next::GiveUp
+            }
+            // Only ExESDB says "wait", so this peer has not answered, and is no reason to hide.
+            PeerAnswer::Wait(reason) if self.restricting.is_empty() => {
+                if !was_silent {
+                    self.actions.push_back(Action::Explain(reason.clone()));
+                }
+                self.obstacle = Some(reason);
+                return self.bear_silence(now, begun, peer);
+            }
+            PeerAnswer::Refused if self.restricting.is_empty() => {
+                return self.bear_silence(now, begun, peer);
             }
             _ if now >= begun + PATIENCE => {
                 return self.hide(now, peer, Event::Hidden { guest: None });

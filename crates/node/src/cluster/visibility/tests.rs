@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use interop::{Epmd, ForeignNode, Missing};
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
 use super::{ANSWER, Config, ListenAt, PeerAnswer, Visibility};
 use crate::cluster::AtGuestLimit;
 use crate::cluster::exesdb::ExEsdb;
 use crate::dist::HandshakeError;
-use crate::epmd::lookup;
+use crate::epmd::{NodeEntry, NodeType, lookup, register};
 use crate::runtime::{
     DialError, Exit, Listener, PeerAddress, Process, Running, Runtime, RuntimeSettings,
     SpawnRequest, SpawnService,
@@ -34,6 +35,14 @@ struct Answers {
     is_taken: AtomicBool,
     /// Turns that were taken.
     turns: AtomicUsize,
+    /// Whether it is a BEAM without ExESDB instead.
+    is_plain: AtomicBool,
+    /// Whether it has just started.
+    is_new: AtomicBool,
+    /// Whether its code server does not answer.
+    is_busy: AtomicBool,
+    /// Whether it answers no call at all.
+    is_deaf: AtomicBool,
 }
 
 impl SpawnService for Arc<Answers> {
@@ -42,6 +51,12 @@ impl SpawnService for Arc<Answers> {
     }
 
     fn run(&self, process: Process, request: SpawnRequest) -> Running {
+        if self.is_deaf.load(Ordering::SeqCst) {
+            return Box::pin(async move {
+                let _process = process;
+                std::future::pending().await
+            });
+        }
         let ends = self
             .ends
             .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| {
@@ -64,14 +79,22 @@ impl SpawnService for Arc<Answers> {
         };
         let bindings = || arguments[3].as_list().unwrap()[1].to_erlang().to_string();
         let pid = Term::Pid(process.pid().clone());
+        let (is_plain, is_busy) = (
+            self.is_plain.load(Ordering::SeqCst),
+            self.is_busy.load(Ordering::SeqCst),
+        );
+        let times_out = is_busy && function.as_atom() == Some("lib_dir");
         let value = match function.as_atom().unwrap() {
+            "whereis" if is_plain || is_busy => Term::atom("undefined"),
+            "lib_dir" if is_plain => Term::parse_erlang("{error, bad_name}").unwrap(),
             // OTP accepts this name, and we do not.
             "nodes" => Term::list([Term::atom("odd@host\u{a0}")]),
             "system_info" => Term::charlist("BEAM"),
             "whereis" => pid,
             "lib_dir" => Term::nil(),
             "expr" if bindings().contains("CountStreams") => {
-                Term::parse_erlang("#{uptime => 60, stores => []}").unwrap()
+                let uptime = 60 * u8::from(!self.is_new.load(Ordering::SeqCst));
+                Term::parse_erlang(&format!("#{{uptime => {uptime}, stores => []}}")).unwrap()
             }
             "expr" => {
                 let is_taken = self.is_taken.load(Ordering::SeqCst);
@@ -84,11 +107,17 @@ impl SpawnService for Arc<Answers> {
             other => panic!("{other}"),
         };
         let value = match is_multicall {
+            true if times_out => Term::parse_erlang("[{error, {erpc, timeout}}]").unwrap(),
             true => Term::list([Term::tuple([Term::atom("ok"), value])]),
             false => value,
         };
         let exit = Exit::with(Term::tuple([tag.clone(), Term::atom("return"), value]));
-        Box::pin(async move { exit })
+        Box::pin(async move {
+            if times_out {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+            exit
+        })
     }
 }
 
@@ -130,8 +159,12 @@ struct Ground {
 impl Ground {
     /// A node whose last life was long ago, and a peer with that cookie, which listens at 127.0.0.`at`.
     async fn new(cookie: &str, at: u8) -> Ground {
+        Ground::named("beam@localhost", cookie, at).await
+    }
+
+    async fn named(name: &str, cookie: &str, at: u8) -> Ground {
         let own = runtime("guest@localhost", COOKIE);
-        let beam = runtime("beam@localhost", cookie);
+        let beam = runtime(name, cookie);
         let answers = Arc::new(Answers::default());
         beam.serve_spawns(Arc::new(answers.clone()));
         let listener = Listener::bind(Some([127, 0, 0, at].into()), 0).unwrap();
@@ -319,6 +352,136 @@ async fn a_visible_node_asks_a_beam_of_another_cluster_before_it_accepts() {
     ground.answers.is_taken.store(true, Ordering::SeqCst);
     let visibility = visible_elsewhere(&ground.own);
     assert!(!visibility.accepts(ground.beam.name(), ground.at).await);
+}
+
+impl Ground {
+    /// Lets `visibility` ask this peer in vain, and returns the task once the peer is silent.
+    async fn silence(&self, visibility: &Arc<Visibility>) -> JoinHandle<Result<(), DialError>> {
+        let (asker, peer, at) = (visibility.clone(), self.beam.name().clone(), self.at);
+        let task = tokio::spawn(async move { asker.permit(&peer, at).await });
+        let is_silent = visibility.wait_for(|state| state.is_silent(self.beam.name()));
+        timeout(LIMIT, is_silent).await.expect("it is silent");
+        task
+    }
+}
+
+/// Each question used to hold a lock until it timed out, so the BEAM's only dial was refused.
+#[tokio::test]
+async fn silent_peers_do_not_keep_a_new_beam_out() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.answers.is_plain.store(true, Ordering::SeqCst);
+    let (deaf, busy) = (
+        Ground::named("deaf@localhost", COOKIE, 1).await,
+        Ground::named("busy@localhost", COOKIE, 1).await,
+    );
+    deaf.answers.is_deaf.store(true, Ordering::SeqCst);
+    busy.answers.is_busy.store(true, Ordering::SeqCst);
+    let visibility = &ground.visibility;
+    let tasks = tokio::join!(deaf.silence(visibility), busy.silence(visibility));
+    // This time has the beginning of another question to each of them.
+    for _ in 0..20 {
+        assert!(visibility.question.try_lock().is_ok());
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    assert!(visibility.accepts(ground.beam.name(), ground.at).await);
+    assert!(!tasks.0.is_finished() && !tasks.1.is_finished());
+    assert!(!visibility.accepts(deaf.beam.name(), deaf.at).await);
+    // Only the silent peers keep their connections to the hidden node.
+    visibility.stop_hidden_node();
+    let is_dropped = async {
+        while !ground.beam.peers().is_empty() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(LIMIT, is_dropped).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_peer_that_is_silent_to_our_own_name_delays_no_other() {
+    let (deaf, ground) = (
+        Ground::named("deaf@localhost", "other", 1).await,
+        Ground::new("other", 1).await,
+    );
+    for peer in [&deaf.beam, &ground.beam] {
+        peer.set_peer_cookie(ground.own.name(), Cookie::new(COOKIE));
+    }
+    deaf.answers.is_deaf.store(true, Ordering::SeqCst);
+    let visibility = visible_elsewhere(&ground.own);
+    let _task = deaf.silence(&visibility).await;
+    let permitted = visibility.permit(ground.beam.name(), ground.at);
+    timeout(LIMIT, permitted).await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn a_busy_code_server_counts_as_exesdb_only_if_its_full_answer_says_so() {
+    for is_plain in [false, true] {
+        let ground = Ground::new(COOKIE, 1).await;
+        ground.answers.is_plain.store(is_plain, Ordering::SeqCst);
+        ground.answers.is_busy.store(true, Ordering::SeqCst);
+        let task = ground.silence(&ground.visibility).await;
+        assert!(!ground.visibility.state.borrow().is_decided());
+        ground.answers.is_busy.store(false, Ordering::SeqCst);
+        timeout(LIMIT, task).await.unwrap().unwrap().unwrap();
+        let restricts = ground
+            .visibility
+            .state
+            .borrow()
+            .restricts(ground.beam.name());
+        let turns = ground.answers.turns.load(Ordering::SeqCst);
+        assert_eq!((restricts, turns), (!is_plain, usize::from(!is_plain)));
+    }
+}
+
+/// Such a node has not met the others yet, so it knows nothing of their guest.
+#[tokio::test]
+async fn a_lone_new_node_gets_its_time_to_meet_the_others_after_its_code_server_was_busy() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.answers.is_new.store(true, Ordering::SeqCst);
+    ground.answers.is_busy.store(true, Ordering::SeqCst);
+    let task = ground.silence(&ground.visibility).await;
+    let freed = Instant::now();
+    ground.answers.is_busy.store(false, Ordering::SeqCst);
+    timeout(6 * LIMIT, task).await.unwrap().unwrap().unwrap();
+    assert!(freed.elapsed() >= Duration::from_secs(6));
+}
+
+#[tokio::test]
+async fn a_caller_does_not_wait_forever_for_a_silent_peer() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.answers.is_deaf.store(true, Ordering::SeqCst);
+    let task = ground.silence(&ground.visibility).await;
+    tokio::time::pause();
+    tokio::time::advance(super::PATIENCE).await;
+    tokio::time::resume();
+    let error = timeout(LIMIT, task).await.unwrap().unwrap().unwrap_err();
+    assert!(error.to_string().contains("does not answer"), "{error}");
+    assert!(!ground.visibility.is_hiding());
+}
+
+/// A node of Ergo registers as a hidden one, and offers to run functions.
+#[tokio::test]
+async fn a_silent_peer_may_be_dialled_if_its_epmd_says_that_it_is_no_beam() {
+    let name = "a_silent_peer_may_be_dialled_if_its_epmd_says_that_it_is_no_beam";
+    let epmd = match Epmd::start(interop::tcp(), None) {
+        Ok(epmd) => epmd,
+        Err(missing) => return interop::skip(name, &missing),
+    };
+    for (name, node_type) in [("ergo", NodeType::Hidden), ("beam", NodeType::Visible)] {
+        let mut ground = Ground::named(&format!("{name}@localhost"), COOKIE, 1).await;
+        ground.answers.is_deaf.store(true, Ordering::SeqCst);
+        let PeerAddress::Port(port) = ground.at else {
+            unreachable!()
+        };
+        let entry = NodeEntry::new(name, port, node_type);
+        let registered = register(([127, 0, 0, 1], epmd.port()).into(), entry, LIMIT);
+        let _registration = registered.await.unwrap();
+        ground.at = PeerAddress::Epmd(epmd.port());
+        match node_type {
+            NodeType::Hidden => ground.permit().await.unwrap(),
+            _ => assert!(!ground.silence(&ground.visibility).await.is_finished()),
+        }
+        assert!(!ground.visibility.state.borrow().is_decided());
+    }
 }
 
 type Start = fn(&str, &str, u16) -> Result<ForeignNode, Missing>;

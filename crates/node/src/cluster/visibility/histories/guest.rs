@@ -178,7 +178,8 @@ impl<'a> Guest<'a> {
     /// Carries out all that the state machines order.
     fn settle(&mut self) {
         if let Some(beam) = self.state.renames_like() {
-            let is_settled = self.witness.was_connected() || self.started != super::world::START;
+            let is_settled =
+                self.witness.was_connected_to_beam || self.started != super::world::START;
             let is_long = beam.is_long();
             self.note(format_args!("restarts under another name"));
             *self = Guest::start(self.world.clone(), is_long, false);
@@ -193,7 +194,13 @@ impl<'a> Guest<'a> {
                 Order::StopHiddenNode => self.has_hidden_node = false,
                 Order::CallBack(node) => self.membership.turned_away(self.uptime(), &node),
                 Order::Reconnect => self.reconnect(),
-                Order::Explain(_) | Order::Hide(_) | Order::WarnOfForm(_) => {}
+                Order::FreeSlot(node) => self.membership.free_slot(&node),
+                Order::Hide(_) => {
+                    let has_reason = self.witness.has_met_exesdb();
+                    self.witness
+                        .check(has_reason, "it hides although it has met no ExESDB");
+                }
+                Order::Explain(_) | Order::WarnOfForm(_) => {}
             }
         }
         self.finish_permitted();
@@ -356,7 +363,9 @@ impl<'a> Guest<'a> {
 
     fn ask_random_peer(&mut self) {
         self.set(3_000, Timer::Mesh);
-        if let Some(at) = self.connected().choose(&mut self.rng).copied() {
+        let mut peers = self.connected();
+        peers.retain(|at| !self.is_hidden() || !self.world.is_deaf(*at));
+        if let Some(at) = peers.choose(&mut self.rng).copied() {
             self.ask_for_nodes(at);
             if self.state.wants_to_reappear() {
                 let objector = self.state.objector().map(|node| self.number(node));
@@ -367,6 +376,9 @@ impl<'a> Guest<'a> {
     }
 
     fn ask_for_nodes(&mut self, by: usize) {
+        if self.world.is_deaf(by) {
+            return;
+        }
         let nodes = self.world.names(&self.world.listed_by(by));
         self.state.listed_together(&self.peer(by).name, &nodes);
         for at in self.world.listed_by(by).into_iter().filter(|at| *at != by) {
@@ -378,7 +390,7 @@ impl<'a> Guest<'a> {
     }
 
     fn survey(&mut self, at: usize) {
-        if self.world.links[at].is_none() {
+        if self.world.links[at].is_none() || self.world.is_deaf(at) {
             return;
         }
         let peer = self.peer(at);
@@ -387,8 +399,9 @@ impl<'a> Guest<'a> {
         }
         self.membership
             .surveyed(self.uptime(), &peer.name, !peer.has_defect);
-        self.state
-            .met(&self.own, &self.world.names(&self.connected()));
+        let mut beams = self.connected();
+        beams.retain(|at| !self.world.is_deaf(*at));
+        self.state.met(&self.own, &self.world.names(&beams));
     }
 
     fn connect(&mut self, at: usize, direction: Direction) {
@@ -399,6 +412,7 @@ impl<'a> Guest<'a> {
         ));
         self.world.links[at] = Some(Link { since, is_hidden });
         self.witness.connected(at);
+        self.witness.was_connected_to_beam |= !self.world.is_deaf(at);
         self.membership
             .connected(self.uptime(), &peer.name, is_hidden, direction);
         self.abandon_dial(at);

@@ -8,6 +8,9 @@ use crate::NodeName;
 /// A time or a duration in milliseconds.
 pub(super) type Millis = u64;
 
+/// Longer than any history.
+const FOREVER: Millis = 1_000_000_000;
+
 /// The first cluster gets most peers. The others are outside it, and have the same cookie.
 pub(super) const CLUSTERS: usize = 3;
 
@@ -23,7 +26,19 @@ pub(super) enum Source {
     Given,
 }
 
-/// A BEAM. It is connected to the others of its cluster that run with the right cookie.
+/// What keeps a peer from answering.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Silence {
+    /// It runs no function, although it connects.
+    Total,
+    /// It runs all functions but those of its code server.
+    CodeServer,
+    /// It runs no function, and its EPMD says that it is not a BEAM.
+    Foreign,
+}
+
+/// A BEAM, unless it is [foreign](Silence::Foreign). It is connected to the others of its cluster
+/// that run with the right cookie.
 #[derive(Debug)]
 pub(super) struct Peer {
     pub(super) name: NodeName,
@@ -36,6 +51,8 @@ pub(super) struct Peer {
     pub(super) latency: Millis,
     pub(super) has_defect: bool,
     pub(super) closes_hidden: bool,
+    /// Why it does not answer after each start, and for how long.
+    pub(super) silence: Option<(Silence, Millis)>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -95,6 +112,19 @@ impl History {
             let ways = [(true, true), (true, false), (false, true)];
             let (is_reachable, dials) = ways[rng.random_range(0..3)];
             let slowest = if rng.random_bool(0.2) { 7_000 } else { 50 };
+            let has_defect = has_exesdb && rng.random_bool(0.8);
+            let lengths = [
+                rng.random_range(0..20_000),
+                rng.random_range(0..130_000),
+                FOREVER,
+            ];
+            let length = lengths[rng.random_range(0..3)];
+            let silence = match rng.random_range(0..20) {
+                0..2 => Some((Silence::Total, length)),
+                2..4 => Some((Silence::CodeServer, length)),
+                4 if !has_defect => Some((Silence::Foreign, FOREVER)),
+                _ => None,
+            };
             Peer {
                 name: name(&format!("app{number}"), is_long),
                 cluster,
@@ -102,8 +132,9 @@ impl History {
                 is_reachable,
                 dials,
                 latency: rng.random_range(1..=slowest),
-                has_defect: has_exesdb && rng.random_bool(0.8),
+                has_defect,
                 closes_hidden: rng.random_bool(0.05),
+                silence,
             }
         }));
         let mut before = Vec::new();

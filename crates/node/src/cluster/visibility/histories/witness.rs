@@ -45,6 +45,8 @@ impl Past {
 pub(super) struct Witness {
     started: Millis,
     pub(super) peers: Vec<Past>,
+    /// Whether the guest was ever connected to a peer that could show that it is a BEAM.
+    pub(super) was_connected_to_beam: bool,
     pub(super) broken_rule: Option<&'static str>,
 }
 
@@ -53,6 +55,7 @@ impl Witness {
         Witness {
             started,
             peers: vec![Past::default(); peers],
+            was_connected_to_beam: false,
             broken_rule: None,
         }
     }
@@ -84,10 +87,6 @@ impl Witness {
         let is_excused = !can_be_asked && has_waited && !self.peers[at].is_exesdb;
         let is_safe = !peer.has_defect || is_admitted || is_excused;
         self.check(is_safe, "it is visible to ExESDB without an admission");
-    }
-
-    pub(super) fn was_connected(&self) -> bool {
-        self.peers.iter().any(|past| past.was_connected)
     }
 
     pub(super) fn has_met_exesdb(&self) -> bool {

@@ -1,6 +1,6 @@
 //! The peers at one moment, and the rules of ExESDB as they see them.
 
-use super::history::{CLUSTERS, Change, History, Millis, name};
+use super::history::{CLUSTERS, Change, History, Millis, Silence, name};
 use crate::NodeName;
 use crate::cluster::Event;
 
@@ -103,6 +103,33 @@ impl<'a> World<'a> {
 
     pub(super) fn has_cookie(&self, peer: usize) -> bool {
         self.runs[peer].is_some_and(|run| run.has_cookie)
+    }
+
+    /// Returns what keeps `peer` from answering now.
+    pub(super) fn silence(&self, peer: usize) -> Option<Silence> {
+        let (silence, _) = self.history.peers[peer].silence?;
+        (self.now < self.answers_from(peer)).then_some(silence)
+    }
+
+    /// Returns when the silence of the running `peer` ends, or zero if it has none.
+    pub(super) fn answers_from(&self, peer: usize) -> Millis {
+        let silence = self.runs[peer].zip(self.history.peers[peer].silence);
+        silence.map_or(0, |(run, (_, length))| run.since + length)
+    }
+
+    /// Returns whether `peer` runs no function now.
+    pub(super) fn is_deaf(&self, peer: usize) -> bool {
+        matches!(self.silence(peer), Some(Silence::Total | Silence::Foreign))
+    }
+
+    /// Returns how long a question to `peer` takes.
+    pub(super) fn question_time(&self, peer: usize) -> Millis {
+        let mut listed = self.listed_by(peer).into_iter();
+        match listed.any(|at| self.silence(at).is_some()) {
+            _ if self.is_deaf(peer) => 2_000,
+            true => 1_000,
+            false => 5,
+        }
     }
 
     pub(super) fn is_visible_to(&self, peer: usize) -> bool {

@@ -139,7 +139,8 @@ proptest! {
                         assert!(reason.replace(event.clone()).as_ref() != Some(event));
                     }
                     Action::Reconnect => assert!(reason.take().is_some()),
-                    Action::Explain(_) | Action::WarnOfForm(_) | Action::CallBack(_) => {}
+                    Action::Explain(_) | Action::WarnOfForm(_) => {}
+ Action::CallBack(_) | Action::FreeSlot(_) => {}
                 }
             }
             assert_eq!(state.why_hidden(), reason.as_ref());
@@ -169,9 +170,11 @@ fn a_beam_is_refused_until_a_quick_restart_is_ruled_out() {
     state.begin_asking(&name("p"));
     assert!(!state.accepts(now, &name("p")));
     let silent = PeerAnswer::Wait("silent".to_owned());
-    assert_eq!(state.answered(now, now, &name("p"), silent), Next::Repeat);
+    let next = state.answered(now, now, &name("p"), silent);
+    assert_eq!(next, Next::Pause(Duration::ZERO));
     assert_eq!(state.why_waiting(), Some("silent"));
     assert!(!state.accepts(now + GUARD, &name("p")));
+    assert!(state.accepts(now + GUARD, &name("third")));
     state.end_asking(&name("p"));
     assert!(state.accepts(now + GUARD, &name("p")));
 }
@@ -284,6 +287,66 @@ fn an_exesdb_node_that_could_not_be_asked_keeps_no_other_beam_out() {
     state.connected(now, &store);
     state.restrict(&[store], |_| true);
     assert!(state.accepts(now, &name("third")));
+}
+
+/// Returns the pauses between the questions to a peer that is silent for an hour.
+fn pauses(state: &mut State, begun: Instant) -> Vec<Duration> {
+    let (mut now, mut pauses) = (begun, Vec::new());
+    while now < begun + Duration::from_secs(3600) {
+        now += Duration::from_secs(2);
+        let silent = PeerAnswer::Wait("silent".to_owned());
+        match state.answered(now, begun, &name("deaf"), silent) {
+            Next::Pause(pause) => {
+                pauses.push(pause);
+                now += pause;
+            }
+            Next::Repeat => {}
+            Next::Finish | Next::GiveUp => break,
+        }
+    }
+    pauses
+}
+
+#[test]
+fn a_silent_peer_is_asked_at_growing_pauses_and_hides_a_node_only_beside_exesdb() {
+    let (mut state, now) = restarted();
+    state.answered(now, now, &name("p"), unrestricted("p"));
+    state.begin_asking(&name("deaf"));
+    let grown = pauses(&mut state, now);
+    assert!(grown.is_sorted() && grown.len() < 80, "{grown:?}");
+    assert_eq!(grown.last(), Some(&Duration::from_secs(60)));
+    assert!(state.why_hidden().is_none() && state.permits(&name("p")));
+    assert!(!state.permits(&name("deaf")) && !state.accepts(now + GUARD, &name("deaf")));
+    let actions = std::iter::from_fn(|| state.poll(now));
+    let lines = actions.filter(|action| matches!(action, Action::Explain(_)));
+    assert_eq!(lines.count(), 1);
+
+    state.restrict(&[name("store")], |_| true);
+    assert_eq!(pauses(&mut state, now), []);
+    assert_eq!(state.why_hidden(), Some(&Event::Hidden { guest: None }));
+}
+
+#[test]
+fn an_undecided_node_calls_back_a_beam_that_has_not_answered_in_time() {
+    let ((mut state, now), beam) = (restarted(), name("beam"));
+    state.begin_asking(&beam);
+    assert!(state.asks_caller(now + GUARD, &beam));
+    assert!(!state.decide_on_caller(now + GUARD, &beam, true));
+    assert_eq!(state.poll(now), Some(Action::CallBack(beam.clone())));
+    state.hung_up(&beam);
+    assert!(state.decide_on_caller(now + GUARD, &beam, true));
+}
+
+#[test]
+fn a_suspected_node_needs_an_answer_until_it_has_given_one() {
+    let ((mut state, now), busy) = (restarted(), [name("busy")]);
+    state.suspect(&busy, &[name("p")]);
+    state.answered(now, now, &name("p"), unrestricted("p"));
+    assert!(!state.accepts(now, &busy[0]) && state.accepts(now, &name("third")));
+    let next = state.answered(now + PATIENCE, now, &busy[0], PeerAnswer::Refused);
+    assert!(matches!(next, Next::Pause(_)) && !state.skip_question(now, &busy[0]));
+    state.suspect(&[], &busy);
+    assert!(state.accepts(now, &busy[0]));
 }
 
 /// Returns a node that `store` and then `other` have admitted. Both also list that node itself.

@@ -9,7 +9,8 @@ use tokio::time::Instant;
 
 use super::Guest;
 use crate::NodeName;
-use crate::cluster::visibility::histories::history::Millis;
+use crate::cluster::visibility::asking::SECOND_HAND;
+use crate::cluster::visibility::histories::history::{Millis, Silence};
 use crate::cluster::visibility::state::{AskAs, Next, PeerAnswer};
 use crate::cluster::visibility::{ANSWER, ATTEMPTS, is_refusal, kind_of};
 use crate::cluster::{Direction, RefusalKind};
@@ -31,7 +32,10 @@ pub(super) enum Purpose {
 enum Step {
     /// The hidden connection comes up, or fails.
     Connect,
+    /// The answer comes, or the question times out.
     Ask,
+    /// The guest checks whether the pause for a silent peer, which lasts until then, is over.
+    Pause(Millis),
     /// The wait for a peer that cannot be asked is over.
     Skip,
     /// The guest's own connection comes up, or fails.
@@ -139,6 +143,7 @@ impl Guest<'_> {
         members.retain(|at| self.state.may_answer_for_others(&self.peer(*at).name));
         if let Some(member) = members.choose(&mut self.rng).copied()
             && self.world.listed_by(member).contains(&peer)
+            && self.world.question_time(member) < SECOND_HAND.as_millis() as Millis
         {
             self.ask_once(member, self.instant());
         }
@@ -149,7 +154,12 @@ impl Guest<'_> {
             self.state.begin_asking(&self.peer(task.peer).name);
         }
         task.connected = (self.world.now, self.instant());
-        self.wait(task, 5, Step::Ask);
+        self.ask_after(task, 0);
+    }
+
+    fn ask_after(&mut self, task: Task, pause: Millis) {
+        let delay = pause + self.world.question_time(task.peer);
+        self.wait(task, delay, Step::Ask);
     }
 
     pub(super) fn finish_permitted(&mut self) {
@@ -207,11 +217,28 @@ impl Guest<'_> {
                 }
                 _ => self.finish(task, Ok(())),
             },
+            Step::Pause(end) if is_running && self.world.now < end => {
+                self.wait(task, pause, Step::Pause(end));
+            }
+            Step::Pause(_) => self.ask_after(task, 0),
+            Step::Ask if self.is_foreign(task.peer) && task.purpose != Purpose::Caller => {
+                let (now, answer) = (self.instant(), PeerAnswer::NoBeam);
+                self.state.answered(now, now, &peer.name, answer);
+                self.finish(task, Ok(()));
+            }
             Step::Ask => match self.ask_once(task.peer, task.connected.1) {
-                Next::Repeat => self.wait(task, pause, Step::Ask),
+                Next::Repeat => self.ask_after(task, pause),
+                Next::Pause(length) => {
+                    let end = self.world.now + length.as_millis() as Millis;
+                    self.wait(task, pause, Step::Pause(end));
+                }
                 _ => self.finish(task, Ok(())),
             },
         }
+    }
+
+    fn is_foreign(&self, at: usize) -> bool {
+        self.world.silence(at) == Some(Silence::Foreign)
     }
 
     fn skip_closing_peer(&mut self, task: Task) {
@@ -295,29 +322,45 @@ impl Guest<'_> {
     /// Asks `peer` what [`ExEsdb`](crate::cluster::exesdb::ExEsdb) asks, and notes the answer.
     pub(super) fn ask_once(&mut self, at: usize, begun: Instant) -> Next {
         let (peer, now) = (self.peer(at), self.world.now);
+        let time_out = PeerAnswer::Wait("time-out".to_owned());
+        if self.world.is_deaf(at) {
+            return self.answered(at, begun, time_out);
+        }
         self.state.asks(&self.own, &peer.name);
         if self.state.renames_like().is_some() {
             return Next::Repeat;
         }
-        let mut gateways = self.world.listed_by(at);
-        let nodes = self.world.names(&gateways);
+        let listed = self.world.listed_by(at);
+        let with = |silence| {
+            let nodes = listed.iter().copied();
+            Vec::from_iter(nodes.filter(|node| self.world.silence(*node) == silence))
+        };
+        let (mut gateways, suspected) = (with(None), with(Some(Silence::CodeServer)));
+        let (nodes, answered) = (self.world.names(&listed), self.world.names(&gateways));
+        let has_silent = listed.iter().any(|node| self.world.is_deaf(*node));
         gateways.retain(|node| self.peer(*node).has_defect);
+        self.state.suspect(&self.world.names(&suspected), &answered);
         self.restrict(&gateways);
         let cluster = &self.world.clusters[peer.cluster];
         let answer = match cluster.objection.clone() {
-            _ if gateways.is_empty() => PeerAnswer::Unrestricted(nodes),
+            _ if gateways.is_empty() && suspected.contains(&at) => time_out,
+            _ if gateways.is_empty() => PeerAnswer::Unrestricted(answered),
             _ if self.is_listed(&self.world.names(&gateways)) => PeerAnswer::Admitted(nodes),
             Some(objection) => PeerAnswer::Hide(objection),
-            None if now < cluster.quiet_at => PeerAnswer::Wait(String::new()),
+            None if now < cluster.quiet_at || has_silent => PeerAnswer::Wait(String::new()),
             None => {
                 self.world.reserve(peer.cluster);
                 self.world.clusters[peer.cluster].admitted_at = Some(now);
                 PeerAnswer::Admitted(nodes)
             }
         };
-        self.note(format_args!("{} answers {answer:?}", peer.name));
-        self.state
-            .answered(self.instant(), begun, &peer.name, answer)
+        self.answered(at, begun, answer)
+    }
+
+    fn answered(&mut self, at: usize, begun: Instant, answer: PeerAnswer) -> Next {
+        let name = &self.peer(at).name;
+        self.note(format_args!("{name} answers {answer:?}"));
+        self.state.answered(self.instant(), begun, name, answer)
     }
 
     pub(super) fn restrict(&mut self, peers: &[usize]) {

@@ -1,0 +1,59 @@
+//! What follows from a time-out.
+//!
+//! A node that does not answer may run ExESDB, so this node does not become visible to it. But a
+//! time-out proves nothing, so it takes nothing from the other peers.
+//!
+//! | a node is | if | until |
+//! |---|---|---|
+//! | silent | we ask it in vain, and have met no ExESDB | it answers, or we stop asking it |
+//! | suspected | it answers, but its code server does not | any answer covers it in full |
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{Action, MOST_RESTRICTING, Next, Phase, State};
+use crate::NodeName;
+
+/// The longest pause between two questions to a silent peer. Each may leave a process there.
+const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+
+impl State {
+    pub(in crate::cluster::visibility) fn is_silent(&self, peer: &NodeName) -> bool {
+        self.silent.contains(peer)
+    }
+
+    /// Returns whether a peer is being asked that is not silent.
+    pub(super) fn expects_answer(&self) -> bool {
+        self.asking.iter().any(|peer| !self.is_silent(peer))
+    }
+
+    /// Returns whether no question is open that the BEAM `caller` should wait for.
+    pub(super) fn is_idle_for(&self, caller: &NodeName) -> bool {
+        !self.expects_answer() && !self.asking.contains(caller)
+    }
+
+    /// Notes which nodes have answered only a part of a question, and which all of it.
+    pub(in crate::cluster::visibility) fn suspect(
+        &mut self,
+        suspected: &[NodeName],
+        answered: &[NodeName],
+    ) {
+        if self.suspected.len() > MOST_RESTRICTING {
+            self.suspected.clear();
+        }
+        self.suspected.retain(|node| !answered.contains(node));
+        self.suspected.extend(suspected.iter().cloned());
+    }
+
+    /// Notes that `peer`, which was first asked at `begun`, has still not answered.
+    pub(super) fn bear_silence(&mut self, now: Instant, begun: Instant, peer: &NodeName) -> Next {
+        self.silent.insert(peer.clone());
+        self.actions.push_back(Action::FreeSlot(peer.clone()));
+        // An undecided node would soon accept the peer's own dial without an answer.
+        if self.phase == Phase::Undecided {
+            self.enter(now, Phase::Waiting);
+        }
+        Next::Pause((now.duration_since(begun) / 4).min(LONGEST_PAUSE))
+    }
+}
