@@ -14,7 +14,7 @@
 
 mod admission;
 pub(super) mod decision;
-mod explanation;
+pub(super) mod explanation;
 mod replicas;
 pub mod store;
 mod version;

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use beamlink_wire::shell::quoted;
 use serde::Serialize;
 
+use super::exesdb::explanation::defect_warning;
 use super::{Event, Refusal, RefusalKind};
 use crate::NodeName;
 use crate::gossip::VerdictKind;
@@ -159,6 +160,8 @@ pub struct Wording {
     pub(crate) cookie_origin: String,
     /// The flags that a printed command needs to reach the same nodes, with a space before each.
     pub(crate) command_flags: String,
+    /// Whether the env file came through stdin, where a pasted command would not find it.
+    pub(crate) is_env_from_stdin: bool,
 }
 
 impl Default for Wording {
@@ -166,6 +169,7 @@ impl Default for Wording {
         Wording {
             cookie_origin: "this program".to_owned(),
             command_flags: String::new(),
+            is_env_from_stdin: false,
         }
     }
 }
@@ -203,8 +207,14 @@ impl Wording {
             },
             Event::ExEsdbDefect { node } => Notice::ExesdbDefect {
                 node: node.to_string(),
-                // The message ends with a command.
-                message: message + &self.command_flags,
+                message: match self.is_env_from_stdin {
+                    true => defect_warning(
+                        "see \"If the nodes run in Docker\" in \
+                         docs/guides/join-an-exesdb-cluster.md, or else docs/SAFETY.md",
+                    ),
+                    // The message ends with a command.
+                    false => message + &self.command_flags,
+                },
             },
             Event::Hidden { guest } => Notice::Hidden {
                 guest: guest.map(|guest| guest.to_string()),

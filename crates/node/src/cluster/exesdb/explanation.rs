@@ -5,18 +5,22 @@ use std::fmt;
 use super::{FIX, fix_command};
 use crate::cluster::Event;
 
+/// Returns the warning about ExESDB's defect, which ends with the way to fix the running nodes.
+pub(in crate::cluster) fn defect_warning(way: &str) -> String {
+    format!(
+        "set {FIX} in the environment of every ExESDB node and gateway: without it, four nodes \
+         that join or leave within 6 s erase the store, and only one guest can be visible. To fix \
+         the running nodes until they restart, {way}"
+    )
+}
+
 impl Event {
     /// Writes the message of such an event, and nothing for any other.
     pub(in crate::cluster) fn explain(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Event::ExEsdbDefect { node } => write!(
-                f,
-                "set {} in the environment of every ExESDB node and gateway: without it, four \
-                 nodes that join or leave within 6 s erase the store, and only one guest can be \
-                 visible. To fix the running nodes until they restart, run: {}",
-                FIX,
-                fix_command(node)
-            ),
+            Event::ExEsdbDefect { node } => {
+                f.write_str(&defect_warning(&format!("run: {}", fix_command(node))))
+            }
             Event::Hidden { guest } => {
                 f.write_str("joining as a hidden node: ")?;
                 match guest {
