@@ -33,10 +33,33 @@ need_docker() {
         fail 1 "no Docker daemon answers at ${DOCKER_HOST:-its usual socket}: start it (systemctl start docker), or join the group docker"
 }
 
+# Creates the private directory $1 and its parents. Under sudo they belong to the user who has
+# chosen the place, by HOME or by EX_ESDB_EXPORTS, because that user's own scripts need them, too.
+make_directory() {
+    local owner=(--reference ~)
+    [ ! -d "$1" ] || return 0
+    make_directory "$(dirname "$1")" && (umask 077 && mkdir -p "$1") || return
+    [[ -z ${EX_ESDB_EXPORTS:-} || -z ${SUDO_UID:-} ]] || owner=("$SUDO_UID")
+    # Some file systems have no owners.
+    ((EUID != 0)) || chown --no-dereference "${owner[@]}" "$1" || true
+}
+
+# Creates the directory $1 in that of the exports. Exits if this user cannot write to it.
+need_directory() {
+    local top=$exports
+    make_directory "$exports/$1" && [ -w "$exports/$1" ] && return
+    # An earlier release under sudo has also left the parents in the user's home to root.
+    while [[ ${top%/*} == ~/* && ! -w ${top%/*} ]]; do top=${top%/*}; done
+    fail 1 "Cannot write to $exports/$1.
+If another user owns it, as after a run under sudo, run this command and then this script again:
+  $(printf 'sudo mkdir -p %q && sudo chown -R %q %q' "$exports" "$EUID" "$top")
+Otherwise name another directory in EX_ESDB_EXPORTS, and move your exports there."
+}
+
 # Waits until no other start or stop script runs. Each would stop nodes that the other exports.
 wait_for_other_scripts() {
+    need_directory pending
     command -v flock >/dev/null || return 0
-    (umask 077 && mkdir -p "$exports")
     exec 9<"$exports"
     flock --nonblock 9 || { say "Waiting for another start or stop script to finish." && flock 9; }
 }
@@ -201,7 +224,7 @@ export_stores() {
     stores=$(with_stores "$container" 'IO.puts(Enum.join(stores, " "))') || return
     read -ra stores <<<"$stores"
     ((${#stores[@]} > 0)) || { say "$container has named no store." >&2 && return 1; }
-    (umask 077 && mkdir -p "$exports/pending") || return
+    need_directory pending
     for store in "${stores[@]}"; do
         # The names sort in the order of the exports.
         printf -v file '%s/pending/%s-%s-%03d-%s.%s.export' "$exports" \
@@ -233,7 +256,7 @@ export_count=0
 kill_and_copy() {
     local container file names
     copies=()
-    (umask 077 && mkdir -p "$exports/volumes")
+    need_directory volumes
     # Docker refuses to kill a container that has exited.
     docker kill "$@" >/dev/null 2>&1 || true
     for container; do
@@ -255,9 +278,14 @@ Remove the cause, such as a full disk, and run this script again."
 
 # Removes the container and the network of export_copy.
 remove_copy_runner() {
-    local container
+    local container own
     for container in $(docker ps --all --quiet --filter "label=$own_label.copy"); do
         docker rm --force --volumes "$container" >/dev/null
+    done
+    for own in $(docker network ls --format '{{.Name}}' --filter "label=$own_label.copy"); do
+        for container in $(docker ps --all --quiet --filter "network=$own"); do
+            docker network disconnect "$own" "$container" || true
+        done
     done
     docker network prune --force --filter "label=$own_label.copy" >/dev/null
 }
@@ -285,9 +313,22 @@ image_for_copy() {
     return 1
 }
 
+# Connects the containers in the further arguments to the network $1, with all their names.
+connect_services() {
+    local container aliases
+    local format='{{range .NetworkSettings.Networks}}{{range .Aliases}}--alias={{.}} {{end}}{{end}}'
+    for container in "${@:2}"; do
+        # A node of the stack would form a cluster with the copy, and could give up its replica.
+        ! grep -qFx "$container" <<<"$(containers)" || fail 2 "$container must not meet the copy."
+        read -ra aliases <<<"$(docker container inspect --format "$format" "$container")"
+        docker network connect ${aliases[@]+"${aliases[@]}"} "$1" "$container" || return
+    done
+}
+
 # Exports the replica in the copy $1 of a node's volume. It runs that node once more, with the
 # settings of its container, in a network of its own. There it makes the replica a leader, because
-# one without a leader may have its last events only in its log.
+# one without a leader may have its last events only in its log. Further arguments name the
+# containers of services without which the application does not start.
 export_copy() {
     local node end=$((SECONDS + health_limit)) image hosts status=1
     node=$(container_of "$1")
@@ -297,6 +338,7 @@ export_copy() {
         grep -v "=node${node#ex-esdb}:")
     remove_copy_runner
     docker network create --label "$own_label.copy" "$node-copy" >/dev/null &&
+        connect_services "$node-copy" "${@:2}" &&
         docker create --name "$node-copy" --label "$own_label.copy" --network "$node-copy" \
             --hostname "node${node#ex-esdb}" "${hosts[@]}" --init -i --ulimit nofile=4096 \
             --env-file <(settings_of "$node" | grep .) "$image" >/dev/null &&
@@ -316,19 +358,33 @@ $(docker logs --tail 20 "$node-copy" 2>&1)" >&2
     return "$status"
 }
 
+# Exports the store of the majority, whose nodes go on running. Fails if it has no leader.
+export_majority() {
+    local container
+    for container in $(running_nodes); do
+        is_in_majority "$container" || continue
+        # If an application writes meanwhile, that must not keep the other nodes from starting.
+        (export_stores "$container" --replica 2>/dev/null) && has_leader "$container"
+        return
+    done
+    return 1
+}
+
 # Exports the replicas in the given containers, kills these nodes, and copies their volumes. A
 # replica that had no leader, or was not exported, is then exported from that copy. Until that
-# succeeds, the copy has a mark, which later runs see, too.
+# succeeds, the copy has a mark, which later runs see, too. The mark is empty, unless the node was
+# down already and the majority's store is exported, so that the copy probably has no further event.
 save_replicas() {
-    local container copy majority=() outside=() complete=' '
+    local container copy majority=() outside=() complete=' ' down=' ' has_majority=false
     for container; do
-        is_running "$container" || continue
+        is_running "$container" || { down+="$container " && continue; }
         is_in_majority "$container" && majority+=("$container") || outside+=("$container")
     done
     # If two streams of one name differ, the one that is imported first keeps the name.
     for container in ${majority[@]+"${majority[@]}"} ${outside[@]+"${outside[@]}"}; do
         if export_stores "$container" --replica && has_leader "$container"; then
             complete+="$container "
+            [[ " ${majority[*]-} " != *" $container "* ]] || has_majority=true
         fi
     done
     # If a node is healthy, the cause may be on this side.
@@ -341,18 +397,28 @@ above, and run this script again. If the nodes do not work, run \`docker kill $*
     for copy in ${copies[@]+"${copies[@]}"}; do
         [[ $complete == *" $(container_of "$copy") "* ]] && ! hides_a_replica "$copy" && continue
         touch "$copy.unexported"
-        export_copy "$copy" || true
+        export_copy "$copy" && continue
+        [[ $down == *" $(container_of "$copy") "* ]] && ! hides_a_replica "$copy" || continue
+        "$has_majority" || export_majority || continue
+        has_majority=true
+        say "The node was down already, and the majority's store was exported." >"$copy.unexported"
     done
 }
 
-# Exits if a copy was not exported, because the script has then done only a part of its work.
+# Reminds the user of the copies that were not exported. Exits if one has an empty mark, because the
+# script has then done only a part of its work.
 need_all_exported() {
-    local marks
+    local marks mark
     marks=$(compgen -G "$exports/volumes/*.unexported") || return 0
-    fail 1 "These copies of volumes were not exported:
+    say "These copies of volumes were not exported, and may have further events:
 ${marks//.tar.unexported/.tar}
-The store lacks the events that only they have. To get those, see docs/EXESDB.md, section 8. To go
-on without them, delete the files whose names also end in .unexported."
+A copy runs alone, so a likely cause is an application that needs another service to start, such as
+its database. Then run this in the checkout while the stack is up, with that service's container:
+  bash -c '. scripts/stack.bash && export_copy \"\$@\"' - COPY.tar CONTAINER
+The next start imports the result. docs/EXESDB.md, section 8, has the details. To go on without
+these copies, delete the files whose names also end in .unexported." >&2
+    while read -r mark; do [ -s "$mark" ] || exit 1; done <<<"$marks"
+    say "This is only a reminder: these nodes were down, and the majority's store was exported." >&2
 }
 
 # Imports the exports in pending/, the oldest first. An import skips what the store has already. $1
@@ -372,6 +438,6 @@ restore_stores() {
             mounted=$(realpath "$file") beamlink_at "${import[@]}" /mounted "$1" </dev/null ||
                 return
         fi
-        (umask 077 && mkdir -p "$exports/restored") && mv "$file" "$exports/restored/" || return
+        need_directory restored && mv "$file" "$exports/restored/" || return
     done
 }
