@@ -77,8 +77,19 @@ if ((most > 5)); then
     files+=(--file "$more")
 fi
 
+# Prints the command that runs `beamlink $*` in the nodes' network. A node's own /beamlink is as old
+# as its image, and its doctor may give advice that has since been corrected.
+beamlink_command() {
+    local settings=${EX_ESDB_ENV_FILE:-.env.cluster}
+    [[ $settings == /* ]] || settings=$PWD/$compose_folder/$settings
+    printf 'docker run --rm -i --network %s beamlink %s --env-file /dev/stdin <%q' \
+        "$network" "$*" "$settings"
+}
+
 # Exits with the message $1, and with the ways to go on.
 give_up() {
+    local build=''
+    [ "$images" = yes ] || printf -v build 'docker build -t beamlink %q && ' "$PWD"
     fail 1 "$1
 No further node was stopped. To go on, do one of these:
 - If you have changed the image or the settings, change them back, and run this script again.
@@ -87,8 +98,9 @@ No further node was stopped. To go on, do one of these:
 - Run stop-cluster.sh, which saves each replica, and then this script. That also frees a stuck
   Swarm, and is the way to another cookie, other gossip settings, or an image whose nodes cannot
   join the old ones.
-- Repair the running nodes as \`docker exec ex-esdb0 /beamlink doctor\` says, and run this script
-  again."
+- Repair the running nodes as the doctor says, and run this script again. Run the commands that it
+  prints in the same way as the doctor itself:
+  $build$(beamlink_command doctor)"
 }
 
 create() {
@@ -261,6 +273,6 @@ fi
 need_all_exported
 say "The cluster is up.$(stand_ins) To go on:"
 say "  ./scripts/validate-cluster.sh"
-say "  docker exec ex-esdb0 /beamlink nodes ex_esdb"
+say "  $(beamlink_command nodes "$(node_of ex-esdb0)")"
 say "  docker logs --follow ex-esdb0"
 say "  ./scripts/stop-cluster.sh"
