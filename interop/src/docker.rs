@@ -1,12 +1,14 @@
 //! Starts a Docker daemon in namespaces of its own, so that it does not affect other containers and networks of this machine.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::child::Running;
+use crate::otp::docker_root;
 use crate::skip::{Missing, OrBroken as _, broken, installed, root};
 
 const START_LIMIT: Duration = Duration::from_secs(60);
@@ -32,6 +34,18 @@ const UNSHARED: [&str; 11] = [
 ];
 const START: &str = r#"ip link set lo up; exec "$@""#;
 
+/// The daemon would store its images in this machine's own containerd, if it saw that socket.
+const HIDE_CONTAINERD: &str = "mkdir -p /run/containerd; mount -t tmpfs none /run/containerd;";
+
+/// The programs of the newer Docker. Its `runc` needs a newer C library, so this machine's is used.
+const PROGRAMS: [(&str, &str); 5] = [
+    ("usr/sbin", "dockerd"),
+    ("usr/bin", "docker"),
+    ("usr/bin", "containerd"),
+    ("usr/bin", "containerd-shim-runc-v2"),
+    ("usr/libexec/docker/cli-plugins", "docker-buildx"),
+];
+
 /// A running daemon; it ends when it is dropped, and with it all containers.
 #[derive(Debug)]
 pub struct Docker {
@@ -45,6 +59,19 @@ impl Docker {
     /// # Errors
     /// Without root, or where Docker and docker-compose are not installed.
     pub fn start() -> Result<Docker, Missing> {
+        Docker::start_from(None)
+    }
+
+    /// Starts a newer daemon that keeps its images in containerd, as Docker 29 does by default.
+    /// The `PATH` of its commands has `docker-buildx`, which is not yet a plug-in of the client.
+    ///
+    /// # Errors
+    /// Fails as [`Docker::start`] does, or if `scripts/otp-root docker` has not run.
+    pub fn start_with_containerd() -> Result<Docker, Missing> {
+        Docker::start_from(Some(&docker_root()?))
+    }
+
+    fn start_from(newer: Option<&Path>) -> Result<Docker, Missing> {
         root("a Docker daemon")?;
         installed("dockerd")?;
         installed("docker-compose")?;
@@ -54,11 +81,25 @@ impl Docker {
         fs::create_dir_all(&folder).or_broken(&name);
         let place = |inside: &str| folder.join(inside).to_string_lossy().into_owned();
         let mut command = Command::new("setpriv");
-        command.args(UNSHARED).args([START, "sh", "dockerd"]);
+        command.args(UNSHARED).env("PATH", search_path(&name));
+        if let Some(newer) = newer {
+            fs::create_dir(place("bin")).or_broken(&name);
+            for (directory, program) in PROGRAMS {
+                let link = folder.join("bin").join(program);
+                symlink(newer.join(directory).join(program), link).or_broken(program);
+            }
+            let config = r#"{"features": {"containerd-snapshotter": true}}"#;
+            fs::write(place("daemon.json"), config).or_broken(&name);
+            command.args([&format!("{HIDE_CONTAINERD} {START}"), "sh", "dockerd"]);
+            command.args(["--config-file", &place("daemon.json")]);
+        } else {
+            // BuildKit needs the default bridge, but the older builder does not.
+            command.args([START, "sh", "dockerd", "--bridge", "none"]);
+        }
         command.args(["--data-root", &place("data"), "--exec-root", &place("exec")]);
         command.args(["--pidfile", &place("pid"), "--host", &socket(&name)]);
-        // No bridge but those that are made, and control groups where we find them again.
-        command.args(["--bridge", "none", "--cgroup-parent", &format!("/{name}")]);
+        // The control groups are where we find them again.
+        command.args(["--cgroup-parent", &format!("/{name}")]);
         command.args(["--exec-opt", "native.cgroupdriver=cgroupfs"]);
         command.args(["--log-level", "warn"]);
         let daemon = Running::start(command, &[]).or_broken("dockerd");
@@ -82,6 +123,7 @@ impl Docker {
     pub fn command(&self, program: impl AsRef<Path>) -> Command {
         let mut command = Command::new(program.as_ref());
         command.env("DOCKER_HOST", socket(&self.name));
+        command.env("PATH", search_path(&self.name));
         command
     }
 
@@ -113,6 +155,12 @@ impl Drop for Docker {
 
 fn folder(name: &str) -> PathBuf {
     std::env::temp_dir().join(name)
+}
+
+/// Returns a `PATH` in which the daemon's own programs come first.
+fn search_path(name: &str) -> String {
+    let inherited = std::env::var("PATH").unwrap_or_default();
+    format!("{}:{inherited}", folder(name).join("bin").display())
 }
 
 fn socket(name: &str) -> String {

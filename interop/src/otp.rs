@@ -63,6 +63,11 @@ pub fn gcc_root() -> Result<PathBuf, Missing> {
     cached("Debian root with gcc", "gcc", "gcc/usr/bin/make")
 }
 
+/// Returns the root directory of a Docker that has the containerd image store.
+pub(crate) fn docker_root() -> Result<PathBuf, Missing> {
+    cached("Docker with containerd", "docker", "docker/usr/bin/docker")
+}
+
 /// Returns the root directory of the `erl` in `PATH`.
 fn installation_in_path() -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;

@@ -1,8 +1,12 @@
 //! The stack of `interop/ex-esdb` and its scripts, as an operator runs them on a clean machine: with a Docker daemon of our
 //! own that has no image yet. The judge is a second, hidden BEAM that asks each node by OTP's own rpc.
 
+mod checkout;
+mod ordinary_user;
 mod own_cluster;
 mod table;
+mod unexported;
+mod warning;
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -13,6 +17,8 @@ use tempfile::TempDir;
 const START: &str = "start-cluster-multicast.sh";
 const VALIDATE: &str = "validate-cluster.sh";
 const STOP: &str = "stop-cluster.sh";
+
+const GUIDE: &str = include_str!("../../docs/guides/join-an-exesdb-cluster.md");
 
 /// The limit for the image of beamlink, in bytes.
 const LARGEST_IMAGE: u64 = 25_000_000;
@@ -30,11 +36,29 @@ struct Stack {
 
 impl Stack {
     fn new() -> Result<Stack, Missing> {
-        Ok(Stack {
-            docker: Docker::start()?,
+        Ok(Stack::in_docker(Docker::start()?))
+    }
+
+    /// Has what a new installation of Docker has: the containerd image store, buildx and Compose 2.
+    fn current() -> Result<Stack, Missing> {
+        let compose = interop::compose2()?;
+        let stack = Stack::in_docker(Docker::start_with_containerd()?);
+        let plugins = format!(
+            r#"mkdir "$DOCKER_CONFIG/cli-plugins"
+            ln -s {compose:?} "$(command -v docker-buildx)" "$DOCKER_CONFIG/cli-plugins"
+            docker info"#
+        );
+        let info = stack.bash(&plugins).succeeds();
+        assert!(info.contains("io.containerd.snapshotter"), "{info}");
+        Ok(stack)
+    }
+
+    fn in_docker(docker: Docker) -> Stack {
+        Stack {
+            docker,
             exports: tempfile::tempdir().unwrap(),
             config: tempfile::tempdir().unwrap(),
-        })
+        }
     }
 
     /// A program whose containers are looked at oftener than an operator needs.
@@ -146,6 +170,19 @@ impl Ran {
         assert_eq!(self.status, Some(status), "{}: {}", self.what, self.all);
         self.all
     }
+}
+
+/// Returns the first line of `text` that begins with `start`, joined with its continuations.
+#[track_caller]
+fn command_in(text: &str, start: &str) -> String {
+    let joined = text.replace("\\\n", "");
+    let mut lines = joined
+        .lines()
+        .map(|line| line.trim_start_matches([' ', '$']));
+    let found = lines.find(|line| line.starts_with(start));
+    found
+        .unwrap_or_else(|| panic!("no `{start}` in {text}"))
+        .to_owned()
 }
 
 /// The names of a stack of so many ExESDB nodes, with gateway and beamlink, sorted.

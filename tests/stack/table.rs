@@ -223,14 +223,9 @@ fn no_script_loses_an_event_with_compose_1() {
 
 #[test]
 #[ignore = "long, alone"]
-fn no_script_loses_an_event_with_compose_2() {
-    let found = interop::compose2().and_then(|compose| Ok((compose, Stack::new()?)));
-    let (compose, stack) = match found {
-        Ok(found) => found,
-        Err(missing) => return missing.skip(),
-    };
-    let plugins = stack.config.path().join("cli-plugins");
-    std::fs::create_dir(&plugins).unwrap();
-    std::os::unix::fs::symlink(compose, plugins.join("docker-compose")).unwrap();
-    no_event_is_lost(stack);
+fn no_script_loses_an_event_with_compose_2_and_the_containerd_image_store() {
+    match Stack::current() {
+        Ok(stack) => no_event_is_lost(stack),
+        Err(missing) => missing.skip(),
+    }
 }
