@@ -164,7 +164,7 @@ fn saving(
             .push("If a node runs that did not answer, run the doctor on its host, too".to_owned());
     }
     steps.push(
-        "Only then follow the other advice. If you rename a node, use its new name from here on"
+        "Only then follow the other advice. If you rename a node, dial its new name afterwards"
             .to_owned(),
     );
     steps.extend(lone.first().map(|(node, _)| {
