@@ -98,8 +98,9 @@ No further node was stopped. To go on, do one of these:
 - Run stop-cluster.sh, which saves each replica, and then this script. That also frees a stuck
   Swarm, and is the way to another cookie, other gossip settings, or an image whose nodes cannot
   join the old ones.
-- Repair the running nodes as the doctor says, and run this script again. Run the commands that it
-  prints in the same way as the doctor itself:
+- Repair the running nodes as the doctor says, and run this script again. Its container keeps no
+  file, so if it advises an export, run stop-cluster.sh instead. Run any other command that it
+  prints with the same \`docker run\` and the same input:
   $build$(beamlink_command doctor)"
 }
 
