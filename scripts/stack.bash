@@ -48,6 +48,9 @@ make_directory() {
 need_directory() {
     local top=$exports
     make_directory "$exports/$1" && [ -w "$exports/$1" ] && return
+    # Any other directory may have the files of other people, which the cure would take from them.
+    [[ $top == ~/* || $top == */ex-esdb-exports ]] || fail 1 "Cannot write to $exports/$1.
+Name a directory of your own in EX_ESDB_EXPORTS, and move your exports there."
     # An earlier release under sudo has also left the parents in the user's home to root.
     while [[ ${top%/*} == ~/* && ! -w ${top%/*} ]]; do top=${top%/*}; done
     fail 1 "Cannot write to $exports/$1.
@@ -55,6 +58,9 @@ If another user owns it, as after a run under sudo, run this command and then th
   $(printf 'sudo mkdir -p %q && sudo chown -R %q %q' "$exports" "$EUID" "$top")
 Otherwise name another directory in EX_ESDB_EXPORTS, and move your exports there."
 }
+
+# Gives the file $1 to the owner of its directory, who may be unable to read it after sudo.
+hand_over() { ((EUID != 0)) || chown --no-dereference --reference "${1%/*}" "$1" || true; }
 
 # Waits until no other start or stop script runs. Each would stop nodes that the other exports.
 wait_for_other_scripts() {
@@ -245,6 +251,7 @@ Stop the applications that write to it, and run this script again."
         }
         rm "$file".{again,log}
         sync "$file.part" && mv "$file.part" "$file" || return
+        hand_over "$file"
         export_count=$((export_count + 1))
         say "Exported: $store to $file"
     done
@@ -270,6 +277,7 @@ Remove the cause, such as a full disk, and run this script again."
             rm "$file.part"
         else
             mv "$file.part" "$file"
+            hand_over "$file"
             copies+=("$file")
             say "Copied: the volume of $container to $file"
         fi
