@@ -284,7 +284,8 @@ impl State {
     /// Returns whether this node may connect to `peer` if that cannot be asked. Once it has met a
     /// node that restricts guests, it needs an admission for that.
     fn may_skip_question(&self, peer: &NodeName) -> bool {
-        let may_restrict = self.restricts(peer) || self.suspected.contains(peer);
+        let may_restrict =
+            self.restricts(peer) || self.suspected.contains(peer) || self.is_silent(peer);
         !may_restrict && (self.restricting.is_empty() || self.is_admitted())
     }
 

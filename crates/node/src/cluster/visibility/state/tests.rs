@@ -140,7 +140,7 @@ proptest! {
                     }
                     Action::Reconnect => assert!(reason.take().is_some()),
                     Action::Explain(_) | Action::WarnOfForm(_) => {}
- Action::CallBack(_) | Action::FreeSlot(_) => {}
+                    Action::CallBack(_) | Action::FreeSlot(_) => {}
                 }
             }
             assert_eq!(state.why_hidden(), reason.as_ref());
@@ -335,6 +335,18 @@ fn an_undecided_node_calls_back_a_beam_that_has_not_answered_in_time() {
     assert_eq!(state.poll(now), Some(Action::CallBack(beam.clone())));
     state.hung_up(&beam);
     assert!(state.decide_on_caller(now + GUARD, &beam, true));
+}
+
+/// Two of our hidden nodes can get the same name, and the peer then drops one connection.
+#[test]
+fn a_silent_peer_that_closes_a_hidden_connection_still_needs_an_answer() {
+    let ((mut state, now), deaf) = (restarted(), name("deaf"));
+    state.answered(now, now, &name("p"), unrestricted("p"));
+    state.begin_asking(&deaf);
+    state.answered(now, now, &deaf, PeerAnswer::Wait("silent".to_owned()));
+    state.hung_up(&deaf);
+    assert!(!state.decide_on_caller(now + GUARD, &deaf, true));
+    assert!(!state.skip_question(now + GUARD, &deaf));
 }
 
 #[test]
