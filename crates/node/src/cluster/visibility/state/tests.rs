@@ -357,6 +357,8 @@ fn a_suspected_node_needs_an_answer_until_it_has_given_one() {
     assert!(!state.accepts(now, &busy[0]) && state.accepts(now, &name("third")));
     let next = state.answered(now + PATIENCE, now, &busy[0], PeerAnswer::Refused);
     assert!(matches!(next, Next::Pause(_)) && !state.skip_question(now, &busy[0]));
+    state.end_asking(&busy[0]);
+    assert!(!state.accepts(now, &busy[0]));
     state.suspect(&[], &busy);
     assert!(state.accepts(now, &busy[0]));
 }
