@@ -50,7 +50,8 @@ need_directory() {
     make_directory "$exports/$1" && [ -w "$exports/$1" ] && return
     # Any other directory may have the files of other people, which the cure would take from them.
     [[ $top == ~/* || $top == */ex-esdb-exports ]] || fail 1 "Cannot write to $exports/$1.
-Name a directory of your own in EX_ESDB_EXPORTS, and move your exports there."
+Name a directory of your own in EX_ESDB_EXPORTS. If an earlier run has left pending/, restored/ or
+volumes/ in the old one, copy them there with sudo, and make the copies yours with chown."
     # An earlier release under sudo has also left the parents in the user's home to root.
     while [[ ${top%/*} == ~/* && ! -w ${top%/*} ]]; do top=${top%/*}; done
     fail 1 "Cannot write to $exports/$1.
