@@ -184,11 +184,7 @@ impl<'a> ThisSide<'a> {
         let (survey, name) = (self.survey, &node.node);
         let is_known =
             self.lists(name) || self.has_in_store(name) || survey.expected.contains(name);
-        let gossips = survey
-            .heartbeats
-            .nodes()
-            .iter()
-            .any(|row| row.node == *name);
+        let gossips = survey.heartbeats.node(name).is_some();
         node.reach.took(Stage::Epmd).is_none() && (is_known || !self.wants(name) && !gossips)
     }
 }

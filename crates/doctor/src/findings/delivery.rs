@@ -61,11 +61,7 @@ fn other_interface(node: &Examined, survey: &Survey) -> Option<IpAddr> {
     let mut addresses = node.own_addresses();
     addresses.retain(|ip| ip.is_ipv4() && !ip.is_loopback());
     let own = node.node.host().parse().ok().or(node.reach.address)?;
-    let heard = survey
-        .heartbeats
-        .nodes()
-        .iter()
-        .find(|row| row.node == node.node);
+    let heard = survey.heartbeats.node(&node.node);
     let source = heard.map_or(*addresses.first()?, |row| row.source.ip());
     (source != own && addresses.contains(&own) && addresses.contains(&source)).then_some(own)
 }

@@ -238,14 +238,8 @@ pub(super) fn resolves_elsewhere(node: &Examined, survey: &Survey) -> Option<Fin
 /// Returns whether the user gave the name of `node`, and only that has led to the node that
 /// answered in its place. Nothing suggests then that the two names should lead to two hosts.
 fn is_alias(node: &Examined, survey: &Survey) -> bool {
-    let is_known = |name: &NodeName| {
-        survey.named.contains(name)
-            || survey
-                .heartbeats
-                .nodes()
-                .iter()
-                .any(|row| row.node == *name)
-    };
+    let is_known =
+        |name: &NodeName| survey.named.contains(name) || survey.heartbeats.node(name).is_some();
     let is_known_otherwise = |real: NodeName| {
         let names_it = |other: &Examined| match other.wants(&real, &survey.services) {
             true => is_known(&other.node) || other.wants(&node.node, &survey.services),

@@ -234,6 +234,11 @@ impl Table {
         &self.nodes
     }
 
+    /// Returns the first entry with this name. Each address that sends the name has one.
+    pub(crate) fn node(&self, name: &NodeName) -> Option<&HeardNode> {
+        self.nodes.iter().find(|row| row.node == *name)
+    }
+
     #[cfg(any(test, debug_assertions))]
     pub(crate) fn nodes_mut(&mut self) -> &mut [HeardNode] {
         &mut self.nodes

@@ -149,7 +149,7 @@ impl Evidence {
             has_stopped: stopped.is_some_and(|(stage, _)| stage <= Stage::Tcp)
                 && (!is_silent || has_source),
             is_silent,
-            is_heard: (survey.heartbeats.nodes().iter()).any(|row| row.node == *name),
+            is_heard: survey.heartbeats.node(name).is_some(),
             has_namesake: answered()
                 .any(|other| other.node.name() == name.name() && !other.lists(name)),
             refuses_cookie: refusing.contains(&name),
@@ -303,8 +303,7 @@ fn gossip_differs(one: &Examined, other: &Examined) -> bool {
 fn has_other_secret(name: &NodeName, address: Option<IpAddr>, survey: &Survey) -> bool {
     let all = survey.nodes.iter();
     let mut gossip = all.filter_map(|node| node.facts.as_ref()?.gossip.as_ref());
-    let mut rows = survey.heartbeats.nodes().iter();
-    if let Some(row) = rows.find(|row| row.node == *name) {
+    if let Some(row) = survey.heartbeats.node(name) {
         return row.key == Key::Plain && gossip.any(|gossip| gossip.secret.is_some());
     }
     let is_encrypted = |reason| matches!(reason, Reason::OtherSecret | Reason::NoSecret);
