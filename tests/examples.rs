@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use interop::{BeamNode, BeamOptions, Bridge, Epmd, EventStore, Missing, Namespace, Otp, Program};
 
+use crate::eventstore::sides::IS_SETTLED;
 use crate::harness::{EPMD_PORT, Loopback, Network, on_ground};
 
 /// Ten times and more what anything here takes.
@@ -367,6 +368,10 @@ fn service_serves_three_exesdb_nodes_through_a_restart() {
             member.wait_until(":persistent_term.get(:doubled, nil)", "4", 3 * LIMIT);
         };
         store.members.iter_mut().for_each(is_served);
+        // A young ExESDB node may still replace its replica, so the doctor says "starting".
+        for member in &mut store.members {
+            member.wait_until(IS_SETTLED, "true", 3 * LIMIT);
+        }
         for (words, end) in [
             (&["ping", "zz_maint_beamlink@rust"][..], "pong"),
             (&["doctor"], "healthy: "),

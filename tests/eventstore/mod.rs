@@ -17,6 +17,6 @@ mod random_faults;
 mod remedies;
 mod rescue;
 mod search;
-mod sides;
+pub(crate) mod sides;
 mod streams;
 mod versions;
