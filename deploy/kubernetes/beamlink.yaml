@@ -89,7 +89,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: beamlink
-          image: beamlink:0.1.5
+          image: beamlink:0.1.6
           imagePullPolicy: IfNotPresent
           args:
             - join
