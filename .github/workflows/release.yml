@@ -1,4 +1,5 @@
 # Runs scripts/release on each system, and attaches the files to a draft release of the tag.
+# A run that is started by hand is a rehearsal: it needs no tag, and creates no draft.
 #
 # The macOS binaries are not notarized. CONTRIBUTING.md says which steps are untested.
 name: release
@@ -6,6 +7,7 @@ name: release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -22,10 +24,11 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - name: Cargo.toml names this version and this repository
-        run: |
-          grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-          grep -Fx "repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\"" Cargo.toml
+      - name: Cargo.toml names the version of the tag
+        if: github.ref_type == 'tag'
+        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - name: Cargo.toml names this repository
+        run: grep -Fx "repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\"" Cargo.toml
       - name: The repository has the variables DEBFULLNAME and DEBEMAIL
         run: 'echo "Maintainer: ${DEBFULLNAME:?} <${DEBEMAIL:?}>"'
       - run: ./scripts/prepare-release
@@ -35,6 +38,7 @@ jobs:
 
   build:
     strategy:
+      fail-fast: false
       matrix:
         system: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
     runs-on: ${{ matrix.system }}
@@ -58,8 +62,9 @@ jobs:
       contents: write
     steps:
       - uses: actions/download-artifact@v8
-      - run: |
-          sort -k2 ./*/SHA256SUMS >SHA256SUMS
+      - run: sort -k2 ./*/SHA256SUMS >SHA256SUMS
+      - if: github.event_name == 'push'
+        run: |
           changelog=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md
           gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft \
             --notes "See [the changelog]($changelog)." SHA256SUMS ./*/beamlink*
