@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use tempfile::TempDir;
 
@@ -24,6 +25,9 @@ pub struct Certificate {
 }
 
 impl Certificates {
+    /// The validity of a certificate that has expired. A current OpenSSL refuses negative days.
+    pub const EXPIRED: &str = "-days 0";
+
     /// Makes an authority.
     ///
     /// # Errors
@@ -79,18 +83,52 @@ impl Certificates {
         validity: &str,
     ) -> Result<Certificate, Missing> {
         let extensions = format!("basicConstraints=CA:FALSE\n{extensions}");
-        let written = fs::write(self.folder().join("extensions"), extensions);
-        written.or_broken("certificates");
         self.openssl(&format!(
-            "req -newkey rsa:2048 -nodes -subj /CN={file} -keyout {file}.key -out {file}.csr"
+            "req -newkey rsa:2048 -nodes -subj /CN={file} -keyout {file}.key -out request"
         ))?;
-        self.openssl(&format!(
-            "x509 -req -in {file}.csr -CA ca.pem -CAkey ca.key -CAcreateserial {validity} -extfile extensions -out {file}.pem"
-        ))?;
+        let arguments = format!("-CA ca.pem -CAkey ca.key {validity}");
+        self.sign_request(file, &extensions, &arguments)?;
         Ok(Certificate {
             certfile: self.folder().join(format!("{file}.pem")),
             keyfile: self.folder().join(format!("{file}.key")),
         })
+    }
+
+    /// Signs the file `request` with these arguments of `openssl x509`, and writes `<file>.pem`.
+    ///
+    /// # Errors
+    /// Fails if there is no `openssl`.
+    pub fn sign_request(
+        &self,
+        file: &str,
+        extensions: &str,
+        arguments: &str,
+    ) -> Result<(), Missing> {
+        fs::write(self.folder().join("extensions"), extensions).or_broken("certificates");
+        let expires = arguments.contains(Certificates::EXPIRED);
+        let command = if !extensions.is_empty() {
+            "x509 -req -CAcreateserial -extfile extensions"
+        } else if !expires && Certificates::has_option("req", "-x509v1") {
+            // In this OpenSSL only `req` writes X.509 version 1, and it needs at least one day.
+            "req -x509v1 -config /dev/null"
+        } else {
+            "x509 -req -CAcreateserial"
+        };
+        self.openssl(&format!(
+            "{command} -in request {arguments} -out {file}.pem"
+        ))?;
+        if expires {
+            // The certificate is valid during the second in which it was signed.
+            std::thread::sleep(Duration::from_secs(1));
+        }
+        Ok(())
+    }
+
+    /// Returns whether the installed `openssl COMMAND` has this option.
+    pub fn has_option(command: &str, option: &str) -> bool {
+        let help = Command::new("openssl").args([command, "-help"]).output();
+        let help = help.map_or(Vec::new(), |help| [help.stdout, help.stderr].concat());
+        String::from_utf8_lossy(&help).contains(option)
     }
 
     /// Runs `openssl` in the folder.

@@ -66,15 +66,15 @@ fn only_an_authority_signs_and_within_its_constraints() {
 
 /// Creates `NAME.pem` and `NAME.key`. The certificate is self-signed if `issuer` is empty.
 fn sign(ground: &TlsHost, name: &str, issuer: &str, extensions: &[&str]) -> Result<(), Missing> {
-    let mut arguments = format!(
-        "req -x509 -config /dev/null -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
-         -subj /CN={name} -keyout {name}.key -out {name}.pem -addext subjectKeyIdentifier=hash"
-    );
-    if !issuer.is_empty() {
-        arguments += &format!(" -CA {issuer}.pem -CAkey {issuer}.key");
-    }
-    for extension in extensions {
-        arguments += &format!(" -addext {extension}");
-    }
-    ground.certificates.openssl(&arguments)
+    let files = &ground.certificates;
+    files.openssl(&format!(
+        "req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} \
+         -keyout {name}.key -out request"
+    ))?;
+    let signer = match issuer {
+        "" => format!("-signkey {name}.key"),
+        _ => format!("-CA {issuer}.pem -CAkey {issuer}.key"),
+    };
+    let extensions = format!("subjectKeyIdentifier=hash\n{}", extensions.join("\n"));
+    files.sign_request(name, &extensions, &signer)
 }

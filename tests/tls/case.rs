@@ -260,12 +260,11 @@ impl Case {
             Form::AddressAsDns => format!("subjectAltName=DNS:{host}"),
             Form::ServerAuthOnly => format!("{usual}\nextendedKeyUsage=serverAuth"),
         };
-        let days = if self.fault == Some(Fault::Expired) {
-            -1
-        } else {
-            90
+        let validity = match self.fault {
+            Some(Fault::Expired) => Certificates::EXPIRED,
+            _ => "-days 90",
         };
-        let more = format!(" -days {days}{}", self.signature);
+        let more = format!(" {validity}{}", self.signature);
         let by = (files.key(issuer, self.authority_key), issuer);
         files.sign((node, self.key), host, &extensions, by, &more);
         files.key(node, self.key)
@@ -324,16 +323,8 @@ impl Files<'_> {
         self.openssl(&format!(
             "req -new -key {key} -subj /CN={common_name} -out request"
         ));
-        fs::write(self.path("extensions"), extensions).unwrap();
-        let extfile = if extensions.is_empty() {
-            ""
-        } else {
-            " -extfile extensions"
-        };
-        let by = format!("-CA {issuer}.pem -CAkey {issuer_key}");
-        self.openssl(&format!(
-            "x509 -req -in request {by} -out {name}.pem{extfile}{more}"
-        ));
+        let arguments = format!("-CA {issuer}.pem -CAkey {issuer_key}{more}");
+        self.0.sign_request(name, extensions, &arguments).unwrap();
     }
 
     /// Writes these certificates into one file.

@@ -9,7 +9,7 @@ use beamlink::doctor::host::CookieSource;
 use beamlink::doctor::validation::{Outcome, lists_check, members, members_check};
 use beamlink::doctor::{Doctor, Finding, Report, Section, Sources};
 use beamlink::gossip::Gossip;
-use interop::{BeamNode, BeamOptions, Missing, Otp};
+use interop::{BeamNode, BeamOptions, Certificates, Missing, Otp};
 
 use crate::tls::ground::{COOKIE, LIMIT, TlsHost};
 
@@ -108,7 +108,11 @@ fn faulty(otp: &Otp) -> Result<(), Missing> {
     let (none, peer) = ("{verify, verify_none}", "{verify, verify_peer}");
     let good = own.host("localhost")?;
     let app = own.optfile("app", &good, none, peer)?;
-    let expired = own.sign("late", "subjectAltName=DNS:localhost\n", "-days -1")?;
+    let expired = own.sign(
+        "late",
+        "subjectAltName=DNS:localhost\n",
+        Certificates::EXPIRED,
+    )?;
     let late = own.optfile("late", &expired, peer, none)?;
     let extensions = "subjectAltName=DNS:localhost\nextendedKeyUsage=clientAuth\n";
     let client_only = own.sign("web", extensions, "-days 90")?;

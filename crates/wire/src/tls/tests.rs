@@ -50,16 +50,7 @@ fn issue(ca: &Certificates, name: &str, curve: &str, extensions: &str, sign: &st
         name.split('_').next().unwrap()
     ))
     .unwrap();
-    std::fs::write(ca.folder().join("extensions"), extensions).unwrap();
-    let extfile = if extensions.is_empty() {
-        ""
-    } else {
-        " -extfile extensions"
-    };
-    ca.openssl(&format!(
-        "x509 -req -in request {sign}{extfile} -out {name}.pem"
-    ))
-    .unwrap();
+    ca.sign_request(name, extensions, sign).unwrap();
     Certificate {
         certfile: ca.folder().join(format!("{name}.pem")),
         keyfile: ca.folder().join(format!("{name}.key")),
@@ -88,7 +79,7 @@ fn refusal(client: &Tls, server: &Tls, host: &str) -> CertificateFault {
 fn an_unverifiable_certificate_must_be_our_own_or_pinned() {
     with_authority(|ca| {
         let usual = options(&issue(ca, "app", "P-256", SAN, BY_CA), ca.cacertfile());
-        let (sha1, own_key) = (format!("{BY_CA} -sha1"), "-key app_self.key");
+        let (sha1, own_key) = (format!("{BY_CA} -sha1"), "-signkey app_self.key");
         for (name, extensions, sign, expected) in [
             ("app_self", SAN, own_key, "self-signed"),
             ("app_authority", AUTHORITY, BY_CA, "CA:TRUE"),
@@ -168,7 +159,7 @@ fn a_known_certificate_needs_its_dates_and_its_key() {
             "app_late",
             "P-256",
             AUTHORITY,
-            &format!("{BY_CA} -days -1"),
+            &format!("{BY_CA} {}", Certificates::EXPIRED),
         );
         let own = options(&late, ca.cacertfile());
         for options in [own.clone(), own.pin(fingerprint(&late))] {
@@ -206,13 +197,13 @@ fn a_known_certificate_needs_its_dates_and_its_key() {
 #[test]
 fn authorities_limit_what_they_sign() {
     with_authority(|ca| {
-        let below = |name: &str, extensions: &str, days: &str, own: &str| {
+        let below = |name: &str, extensions: &str, validity: &str, own: &str| {
             let issuer = issue(
                 ca,
                 name,
                 "P-256",
                 extensions,
-                &format!("{BY_CA} -days {days}"),
+                &format!("{BY_CA} {validity}"),
             );
             let own = issue(
                 ca,
@@ -225,15 +216,15 @@ fn authorities_limit_what_they_sign() {
             agree(&tls, &tls, "app").map_err(|error| error.to_string())
         };
         let common_name = "basicConstraints=CA:FALSE\n";
-        assert_eq!(below("good", AUTHORITY, "9", common_name), Ok(()));
+        assert_eq!(below("good", AUTHORITY, "-days 9", common_name), Ok(()));
         assert!(
-            below("late", AUTHORITY, "-1", SAN)
+            below("late", AUTHORITY, Certificates::EXPIRED, SAN)
                 .unwrap_err()
                 .contains("expired")
         );
         let narrow = format!("{AUTHORITY}nameConstraints=permitted;DNS:example.org\n");
-        assert!(below("narrow", &narrow, "9", SAN).is_err());
-        assert!(below("narrow", &narrow, "9", common_name).is_err());
+        assert!(below("narrow", &narrow, "-days 9", SAN).is_err());
+        assert!(below("narrow", &narrow, "-days 9", common_name).is_err());
     });
 }
 

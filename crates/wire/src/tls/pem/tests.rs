@@ -4,8 +4,13 @@ use interop::Certificates;
 
 use super::*;
 
-/// Lets OpenSSL 3 use DES.
-const LEGACY: &str = "-provider legacy -provider default";
+/// Returns the arguments that let OpenSSL use DES. It needs none before version 3.
+fn legacy() -> &'static str {
+    match Certificates::has_option("pkey", "-provider") {
+        true => " -provider legacy -provider default",
+        false => "",
+    }
+}
 
 fn utf16(text: &[u8]) -> Vec<u8> {
     let units = text.iter().flat_map(|byte| [*byte, 0]);
@@ -75,20 +80,21 @@ fn certificates_and_keys_are_found_however_they_were_saved() {
         certificates(der).unwrap(),
         std::slice::from_ref(certificate)
     );
+    let legacy = legacy();
     for arguments in [
         "pkcs8 -topk8 -nocrypt -in own.key -outform der",
         "pkcs8 -topk8 -in own.key -passout pass:secret",
         "pkcs8 -topk8 -in own.key -passout pass:secret -outform der",
         "pkcs8 -topk8 -in own.key -passout pass:secret -v2 des3 -v2prf hmacWithSHA1",
-        &format!("pkcs8 -topk8 -in own.key -passout pass:secret -v1 PBE-MD5-DES {LEGACY}"),
+        &format!("pkcs8 -topk8 -in own.key -passout pass:secret -v1 PBE-MD5-DES{legacy}"),
     ] {
         let key = private_key(folder.made(arguments), Some("secret")).unwrap();
         assert_eq!(key.secret_der(), secret.secret_der(), "{arguments}");
     }
-    let plain = private_key(folder.made("rsa -traditional -in own.key"), None).unwrap();
+    let plain = private_key(folder.made("pkey -traditional -in own.key"), None).unwrap();
     for cipher in ["aes128", "aes192", "aes256", "des3", "des"] {
-        let arguments = format!("rsa -traditional -in own.key -passout pass:secret -{cipher}");
-        let file = folder.made(&format!("{arguments} {LEGACY}"));
+        let arguments = format!("pkey -traditional -in own.key -passout pass:secret -{cipher}");
+        let file = folder.made(&format!("{arguments}{legacy}"));
         let key = private_key(file, Some("secret")).unwrap();
         assert_eq!(key.secret_der(), plain.secret_der(), "{cipher}");
     }
@@ -134,17 +140,17 @@ fn the_cause_is_named_if_a_file_cannot_be_used() {
         (encrypted.clone(), None, PemFault::NeedsPassword),
         (encrypted, Some("other"), PemFault::WrongPassword),
         (
-            old("rsa -traditional -aes256 -passout pass:secret"),
+            old("pkey -traditional -aes256 -passout pass:secret"),
             None,
             PemFault::NeedsPassword,
         ),
         (
-            old("rsa -traditional -aes256 -passout pass:secret"),
+            old("pkey -traditional -aes256 -passout pass:secret"),
             Some("other"),
             PemFault::WrongPassword,
         ),
         (
-            old("rsa -traditional -camellia128 -passout pass:secret"),
+            old("pkey -traditional -camellia128 -passout pass:secret"),
             Some("secret"),
             PemFault::OldEncryption,
         ),
