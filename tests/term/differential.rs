@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use beamlink::term::{BigInt, Map, Term, decode};
+use beamlink::term::{BigInt, Map, Term, decode, from_term};
 use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::test_runner::FileFailurePersistence;
@@ -18,31 +18,60 @@ fn there_and_back(term: &Term) -> Option<Term> {
     Some(decode(answer.as_binary().unwrap().clone()).unwrap())
 }
 
+/// Returns the maps in `term` that are a key of a map, or a part of one.
+fn maps_in_keys(term: &Term, is_in_key: bool) -> Vec<&Map> {
+    let of_part = |part| maps_in_keys(part, is_in_key);
+    match term {
+        Term::Tuple(tuple) => tuple.iter().flat_map(of_part).collect(),
+        Term::List(list) => list.iter().flat_map(of_part).collect(),
+        Term::Improper(list) => list.iter().flat_map(of_part).collect(),
+        Term::Map(map) => {
+            let of_pair = |(key, value)| [maps_in_keys(key, true), of_part(value)].concat();
+            let inner = map.iter().flat_map(of_pair);
+            inner.chain(is_in_key.then_some(map)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns whether the BEAM defines which term is less. Since OTP 26, it compares maps of one size
+/// that are in keys by the order in which it happened to create their atom keys.
+fn is_order_defined(one: &Term, other: &Term) -> bool {
+    let has_atoms = |map: &Map| map.iter().filter_map(|(key, _)| key.as_atom()).count() > 1;
+    let depends_on_atoms = |one: &Map, other: &Map| {
+        one.len() == other.len()
+            && one.iter().ne(other.iter())
+            && (has_atoms(one) || has_atoms(other))
+    };
+    let others = maps_in_keys(other, false);
+    let is_undefined = |one| others.iter().any(|other| depends_on_atoms(one, other));
+    !maps_in_keys(one, false).into_iter().any(is_undefined)
+        || one.eq_numeric(other)
+        || tell(&op("otp", [])) == Some(Term::from(25))
+}
+
 /// Erlang's `=:=`, `==` and `<` against ours.
 fn same_order(one: &Term, other: &Term) -> Result<(), TestCaseError> {
     let Some(answer) = tell(&op("order", [one.clone(), other.clone()])) else {
         return Ok(());
     };
+    let (is_same, is_equal, is_less): (bool, bool, bool) = from_term(&answer).unwrap();
     let numeric = one.cmp_numeric(other);
-    let ours = Term::tuple([
-        (one == other).into(),
-        one.eq_numeric(other).into(),
-        numeric.is_lt().into(),
-    ]);
     prop_assert_eq!(numeric.is_eq(), one.eq_numeric(other));
-    prop_assert_eq!(answer, ours, "{:?} and {:?}", one, other);
+    prop_assert_eq!(is_same, one == other, "{:?} =:= {:?}", one, other);
+    prop_assert_eq!(is_equal, numeric.is_eq(), "{:?} == {:?}", one, other);
+    if is_order_defined(one, other) {
+        prop_assert_eq!(is_less, numeric.is_lt(), "{:?} < {:?}", one, other);
+    }
     Ok(())
 }
 
 /// The order of keys of maps, as comparing two maps of one key shows it.
 fn same_key_order(one: &Term, other: &Term) -> Result<(), TestCaseError> {
-    let Some(answer) = tell(&op("map_order", [one.clone(), other.clone()])) else {
-        return Ok(());
-    };
-    let ordering = one.cmp(other);
-    let ours = Term::tuple([ordering.is_eq().into(), ordering.is_lt().into()]);
-    prop_assert_eq!(answer, ours, "keys {:?} and {:?}", one, other);
-    Ok(())
+    let with_key = |key: &Term| Term::Map(Map::from_iter([(key.clone(), Term::from(1))]));
+    let (one_map, other_map) = (with_key(one), with_key(other));
+    prop_assert_eq!(one.cmp(other), one_map.cmp_numeric(&other_map));
+    same_order(&one_map, &other_map)
 }
 
 /// Pairs that have much in common: one is the other with a leaf changed.
@@ -126,6 +155,8 @@ proptest! {
 proptest! {
     #[test]
     fn terms_sort_as_in_erlang(mut terms in prop::collection::vec(prop_oneof![any_term(), number(), identifier()], 0..20)) {
+        let all = terms.clone();
+        terms.retain(|term| all.iter().all(|other| is_order_defined(term, other)));
         if let Some(sorted) = tell(&op("sort", [Term::list(terms.clone())])) {
             terms.sort_by(Term::cmp_numeric);
             // lists:sort/1 may swap what is only == (1 and 1.0).
@@ -257,7 +288,6 @@ fn legacy_tags_mean_what_the_beam_takes_them_for() {
         vec![108, 0, 0, 0, 1, 97, 1, 107, 0, 2, 2, 3],
         vec![77, 0, 0, 0, 1, 8, 255],
         vec![77, 0, 0, 0, 1, 3, 255],
-        vec![77, 0, 0, 0, 0, 0],
         vec![118, 0, 1, b'x'],
     ] {
         let ours = checked(&bytes).unwrap_or_else(|| panic!("{bytes:?}"));
@@ -284,6 +314,19 @@ fn keys_that_are_numbers_are_exact() {
     ] {
         same_order(&map(one), &map(other)).unwrap();
         same_order(&map(other), &map(one)).unwrap();
+    }
+}
+
+#[test]
+fn maps_in_keys_keep_our_order_whichever_atom_the_beam_created_first() {
+    for (first, second) in [("key_a", "key_b"), ("key_d", "key_c")] {
+        tell(&op("same", [Term::list([first, second].map(Term::atom))]));
+        let map = |one, two| Term::parse_erlang(&format!("#{{{one} => 1, {two} => 2}}")).unwrap();
+        let (one, other) = (map(first, second), map(second, first));
+        assert_eq!(one.cmp(&other), first.cmp(second));
+        assert!(is_order_defined(&one, &other));
+        same_order(&one, &other).unwrap();
+        same_key_order(&one, &other).unwrap();
     }
 }
 

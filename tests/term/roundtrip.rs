@@ -1,6 +1,6 @@
 //! What is encoded is decoded again, and what is damaged is refused.
 
-use beamlink::term::{Decoder, Fault, Map, Term, decode, skip};
+use beamlink::term::{Bits, Decoder, Fault, Map, Term, decode, deserialize, skip};
 use bytes::Bytes;
 use proptest::prelude::*;
 
@@ -203,5 +203,26 @@ fn a_map_finds_its_keys_among_keys_of_all_kinds() {
         for missing in ["", "k", "k99", "zz"] {
             assert_eq!(map.get_atom(missing), None);
         }
+    }
+}
+
+/// OTP 25 and 26 read these bytes as `<<>>`, and the VMs of OTP 27 to 29 abort on them.
+#[test]
+fn an_empty_bitstring_is_read_and_always_written_as_a_binary() {
+    let fatal = Bytes::from_static(&[77, 0, 0, 0, 0, 0]);
+    for term in [
+        checked(&fatal).unwrap(),
+        deserialize(&fatal).unwrap(),
+        Term::parse_erlang("<<>>").unwrap(),
+        Term::parse_elixir("<<>>").unwrap(),
+        #[cfg(feature = "eetf")]
+        Term::try_from(eetf::Term::from(eetf::BitBinary::from((vec![], 0)))).unwrap(),
+    ] {
+        assert_eq!(term, Term::Binary(Bytes::new()));
+        assert_eq!(term.to_external().unwrap()[1..], [109, 0, 0, 0, 0]);
+    }
+    // The encoder writes the tag 77 only for `Bits`.
+    for last in 0..=u8::MAX {
+        assert_eq!(Bits::new(Bytes::new(), last), None);
     }
 }

@@ -29,7 +29,8 @@ impl Term {
     }
 
     /// Compares like Erlang's `<`: integers and floats are ordered by value, except in map keys.
-    /// Apart from numbers, the order is the same as with [`Ord`].
+    /// Apart from numbers, the order is the same as with [`Ord`]. It is fixed even where OTP leaves
+    /// it undefined: see [`Term`].
     pub fn cmp_numeric(&self, other: &Term) -> Ordering {
         compare(self, other, false)
     }
