@@ -49,7 +49,8 @@ defmodule Fixture do
   defp pg("off"), do: []
   defp pg(_), do: [%{id: :pg, start: {:pg, :start_link, [:fixture_scope]}}]
 
-  defp start_gossip(:off), do: :ok
+  # Mix has loaded libcluster if it is from Hex, and the doctor would report that it does not run.
+  defp start_gossip(:off), do: Application.unload(:libcluster)
 
   defp start_gossip(config) do
     if Code.ensure_loaded?(Cluster.Supervisor) do

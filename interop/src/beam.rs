@@ -179,8 +179,10 @@ impl BeamNode {
 
     fn boot(options: BeamOptions<'_>) -> Result<BeamNode, Missing> {
         let failure = format!("{} did not boot", options.name);
-        // The kit enters no namespace and no root, and Mix would count against a measured BEAM.
-        if options.namespace.is_some() || options.otp.root().is_some() || IS_MEASURED {
+        // The kit enters no namespace and no root. Mix finds no Hex in another home directory, and
+        // would count against a measured BEAM.
+        let has_home = options.env.iter().any(|(name, _)| name == "HOME");
+        if options.namespace.is_some() || options.otp.root().is_some() || has_home || IS_MEASURED {
             let node = BeamNode::spawn(options)?;
             if !node.vm.has_reported(Vm::STARTED, START_LIMIT) {
                 broken(failure, node.output());
