@@ -336,9 +336,8 @@ fn a_node_that_has_exited_is_not_called_running() {
             // The command tries again only when the node has left EPMD.
             signal(child.id(), "STOP");
             drop(beam);
-            ground
-                .beam
-                .wait_until("length(elem(:erl_epmd.names(), 1))", "1", LIMIT);
+            let registered = "length(elem(:erl_epmd.names({127, 0, 0, 1}), 1))";
+            ground.beam.wait_until(registered, "1", LIMIT);
             signal(child.id(), "CONT");
             let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
             let waiting = lines.find(|line| line.as_ref().unwrap().contains("waiting for the"));
