@@ -407,6 +407,8 @@ fn the_stack_s_variables_configure_beamlink() {
 /// ExESDB, and with the fixture.
 const STATES: &str = r#"
 [check] = System.argv()
+# Each application that stops would log a line, before or after the result.
+Logger.configure(level: :none)
 healthy = fn -> try do Code.eval_string(check) && true rescue MatchError -> false end end
 nothing = healthy.()
 applications = for name <- [:ex_esdb, :reg_gh, :ex_esdb_gater] do
@@ -450,9 +452,7 @@ fn the_stack_s_health_check_knows_the_fixture_and_exesdb() {
         match Command::new("elixir").args(arguments).output() {
             Ok(output) => {
                 let said = String::from_utf8_lossy(&output.stdout);
-                // Above it stands what the applications logged.
-                let last = said.lines().last();
-                assert_eq!(last, Some(expected), "{output:?}");
+                assert_eq!(said.trim_end(), expected, "{output:?}");
             }
             Err(error) => Missing(format!("elixir: {error}")).skip(),
         }

@@ -1,7 +1,5 @@
 //! A wrong form of name, short or long, keeps no node out of a cluster.
 
-use std::time::Duration;
-
 use interop::{BeamNode, BeamOptions, Beamlink};
 
 use crate::harness::{ENCRYPTED, GUEST, LONG_LIMIT, Network, is_event, lists, on_ground, ready};
@@ -39,11 +37,12 @@ fn a_chosen_name_of_the_other_form_joins_warns_once_and_is_not_announced() {
             let mut node = BeamNode::start(member).unwrap();
             lists(&mut node, &name, LONG_LIMIT);
             assert_eq!(node.value(ILLEGAL), "0", "{}", node.log());
+            beamlink.wait_stderr(LONG_LIMIT, |line| line.contains("BEAMs cannot dial it"));
             let log = beamlink.stderr();
             let advice = format!("set --name or BEAMLINK_NAME to {GUEST}@{advised}\n");
             assert_eq!(log.matches("BEAMs cannot dial it").count(), 1, "{log}");
             assert!((log + "\n").contains(&advice));
-            beamlink.wait_event(Duration::ZERO, |event| is_event(event, "other_name_form"));
+            beamlink.wait_event(LONG_LIMIT, |event| is_event(event, "other_name_form"));
         });
     }
 }

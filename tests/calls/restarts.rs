@@ -336,6 +336,8 @@ fn a_node_that_allows_only_its_own_host_admits_a_visitor() {
 
 #[test]
 fn a_visitor_warns_of_a_restart_while_processes_of_the_program_live() {
+    // With only one subscriber, `tracing` skips a line that another thread has reached first.
+    let _second = tracing::Dispatch::new(tracing_subscriber::registry());
     with_one(|ground| {
         let (file, _) = shared_file();
         let log = tracing_subscriber::fmt().with_writer(file.reopen().unwrap());

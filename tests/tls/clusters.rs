@@ -87,6 +87,12 @@ fn takes_part(otp: &Otp, way: &Way) -> Result<(), Missing> {
          receive do {{:EXIT, ^pid, reason}} -> reason after 5000 -> :hang end"
     );
     assert_eq!(beam.value(&linked), ":noconnection", "{}", way.name);
+    // The supervisor of that connection can log until it has exited.
+    beam.wait_until(
+        ":supervisor.which_children(:tls_dist_connection_sup)",
+        "[]",
+        LIMIT,
+    );
     let mut events = node.events();
     let connected = beam.value(&format!("Node.connect(:\"{OWN}\")"));
     if connected != "true" {

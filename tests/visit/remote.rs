@@ -101,9 +101,9 @@ fn code_ends_with_its_command() {
 #[test]
 fn log_events_of_remote_code_are_written_to_stderr() {
     with_each(|ground| {
-        let code = "require Logger; Logger.warning(\"of Elixir\"); :logger.error('~s', [\"of Erlang\"]);
-            {_, down} = spawn_monitor(fn -> raise \"crashed\" end); receive do {:DOWN, ^down, _, _, _} -> :ok end;
-            Process.sleep(200)";
+        let code =
+            "require Logger; Logger.warning(\"of Elixir\"); :logger.error('~s', [\"of Erlang\"]);
+            spawn(fn -> raise \"crashed\" end); Fixture.Log.await(\"crashed\")";
         let said = ground.command(&["rpc", PEER, code], "");
         assert_eq!((said.status, &*said.stdout), (Some(0), ":ok\n"), "{said:?}");
         for part in [

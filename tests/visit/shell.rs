@@ -108,8 +108,8 @@ fn a_terminal_has_completion_and_interrupts() {
 #[test]
 fn log_events_and_crashes_are_shown() {
     with_each(|ground| {
-        let script = "{_, R} = spawn_monitor(fun() -> error(job_crashed) end).\n\
-            receive {'DOWN', R, _, _, _} -> timer:sleep(200) end.\n\
+        let script = "spawn(fun() -> error(job_crashed) end).\n\
+            'Elixir.Fixture.Log':await(<<\"job_crashed\">>).\n\
             logger:error(\"refund ~p\", [42]).\n";
         let said = ground.command(&["remote", PEER, "--erlang"], script);
         assert_eq!(said.status, Some(0), "{said:?}");

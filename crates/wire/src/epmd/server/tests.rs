@@ -257,16 +257,22 @@ async fn random_bytes_break_nothing() {
     until(epmd, &["a"]).await;
 }
 
+/// Collects what this thread logs until the second value is dropped.
+fn capture_log() -> (mpsc::Receiver<Vec<u8>>, impl Sized) {
+    // With only one subscriber, `tracing` skips a line that another thread has reached first.
+    let second = tracing::Dispatch::new(tracing_subscriber::registry());
+    let (lines, log) = mpsc::channel();
+    let subscriber = tracing_subscriber::fmt()
+        .with_ansi(false)
+        .with_writer(move || Lines(lines.clone()))
+        .finish();
+    (log, (second, tracing::subscriber::set_default(subscriber)))
+}
+
 /// One thread, because the subscriber is that of this thread.
 #[tokio::test(flavor = "current_thread")]
 async fn garbage_is_reported_with_its_source() {
-    let (lines, log) = mpsc::channel();
-    let _guard = tracing::subscriber::set_default(
-        tracing_subscriber::fmt()
-            .with_ansi(false)
-            .with_writer(move || Lines(lines.clone()))
-            .finish(),
-    );
+    let (log, _guard) = capture_log();
     let (epmd, _server) = start(ServerSettings::default());
     let mut stream = TcpStream::connect(epmd).await.unwrap();
     let source = stream.local_addr().unwrap().to_string();
@@ -286,13 +292,7 @@ async fn garbage_is_reported_with_its_source() {
 /// One thread, because the subscriber is that of this thread.
 #[tokio::test(flavor = "current_thread")]
 async fn a_flood_of_garbage_does_not_flood_the_log() {
-    let (lines, log) = mpsc::channel();
-    let _guard = tracing::subscriber::set_default(
-        tracing_subscriber::fmt()
-            .with_ansi(false)
-            .with_writer(move || Lines(lines.clone()))
-            .finish(),
-    );
+    let (log, _guard) = capture_log();
     let (epmd, _server) = start(ServerSettings::default());
     for _ in 0..100 {
         assert_eq!(converse_raw(epmd, b"\0\x05GET /").await, b"");
