@@ -34,8 +34,8 @@ fn maps_in_keys(term: &Term, is_in_key: bool) -> Vec<&Map> {
     }
 }
 
-/// Returns whether the BEAM defines which term is less. Since OTP 26, it compares maps of one size
-/// that are in keys by the order in which it happened to create their atom keys.
+/// Returns `false` if the order of the terms may be undefined. Since OTP 26, the BEAM compares maps
+/// of one size that are in keys by the order in which it happened to create their atom keys.
 fn is_order_defined(one: &Term, other: &Term) -> bool {
     let has_atoms = |map: &Map| map.iter().filter_map(|(key, _)| key.as_atom()).count() > 1;
     let depends_on_atoms = |one: &Map, other: &Map| {

@@ -17,9 +17,9 @@ pub use seq::{ImproperList, List, Tuple};
 /// sort before floats, as they do in map keys. For the behaviour of Erlang's `==` and `<`, use
 /// [`Term::eq_numeric`] and [`Term::cmp_numeric`].
 ///
-/// Since OTP 26, the order of two maps with several atom keys is undefined if they are themselves
-/// in the keys of maps: it depends on which atom the VM created first. Both of our orders always
-/// compare atoms by their text, as OTP 25 does, so a node may sort such terms differently.
+/// Since OTP 26, the order of some nested maps is undefined. If a map key contains a map with
+/// several atom keys, for example, it depends on which atom the VM created first. Both of our
+/// orders compare atoms by their text, as OTP 25 does, so a node may sort such terms differently.
 pub enum Term {
     /// An integer that fits in an `i64`.
     Int(i64),
