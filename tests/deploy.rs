@@ -86,7 +86,8 @@ fn systemd_finds_no_fault_in_the_units() {
     let files = ["beamlink.service", "beamlink-epmd.service"].map(|name| {
         let unit = text(&format!("deploy/systemd/{name}"));
         let file = folder.path().join(name);
-        fs::write(&file, unit.replace("/usr/local/bin/beamlink", BEAMLINK)).unwrap();
+        let unit = unit.replace("/usr/local/bin/beamlink", &format!("'{BEAMLINK}'"));
+        fs::write(&file, unit).unwrap();
         file
     });
     let analyze = |arguments: &[&str]| {

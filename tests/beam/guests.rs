@@ -107,7 +107,7 @@ fn a_hidden_guest_takes_a_free_place_and_the_printed_fix_lifts_the_limit() {
         };
         assert!(warning.contains("set ELIXIR_ERL_OPTIONS="), "{warning}");
         let (_, arguments) = warning.split_once("beamlink rpc").unwrap();
-        let command = format!("{} rpc{arguments}", env!("CARGO_BIN_EXE_beamlink"));
+        let command = format!("'{}' rpc{arguments}", env!("CARGO_BIN_EXE_beamlink"));
         let mut shell = ground.hosts[0].command("sh");
         let shell = shell.args(["-c", &command]).env("RELEASE_COOKIE", COOKIE);
         assert!(shell.output().unwrap().status.success());

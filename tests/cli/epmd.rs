@@ -75,8 +75,8 @@ fn kill_stops_an_epmd_without_nodes() {
 fn idle_connections_to_the_epmd_keep_nobody_out() {
     let [epmd, dist, http] = [(); 3].map(|()| interop::tcp().to_string());
     let join = format!(
-        "ulimit -n 1024; exec {} join --epmd embedded --no-gossip --state-dir none --name zz@localhost --epmd-port {epmd} \
-         --dist-port {dist} --http 127.0.0.1:{http}",
+        "ulimit -n 1024; exec '{}' join --epmd embedded --no-gossip --state-dir none \
+         --name zz@localhost --epmd-port {epmd} --dist-port {dist} --http 127.0.0.1:{http}",
         env!("CARGO_BIN_EXE_beamlink")
     );
     let mut child = Command::new("sh")
@@ -121,7 +121,7 @@ fn idle_connections_to_the_epmd_keep_nobody_out() {
 fn the_limit_of_open_files_is_raised() {
     let port = interop::tcp().to_string();
     let epmd = format!(
-        "ulimit -Sn 256; exec {} epmd --epmd-port {port}",
+        "ulimit -Sn 256; exec '{}' epmd --epmd-port {port}",
         env!("CARGO_BIN_EXE_beamlink")
     );
     let child = Command::new("sh")

@@ -444,7 +444,7 @@ fn without_opentelemetry_the_flag_is_refused() {
 fn on_a_terminal(no_color: &str) -> std::io::Result<String> {
     let port = tcp_and_udp();
     let words = format!(
-        "{} join --no-gossip --epmd none --name zz_tty@127.0.0.1 --dist-port {port} \
+        "'{}' join --no-gossip --epmd none --name zz_tty@127.0.0.1 --dist-port {port} \
          --exit-when 1 --timeout 3",
         env!("CARGO_BIN_EXE_beamlink")
     );

@@ -34,7 +34,7 @@ fn terminal() -> (File, PtyMaster) {
 fn top(address: &str, keyboard: Option<File>) -> (Child, PtyMaster) {
     let (terminal, mut screen) = terminal();
     let top = format!(
-        "stty rows 30 cols 120 <&1; exec {} top http://{address} --delay 200ms",
+        "stty rows 30 cols 120 <&1; exec '{}' top http://{address} --delay 200ms",
         env!("CARGO_BIN_EXE_beamlink")
     );
     let child = Command::new("sh")

@@ -19,7 +19,7 @@ fn top_shows_the_cluster_and_leaves_on_q() {
             lists(node, &ground.guest(0), LIMIT);
         }
         let words = format!(
-            "stty rows 24 cols 80; exec {} top http://127.0.0.1:{PORT} --delay 0.5",
+            "stty rows 24 cols 80; exec '{}' top http://127.0.0.1:{PORT} --delay 0.5",
             env!("CARGO_BIN_EXE_beamlink")
         );
         // It gives its command a terminal of its own.
