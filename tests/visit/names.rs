@@ -239,11 +239,12 @@ fn a_mistaken_name_is_answered_with_the_right_form() {
         ] {
             ground.expect_failure(&["ping", node], status, &[part]);
         }
-        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
-        ground.expect_failure(
-            &["join", file, "--no-gossip"],
-            2,
-            &["give it with --env-file"],
-        );
+        let directory = tempfile::tempdir().unwrap();
+        for name in ["cluster.env", "my cluster.env", "old,new.env"] {
+            let file = directory.path().join(name);
+            std::fs::write(&file, "").unwrap();
+            let join = ["join", file.to_str().unwrap(), "--no-gossip"];
+            ground.expect_failure(&join, 2, &[name, "give it with --env-file"]);
+        }
     });
 }

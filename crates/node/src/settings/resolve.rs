@@ -82,15 +82,26 @@ impl<'a> Resolver<'a> {
 
     pub fn peers(&mut self) -> Result<Vec<Peer>, SettingsError> {
         let own_host = host::short(&self.surroundings.hostname);
-        self.list(&table::PEER, |text| match peer::parse(text, own_host) {
+        let is_file =
+            |text: &str| peer::parse(text, own_host).is_err() && Path::new(text).is_file();
+        let peers = self.list(&table::PEER, |text| match peer::parse(text, own_host) {
             Ok(Peer {
                 host: Some(_),
                 port: None,
                 ..
             }) => Err(Problem::NoPort(text.into())),
-            Err(_) if std::path::Path::new(text).is_file() => Err(Problem::File(text.into())),
+            Err(_) if is_file(text) => Err(Problem::File(text.into())),
             peer => Ok(peer?),
-        })
+        });
+        // The list was split at blanks and commas, which a path may contain.
+        if peers.is_err()
+            && let Some(Found { texts, origin, .. }) = self.find(&table::PEER)?
+            && let Some(path) = texts.iter().flatten().find(|text| is_file(text))
+        {
+            let problem = Problem::File(path.to_string());
+            return Err(SettingsError::Value { origin, problem });
+        }
+        peers
     }
 
     /// Returns the addresses on which to listen as EPMD besides loopback. If there are none, it listens on all.
