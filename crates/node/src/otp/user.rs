@@ -392,7 +392,7 @@ mod tests {
         };
         let leader = Leader::start(&runtime, streams, FORMAT_LIMIT);
         let to = Destination::Pid(leader.pid().clone());
-        let (read, was_read) = tokio::sync::oneshot::channel();
+        let (replied, mut replies) = tokio::sync::mpsc::unbounded_channel();
         runtime.spawn(
             SpawnOptions::default(),
             async move |mut process: Process| {
@@ -406,14 +406,12 @@ mod tests {
                     let request = Term::tuple([head, own, Term::from(number), request]);
                     process.send(to.clone(), request).await.unwrap();
                 }
-                let mut replies = Vec::new();
                 for _ in 0..2 {
                     let Received::Message(body) = process.receive().await else {
                         panic!("a reply");
                     };
-                    replies.push(body.term().unwrap().to_erlang().to_string());
+                    let _ = replied.send(body.term().unwrap().to_erlang().to_string());
                 }
-                let _ = read.send(replies);
             },
         );
         for text in ["first", "hello"] {
@@ -421,10 +419,13 @@ mod tests {
             let printed = printed.inspect_err(|_| line.send("late\n".to_owned()).unwrap());
             assert_eq!(printed.unwrap().unwrap(), text);
         }
+        // The reply comes after the output, so a line that is sent now could overtake it.
+        let reply = tokio::time::timeout(FORMAT_LIMIT, replies.recv()).await;
         line.send("line\n".to_owned()).unwrap();
+        assert_eq!(reply.unwrap().unwrap(), "{io_reply,3,ok}");
         assert_eq!(prints.recv().await.unwrap(), "next");
-        let replies = was_read.await.unwrap();
-        assert_eq!(replies, ["{io_reply,3,ok}", "{io_reply,1,<<\"line\\n\">>}"]);
+        let reply = replies.recv().await.unwrap();
+        assert_eq!(reply, "{io_reply,1,<<\"line\\n\">>}");
         let ended = tokio::time::timeout(FORMAT_LIMIT / 2, leader.end(false)).await;
         drop(line);
         ended.expect("it does not wait for a line");
