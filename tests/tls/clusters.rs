@@ -81,6 +81,10 @@ fn takes_part(otp: &Otp, way: &Way) -> Result<(), Missing> {
     assert_eq!(beam.value(&ask), "true", "{}", way.name);
 
     // It dials, after a link has broken.
+    beam.value(
+        "[{_, supervisor, _, _}] = :supervisor.which_children(:tls_dist_connection_sup); \
+         :persistent_term.put(:old, supervisor)",
+    );
     let linked = format!(
         "Process.flag(:trap_exit, true); pid = :erpc.call(:\"{OWN}\", :erlang, :whereis, [:rex]); \
          Process.link(pid); :erlang.disconnect_node(:\"{OWN}\"); \
@@ -88,11 +92,7 @@ fn takes_part(otp: &Otp, way: &Way) -> Result<(), Missing> {
     );
     assert_eq!(beam.value(&linked), ":noconnection", "{}", way.name);
     // The supervisor of that connection can log until it has exited.
-    beam.wait_until(
-        ":supervisor.which_children(:tls_dist_connection_sup)",
-        "[]",
-        LIMIT,
-    );
+    beam.wait_until("Process.alive?(:persistent_term.get(:old))", "false", LIMIT);
     let mut events = node.events();
     let connected = beam.value(&format!("Node.connect(:\"{OWN}\")"));
     if connected != "true" {
