@@ -99,14 +99,8 @@ impl Pods {
         let options = self.named(&format!("app@{}", self.address(at)), at);
         // Folders of modules: the real libcluster and Jason.
         match std::env::var("KUBERNETES_LIBCLUSTER") {
-            Ok(paths) => {
-                interop::used("the real Kubernetes strategy of libcluster");
-                options.erl(&format!("-pa {paths}"))
-            }
-            Err(_) => {
-                interop::used("our stand-in for the Kubernetes strategy of libcluster");
-                options
-            }
+            Ok(paths) => options.erl(&format!("-pa {paths}")),
+            Err(_) => options,
         }
     }
 
@@ -116,7 +110,10 @@ impl Pods {
             "Fixture.Kubernetes.start(mode: :ip, kubernetes_node_basename: \"app\", kubernetes_selector: {SERVICE_LABEL:?}, \
              kubernetes_service_account_path: {account:?}, polling_interval: 1000)"
         ));
-        println!("{} finds nodes by {started}", node.name());
+        interop::used(match &*started {
+            ":libcluster" => "the real Kubernetes strategy of libcluster",
+            _ => "our stand-in for the Kubernetes strategy of libcluster",
+        });
     }
 
     fn enter(&self, at: usize) {
