@@ -1,10 +1,11 @@
 //! Each way in which clusters use TLS, with each release of OTP.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use beamlink::term::Term;
 use beamlink::tls::{TlsOptions, TlsVersion, Verify};
-use interop::{Missing, Otp};
+use interop::{BeamNode, Missing, Otp};
 
 use crate::tls::ground::{LIMIT, OWN, TlsHost, peer};
 
@@ -49,6 +50,15 @@ const WAYS: &[Way] = &[
     },
 ];
 
+/// Returns the pids of the supervisors of the BEAM's TLS connections, as its log writes them.
+fn supervisors(beam: &mut BeamNode) -> BTreeSet<String> {
+    let children = beam.value(":supervisor.which_children(:tls_dist_connection_sup)");
+    let pids = children
+        .split(", ")
+        .filter_map(|word| word.strip_prefix("#PID"));
+    pids.map(str::to_owned).collect()
+}
+
 /// Joins, is listed, calls, is called, links, and sends a large message, each in both directions.
 fn takes_part(otp: &Otp, way: &Way) -> Result<(), Missing> {
     let ground = TlsHost::new(otp)?;
@@ -81,18 +91,13 @@ fn takes_part(otp: &Otp, way: &Way) -> Result<(), Missing> {
     assert_eq!(beam.value(&ask), "true", "{}", way.name);
 
     // It dials, after a link has broken.
-    beam.value(
-        "[{_, supervisor, _, _}] = :supervisor.which_children(:tls_dist_connection_sup); \
-         :persistent_term.put(:old, supervisor)",
-    );
+    let old = supervisors(&mut beam);
     let linked = format!(
         "Process.flag(:trap_exit, true); pid = :erpc.call(:\"{OWN}\", :erlang, :whereis, [:rex]); \
          Process.link(pid); :erlang.disconnect_node(:\"{OWN}\"); \
          receive do {{:EXIT, ^pid, reason}} -> reason after 5000 -> :hang end"
     );
     assert_eq!(beam.value(&linked), ":noconnection", "{}", way.name);
-    // The supervisor of that connection can log until it has exited.
-    beam.wait_until("Process.alive?(:persistent_term.get(:old))", "false", LIMIT);
     let mut events = node.events();
     let connected = beam.value(&format!("Node.connect(:\"{OWN}\")"));
     if connected != "true" {
@@ -101,14 +106,17 @@ fn takes_part(otp: &Otp, way: &Way) -> Result<(), Missing> {
         panic!("{}: {connected}, {}, {events:?}", way.name, beam.log());
     }
     beam.wait_until("Node.list()", &format!("[:{OWN}]"), LIMIT);
+    let new = &supervisors(&mut beam) - &old;
+    assert!(!new.is_empty(), "{}", way.name);
+    ground.tokio.block_on(node.stop());
+    beam.wait_until("Node.list()", "[]", Duration::from_secs(5));
     // When a BEAM disconnects, its supervisor may find the sender of that connection gone already.
+    // That report can come late, but it must not be about the connection that we have closed.
     let log = beam.log();
     let race = "tls_dyn_connection_sup}. Context: shutdown_error. Reason: noproc.";
     let is_race = log.contains(race) && !log.contains("\", \"");
-    assert!(log == "[]" || is_race, "{}: {log}", way.name);
-    ground.tokio.block_on(node.stop());
-    beam.wait_until("Node.list()", "[]", Duration::from_secs(5));
-    assert_eq!(beam.log(), log, "{}", way.name);
+    let is_old = !new.iter().any(|pid| log.contains(pid));
+    assert!(log == "[]" || is_race && is_old, "{}: {log}", way.name);
     Ok(())
 }
 
