@@ -1,6 +1,8 @@
 //! The shell commands of the remedies for ExESDB. None of them stops a node.
 //!
-//! The tests in `tests/eventstore/` run each of them against the real ExESDB.
+//! The tests in `tests/eventstore/` run each of them against the real ExESDB. Elixir of more than
+//! two statements is in the templates in `commands/`. In all of it, `:khepri` as a first argument
+//! is the system of ra in which ExESDB keeps its stores.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -11,8 +13,21 @@ use crate::NodeName;
 use crate::cluster::exesdb::store::Side;
 use crate::term::{Atom, Term};
 
-/// A full disk stops ra's whole system. This does nothing if it runs.
-const START_SYSTEM: &str = ":ra_system.start(:ra_system.fetch(:khepri))";
+/// Returns `template` as one line without its comments, and with its value for each `<%= name %>`.
+/// Lines are joined by spaces, so a template separates its statements by semicolons.
+fn render(template: &str, values: &[(&str, &str)]) -> String {
+    let lines = template.lines().map(str::trim);
+    let code = Vec::from_iter(lines.filter(|line| !line.is_empty() && !line.starts_with('#')));
+    // A single pass leaves a value alone that looks like a placeholder.
+    let substitute = |part: &str| {
+        let (name, rest) = part.split_once(" %>")?;
+        let (_, value) = values.iter().find(|(key, _)| *key == name)?;
+        Some(format!("{value}{rest}"))
+    };
+    (code.join(" ").split("<%= "))
+        .map(|part| substitute(part).unwrap_or_else(|| part.to_owned()))
+        .collect()
+}
 
 /// Returns `name` as an Elixir atom, in which nothing is interpolated.
 fn atom(name: &str) -> String {
@@ -40,34 +55,16 @@ pub(super) fn register(store: &str, node: &NodeName) -> String {
     rpc(node, &code)
 }
 
-/// Lets Swarm's tracker stop waiting for another one, as it does when that one exits.
+/// Lets Swarm's tracker stop waiting for another one.
 pub(super) fn stop_waiting(node: &NodeName) -> String {
-    let code = "{_, state} = :sys.get_state(Swarm.Tracker); \
-        send(Swarm.Tracker, {:DOWN, state.sync_ref, :process, nil, :noproc}); :ok";
-    rpc(node, code)
-}
-
-/// ExESDB keeps its stores in the system of ra that is named `khepri`.
-fn start_code(store: &str) -> String {
-    format!("{{:ok, _}} = :khepri.start(:khepri, {})", atom(store))
+    let template = include_str!("commands/stop_waiting.exs.eex");
+    rpc(node, &render(template, &[]))
 }
 
 /// Starts a store that has stopped, with the replica that it has.
-///
-/// khepri needs a global lock, which a joining node keeps until the store has a quorum. If that
-/// lock is taken, ra's server runs without khepri until it is free. A server that khepri has
-/// forgotten is stopped first, because khepri notes only a server that it starts.
 pub(super) fn start(store: &str, node: &NodeName) -> String {
-    let (id, start) = (atom(store), start_code(store));
-    let code = format!(
-        "{START_SYSTEM}; \
-         {{lock, server}} = {{{{{{:khepri, {id}}}, self()}}, {{{id}, node()}}}}; \
-         {id} in :khepri.get_store_ids() || :ra.stop_server(:khepri, server); \
-         :global.set_lock(lock, [node() | Node.list()], 1) || \
-         (:ra.restart_server(:khepri, server); :global.set_lock(lock); \
-         :ra.stop_server(:khepri, server)); {start}"
-    );
-    rpc(node, &code)
+    let template = include_str!("commands/start.exs.eex");
+    rpc(node, &render(template, &[("store", &atom(store))]))
 }
 
 /// Removes the member `gone` from the store that `node` runs.
@@ -82,83 +79,43 @@ pub(super) fn remove(store: &str, node: &NodeName, gone: &NodeName) -> String {
 /// `node` can join `kept` afterwards. `khepri_cluster:reset/1` would wait forever without a leader.
 pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, side: &Side) -> String {
     let (export, store, kept) = (export(store, node), atom(store), atom(kept.as_str()));
-    let check = format!("{kept} in Node.list() || raise(\"connect the sides first\")");
-    let step = |code: &str| rpc(node, &format!("{check}; own = {{{store}, node()}}; {code}"));
+    let step = |code: &str| {
+        let template = include_str!("commands/if_connected.exs.eex");
+        let values = [("code", code), ("store", &store), ("kept", &kept)];
+        rpc(node, &render(template, &values))
+    };
+    let lead = render(include_str!("commands/lead.exs.eex"), &[("store", &store)]);
+    let leave = render(include_str!("commands/leave.exs.eex"), &[("store", &store)]);
     let delete = ":ok = :ra.force_delete_server(:khepri, own)";
-    let leave = step(&format!("{}; {delete}", leave_code(&store)));
+    let leave = step(&format!("{leave}; {delete}"));
     match (&side.leader, side.members.len()) {
-        (None, _) => format!("{} && {export} && {leave}", step(&lead_code(&store))),
+        (None, _) => format!("{} && {export} && {leave}", step(&lead)),
         (Some(_), 1) => format!("{export} && {leave}"),
         (Some(_), _) => format!("{export} && {}", step(delete)),
     }
 }
 
-/// Removes the replica `own` from the members. It was the only one, but ExESDB can join it with
-/// another replica at any time, and that one would have no quorum after the deletion.
-///
-/// khepri's lock keeps a join on this node from interfering. The wait for it is limited, because a
-/// join that waits for a leader never releases it.
-fn leave_code(store: &str) -> String {
-    format!(
-        ":global.set_lock({{{{:khepri, {store}}}, self()}}, [node()], 4); \
-         answer = Stream.interval(200) \
-         |> Stream.map(fn _ -> :ra.remove_member(own, own, 50_000) end) \
-         |> Enum.find(&(&1 != {{:error, :cluster_change_not_permitted}})); \
-         elem(answer, 0) == :ok or answer == {{:error, :not_member}} or raise(inspect(answer))"
-    )
-}
-
-/// Makes the replica `own` the leader of a store of its own. After a crash, its last events can be
-/// in its log only, and a leader applies all of that. A replica that has a quorum again is left as
-/// it is, because the other members may need it.
-///
-/// ExESDB may be waiting for a leader to delete this replica. So its process is suspended for as
-/// long as the replica runs, and a restart of the server drops the request that it has made.
-fn lead_code(store: &str) -> String {
-    format!(
-        "has_quorum = elem(:ra.consistent_query(own, {{:erlang, :is_atom, []}}, 2000), 0) \
-         == :ok and own in elem(:ra.members(own), 1); \
-         has_quorum || (caller = self(); \
-         name = ExESDB.StoreNaming.genserver_name(ExESDB.StoreCluster, {store}); \
-         spawn(fn -> :erlang.suspend_process(Process.whereis(name)); \
-         :ra.stop_server(:khepri, own); send(caller, :ra.restart_server(:khepri, own)); \
-         down = Process.monitor(own); receive do: ({{_, ^down, _, _, _}} -> :ok) end); \
-         receive do: (:ok -> :ok); \
-         :ok = :ra_server_proc.force_shrink_members_to_current_member(own)); \
-         :ok = :khepri.fence({store}, 50_000)"
-    )
-}
-
-/// Ends a suspension that [`lead_code`] has left. ExESDB may then delete the replica at once.
+/// Ends a suspension that `lead.exs.eex` has left. ExESDB may then delete the replica at once.
 pub(super) fn resume(store: &str, node: &NodeName) -> String {
-    let code = format!(
-        "held = Process.whereis(ExESDB.StoreNaming.genserver_name(ExESDB.StoreCluster, {})); \
-         for(pid <- Process.list(), {{:suspending, all}} <- [Process.info(pid, :suspending)], \
-         List.keymember?(all, held, 0), do: Process.exit(pid, :kill)); :ok",
-        atom(store)
-    );
-    rpc(node, &code)
+    let template = include_str!("commands/resume.exs.eex");
+    rpc(node, &render(template, &[("store", &atom(store))]))
 }
 
 /// Makes `node`, which has no replica, a member of the store on `kept`.
 pub(super) fn join(store: &str, node: &NodeName, kept: &NodeName) -> String {
-    let (start, store, kept) = (start_code(store), atom(store), atom(kept.as_str()));
-    let code = format!("{start}; :ok = :khepri_cluster.join({store}, {kept})");
+    let (store, kept) = (atom(store), atom(kept.as_str()));
+    let code = format!(
+        "{{:ok, _}} = :khepri.start(:khepri, {store}); :ok = :khepri_cluster.join({store}, {kept})"
+    );
     rpc(node, &code)
 }
 
 /// Replaces the replica on `node`, which need not be able to start, by a copy of the store on
-/// `kept`. It is deleted only after a majority has agreed to go on without it.
+/// `kept`.
 pub(super) fn replace(store: &str, node: &NodeName, kept: &NodeName) -> String {
-    let (start, store, kept) = (start_code(store), atom(store), atom(kept.as_str()));
-    let code = format!(
-        "{START_SYSTEM}; own = {{{store}, node()}}; :ra.stop_server(:khepri, own); \
-         true = Enum.any?(1..20, fn _ -> Process.sleep(1000); \
-         answer = :ra.remove_member({{{store}, {kept}}}, own); \
-         elem(answer, 0) == :ok or answer == {{:error, :not_member}} end); \
-         :ok = :ra.force_delete_server(:khepri, own); {start}; \
-         :ok = :khepri_cluster.join({store}, {kept})"
-    );
+    let template = include_str!("commands/replace.exs.eex");
+    let (store, kept) = (atom(store), atom(kept.as_str()));
+    let code = render(template, &[("store", &store), ("kept", &kept)]);
     rpc(node, &code)
 }
 
@@ -264,14 +221,10 @@ pub(super) fn compare(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>)
 }
 
 /// Moves the files of `store` into a new directory, so that no later rescue imports them. It
-/// compares them again, because a user may paste all steps at once. A node that does not answer
-/// may still have its note, and the doctor would then ask for the files.
+/// compares them again, because a user may paste all steps at once.
 pub(super) fn archive(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>) -> String {
-    let erase = format!(
-        "{{_, silent}} = :rpc.multicall({}); silent == [] || raise(\"#{{inspect(silent)}} did not \
-         answer: repeat this command later, or move the files yourself\"); :ok",
-        erase_arguments(store, noted)
-    );
+    let template = include_str!("commands/erase_notes.exs.eex");
+    let erase = render(template, &[("arguments", &erase_arguments(store, noted))]);
     let (files, erase) = (all_files(store), rpc(kept, &erase));
     let compare = events("compare", &files, store, kept);
     let directory = r#""$(mktemp -d "rescued-$(date +%Y-%m-%d)-XXXXXX")""#;
@@ -294,6 +247,27 @@ mod tests {
     #[test]
     fn the_files_of_one_store_are_not_those_of_another() {
         assert!(!file("a-b", &"n@h".parse().unwrap()).contains(&prefix("a")));
+    }
+
+    #[test]
+    fn a_template_loses_only_whole_comments_and_its_values_stay_text() {
+        let template = "# Why.\r\n<%= a %>;\r\n\r\n  # <%= a %>\n  f(\"#{x}\", <%= b %>)\n";
+        let code = render(template, &[("a", "<%= b %>"), ("b", "<%= a %>\n# c")]);
+        assert_eq!(code, "<%= b %>; f(\"#{x}\", <%= a %>\n# c)");
+    }
+
+    #[test]
+    fn each_placeholder_has_a_value() {
+        let (node, kept) = (&"a@h".parse().unwrap(), &"b@h".parse().unwrap());
+        for command in [
+            stop_waiting(node),
+            start("s", node),
+            resume("s", node),
+            replace("s", node, kept),
+            archive("s", kept, &BTreeSet::from([node])),
+        ] {
+            assert!(!command.contains("%>"), "{command}");
+        }
     }
 
     #[test]

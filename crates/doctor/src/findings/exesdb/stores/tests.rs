@@ -371,3 +371,10 @@ fn no_replica_is_deleted_while_the_other_side_has_no_quorum() {
     let mut evidence = findings.iter().flat_map(|it| &it.evidence);
     assert!(evidence.all(|(step, _)| step != "delete"), "{findings:?}");
 }
+
+#[test]
+fn the_deletion_of_a_replica_without_a_leader_has_no_placeholder_left() {
+    let text = crate::findings(&cluster("a:ab:a b:ab:a c:abc:"))[0].to_string();
+    assert!(text.contains("has_quorum") && text.contains(":ra.remove_member"));
+    assert!(!text.contains("%>"), "{text}");
+}
