@@ -436,8 +436,9 @@ impl Runtime {
         let _ = self.0.admits.set(Box::new(admits));
     }
 
-    /// Returns whether a node with these flags may connect. Only visible BEAMs need permission: they may have stores that a guest
-    /// harms if it comes and goes. Only BEAMs offer an atom cache.
+    /// Returns whether a node with these flags may connect. Only visible BEAMs need permission:
+    /// they may have stores that a guest harms if it comes and goes. Each BEAM offers an atom
+    /// cache. So do some other nodes, such as those of Ergo, and they need permission, too.
     async fn admits(&self, peer: &NodeName, flags: Flags) -> bool {
         let is_visible_beam = flags.contains(Flags::PUBLISHED | Flags::DIST_HDR_ATOM_CACHE);
         match self.0.admits.get() {

@@ -15,7 +15,7 @@
 //! | when | method | over which connection | for how long |
 //! |---|---|---|---|
 //! | we want to dial a node | `permit` | a hidden one that we open | until the answer is final |
-//! | a BEAM dials our name | `accepts` | the same | 2 s |
+//! | a BEAM dials our name | `accepts` | the same | 2 s, or 5 s if that connection stands |
 //! | we hear a member while undecided | `ask_discovered` | the same | until the answer is final |
 //! | a BEAM dials the hidden node | `ask_caller` | the one that it has opened | the same |
 //! | we hide, every 3 s | `ask_again` | our own | one question |
@@ -67,6 +67,8 @@ use crate::{NodeName, log};
 
 /// How long a peer may take to answer. Usually that takes milliseconds.
 const ANSWER: Duration = Duration::from_secs(2);
+/// How long a caller waits in all if it is being asked. It gives up after its `net_setuptime`, 7 s.
+const LATE_ANSWER: Duration = Duration::from_secs(5);
 /// How often the hidden node dials a peer that closes its connections.
 const ATTEMPTS: usize = 5;
 
@@ -227,6 +229,7 @@ impl Visibility {
     /// waits for the first answer of any peer. Unless an answer covers `peer`, the hidden node
     /// tries to ask `peer` itself, at `address`.
     pub(crate) async fn accepts(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) -> bool {
+        let deadline = Instant::now() + LATE_ANSWER;
         if self.config.seeks {
             let _ = timeout_at(self.begun + ANSWER, self.wait_for(State::has_answer)).await;
         }
@@ -243,7 +246,12 @@ impl Visibility {
         let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode, false);
         let mut asked = std::pin::pin!(self.unless_permitted(peer, asked));
         // A question that is under way counts in the decision, so it is dropped only afterwards.
-        let asked_in_time = timeout(ANSWER, &mut asked).await;
+        let mut asked_in_time = timeout(ANSWER, &mut asked).await;
+        // Only a peer that is being asked gets more time. With more time to connect, too, a more
+        // distant peer would be refused in the middle of its answer.
+        if asked_in_time.is_err() && self.state.borrow().owes_answer(peer) {
+            asked_in_time = timeout_at(deadline, &mut asked).await;
+        }
         // The peer can be asked under our own name, but only once its dial has ended. A visible
         // node does without that, because a BEAM's only `Node.connect/1` would fail.
         if matches!(asked_in_time, Ok(Err(error)) if is_refusal(&error))

@@ -220,6 +220,11 @@ impl State {
         !self.asking.is_empty()
     }
 
+    /// Returns whether a question to `peer` is open, and `peer` has not hung up on it.
+    pub(super) fn owes_answer(&self, peer: &NodeName) -> bool {
+        self.asking.contains(peer) && !self.hang_ups.contains_key(peer)
+    }
+
     pub(super) fn why_hidden(&self) -> Option<&Event> {
         match &self.phase {
             Phase::Hidden(reason) => Some(reason),
@@ -268,7 +273,7 @@ impl State {
                     // A node that seeks nobody would never get an answer.
                     is_free || has_had_its_chance || !self.config.seeks
                 }
-                Phase::Visible => !self.asking.contains(peer) || self.hang_ups.contains_key(peer),
+                Phase::Visible => !self.owes_answer(peer),
                 _ => (is_free || !self.config.seeks) && is_idle,
             }
     }
@@ -416,7 +421,7 @@ impl State {
         can_listen: bool,
     ) -> bool {
         // A peer that lets us ask and has not answered in time may run ExESDB.
-        let is_late = self.asking.contains(peer) && !self.hang_ups.contains_key(peer);
+        let is_late = self.owes_answer(peer);
         // Only its connection permits the peer. It may have stopped, and its next run may answer.
         if self.accepts(now, peer) && (!is_late || self.permits(peer)) {
             return true;

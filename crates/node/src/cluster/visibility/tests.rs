@@ -43,6 +43,8 @@ struct Answers {
     is_busy: AtomicBool,
     /// Whether it answers no call at all.
     is_deaf: AtomicBool,
+    /// Whether each answer takes so long that a whole question takes more than [`ANSWER`].
+    is_distant: AtomicBool,
 }
 
 impl SpawnService for Arc<Answers> {
@@ -112,7 +114,11 @@ impl SpawnService for Arc<Answers> {
             false => value,
         };
         let exit = Exit::with(Term::tuple([tag.clone(), Term::atom("return"), value]));
+        let is_distant = self.is_distant.load(Ordering::SeqCst);
         Box::pin(async move {
+            if is_distant {
+                tokio::time::sleep(Duration::from_millis(700)).await;
+            }
             if times_out {
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
@@ -458,10 +464,23 @@ async fn a_caller_does_not_wait_forever_for_a_silent_peer() {
     assert!(!ground.visibility.is_hiding());
 }
 
+#[tokio::test]
+async fn a_distant_caller_gets_the_time_to_answer_and_its_answer_decides() {
+    for is_plain in [true, false] {
+        let ground = Ground::new(COOKIE, 1).await;
+        ground.answers.is_distant.store(true, Ordering::SeqCst);
+        ground.answers.is_plain.store(is_plain, Ordering::SeqCst);
+        ground.answers.is_taken.store(true, Ordering::SeqCst);
+        tokio::time::sleep(ANSWER).await;
+        let accepted = ground.visibility.accepts(ground.beam.name(), ground.at);
+        assert_eq!(timeout(LIMIT, accepted).await, Ok(is_plain));
+    }
+}
+
 /// A node of Ergo registers as a hidden one, and offers to run functions.
 #[tokio::test]
-async fn a_silent_peer_may_be_dialled_if_its_epmd_says_that_it_is_no_beam() {
-    let name = "a_silent_peer_may_be_dialled_if_its_epmd_says_that_it_is_no_beam";
+async fn a_silent_peer_may_connect_if_its_epmd_says_that_it_is_no_beam() {
+    let name = "a_silent_peer_may_connect_if_its_epmd_says_that_it_is_no_beam";
     let epmd = match Epmd::start(interop::tcp(), None) {
         Ok(epmd) => epmd,
         Err(missing) => return interop::skip(name, &missing),
@@ -476,6 +495,9 @@ async fn a_silent_peer_may_be_dialled_if_its_epmd_says_that_it_is_no_beam() {
         let registered = register(([127, 0, 0, 1], epmd.port()).into(), entry, LIMIT);
         let _registration = registered.await.unwrap();
         ground.at = PeerAddress::Epmd(epmd.port());
+        let dialled = visibility_of(&ground.own, config(), None);
+        let is_accepted = dialled.accepts(ground.beam.name(), ground.at).await;
+        assert_eq!(is_accepted, node_type == NodeType::Hidden);
         match node_type {
             NodeType::Hidden => ground.permit().await.unwrap(),
             _ => assert!(!ground.silence(&ground.visibility).await.is_finished()),

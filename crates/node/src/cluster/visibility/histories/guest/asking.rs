@@ -12,7 +12,7 @@ use crate::NodeName;
 use crate::cluster::visibility::asking::SECOND_HAND;
 use crate::cluster::visibility::histories::history::{Millis, Silence};
 use crate::cluster::visibility::state::{AskAs, Next, PeerAnswer};
-use crate::cluster::visibility::{ANSWER, ATTEMPTS, is_refusal, kind_of};
+use crate::cluster::visibility::{ANSWER, ATTEMPTS, LATE_ANSWER, is_refusal, kind_of};
 use crate::cluster::{Direction, RefusalKind};
 use crate::dist::HandshakeError;
 use crate::runtime::{DialError, HandshakeFailure};
@@ -49,8 +49,10 @@ pub(super) struct Task {
     name: AskAs,
     step: Step,
     at: Millis,
-    /// When a peer that has dialled gets its decision at the latest.
+    /// When a peer that has dialled gets its decision.
     deadline: Millis,
+    /// The deadline for a peer that still owes its answer then.
+    late_deadline: Millis,
     /// When the hidden connection came up.
     connected: (Millis, Instant),
     closings: usize,
@@ -84,6 +86,7 @@ impl Guest<'_> {
                 Purpose::Accept => now + ANSWER_MS,
                 _ => Millis::MAX,
             },
+            late_deadline: now + LATE_ANSWER.as_millis() as Millis,
             connected: (now, self.instant()),
             closings: 0,
             is_asking: false,
@@ -188,7 +191,12 @@ impl Guest<'_> {
         let peer = self.peer(task.peer);
         let pause = self.rng.random_range(300..600);
         let is_running = self.world.runs[task.peer].is_some_and(|run| run.since < task.connected.0);
+        let may_be_extended = (task.deadline..task.late_deadline).contains(&self.world.now);
         match task.step {
+            _ if may_be_extended && self.state.owes_answer(&peer.name) => {
+                task.deadline = task.late_deadline;
+                self.tasks.push(task);
+            }
             _ if self.world.now >= task.deadline => self.finish(task, Ok(())),
             Step::Connect => match self.reach(task.peer) {
                 Ok(()) => self.hidden_connection_up(task),
