@@ -280,9 +280,11 @@ impl State {
 
     /// Returns whether the BEAM `peer`, which dials this node, is asked before the decision.
     pub(super) fn asks_caller(&self, now: Instant, peer: &NodeName) -> bool {
-        match self.phase {
-            Phase::Visible => !self.is_leaving && !self.permits(peer),
-            _ => self.config.seeks && self.accepts(now, peer),
+        // Only an answer ends a suspicion, and nothing else may ever ask this peer again.
+        let is_suspected = self.suspected.contains(peer) && !self.asking.contains(peer);
+        match self.phase == Phase::Visible || is_suspected {
+            true => !self.is_leaving && !self.permits(peer),
+            false => self.config.seeks && self.accepts(now, peer),
         }
     }
 

@@ -438,6 +438,30 @@ async fn a_busy_code_server_counts_as_exesdb_only_if_its_full_answer_says_so() {
     }
 }
 
+/// Nobody else asks a caller that is neither given nor heard, so it used to be refused forever.
+#[tokio::test]
+async fn a_suspected_caller_is_asked_at_its_next_dial_and_needs_a_full_answer() {
+    for is_plain in [true, false] {
+        let ground = Ground::new(COOKIE, 1).await;
+        let (visibility, beam) = (&ground.visibility, ground.beam.name());
+        ground.answers.is_plain.store(is_plain, Ordering::SeqCst);
+        ground.answers.is_taken.store(true, Ordering::SeqCst);
+        ground.answers.is_busy.store(true, Ordering::SeqCst);
+        let task = ground.silence(visibility).await;
+        assert!(!visibility.state.borrow().asks_caller(Instant::now(), beam));
+        task.abort();
+        visibility.wait_for(|state| !state.is_asking()).await;
+        ground.answers.is_busy.store(false, Ordering::SeqCst);
+        ground.beam.disconnect(&ground.beam.peers()[0].name);
+        let hidden_node = visibility.hidden_node.borrow().clone().unwrap();
+        while hidden_node.runtime().is_connected(beam) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        assert!(!visibility.accepts(beam, PeerAddress::Unknown).await);
+        assert_eq!(visibility.accepts(beam, ground.at).await, is_plain);
+    }
+}
+
 /// Such a node has not met the others yet, so it knows nothing of their guest.
 #[tokio::test]
 async fn a_lone_new_node_gets_its_time_to_meet_the_others_after_its_code_server_was_busy() {
