@@ -250,16 +250,20 @@ fn the_doctor_examines_each_node_that_rpc_reaches() {
             assert!(examined.any(is_it), "{given}: {:#}", report["findings"]);
             if given.contains('@') && given != reached {
                 let found = report["findings"].to_string();
-                assert!(
-                    found.contains(&format!("use the name {reached}")),
-                    "{found}"
+                let remedy = format!(
+                    "\"if you mean {reached}, use the name {reached}, or start that node as \
+                     {given}. Otherwise correct /etc/hosts, DNS"
                 );
+                assert!(found.contains(&remedy), "{found}");
                 assert!(!found.contains("host-resolves-elsewhere"), "{found}");
             }
         }
         // The user expects two nodes here, so one of the two names resolves wrongly.
         let both = doctor(network, &["app@alias", "app@b", "--only", "nodes"]);
-        advises(&both, "correct /etc/hosts");
+        advises(
+            &both,
+            "if you mean app@b, use the name app@b. Otherwise correct /etc/hosts",
+        );
     });
 }
 

@@ -232,7 +232,15 @@ pub(super) fn resolves_elsewhere(node: &Examined, survey: &Survey) -> Option<Fin
         return None;
     }
     let seen = seen(&format!("{got} answers there"));
-    Some(Finding::new(Code::HostResolvesElsewhere, subject, seen).evidence("here", here))
+    let remedy = format!("if you mean {got}, use the name {got}. {}", otherwise_dns());
+    let finding = Finding::new(Code::HostResolvesElsewhere, subject, seen);
+    Some(finding.remedy(remedy).evidence("here", here))
+}
+
+/// Returns the end of each remedy for a name under which another node answers. The doctor cannot
+/// tell an alias from a wrong record.
+pub(super) fn otherwise_dns() -> String {
+    format!("Otherwise {}", Code::HostResolvesElsewhere.remedy())
 }
 
 /// Returns whether the user gave the name of `node`, and only that has led to the node that

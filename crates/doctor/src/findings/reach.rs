@@ -131,7 +131,10 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                 .means(
                     "a node answers only to its own name, with the host spelled exactly the same",
                 )
-                .remedy(format!("use the name {got}, or start that node as {name}"))
+                .remedy(format!(
+                    "if you mean {got}, use the name {got}, or start that node as {name}. {}",
+                    host_names::otherwise_dns()
+                ))
         }
         Obstacle::Handshake(error @ HandshakeError::Closed(crate::dist::Stage::Status)) => {
             let seen = format!("the handshake at {at} failed: {error}");
