@@ -119,6 +119,31 @@ fn each_form_of_the_report_first_saves_a_lone_replica() {
     });
 }
 
+#[test]
+#[ignore = "system"]
+fn the_settings_alone_make_each_form_of_the_report_warn() {
+    const WARNING: &str = "save the events of each ExESDB node that runs alone";
+    on_ground(Network::new(&["node0", "guest"]), |network| {
+        let doctor = |variable, flag| {
+            let mut doctor = network.command(1, &["doctor", "shop@node0", "--only=nodes", flag]);
+            let output = doctor.env("RELEASE_COOKIE", COOKIE).env(variable, "reg_gh");
+            let output = output.output().unwrap();
+            assert_eq!(output.status.code(), Some(1), "{output:?}");
+            String::from_utf8(output.stdout).unwrap()
+        };
+        for flag in ["--verbose", "--json"] {
+            let report = doctor("EX_ESDB_STORE_ID", flag);
+            assert_eq!(report.matches(WARNING).count(), 1, "{report}");
+            assert!(!doctor("STORE_ID", flag).contains(WARNING));
+        }
+        let page = network.beamlink(1).env("EX_ESDB_STORE_ID", "reg_gh");
+        let _page = ready(page.args(&["shop@node0", "--no-gossip", "--http", PORT]));
+        wait_cluster(&network.hosts[1], |page| {
+            page["findings"][0]["remedy"].to_string().contains(WARNING)
+        });
+    });
+}
+
 fn on_real_exesdb(test: impl FnOnce(Lone)) {
     match EventStore::is_chosen() {
         true => on_ground(Lone::start(), test),
@@ -167,7 +192,7 @@ fn the_events_of_two_lone_nodes_survive_the_end_of_a_firewall() {
         append(&mut second, "second");
         let texts = [GUEST, 1].map(|host| (host, lone.doctor(host, "ex_esdb@node0 ex_esdb@node1")));
         for (host, text) in &texts {
-            assert!(text.contains("run the doctor on its host, too"), "{text}");
+            assert!(text.contains("Run the doctor on its host"), "{text}");
             lone.follow(*host, text, BEFORE);
         }
         lone.network.hosts[1].set_apart(false);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::code::{Code, Section};
 use super::finding::{Finding, Subject, ranked};
-use super::findings::{add_precautions, of_sections, with_those_of_sources};
+use super::findings::{Context, add_precautions, of_sections, with_those_of_sources};
 use super::heartbeats::{Candidates, HeardNode, Key, LeftOut, Reason, Table, Unreadable};
 use super::host;
 use super::sources::{SourceAnswers, Sources};
@@ -183,8 +183,24 @@ impl Doctor {
         // The nodes of other clusters have no services, and no remedy changes them.
         let mut members = report.nodes.clone();
         members.retain(|node| report.services.contains_key(&node.node));
-        add_precautions(&mut report.findings, &members, &report.services);
+        let context = Context {
+            expects_exesdb: sources.expects_exesdb,
+            could_not_look: self.could_not_look(&report),
+        };
+        add_precautions(&mut report.findings, &members, &report.services, context);
         report
+    }
+
+    /// Returns whether nothing that was wanted could be examined. If no node is to be asked,
+    /// heartbeats are enough.
+    #[doc(hidden)]
+    pub fn could_not_look(&self, report: &Report) -> bool {
+        let is_unsupported = |finding: &Finding| finding.code == Code::VersionUnsupported;
+        match self.sections.as_slice() {
+            [Section::ExEsdb] if report.findings.iter().any(is_unsupported) => true,
+            [Section::Host] => false,
+            _ => report.answered() == 0 && (self.asks_nodes() || report.heard.nodes().is_empty()),
+        }
     }
 
     async fn this_host(&self) -> Option<(host::Facts, Vec<Finding>)> {

@@ -41,6 +41,7 @@ pub struct Sources {
     pub(super) remembered: Vec<(NodeName, Option<u16>)>,
     pub(super) untied: Vec<NodeName>,
     pub(super) via: Option<Via>,
+    pub(super) expects_exesdb: bool,
 }
 
 /// What the sources have answered.
@@ -114,6 +115,17 @@ impl Sources {
     /// Sets the port on which all nodes listen, for a cluster without EPMD (`-erl_epmd_port`).
     pub fn peer_port(mut self, port: u16) -> Sources {
         self.peer_port = Some(port);
+        self
+    }
+
+    /// Sets whether the cluster is known to run ExESDB. If so, the remedies warn of losing the
+    /// events of a lone node even if no node answers.
+    ///
+    /// ```
+    /// let sources = beamlink::doctor::Sources::default().exesdb(true);
+    /// ```
+    pub fn exesdb(mut self, is_expected: bool) -> Sources {
+        self.expects_exesdb = is_expected;
         self
     }
 

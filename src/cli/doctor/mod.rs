@@ -196,16 +196,6 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
     (conclusion.exit(), printed)
 }
 
-/// Returns whether anything was examined: a node that answered or, if no node is to be asked, one whose heartbeats arrived.
-fn has_looked(report: &Report, doctor: &Doctor) -> bool {
-    let asks = |section: &Section| !matches!(section, Section::Host | Section::Discovery);
-    match doctor.sections.as_slice() {
-        _ if report.answered() > 0 => true,
-        [Section::Host] => true,
-        sections => !sections.iter().any(asks) && !report.heard.nodes().is_empty(),
-    }
-}
-
 /// The result in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Conclusion {
@@ -229,11 +219,8 @@ impl Conclusion {
         let has = |code| report.findings.iter().any(|finding| finding.code == code);
         match faults {
             true => Conclusion::Faults,
-            false if !has_looked(report, doctor) => Conclusion::CouldNotLook,
-            false if has(Code::VersionUnsupported) => match doctor.sections.as_slice() {
-                [Section::ExEsdb] => Conclusion::CouldNotLook,
-                _ => Conclusion::Incomplete,
-            },
+            false if doctor.could_not_look(report) => Conclusion::CouldNotLook,
+            false if has(Code::VersionUnsupported) => Conclusion::Incomplete,
             false if has(Code::StoreStarting) => Conclusion::Starting,
             false if doctor.sections.contains(&Section::Whole) && report.lone_node().is_some() => {
                 Conclusion::Alone

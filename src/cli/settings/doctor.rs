@@ -17,7 +17,7 @@ use super::release;
 use super::resolve::{self, Resolver};
 use super::source::Surroundings;
 use super::table::{self, Setting};
-use super::{Discover, Peer, Way, cookie_sources};
+use super::{Discover, Peer, Way, cookie_sources, exesdb};
 
 /// The flags of the doctor.
 pub(crate) type DoctorFlags = Only<Examining>;
@@ -136,6 +136,7 @@ impl Examine {
         };
         let sources = tls.iter().cloned().fold(sources, Sources::tls);
         let sources = via.iter().cloned().fold(sources, Sources::via);
+        let sources = sources.exesdb(exesdb::is_configured(&from.sources));
         let json = from.with_default(&table::DOCTOR_JSON, resolve::switch)?;
         // Last, so that a missing cookie file does not hide what else is wrong.
         let cookie = match first {

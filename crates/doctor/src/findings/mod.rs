@@ -63,8 +63,8 @@ pub(super) use host_names::on_loopback;
 pub(super) use kubernetes::findings as of_kubernetes;
 pub(super) use mnesia::findings as of_mnesia;
 pub(super) use names::differs_from_releases;
-pub(super) use precautions::add_precautions;
 pub use precautions::take_precaution;
+pub(super) use precautions::{Context, add_precautions, without_precaution};
 pub(super) use reckon::findings as of_reckon;
 pub(super) use secrets::{open_files, weak_secrets};
 pub(super) use stores::findings as of_stores;
@@ -75,7 +75,11 @@ pub(super) use version::finding as of_version;
 /// Returns what is wrong with a cluster, the likeliest cause first.
 pub fn findings(survey: &Survey) -> Vec<Finding> {
     let mut found = of_sections(survey, |_| true);
-    add_precautions(&mut found, &survey.nodes, &survey.services);
+    let context = Context {
+        expects_exesdb: survey.expects_exesdb,
+        could_not_look: false,
+    };
+    add_precautions(&mut found, &survey.nodes, &survey.services, context);
     found
 }
 
@@ -107,7 +111,7 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
 ///
 /// | pass | what it does | why it comes there |
 /// |---|---|---|
-/// | this host | adds its findings, drops their twins and needless ones | the nodes tell which |
+/// | this host | adds its findings, and drops repeated or needless ones | it needs the answers |
 /// | `with_those_of_sources` | adds DNS and Kubernetes, drops guessed names | nodes outrank them |
 /// | `add_precautions` | says how to save ExESDB's events | it must see every remedy |
 ///

@@ -264,6 +264,7 @@ fn copy(survey: &Survey) -> Survey {
         heartbeats: survey.heartbeats.clone(),
         docker_networks: survey.docker_networks.clone(),
         is_from_inside: survey.is_from_inside,
+        expects_exesdb: survey.expects_exesdb,
         on_silent_hosts: survey.on_silent_hosts.clone(),
         not_listening: Vec::new(),
         traffic: survey.traffic.clone(),

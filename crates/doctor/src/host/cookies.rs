@@ -12,7 +12,7 @@ use super::guess::{
 };
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
-use crate::findings::{is_of_connected_node, is_of_odd_node};
+use crate::findings::{is_of_connected_node, is_of_odd_node, without_precaution};
 use crate::node::Visitor;
 use crate::survey::Examined;
 use crate::tls::Tls;
@@ -142,7 +142,7 @@ fn explain(
         // What stands around the usual remedy still applies.
         let usual = match finding.remedy.contains(finding.code.remedy()) {
             true => finding.code.remedy().to_owned(),
-            false => finding.remedy.clone(),
+            false => without_precaution(&finding.remedy).to_owned(),
         };
         let mut remedy = remedy.unwrap_or_else(|| usual.clone());
         if has_dash(own) {
@@ -156,6 +156,28 @@ fn explain(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_warning_about_exesdb_stays_before_the_remedy_of_a_guess() {
+        let (own, node) = (Cookie::new("-monster"), "a@h".parse::<NodeName>().unwrap());
+        let places = [own.clone(), Cookie::new("other")].map(|cookie| CookieSource {
+            place: "/run/secrets/cookie".to_owned(),
+            cookie: Some(cookie),
+            mode: None,
+        });
+        let here = Finding::new(Code::CookieMismatch, Subject::Host("here".into()), "seen");
+        let mut found = [here.remedy("give this command their cookie")];
+        let context = crate::findings::Context {
+            expects_exesdb: true,
+            could_not_look: true,
+        };
+        crate::findings::add_precautions(&mut found, &[], &Default::default(), context);
+        let guess = guesses(&own, &places).remove(0);
+        explain(&mut found, &own, &places, &[(node, guess.clone())]);
+        let precaution = crate::take_precaution(&mut found).unwrap();
+        assert!(precaution.starts_with("first save the events"));
+        assert!(found[0].remedy.ends_with(&guess.remedy(true)));
+    }
 
     #[test]
     fn each_finding_names_the_source_of_our_cookie() {

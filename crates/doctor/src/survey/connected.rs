@@ -347,6 +347,7 @@ impl Survey {
             refused: refused.take(MOST_REFUSED).collect(),
             heartbeats: Table::of_sources(recent.filter(|source| source.ago <= RECENT)),
             is_from_inside: true,
+            expects_exesdb: observer.expects_exesdb(),
             named: named(overview).collect(),
             expected: answers.former.clone(),
             untied: answers.untied.clone(),

@@ -153,7 +153,7 @@ fn told(message: &Option<String>, reason: &str, count: u64) -> String {
     }
 }
 
-/// What the advice in a notice needs to know about the settings of the node.
+/// What the advice in a notice or a finding needs to know about the settings of the node.
 #[derive(Debug, Clone)]
 pub struct Wording {
     /// Where our cookie came from.
@@ -162,6 +162,8 @@ pub struct Wording {
     pub(crate) command_flags: String,
     /// Whether the env file came through stdin, where a pasted command would not find it.
     pub(crate) is_env_from_stdin: bool,
+    /// Whether a variable of ExESDB is set.
+    pub(crate) expects_exesdb: bool,
 }
 
 impl Default for Wording {
@@ -170,6 +172,7 @@ impl Default for Wording {
             cookie_origin: "this program".to_owned(),
             command_flags: String::new(),
             is_env_from_stdin: false,
+            expects_exesdb: false,
         }
     }
 }

@@ -37,6 +37,8 @@ pub struct NodeHandle {
     pub(super) visibility: Arc<Visibility>,
     /// Where the port of a peer is asked for, or the port itself.
     pub(super) address: PeerAddress,
+    /// Whether the node's settings show ExESDB.
+    pub(super) expects_exesdb: bool,
     /// Whether the node may meet the cluster.
     pub(super) joined: watch::Sender<bool>,
     /// Its sender is dropped when the node stops.

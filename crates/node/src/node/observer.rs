@@ -59,6 +59,12 @@ impl Observer {
         self.handle.visibility.why_waiting()
     }
 
+    /// Returns whether the node's settings show ExESDB.
+    #[doc(hidden)]
+    pub fn expects_exesdb(&self) -> bool {
+        self.handle.expects_exesdb
+    }
+
     /// Describes the first few members that have refused the node, and when it tries them again.
     #[doc(hidden)]
     pub fn refusing_members(&self) -> Vec<String> {

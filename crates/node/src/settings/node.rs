@@ -103,6 +103,7 @@ impl NodeSettings {
             cookie_origin: cookie_origin.map_or_else(String::new, |origin| origin.to_string()),
             command_flags: from.sources.flags.for_command(),
             is_env_from_stdin: from.sources.flags.env_file == Some("/dev/stdin".into()),
+            expects_exesdb: super::exesdb::is_configured(&from.sources),
         };
         let settings = NodeSettings {
             name,

@@ -3,7 +3,8 @@
 //! No remedy restarts such a node, but some settings take effect only at its next start. A node
 //! deletes its replica when it stops, so restarts that overlap erase the store. A node that is
 //! alone in its store also deletes it when it meets another one. Almost any remedy can cause that,
-//! so the state of the store decides on this precaution, and not the finding.
+//! also for a node that the doctor has not seen. So each report that fails warns of it, and the
+//! state of the examined stores decides only which steps follow.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,7 @@ use crate::code::Code;
 use crate::finding::Finding;
 use crate::findings::majority::answered;
 use crate::severity::Severity;
-use crate::survey::{Examined, Services};
+use crate::survey::{Examined, Facts, Services};
 
 /// The findings whose remedy changes how a node is started.
 const AT_NEXT_START: &[Code] = &[
@@ -63,12 +64,30 @@ const PASSIVE: &[Code] = &[
 /// Separates the advice to save the lone replicas from a finding's own remedy.
 const OTHER_ADVICE: &str = ". The other advice: ";
 
+/// Begins each report about ExESDB that fails, unless all its advice is passive.
+const WARNING: &str = "first save the events of each ExESDB node that runs alone, also one that \
+    this report does not show. It deletes them when it stops or meets another node. Run the doctor \
+    on its host (docs/BACKUP.md). If it is down, copy its data directory before you start it";
+
+/// What decides on the [`WARNING`], besides the findings and the examined nodes.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Context {
+    /// Whether the settings show ExESDB.
+    pub(crate) expects_exesdb: bool,
+    /// Whether the report fails even if it has no fault.
+    pub(crate) could_not_look: bool,
+}
+
 /// Adds the precautions to a finished report about the nodes `all`.
 pub(crate) fn add_precautions(
     found: &mut [Finding],
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
+    context: Context,
 ) {
+    let has_fault = (found.iter()).any(|finding| finding.severity == Severity::Fault);
+    let warns = (has_fault || context.could_not_look)
+        && (context.expects_exesdb || all.iter().any(shows_exesdb));
     let mut lone = Vec::from_iter(all.iter().flat_map(|node| lone_replicas(node, services)));
     // The plan for a split store begins with its own exports.
     lone.retain(|(node, store)| {
@@ -76,16 +95,30 @@ pub(crate) fn add_precautions(
         let mut steps = found.iter().flat_map(|finding| &finding.evidence);
         !steps.any(|(_, command)| Some(command) == export.as_ref())
     });
-    let mut others = all.to_vec();
-    others.retain(|other| lone.iter().all(|(node, _)| **node != other.node));
-    add_those_for_restarts(found, &others, services);
-    if lone.is_empty() || found.iter().all(is_passive) {
+    add_those_for_restarts(found, all, &lone, services);
+    if !warns && lone.is_empty() || found.iter().all(is_passive) {
         return;
     }
-    let first = saving(&lone, all, services);
+    let split = found.iter().find(|finding| has_exports(finding));
+    let first = saving(warns, split, &lone, all, services);
     for finding in found {
         finding.remedy = format!("{first}{OTHER_ADVICE}{}", finding.remedy);
     }
+}
+
+/// Returns whether `node` runs ExESDB or its gateway. Without an answer, only its name can tell.
+fn shows_exesdb(node: &Examined) -> bool {
+    let has_its_name = node.node.name().starts_with("ex_esdb");
+    node.facts.as_ref().map_or(has_its_name, Facts::runs_exesdb)
+}
+
+fn has_exports(finding: &Finding) -> bool {
+    finding.evidence.iter().any(|(step, _)| step == "export")
+}
+
+/// Returns `remedy` without the advice to save the lone replicas.
+pub(crate) fn without_precaution(remedy: &str) -> &str {
+    (remedy.split_once(OTHER_ADVICE)).map_or(remedy, |(_, rest)| rest)
 }
 
 /// Removes the advice to save the lone replicas from all remedies, and returns it.
@@ -133,19 +166,32 @@ fn lone_replicas<'a>(
     Vec::from_iter(lone.map(|replica| (&node.node, Some(replica.id.as_str()))))
 }
 
-/// Returns why and how to save the `lone` replicas, as sentences in the order of the steps.
+/// Returns why and how to save the `lone` replicas and the sides of a `split` store, as sentences
+/// in the order of the steps. If it `warns`, the steps leave out what the [`WARNING`] says.
 fn saving(
+    warns: bool,
+    split: Option<&Finding>,
     lone: &[(&NodeName, Option<&str>)],
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
 ) -> String {
-    let mut steps = vec!["first save the events".to_owned()];
-    steps.extend(lone.iter().map(|(node, store)| {
-        let is_alone = match store {
-            Some(store) => format!("is the only member of the store {store}"),
-            None => "may be the only member of its store".to_owned(),
-        };
-        format!("{node} {is_alone}, and deletes its replica when it stops or meets another node")
+    let (first, reason) = match warns {
+        true => (WARNING, ""),
+        false => (
+            "first save the events",
+            ", and deletes its replica when it stops or meets another node",
+        ),
+    };
+    let mut steps = vec![first.to_owned()];
+    steps.extend(split.map(|Finding { code, .. }| {
+        format!("Run the export commands of {code} before you stop or connect any node")
+    }));
+    if lone.is_empty() {
+        return steps.join(". ");
+    }
+    steps.extend(lone.iter().map(|(node, store)| match store {
+        Some(store) => format!("{node} is the only member of the store {store}{reason}"),
+        None => format!("{node} may be the only member of its store{reason}"),
     }));
     if version::finding(services).is_some() {
         steps.push(format!("Use ExESDB's own tools, because {CANNOT_EXPORT}"));
@@ -156,10 +202,8 @@ fn saving(
     };
     steps.push("Stop the applications that write".to_owned());
     steps.extend(run(commands::export_lone));
-    if all
-        .iter()
-        .any(|node| node.facts.is_none() && !node.is_guest())
-    {
+    let is_silent = |node: &Examined| node.facts.is_none() && !node.is_guest();
+    if !warns && all.iter().any(is_silent) {
         steps
             .push("If a node runs that did not answer, run the doctor on its host, too".to_owned());
     }
@@ -181,33 +225,36 @@ const CANNOT_EXPORT: &str = "beamlink cannot export the store of this version";
 fn add_those_for_restarts(
     found: &mut [Finding],
     all: &[Examined],
+    lone: &[(&NodeName, Option<&str>)],
     services: &BTreeMap<NodeName, Services>,
 ) {
-    let nodes = answered(all).filter(|(_, facts)| facts.runs("ex_esdb"));
+    let mut others = all.to_vec();
+    others.retain(|other| lone.iter().all(|(node, _)| **node != other.node));
+    let nodes = answered(&others).filter(|(_, facts)| facts.runs("ex_esdb"));
     let mut members: BTreeSet<&NodeName> = nodes.map(|(node, _)| node).collect();
     let Some(node) = members.first().copied() else {
         return;
     };
-    members.extend(all.iter().flat_map(Examined::store_members));
-    let has_exports = |finding: &Finding| finding.evidence.iter().any(|it| it.0 == "export");
-    let split = found.iter().find(|it| has_exports(it)).map(|it| it.code);
+    let has_events = |node: &&NodeName| {
+        let streams = services.get(*node).map(|services| &services.streams);
+        streams.is_some_and(|streams| streams.values().any(|count| *count > 0))
+    };
+    let replicas = members.iter().chain(lone.iter().map(|(node, _)| node));
+    let source = replicas.copied().find(has_events).unwrap_or(node);
+    members.extend(others.iter().flat_map(Examined::store_members));
+    let wait = commands::wait(node, members.len());
+    let wait = format!("stop no other node until `{wait}` succeeds");
     let before_restart = match version::finding(services) {
         Some(_) => format!("and {CANNOT_EXPORT}"),
+        // An ordinary export has only one side of a split store.
+        None if found.iter().any(has_exports) => format!("so {wait}"),
         None => format!(
-            "so export first (`beamlink events export FILE --node {}`), and stop no other node \
-             until `{}` succeeds",
-            quoted(node.as_str()),
-            commands::wait(node, members.len())
+            "so export first (`beamlink events export FILE --node {}`), and {wait}",
+            quoted(source.as_str())
         ),
     };
-    for finding in found.iter_mut().filter(|it| !has_exports(it)) {
-        // An ordinary export has only one side of a split store.
-        if let Some(split) = split.filter(|_| finding.severity == Severity::Fault) {
-            finding.remedy += &format!(
-                ". First run the export commands of {split}: a node deletes its replica when it \
-                 stops, or when it is alone in its store and gets connected"
-            );
-        } else if AT_NEXT_START.contains(&finding.code)
+    for finding in found.iter_mut().filter(|finding| !has_exports(finding)) {
+        if AT_NEXT_START.contains(&finding.code)
             || OF_NEXT_START
                 .iter()
                 .any(|words| finding.remedy.contains(words))

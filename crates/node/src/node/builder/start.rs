@@ -240,7 +240,7 @@ impl NodeBuilder {
             joined: joined.subscribe(),
             dist_port,
             gossip: self.gossip,
-            wording: self.wording,
+            wording: self.wording.clone(),
             is_supervised: self.parent.is_some(),
         });
         if let Some(last_life) = last_life {
@@ -253,6 +253,7 @@ impl NodeBuilder {
             shared,
             visibility,
             address,
+            expects_exesdb: self.wording.expects_exesdb,
             joined,
             ended: ended.clone(),
         };

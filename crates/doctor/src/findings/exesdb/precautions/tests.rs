@@ -20,6 +20,7 @@ fn remedy(code: Code, applications: &[&str]) -> String {
         &mut found,
         &applications.iter().map(node).collect::<Vec<_>>(),
         &BTreeMap::new(),
+        Context::default(),
     );
     found[0].remedy.clone()
 }
@@ -146,11 +147,15 @@ fn survey(state: State) -> Survey {
     survey
 }
 
+fn finish(found: &mut [Finding], survey: &Survey) {
+    add_precautions(found, &survey.nodes, &survey.services, Context::default());
+}
+
 /// Returns a finished report with these codes.
 fn report(state: State, codes: &[Code]) -> Vec<Finding> {
     let finding = |code: &Code| Finding::new(*code, Subject::Node(name("a@h")), "seen");
     let (survey, mut found) = (survey(state), Vec::from_iter(codes.iter().map(finding)));
-    add_precautions(&mut found, &survey.nodes, &survey.services);
+    finish(&mut found, &survey);
     found
 }
 
@@ -164,7 +169,7 @@ fn has_in_order(text: &str, parts: &[&str]) -> bool {
 #[test]
 fn each_remedy_begins_with_saving_a_lone_replica() {
     let steps = [
-        "deletes its replica",
+        "the only member",
         "Stop the applications that write",
         "events export saved-",
         "--node a@h --replica",
@@ -184,12 +189,61 @@ fn each_remedy_begins_with_saving_a_lone_replica() {
         assert!(remedy.starts_with("first save the events"), "{remedy}");
         assert!(remedy.ends_with(&usual), "{remedy}");
         let steps = match state {
-            State::Unsupported => &["deletes its replica", "cannot export"][..],
+            State::Unsupported => &["the only member", "cannot export"][..],
             _ => &steps,
         };
         assert!(has_in_order(remedy, steps), "{state:?}: {remedy}");
         assert!(take_precaution(&mut found).is_some());
         assert_eq!(found[0].remedy, usual, "the text says it once");
+    }
+}
+
+const PARAGRAPH: &str = "first save the events of each ExESDB node that runs alone, also one that \
+    this report does not show. It deletes them when it stops or meets another node. Run the doctor \
+    on its host (docs/BACKUP.md). If it is down, copy its data directory before you start it. ";
+
+/// Beside a new and empty node, the doctor once advised what erased the one that it could not see.
+#[test]
+fn each_report_with_a_fault_first_warns_of_lone_nodes_that_were_not_examined() {
+    for state in AT_RISK.into_iter().chain(SAFE) {
+        for (code, other) in Code::ALL.iter().flat_map(|code| {
+            [*code, Code::EpmdDown, Code::NoLeader, Code::TlsOld].map(|other| (*code, other))
+        }) {
+            let bare = report(State::NoExEsdb, &[code, other]);
+            let is_needed = state != State::NoExEsdb
+                && bare.iter().any(|found| found.severity == Severity::Fault)
+                && !bare.iter().all(is_passive);
+            let mut found = report(state, &[code, other]);
+            for Finding { remedy, .. } in &found {
+                assert_eq!(
+                    remedy.find(PARAGRAPH),
+                    is_needed.then_some(0),
+                    "{state:?}: {remedy}"
+                );
+            }
+            let precaution = take_precaution(&mut found).unwrap_or_default();
+            assert!(precaution.matches("meets another node").count() <= 1);
+            assert!(found[0].remedy.starts_with(&bare[0].remedy), "{}", found[0]);
+        }
+    }
+}
+
+#[test]
+fn export_first_prefers_a_replica_with_events() {
+    for (states, expected) in [
+        ([State::Empty, State::Empty], "a@h"),
+        ([State::Empty, State::OneOfTwo], "c@h"),
+        ([State::Restarting, State::OneOfTwo], "c@h"),
+        ([State::Empty, State::Lone], "c@h"),
+        ([State::Lone, State::OneOfTwo], "c@h"),
+    ] {
+        let mut survey = survey(states[0]);
+        add_node(&mut survey, "c@h", states[1]);
+        let subject = Subject::Node(name("d@h"));
+        let mut found = [Finding::new(Code::CookieMismatch, subject, "seen")];
+        finish(&mut found, &survey);
+        let export = format!("export FILE --node {expected}`), and stop no other node");
+        assert!(found[0].remedy.contains(&export), "{}", found[0]);
     }
 }
 
@@ -207,13 +261,33 @@ fn only_advice_to_wait_or_to_look_needs_no_precaution() {
 }
 
 #[test]
-fn other_stores_get_no_such_precaution() {
+fn other_stores_get_no_steps() {
     for state in SAFE {
-        assert_eq!(
-            take_precaution(&mut report(state, Code::ALL)),
-            None,
-            "{state:?}"
-        );
+        let expected = PARAGRAPH.strip_suffix(". ");
+        let expected = expected.filter(|_| state != State::NoExEsdb);
+        let precaution = take_precaution(&mut report(state, Code::ALL));
+        assert_eq!(precaution.as_deref(), expected, "{state:?}");
+    }
+}
+
+#[test]
+fn without_any_answer_the_settings_or_a_name_show_exesdb() {
+    for (node, expects_exesdb, could_not_look, is_needed) in [
+        ("shop@h", true, true, true),
+        ("ex_esdb@h", false, true, true),
+        ("shop@h", false, true, false),
+        ("ex_esdb@h", true, false, false),
+    ] {
+        let mut nodes = survey(State::NoExEsdb).nodes;
+        (nodes[0].node, nodes[0].facts) = (name(node), None);
+        let subject = Subject::Node(name(node));
+        let mut found = [Finding::new(Code::SecretDiffers, subject, "seen").hint()];
+        let context = Context {
+            expects_exesdb,
+            could_not_look,
+        };
+        add_precautions(&mut found, &nodes, &BTreeMap::new(), context);
+        assert_eq!(found[0].remedy.starts_with(PARAGRAPH), is_needed, "{node}");
     }
 }
 
@@ -230,12 +304,19 @@ fn a_split_store_keeps_its_own_exports() {
     let mut survey = survey(State::Lone);
     add_node(&mut survey, "b@h", State::Lone);
     let mut found = crate::findings(&survey);
-    assert_eq!(take_precaution(&mut found), None);
-    assert!(found[0].remedy.contains("export commands of split-brain"));
+    let pointer = "Run the export commands of split-brain before you stop or connect any node";
+    let precaution = take_precaution(&mut found).unwrap();
+    assert_eq!(precaution.strip_prefix(PARAGRAPH), Some(pointer));
+    assert!(!found[0].remedy.contains("export"), "{}", found[0]);
+
+    let subject = Subject::Node(name("b@h"));
+    found[0] = Finding::new(Code::SecretDiffers, subject, "seen");
+    finish(&mut found, &survey);
+    assert!(found[0].remedy.contains("so stop no other node"));
 
     // Without the section about stores, no finding has those commands.
     let mut found = crate::findings::of_sections(&survey, |section| section == Section::Whole);
-    add_precautions(&mut found, &survey.nodes, &survey.services);
+    finish(&mut found, &survey);
     let exports = ["export saved-s-a@h.events", "export saved-s-b@h.events"];
     assert!(has_in_order(
         &take_precaution(&mut found).unwrap(),
@@ -266,7 +347,7 @@ fn folding_hides_no_precaution_and_no_condition() {
         }) {
             let mut found = [cause, effect.clone(), effect];
             crate::findings::doubt::add_separation(&survey, &mut found);
-            add_precautions(&mut found, &survey.nodes, &survey.services);
+            finish(&mut found, &survey);
             let whole = found[1].remedy.clone();
             let precaution = take_precaution(&mut found).unwrap_or_default();
             let [shown] = &crate::brief(&found, &matrix)[..] else {
@@ -293,7 +374,7 @@ fn advice_to_rename_a_member_has_the_precaution_for_restarts() {
         Finding::new(Code::DnsHostForm, Subject::Host("h".to_owned()), "seen"),
         unknown(),
     ];
-    add_precautions(&mut found, &survey.nodes, &survey.services);
+    finish(&mut found, &survey);
     let has_it = found.map(|finding| finding.remedy.contains("so export first"));
     assert_eq!(has_it, [true, true, false]);
 }
