@@ -17,6 +17,7 @@ FROM beamlink-otp
 COPY --from=beamlink /beamlink /built
 RUN echo 'echo host: any' >/usr/bin/rustc && chmod +x /usr/bin/rustc
 RUN echo "install -D /built target/any/optimized/beamlink" >/bin/cargo && chmod +x /bin/cargo
+RUN echo 'echo Compiling' >>/bin/cargo
 END
 docker rmi beamlink beamlink-binary beamlink-otp ex-esdb-{fixture,node,gater-node}
 cp -r --parents Dockerfile .dockerignore scripts interop/ex-esdb elixir_fixture "$home"
@@ -81,10 +82,24 @@ fn the_guide_works_without_root_and_after_sudo() {
     let start = command_in(GUIDE, "./scripts/start-cluster-multicast.sh");
     user.run(&start).succeeds();
     user.stack.events(&["append", "order-7", "placed", "1"]);
-    let in_network = command_in(GUIDE, "docker run --rm -i --network ex-esdb-net beamlink");
-    let export = command_in(GUIDE, "(umask 077");
-    user.run(&format!("in_network() {{ {in_network}; }}; {export}"))
-        .succeeds();
+    user.run(&command_in(GUIDE, "(umask 077")).succeeds();
+    user.run("mv store.events remote.events").succeeds();
+    let with_function = |commands: &str| {
+        let body = command_in(GUIDE, "docker run --rm -i --log-driver none");
+        user.run(&format!("beamlink() {{ {body}; }}; {commands}"))
+    };
+    with_function(&command_in(GUIDE, "beamlink events export")).succeeds();
+    with_function("beamlink events compare *.events && test -O store.events").succeeds();
+
+    // The build prints this word if it runs our `cargo`.
+    let compiles_after = |edit: &str| {
+        let build = format!("{edit}; docker build --progress plain . 2>&1");
+        user.run(&build).succeeds().contains("Compiling")
+    };
+    assert!(!compiles_after(
+        "echo | tee -a interop/ex-esdb/{.env.cluster,*.yaml}"
+    ));
+    assert!(compiles_after("echo >>scripts/static-binary"));
     user.run(&format!("{STOP} --volumes; rm -rf .local .docker/buildx"))
         .succeeds();
 
@@ -92,8 +107,7 @@ fn the_guide_works_without_root_and_after_sudo() {
     let start = format!("{start} --nodes 1");
     user.sudo(&start).succeeds();
     assert!(!user.has_the_event());
-    let import = command_in(GUIDE, "docker run --rm -i --network ex-esdb-net --user");
-    user.run(&import).succeeds();
+    with_function("beamlink events import store.events").succeeds();
     user.run(STOP).succeeds();
     user.sudo(&format!("{start} && {STOP}")).succeeds();
     user.run(&start).succeeds();
