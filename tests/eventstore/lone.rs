@@ -124,17 +124,18 @@ fn each_form_of_the_report_first_saves_a_lone_replica() {
 fn the_settings_alone_make_each_form_of_the_report_warn() {
     const WARNING: &str = "save the events of each ExESDB node that runs alone";
     on_ground(Network::new(&["node0", "guest"]), |network| {
-        let doctor = |variable, flag| {
-            let mut doctor = network.command(1, &["doctor", "shop@node0", "--only=nodes", flag]);
-            let output = doctor.env("RELEASE_COOKIE", COOKIE).env(variable, "reg_gh");
-            let output = output.output().unwrap();
-            assert_eq!(output.status.code(), Some(1), "{output:?}");
-            String::from_utf8(output.stdout).unwrap()
-        };
-        for flag in ["--verbose", "--json"] {
-            let report = doctor("EX_ESDB_STORE_ID", flag);
-            assert_eq!(report.matches(WARNING).count(), 1, "{report}");
-            assert!(!doctor("STORE_ID", flag).contains(WARNING));
+        // Without a node, the report has no finding whose remedy could begin with the warning.
+        for (nodes, status) in [(&["shop@node0"][..], 1), (&[], 2)] {
+            for flag in ["--verbose", "--json"] {
+                for (variable, count) in [("EX_ESDB_STORE_ID", 1), ("STORE_ID", 0)] {
+                    let mut doctor = network.command(1, &["doctor", "--only=nodes", flag]);
+                    doctor.args(nodes).env("RELEASE_COOKIE", COOKIE);
+                    let output = doctor.env(variable, "reg_gh").output().unwrap();
+                    assert_eq!(output.status.code(), Some(status), "{output:?}");
+                    let report = String::from_utf8(output.stdout).unwrap();
+                    assert_eq!(report.matches(WARNING).count(), count, "{report}");
+                }
+            }
         }
         let page = network.beamlink(1).env("EX_ESDB_STORE_ID", "reg_gh");
         let _page = ready(page.args(&["shop@node0", "--no-gossip", "--http", PORT]));

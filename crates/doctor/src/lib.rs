@@ -36,7 +36,7 @@ pub use code::{Code, Section};
 pub use finding::{Finding, Subject, ranked};
 pub use findings::findings;
 #[doc(hidden)]
-pub use findings::{judgements, take_precaution};
+pub use findings::{judgements, take_precaution, without_precaution};
 pub use round::{Doctor, Report};
 pub use settings::Checked;
 pub use severity::Severity;

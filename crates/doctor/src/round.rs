@@ -55,6 +55,9 @@ pub struct Report {
     candidates: Candidates,
     /// The findings, the likeliest cause first.
     pub findings: Vec<Finding>,
+    /// The warning about lone ExESDB nodes, if no node has answered and there is no finding. In
+    /// other reports, the remedies begin with it.
+    pub warning: Option<&'static str>,
     /// A readable summary of the response from each DNS or Kubernetes source in [`Sources`].
     pub sources: Vec<String>,
     /// How long the examination took.
@@ -188,6 +191,9 @@ impl Doctor {
             could_not_look: self.could_not_look(&report),
         };
         add_precautions(&mut report.findings, &members, &report.services, context);
+        if report.findings.is_empty() {
+            report.warning = context.warning(&[], &members);
+        }
         report
     }
 
@@ -251,6 +257,7 @@ impl Doctor {
                 .map_or_else(LeftOut::default, |recording| recording.left_out().clone()),
             candidates,
             findings,
+            warning: None,
             sources: Vec::new(),
             took: begun.elapsed(),
             tls: access.tls,

@@ -57,6 +57,9 @@ pub(super) fn report(report: &Report, conclusion: Conclusion) -> Value {
     if conclusion == Conclusion::Alone {
         json["alone"] = true.into();
     }
+    if let Some(warning) = report.warning {
+        json["warning"] = warning.into();
+    }
     if let Some(error) = could_not_look {
         json["error"] = error;
     }

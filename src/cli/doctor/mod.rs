@@ -159,7 +159,7 @@ fn show(mut report: Report, settings: &Examine, args: &DoctorArgs) -> (Exit, io:
     }
     let precaution = match settings.json {
         true => None,
-        false => take_precaution(&mut report.findings),
+        false => take_precaution(&mut report.findings).or(report.warning.map(str::to_owned)),
     };
     if !args.verbose && !settings.json {
         report.findings = brief(&report.findings, &report.matrix);

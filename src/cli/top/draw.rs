@@ -1,5 +1,6 @@
 //! Draws the state on the terminal.
 
+use beamlink::doctor::without_precaution;
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Style, Stylize};
@@ -180,7 +181,12 @@ fn help(frame: &mut Frame<'_>, area: Rect) {
 /// Shows as many findings as there is room for, and the number of the others.
 fn findings_of(frame: &mut Frame<'_>, top: &Top, area: Rect) {
     let findings = &top.view.findings;
-    let title = format!("FINDINGS {}", findings.len());
+    let mut title = format!("FINDINGS {}", findings.len());
+    // The precaution would fill the single line of each remedy.
+    let mut remedies = findings.iter().map(remedy_of);
+    if remedies.any(|remedy| without_precaution(remedy) != remedy) {
+        title += "  First save the events of each ExESDB node that runs alone: F3";
+    }
     let room = usize::from(area.height.saturating_sub(1));
     let shown = if findings.len() * 2 <= room {
         findings.len()
@@ -188,7 +194,9 @@ fn findings_of(frame: &mut Frame<'_>, top: &Top, area: Rect) {
         room.saturating_sub(1) / 2
     };
     let lines = findings.iter().take(shown).flat_map(|finding| {
-        let [head, _, remedy] = whole(finding);
+        let [head, ..] = whole(finding);
+        let remedy = without_precaution(remedy_of(finding));
+        let remedy = Line::from(format!("  to do: {remedy}"));
         [head, remedy].map(|line| Line::styled(cut(line.to_string(), area.width), line.style))
     });
     let mut lines: Vec<Line<'_>> = lines.collect();
@@ -204,6 +212,10 @@ fn findings_of(frame: &mut Frame<'_>, top: &Top, area: Rect) {
     }
     let block = Block::new().title_top(Line::styled(title, HEAD));
     frame.render_widget(Paragraph::new(lines).block(block), area);
+}
+
+fn remedy_of(finding: &serde_json::Value) -> &str {
+    finding["remedy"].as_str().unwrap_or_default()
 }
 
 /// Returns what was seen, what it means, and what to do.
@@ -303,6 +315,18 @@ mod tests {
         assert!(shown(&top).contains("Nothing is wrong"));
         top.view.warnings.push("not in Node.list()".to_owned());
         assert!(!shown(&top).contains("Nothing is wrong"));
+    }
+
+    #[test]
+    fn a_precaution_stands_once_and_hides_no_remedy() {
+        let mut top = Top::new(view(1000, 0));
+        assert!(!shown(&top).contains("First save"));
+        top.view.findings[0]["remedy"] = "export it. The other advice: stop no node".into();
+        let screen = shown_at(&top, 80);
+        assert!(screen.contains("runs alone: F3"), "{screen}");
+        assert!(screen.contains("to do: stop no node"), "{screen}");
+        press(&mut top, KeyCode::F(3));
+        assert!(shown(&top).contains("to do: export it"));
     }
 
     #[test]

@@ -78,6 +78,15 @@ pub(crate) struct Context {
     pub(crate) could_not_look: bool,
 }
 
+impl Context {
+    /// Returns the warning if a report with these findings and nodes is about ExESDB, and fails.
+    pub(crate) fn warning(self, found: &[Finding], all: &[Examined]) -> Option<&'static str> {
+        let has_fault = (found.iter()).any(|finding| finding.severity == Severity::Fault);
+        let is_exesdb = self.expects_exesdb || all.iter().any(shows_exesdb);
+        (is_exesdb && (has_fault || self.could_not_look)).then_some(WARNING)
+    }
+}
+
 /// Adds the precautions to a finished report about the nodes `all`.
 pub(crate) fn add_precautions(
     found: &mut [Finding],
@@ -85,9 +94,7 @@ pub(crate) fn add_precautions(
     services: &BTreeMap<NodeName, Services>,
     context: Context,
 ) {
-    let has_fault = (found.iter()).any(|finding| finding.severity == Severity::Fault);
-    let warns = (has_fault || context.could_not_look)
-        && (context.expects_exesdb || all.iter().any(shows_exesdb));
+    let warns = context.warning(found, all).is_some();
     let mut lone = Vec::from_iter(all.iter().flat_map(|node| lone_replicas(node, services)));
     // The plan for a split store begins with its own exports.
     lone.retain(|(node, store)| {
@@ -117,7 +124,8 @@ fn has_exports(finding: &Finding) -> bool {
 }
 
 /// Returns `remedy` without the advice to save the lone replicas.
-pub(crate) fn without_precaution(remedy: &str) -> &str {
+#[doc(hidden)]
+pub fn without_precaution(remedy: &str) -> &str {
     (remedy.split_once(OTHER_ADVICE)).map_or(remedy, |(_, rest)| rest)
 }
 
