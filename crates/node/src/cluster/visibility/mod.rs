@@ -230,6 +230,8 @@ impl Visibility {
     /// tries to ask `peer` itself, at `address`.
     pub(crate) async fn accepts(self: &Arc<Self>, peer: &NodeName, address: PeerAddress) -> bool {
         let deadline = Instant::now() + LATE_ANSWER;
+        // A peer that keeps us waiting dials at each heartbeat, which blocks its libcluster.
+        let may_be_late = !self.state.borrow().owes_answer(peer);
         if self.config.seeks {
             let _ = timeout_at(self.begun + ANSWER, self.wait_for(State::has_answer)).await;
         }
@@ -246,11 +248,16 @@ impl Visibility {
         let asked = self.dial_and_ask(peer, address, AskAs::HiddenNode, false);
         let mut asked = std::pin::pin!(self.unless_permitted(peer, asked));
         // A question that is under way counts in the decision, so it is dropped only afterwards.
-        let mut asked_in_time = timeout(ANSWER, &mut asked).await;
+        let asked_in_time = timeout(ANSWER, &mut asked).await;
         // Only a peer that is being asked gets more time. With more time to connect, too, a more
         // distant peer would be refused in the middle of its answer.
-        if asked_in_time.is_err() && self.state.borrow().owes_answer(peer) {
-            asked_in_time = timeout_at(deadline, &mut asked).await;
+        if asked_in_time.is_err() && may_be_late && self.state.borrow().owes_answer(peer) {
+            let has_answered = matches!(timeout_at(deadline, &mut asked).await, Ok(Ok(())));
+            // If this node must hide, the waiting handshake has offered the wrong flags.
+            if !has_answered || self.is_hiding() {
+                self.update(|state, _| state.call_back(peer));
+                return false;
+            }
         }
         // The peer can be asked under our own name, but only once its dial has ended. A visible
         // node does without that, because a BEAM's only `Node.connect/1` would fail.

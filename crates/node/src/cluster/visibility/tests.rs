@@ -452,11 +452,7 @@ async fn a_suspected_caller_is_asked_at_its_next_dial_and_needs_a_full_answer() 
         task.abort();
         visibility.wait_for(|state| !state.is_asking()).await;
         ground.answers.is_busy.store(false, Ordering::SeqCst);
-        ground.beam.disconnect(&ground.beam.peers()[0].name);
-        let hidden_node = visibility.hidden_node.borrow().clone().unwrap();
-        while hidden_node.runtime().is_connected(beam) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        visibility.stop_hidden_node();
         assert!(!visibility.accepts(beam, PeerAddress::Unknown).await);
         assert_eq!(visibility.accepts(beam, ground.at).await, is_plain);
     }
@@ -489,16 +485,49 @@ async fn a_caller_does_not_wait_forever_for_a_silent_peer() {
 }
 
 #[tokio::test]
-async fn a_distant_caller_gets_the_time_to_answer_and_its_answer_decides() {
-    for is_plain in [true, false] {
+async fn a_distant_caller_gets_the_time_to_answer() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.answers.is_distant.store(true, Ordering::SeqCst);
+    ground.answers.is_plain.store(true, Ordering::SeqCst);
+    tokio::time::sleep(ANSWER).await;
+    let accepted = ground.visibility.accepts(ground.beam.name(), ground.at);
+    assert!(accepted.await);
+    assert!(ground.visibility.state.borrow().is_decided());
+}
+
+#[tokio::test]
+async fn a_late_caller_is_called_back_if_it_hangs_up_or_makes_this_node_hide() {
+    for hangs_up in [true, false] {
         let ground = Ground::new(COOKIE, 1).await;
-        ground.answers.is_distant.store(true, Ordering::SeqCst);
-        ground.answers.is_plain.store(is_plain, Ordering::SeqCst);
-        ground.answers.is_taken.store(true, Ordering::SeqCst);
+        let (visibility, beam) = (&ground.visibility, ground.beam.name());
+        let hide = PeerAnswer::Hide(super::Event::Hidden { guest: None });
+        // The lock keeps the question open without a time-out.
+        let _question = visibility.question.lock().await;
         tokio::time::sleep(ANSWER).await;
-        let accepted = ground.visibility.accepts(ground.beam.name(), ground.at);
-        assert_eq!(timeout(LIMIT, accepted).await, Ok(is_plain));
+        let (is_accepted, ()) = tokio::join!(biased; visibility.accepts(beam, ground.at), async {
+            tokio::time::sleep(ANSWER + ANSWER / 2).await;
+            visibility.update(|state, now| match hangs_up {
+                true => _ = state.hung_up(beam),
+                false => _ = state.answered(now, now, beam, hide),
+            });
+        });
+        assert!(!is_accepted, "{hangs_up}");
+        let mut actions = std::iter::from_fn(|| visibility.poll());
+        assert!(actions.any(|action| action == super::Action::CallBack(beam.clone())));
     }
+}
+
+/// It dials at each heartbeat, so five seconds each would block its libcluster for good.
+#[tokio::test]
+async fn a_caller_that_keeps_this_node_waiting_gets_no_more_time() {
+    let ground = Ground::new(COOKIE, 1).await;
+    ground.answers.is_deaf.store(true, Ordering::SeqCst);
+    let visibility = visible_elsewhere(&ground.own);
+    let _task = ground.silence(&visibility).await;
+    tokio::time::pause();
+    let begun = Instant::now();
+    assert!(!visibility.accepts(ground.beam.name(), ground.at).await);
+    assert!(begun.elapsed() < super::LATE_ANSWER);
 }
 
 /// A node of Ergo registers as a hidden one, and offers to run functions.
@@ -520,6 +549,7 @@ async fn a_silent_peer_may_connect_if_its_epmd_says_that_it_is_no_beam() {
         let _registration = registered.await.unwrap();
         ground.at = PeerAddress::Epmd(epmd.port());
         let dialled = visibility_of(&ground.own, config(), None);
+        tokio::time::sleep(ANSWER).await;
         let is_accepted = dialled.accepts(ground.beam.name(), ground.at).await;
         assert_eq!(is_accepted, node_type == NodeType::Hidden);
         match node_type {

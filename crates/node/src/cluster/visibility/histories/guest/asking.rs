@@ -51,8 +51,8 @@ pub(super) struct Task {
     at: Millis,
     /// When a peer that has dialled gets its decision.
     deadline: Millis,
-    /// The deadline for a peer that still owes its answer then.
-    late_deadline: Millis,
+    /// The deadline for a peer that owes its answer then, but did not when it dialled.
+    late_deadline: Option<Millis>,
     /// When the hidden connection came up.
     connected: (Millis, Instant),
     closings: usize,
@@ -86,7 +86,8 @@ impl Guest<'_> {
                 Purpose::Accept => now + ANSWER_MS,
                 _ => Millis::MAX,
             },
-            late_deadline: now + LATE_ANSWER.as_millis() as Millis,
+            late_deadline: (!self.state.owes_answer(&self.peer(peer).name))
+                .then_some(now + LATE_ANSWER.as_millis() as Millis),
             connected: (now, self.instant()),
             closings: 0,
             is_asking: false,
@@ -191,10 +192,11 @@ impl Guest<'_> {
         let peer = self.peer(task.peer);
         let pause = self.rng.random_range(300..600);
         let is_running = self.world.runs[task.peer].is_some_and(|run| run.since < task.connected.0);
-        let may_be_extended = (task.deadline..task.late_deadline).contains(&self.world.now);
+        let late_deadline = task.late_deadline.unwrap_or(task.deadline);
+        let may_be_extended = (task.deadline..late_deadline).contains(&self.world.now);
         match task.step {
             _ if may_be_extended && self.state.owes_answer(&peer.name) => {
-                task.deadline = task.late_deadline;
+                task.deadline = late_deadline;
                 self.tasks.push(task);
             }
             _ if self.world.now >= task.deadline => self.finish(task, Ok(())),
@@ -297,6 +299,12 @@ impl Guest<'_> {
             }
             (Purpose::Dial, Err(error)) => self.fail(at, kind_of(&error)),
             (Purpose::Accept, Err(error)) if is_refusal(&error) && !self.state.is_decided() => {
+                self.state.call_back(name);
+            }
+            (Purpose::Accept, result)
+                if task.late_deadline == Some(task.deadline)
+                    && (is_late || result.is_err() || self.is_hidden()) =>
+            {
                 self.state.call_back(name);
             }
             (Purpose::Accept, _) => {
