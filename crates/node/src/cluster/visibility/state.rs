@@ -13,8 +13,8 @@
 //! "At 10 s" means from [`Config::free_at`] on. Unless we are hidden, such a BEAM is refused if it
 //! is known or suspected to run ExESDB, or if we have met ExESDB but have no admission. It is also
 //! refused if it has let our question run out of time. A question to another BEAM, unless that is
-//! [silent](silence), keeps it out while we are waiting or unasked, and until 10 s while we are
-//! undecided.
+//! [silent or suspected](silence), keeps it out while we are waiting or unasked, and until 10 s
+//! while we are undecided.
 //!
 //! # Transitions
 //! | from | [answer](PeerAnswer) yes | answer wait | answer hide | otherwise |

@@ -451,6 +451,11 @@ async fn a_suspected_caller_is_asked_at_its_next_dial_and_needs_a_full_answer() 
         assert!(!visibility.state.borrow().asks_caller(Instant::now(), beam));
         task.abort();
         visibility.wait_for(|state| !state.is_asking()).await;
+        visibility.update(|state, now| {
+            state.begin_asking(beam);
+            assert!(state.asks_caller(now, &"healthy@localhost".parse().unwrap()));
+            state.end_asking(beam);
+        });
         ground.answers.is_busy.store(false, Ordering::SeqCst);
         visibility.stop_hidden_node();
         assert!(!visibility.accepts(beam, PeerAddress::Unknown).await);

@@ -23,9 +23,10 @@ impl State {
         self.silent.contains(peer)
     }
 
-    /// Returns whether a peer is being asked that is not silent.
+    /// Returns whether a peer is being asked that is neither silent nor likely to become so.
     pub(super) fn expects_answer(&self) -> bool {
-        self.asking.iter().any(|peer| !self.is_silent(peer))
+        let may_hang = |peer| self.restricting.is_empty() && self.suspected.contains(peer);
+        (self.asking.iter()).any(|peer| !self.is_silent(peer) && !may_hang(peer))
     }
 
     /// Returns whether no question is open that the BEAM `caller` should wait for.
