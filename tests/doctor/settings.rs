@@ -149,6 +149,7 @@ fn cookie_file_of_a_node(cluster: &Cluster) {
     told.is_first("cookie-file-mode", node.name());
     assert_eq!(told.findings().len(), 1);
     let remedy = told.json["findings"][0]["remedy"].as_str().unwrap();
+    let remedy = beamlink::doctor::without_precaution(remedy);
     assert_eq!(remedy, format!("chmod 400 {}", path.display()));
     node.stop();
 }
