@@ -255,7 +255,7 @@ impl Visibility {
             let has_answered = matches!(timeout_at(deadline, &mut asked).await, Ok(Ok(())));
             // If this node must hide, the waiting handshake has offered the wrong flags.
             if !has_answered || self.is_hiding() {
-                self.update(|state, _| state.call_back(peer));
+                self.update(|state, _| state.refuse_late_caller(peer));
                 return false;
             }
         }

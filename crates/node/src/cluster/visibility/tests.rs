@@ -519,6 +519,8 @@ async fn a_late_caller_is_called_back_if_it_hangs_up_or_makes_this_node_hide() {
         assert!(!is_accepted, "{hangs_up}");
         let mut actions = std::iter::from_fn(|| visibility.poll());
         assert!(actions.any(|action| action == super::Action::CallBack(beam.clone())));
+        // A hidden node accepts everybody, and any other still needs the answer.
+        assert_eq!(visibility.accepts(beam, ground.at).await, !hangs_up);
     }
 }
 

@@ -54,6 +54,13 @@ impl State {
         *count >= MOST_HANG_UPS
     }
 
+    /// Notes that the dial of `peer` is refused after a longer wait. It did not hang up on purpose
+    /// if it did so that late, so it still owes an answer at its next dial.
+    pub(in crate::cluster::visibility) fn refuse_late_caller(&mut self, peer: &NodeName) {
+        self.hang_ups.remove(peer);
+        self.call_back(peer);
+    }
+
     /// Keeps the refusal of a heard `peer` for its first dial.
     pub(in crate::cluster::visibility) fn keep_unreported(
         &mut self,

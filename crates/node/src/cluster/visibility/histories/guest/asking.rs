@@ -305,7 +305,7 @@ impl Guest<'_> {
                 if task.late_deadline == Some(task.deadline)
                     && (is_late || result.is_err() || self.is_hidden()) =>
             {
-                self.state.call_back(name);
+                self.state.refuse_late_caller(name);
             }
             (Purpose::Accept, _) => {
                 let is_waiting = self.world.links[at].is_none() && self.world.has_cookie(at);
