@@ -218,7 +218,9 @@ fn the_defect_of_exesdb_is_a_hint_whose_command_fixes_it() {
         let options = cluster
             .options("gateway", SPARE)
             .env("FIXTURE_EXESDB", "on");
-        let node = BeamNode::start(options.env("FIXTURE_KHEPRI", "off")).unwrap();
+        let mut node = BeamNode::start(options.env("FIXTURE_KHEPRI", "off")).unwrap();
+        // The first questions of `rpc --all` need these modules, and have only two seconds.
+        node.value(":ok = :code.ensure_modules_loaded([:erl_bits, :eval_bits])");
         let ask = || cluster.ask_about(&[node.name()], &["--only", "exesdb"]);
         let expected = "cluster-monitor-crashes gateway@spare0";
         let told = ask();
