@@ -58,11 +58,15 @@ impl Pair {
         Ok(ground)
     }
 
-    /// Ends our node and starts it again at once. Returns how long it took until it was connected.
-    pub(crate) fn restart(&mut self) -> Duration {
+    pub(crate) fn stop_node(&mut self) {
         if let Some(node) = self.node.take() {
             self.tokio.block_on(node.stop());
         }
+    }
+
+    /// Ends our node and starts it again at once. Returns how long it took until it was connected.
+    pub(crate) fn restart(&mut self) -> Duration {
+        self.stop_node();
         let begin = Instant::now();
         self.node = Some(start(&self.host, 60, &self.membership));
         self.connect();

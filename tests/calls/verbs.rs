@@ -83,6 +83,8 @@ fn the_former_verbs_work() {
 #[test]
 fn the_clones_of_a_visitor_reconnect_once_and_find_a_new_cookie() {
     with_each(|ground| {
+        // Our node would dial the restarted BEAM with the old cookie, which that BEAM logs.
+        ground.stop_node();
         let app = ground
             .run(connect(ground).reconnect().into_future())
             .unwrap();
