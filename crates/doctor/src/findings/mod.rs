@@ -75,8 +75,9 @@ pub(super) use version::finding as of_version;
 /// Returns what is wrong with a cluster, the likeliest cause first.
 pub fn findings(survey: &Survey) -> Vec<Finding> {
     let mut found = of_sections(survey, |_| true);
+    let mut refused = survey.refused.iter().map(|refused| &refused.node);
     let context = Context {
-        expects_exesdb: survey.expects_exesdb,
+        expects_exesdb: survey.expects_exesdb || refused.any(precautions::is_exesdb_name),
         could_not_look: false,
     };
     add_precautions(&mut found, &survey.nodes, &survey.services, context);

@@ -72,7 +72,7 @@ const WARNING: &str = "first save the events of each ExESDB node that runs alone
 /// What decides on the [`WARNING`], besides the findings and the examined nodes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Context {
-    /// Whether the settings show ExESDB.
+    /// Whether the settings show ExESDB, or the name of a node that the guest cannot connect to.
     pub(crate) expects_exesdb: bool,
     /// Whether the report fails even if it has no fault.
     pub(crate) could_not_look: bool,
@@ -115,8 +115,11 @@ pub(crate) fn add_precautions(
 
 /// Returns whether `node` runs ExESDB or its gateway. Without an answer, only its name can tell.
 fn shows_exesdb(node: &Examined) -> bool {
-    let has_its_name = node.node.name().starts_with("ex_esdb");
-    node.facts.as_ref().map_or(has_its_name, Facts::runs_exesdb)
+    (node.facts.as_ref()).map_or(is_exesdb_name(&node.node), Facts::runs_exesdb)
+}
+
+pub(crate) fn is_exesdb_name(node: &NodeName) -> bool {
+    node.name().starts_with("ex_esdb")
 }
 
 fn has_exports(finding: &Finding) -> bool {

@@ -1,7 +1,8 @@
 use super::*;
+use crate::cluster::{Refusal, RefusalKind};
 use crate::code::Section;
 use crate::finding::Subject;
-use crate::survey::{Facts, Gateway, Matrix, Reach, Store, Stores, Survey};
+use crate::survey::{Facts, Gateway, Matrix, Reach, Refused, Store, Stores, Survey};
 use crate::term::{Atom, Term};
 
 fn remedy(code: Code, applications: &[&str]) -> String {
@@ -288,6 +289,26 @@ fn without_any_answer_the_settings_or_a_name_show_exesdb() {
         };
         add_precautions(&mut found, &nodes, &BTreeMap::new(), context);
         assert_eq!(found[0].remedy.starts_with(PARAGRAPH), is_needed, "{node}");
+    }
+}
+
+#[test]
+fn the_name_of_a_node_that_refuses_a_guest_shows_exesdb() {
+    for kind in [RefusalKind::Cookie, RefusalKind::EpmdUnreachable] {
+        for (node, is_needed) in [("ex_esdb@h", true), ("shop@h", false)] {
+            let mut survey = Survey::default();
+            survey.refused.push(Refused {
+                node: name(node),
+                refusal: Refusal {
+                    kind,
+                    address: None,
+                    detail: String::new(),
+                },
+                ago: std::time::Duration::ZERO,
+            });
+            let first = &crate::findings(&survey)[0];
+            assert_eq!(first.remedy.starts_with(PARAGRAPH), is_needed, "{first}");
+        }
     }
 }
 
