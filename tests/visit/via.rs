@@ -10,7 +10,7 @@ use interop::{Missing, Otp};
 
 use crate::harness::on_ground;
 use crate::visit::beside::{bare, expect};
-use crate::visit::ground::{COOKIE, LIMIT, PEER, Target, signal, with_one};
+use crate::visit::ground::{COOKIE, LIMIT, PEER, Said, Target, signal, with_one};
 use crate::visit::tmux::{Tmux, with_tmux};
 
 /// Prints a banner, and hands its words to another shell, as ssh does.
@@ -100,7 +100,7 @@ fn busybox_relays_and_nothing_is_left() {
 #[test]
 fn all_nodes_are_reached_through_a_second_shell_and_a_banner() {
     with_one(|ground| {
-        let others = ground.with_two_more();
+        let mut others = ground.with_two_more();
         let run = |words: &[&str], status, part| {
             expect(bare(ground, words).args(["--via", LIKE_SSH]), status, part).stdout
         };
@@ -116,11 +116,13 @@ fn all_nodes_are_reached_through_a_second_shell_and_a_banner() {
         run(&["ping", "d", "--settings-of", "app"], 12, "knows no node");
 
         others[0].freeze();
-        run(
-            &["rpc", "app", "--all", "node()"],
-            16,
-            "c@localhost: :c@localhost",
-        );
+        let words = ["rpc", "app", "--all", "node()", "--via", LIKE_SSH];
+        let said = Said::of(&bare(ground, &words).output().unwrap());
+        // If the node has died meanwhile, another status is right, so that is checked first.
+        others[0].thaw();
+        assert_eq!(others[0].value("node()"), ":b@localhost");
+        let has_answer = said.stdout.contains("c@localhost: :c@localhost");
+        assert!(said.status == Some(16) && has_answer, "{said:?}");
     });
 }
 
