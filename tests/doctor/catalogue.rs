@@ -182,6 +182,11 @@ fn scale_down(network: &Network, observers: &Observers<'_>) {
     let name = format!("extra@{}", network.address(1));
     let mut extra = BeamNode::start(network.named(&name, 1)).unwrap();
     extra.value(&format!("true = Node.connect(:{:?})", observers.node));
+    // `global` connects the second member only later, and until then an edge is missing.
+    extra.value(&format!(
+        r#":pong = Node.ping(:"app@{}")"#,
+        network.address(1)
+    ));
     let watch = Program::start(
         Path::new(env!("CARGO_BIN_EXE_beamlink")),
         network.hosts.last(),
