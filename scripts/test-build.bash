@@ -2,6 +2,10 @@
 # How scripts/test and scripts/mix-test call cargo. Both use one set of packages and features,
 # because each other set would be compiled again.
 
+checkout=$PWD
+# shellcheck source=scripts/test-env.sh
+source scripts/test-env.sh
+
 # Without jemalloc and the benchmarks, which take minutes to build. `scripts/test --all` has them.
 small='--workspace --exclude suite --exclude released-api --no-default-features'
 small+=' --features beamlink/cli,beamlink/eetf,beamlink/otel'

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
@@ -12,6 +12,7 @@ use beamlink::epmd::{
     NodeType, RegisterError, ServerSettings, lookup, names, register,
 };
 use beamlink::{Cookie, Node};
+use interop::{ChildGuard, SpawnGuarded as _};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -34,28 +35,12 @@ fn at(port: u16) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, port).into()
 }
 
-/// A process that ends, by its id, with the test.
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
-
-impl Process {
-    fn kill(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 /// The `epmd` of OTP.
-fn otp_epmd(port: u16) -> Process {
+fn otp_epmd(port: u16) -> ChildGuard {
     let port_text = port.to_string();
     let mut command = Command::new("epmd");
     command.args(["-port", &port_text, "-address", "127.0.0.1"]);
-    let process = Process(command.spawn().unwrap());
+    let process = command.spawn_guarded().unwrap();
     let started = Instant::now();
     while TcpStream::connect(at(port)).is_err() {
         assert!(started.elapsed() < LONG, "epmd does not come up");
@@ -105,15 +90,15 @@ fn erl(port: u16, name: &str, eval: &str) -> Command {
 
 /// A BEAM node that stays, and the creation that it got.
 struct Beam {
-    process: Process,
+    process: ChildGuard,
     creation: u32,
 }
 
 fn beam(port: u16, name: &str) -> Beam {
     let eval = "io:format(\"~p~n\", [erlang:system_info(creation)])";
     let mut command = erl(port, name, eval);
-    let mut process = Process(command.stdout(Stdio::piped()).spawn().unwrap());
-    let stdout = process.0.stdout.take().unwrap();
+    let mut process = command.stdout(Stdio::piped()).spawn_guarded().unwrap();
+    let stdout = process.stdout.take().unwrap();
     let (lines, line) = mpsc::channel();
     std::thread::spawn(move || lines.send(BufReader::new(stdout).lines().next()));
     let line = line.recv_timeout(LONG).expect("erl says something");
@@ -202,10 +187,10 @@ async fn the_client_and_otps_epmd_understand_each_other() {
 async fn a_node_is_back_after_otps_epmd_was_killed_and_restarted() {
     needs!("epmd");
     let port = interop::tcp();
-    let mut epmd = otp_epmd(port);
+    let epmd = otp_epmd(port);
     let keeper = keeper(EpmdMode::External, port).await;
     until_state(&keeper, EpmdState::RegisteredWith(at(port))).await;
-    epmd.kill();
+    drop(epmd);
     let _epmd = otp_epmd(port);
     let restarted = Instant::now();
     until_names(port, &["rust"]).await;
@@ -219,9 +204,9 @@ async fn a_node_is_back_after_otps_epmd_was_killed_and_restarted() {
 async fn a_node_serves_when_otps_epmd_does_not_come_back() {
     needs!("epmd");
     let port = interop::tcp();
-    let mut epmd = otp_epmd(port);
+    let epmd = otp_epmd(port);
     let keeper = keeper(EpmdMode::Auto, port).await;
-    epmd.kill();
+    drop(epmd);
     let killed = Instant::now();
     until_state(&keeper, EpmdState::Serving(port)).await;
     eprintln!("serving {:?} after the kill", killed.elapsed());
@@ -319,11 +304,11 @@ async fn a_beams_name_is_its_own_until_it_is_killed() {
     needs!("erl");
     let port = interop::tcp();
     let _epmd = our_epmd(port, &[]);
-    let mut first = beam(port, "same");
+    let first = beam(port, "same");
     let second = beam_says(port, "same", "io:format(\"up\")");
     assert!(second.contains("seems to be in use"), "{second}");
     until_names(port, &["same"]).await;
-    first.process.kill();
+    drop(first.process);
     let killed = Instant::now();
     until_names(port, &[]).await;
     eprintln!("name free {:?} after kill -9", killed.elapsed());

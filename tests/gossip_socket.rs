@@ -13,6 +13,7 @@ use beamlink::gossip::{
     Codec, Gossip, GossipError, GossipSocket, Notice, Received, SendError, Verdict,
 };
 use beamlink::{GossipSecret, NodeName};
+use interop::SpawnGuarded as _;
 #[cfg(target_os = "linux")]
 use nix::sched::{CloneFlags, setns, unshare};
 
@@ -232,7 +233,7 @@ fn a_beam_shares_the_port_hears_and_is_heard() {
         let erl = Command::new("erl")
             .args(["-noinput", "-eval", &script])
             .stdout(Stdio::piped())
-            .spawn();
+            .spawn_guarded();
         let Ok(mut erl) = erl else {
             return skipped("no erl");
         };

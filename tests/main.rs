@@ -32,6 +32,7 @@ mod service;
 mod simultaneous;
 mod stack;
 mod strange_peers;
+mod surroundings;
 mod term;
 #[cfg(feature = "testing")]
 mod testing;

@@ -161,6 +161,10 @@ async fn nobody_gets_in_by_the_answer_of_a_node_that_starts() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn who_connects_and_is_silent_keeps_nobody_out() {
+    // The node keeps 256 of the connections open, in the same process.
+    if let Err(missing) = interop::allow_open_files(400 + 256) {
+        return missing.skip();
+    }
     let port = interop::tcp();
     let builder = Node::builder("zz_ours@localhost").cookie(Cookie::new(COOKIE));
     // The node outwaits the test, so the real peer cannot get in because the others time out.

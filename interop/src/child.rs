@@ -14,17 +14,8 @@ use nix::unistd::Pid;
 use crate::skip::OrBroken as _;
 
 /// Prefixes of the environment variables that beamlink, the fixture or a BEAM reads.
-const CONFIGURES: [&str; 9] = [
-    "BEAMLINK_",
-    "RELEASE_",
-    "EX_ESDB_",
-    "FIXTURE_",
-    "GOSSIP_PORT",
-    "ERL_",
-    "ELIXIR_",
-    "RUST_LOG",
-    "LOG_LEVEL",
-];
+/// `scripts/test-env.sh` removes the same variables from the process of a test.
+const CONFIGURES: &str = include_str!("../setting-prefixes.txt");
 
 /// Sends the signal `name`, such as `TERM`, to the process `pid`.
 ///
@@ -40,13 +31,14 @@ pub(crate) fn send(pid: u32, name: &str) -> nix::Result<()> {
     kill(Pid::from_raw(pid.cast_signed()), Some(signal))
 }
 
-static WATCHDOG: LazyLock<Watchdog> = LazyLock::new(|| Watchdog::start().or_broken("sh"));
+pub(crate) static WATCHDOG: LazyLock<Watchdog> =
+    LazyLock::new(|| Watchdog::start().or_broken("sh"));
 
 /// Returns the names of the test's variables that would configure a program.
 pub(crate) fn settings_of_test() -> Vec<OsString> {
     let configures = |name: &OsString| {
         let name = name.to_string_lossy();
-        CONFIGURES.iter().any(|prefix| name.starts_with(prefix))
+        CONFIGURES.lines().any(|prefix| name.starts_with(prefix))
     };
     std::env::vars_os()
         .map(|(name, _)| name)
@@ -56,7 +48,7 @@ pub(crate) fn settings_of_test() -> Vec<OsString> {
 
 /// Adds `env`, and removes the test's variables that would configure the program, unless `command`
 /// sets them.
-fn with_env(mut command: Command, env: &[(String, String)]) -> Command {
+pub(crate) fn with_env(mut command: Command, env: &[(String, String)]) -> Command {
     for name in settings_of_test() {
         if command.get_envs().all(|(set, _)| set != name) {
             command.env_remove(&name);

@@ -105,10 +105,11 @@ impl Bridge {
     /// for heartbeats.
     ///
     /// # Errors
-    /// As [`Bridge::new`].
+    /// As [`Bridge::new`], and if the kernel has no IPv6.
     pub fn ipv6(names: &[&str]) -> Result<(Bridge, Vec<Namespace>), Missing> {
         let made = Bridge::with(names, ipv6_address)?;
         for host in &made.1 {
+            host.inside(crate::machine::ipv6)??;
             let address = format!("{}/64", ipv6_address(host.at));
             // No other host can have this address, so duplicate address detection is off.
             ip(&[

@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
+use crate::child::with_env;
 use crate::net::{Namespace, within};
 use crate::skip::{self, Missing, installed};
 
@@ -68,12 +70,16 @@ pub(crate) fn docker_root() -> Result<PathBuf, Missing> {
     cached("Docker with containerd", "docker", "docker/usr/bin/docker")
 }
 
-/// Returns the root directory of the `erl` in `PATH`.
-fn installation_in_path() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    let erl = std::env::split_paths(&path).find_map(|bin| bin.join("erl").canonicalize().ok())?;
-    Some(erl.parent()?.parent()?.to_owned())
-}
+/// The version of the `erl` in `PATH`. Only the program can tell it, because it may be a shim.
+static HOST_VERSION: LazyLock<String> = LazyLock::new(|| {
+    let print = r#"Release = erlang:system_info(otp_release),
+        File = filename:join([code:root_dir(), "releases", Release, "OTP_VERSION"]),
+        io:put_chars(case file:read_file(File) of {ok, Full} -> Full; _ -> Release end), halt()."#;
+    let mut erl = with_env(Command::new("erl"), &[]);
+    erl.args(["-boot", "no_dot_erlang", "-noshell", "-eval", print]);
+    let printed = erl.output().map(|output| output.stdout).unwrap_or_default();
+    String::from_utf8_lossy(&printed).trim().to_owned()
+});
 
 /// An installed OTP with Elixir.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -177,11 +183,10 @@ impl Otp {
 
     /// Its version, as `25.2.3`; empty where the installation does not say it.
     pub fn version(&self) -> String {
-        let installation = match &self.root {
-            Some(root) => root.join("usr/lib/erlang"),
-            None => installation_in_path().unwrap_or_default(),
+        let Some(root) = &self.root else {
+            return HOST_VERSION.clone();
         };
-        let releases = std::fs::read_dir(installation.join("releases"));
+        let releases = std::fs::read_dir(root.join("usr/lib/erlang/releases"));
         let files = releases.into_iter().flatten().flatten();
         let versions = files
             .filter_map(|entry| std::fs::read_to_string(entry.path().join("OTP_VERSION")).ok());

@@ -117,6 +117,7 @@ pub fn used(library: &str) {
 /// Returns the name of the running test. The test runner names each thread after its test.
 pub(crate) fn running_test() -> Option<String> {
     let thread = std::thread::current();
-    let test = thread.name().filter(|name| name.contains("::"));
+    // Other threads have names such as `main` and `beamlink-ticks`.
+    let test = thread.name().filter(|name| name.contains([':', '_']));
     test.map(str::to_owned)
 }

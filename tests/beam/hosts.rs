@@ -6,7 +6,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use interop::{BeamNode, Beamlink, Epmd, Namespace};
+use interop::{BeamNode, Beamlink, Epmd, Namespace, SpawnGuarded as _};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::name_form::long_named;
@@ -141,7 +141,10 @@ fn join_leaves_when_its_terminal_closes() {
         command
             .stdin(terminal.slave.try_clone().unwrap())
             .stderr(terminal.slave);
-        let mut join = command.env("RELEASE_COOKIE", COOKIE).spawn().unwrap();
+        let mut join = command
+            .env("RELEASE_COOKIE", COOKIE)
+            .spawn_guarded()
+            .unwrap();
         let mut lines = BufReader::new(File::from(master)).lines();
         assert!(lines.any(|line| line.unwrap().contains("ready")));
         drop(lines);
@@ -165,7 +168,10 @@ fn join_reloads_after_it_has_outlived_its_terminal() {
             .stdin(terminal.slave.try_clone().unwrap())
             .stdout(Stdio::null())
             .stderr(terminal.slave);
-        let mut shell = command.env("RELEASE_COOKIE", COOKIE).spawn().unwrap();
+        let mut shell = command
+            .env("RELEASE_COOKIE", COOKIE)
+            .spawn_guarded()
+            .unwrap();
         let mut lines = BufReader::new(File::from(master)).lines();
         assert!(lines.any(|line| line.unwrap().contains("ready")));
         let children = format!("/proc/{0}/task/{0}/children", shell.id());

@@ -5,6 +5,7 @@ use std::io::Read;
 use std::os::unix::fs::OpenOptionsExt;
 use std::process::Command;
 
+use interop::SpawnGuarded as _;
 use nix::fcntl::OFlag;
 use nix::pty::{PtyMaster, grantpt, posix_openpt, ptsname_r, unlockpt};
 
@@ -34,7 +35,7 @@ fn on_terminal(words: &[&str], vars: &[(&str, &str)]) -> String {
         .envs(vars.iter().copied())
         .stdout(terminal.try_clone().unwrap())
         .stderr(terminal);
-    let mut child = command.spawn().unwrap();
+    let mut child = command.spawn_guarded().unwrap();
     // It has the inner side, and would keep the terminal open.
     drop(command);
     let mut shown = Vec::new();

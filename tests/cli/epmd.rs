@@ -3,14 +3,16 @@
 use std::io::{BufRead, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::net::UnixDatagram;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use interop::{ChildGuard, SpawnGuarded as _};
 
 use crate::cli::beamlink;
 use crate::cli::join::LONG;
 
-struct Served(Child, u16);
+struct Served(ChildGuard, u16);
 
 impl Served {
     /// Returns when it listens.
@@ -22,7 +24,7 @@ impl Served {
             .env_clear()
             .env(variable.0, variable.1)
             .stderr(Stdio::null())
-            .spawn()
+            .spawn_guarded()
             .unwrap();
         let served = Served(child, port);
         served.wait();
@@ -40,13 +42,6 @@ impl Served {
     /// Whether it takes connections at this address of loopback.
     fn at(&self, last: u8) -> bool {
         TcpStream::connect((Ipv4Addr::new(127, 0, 0, last), self.1)).is_ok()
-    }
-}
-
-impl Drop for Served {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 
@@ -73,6 +68,9 @@ fn kill_stops_an_epmd_without_nodes() {
 /// As in a container whose limit cannot be raised.
 #[test]
 fn idle_connections_to_the_epmd_keep_nobody_out() {
+    if let Err(missing) = interop::allow_open_files(1010) {
+        return missing.skip();
+    }
     let [epmd, dist, http] = [(); 3].map(|()| interop::tcp().to_string());
     let join = format!(
         "ulimit -n 1024; exec '{}' join --epmd embedded --no-gossip --state-dir none \
@@ -83,7 +81,7 @@ fn idle_connections_to_the_epmd_keep_nobody_out() {
         .args(["-c", &join])
         .env("RELEASE_COOKIE", "monster_cookie")
         .stderr(Stdio::piped())
-        .spawn()
+        .spawn_guarded()
         .unwrap();
     let mut log = BufReader::new(child.stderr.take().unwrap());
     let mut line = String::new();
@@ -127,7 +125,7 @@ fn the_limit_of_open_files_is_raised() {
     let child = Command::new("sh")
         .args(["-c", &epmd])
         .stderr(Stdio::null())
-        .spawn()
+        .spawn_guarded()
         .unwrap();
     let served = Served(child, port.parse().unwrap());
     served.wait();

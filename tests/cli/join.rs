@@ -2,19 +2,19 @@
 
 use std::io::{BufRead, BufReader, PipeReader, PipeWriter, Read, Write};
 use std::net::{TcpListener, TcpStream, UdpSocket};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use interop::{Beamlink, BeamlinkOptions, tcp_and_udp};
+use interop::{Beamlink, BeamlinkOptions, ChildGuard, SpawnGuarded as _, tcp_and_udp};
 use serde_json::Value;
 
 /// Far longer than anything here takes.
 pub(crate) const LONG: Duration = Duration::from_secs(20);
 
 pub(crate) struct Join {
-    child: Child,
+    child: ChildGuard,
     events: Receiver<Value>,
 }
 
@@ -30,7 +30,7 @@ impl Join {
             .env("BEAMLINK_COOKIE", "monster_cookie")
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            .spawn()
+            .spawn_guarded()
             .unwrap();
         let (tell, events) = channel();
         let stdout = BufReader::new(child.stdout.take().unwrap());
@@ -90,13 +90,6 @@ impl Join {
         let mut stderr = self.child.stderr.take().unwrap();
         stderr.read_to_string(&mut log).unwrap();
         (status, log)
-    }
-}
-
-impl Drop for Join {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -294,7 +287,7 @@ fn closed_stdout_is_a_reason_to_leave() {
         .env("BEAMLINK_COOKIE", "monster_cookie")
         .stdout(crate::harness::closed_pipe())
         .stderr(Stdio::null())
-        .spawn()
+        .spawn_guarded()
         .unwrap();
     let end = Instant::now() + LONG;
     while child.try_wait().unwrap().is_none() {
@@ -306,7 +299,7 @@ fn closed_stdout_is_a_reason_to_leave() {
 
 /// A command whose output goes to a pipe that is full: its reader has stopped.
 struct Unread {
-    child: Child,
+    child: ChildGuard,
     _reader: PipeReader,
 }
 
@@ -324,7 +317,7 @@ impl Unread {
             .stdout(Stdio::null())
             .stderr(Stdio::null());
         Unread {
-            child: output(&mut command, writer).spawn().unwrap(),
+            child: output(&mut command, writer).spawn_guarded().unwrap(),
             _reader: reader,
         }
     }
@@ -355,13 +348,6 @@ impl Unread {
             thread::sleep(Duration::from_millis(10));
         };
         assert!(status.success(), "{status}");
-    }
-}
-
-impl Drop for Unread {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -498,7 +484,7 @@ fn a_state_folder_that_others_have_taken_keeps_nobody_from_starting() {
             .env("HOME", &home)
             .env("BEAMLINK_COOKIE", "c")
             .stdout(Stdio::piped())
-            .spawn()
+            .spawn_guarded()
             .unwrap();
         let mut line = String::new();
         let mut stdout = BufReader::new(child.stdout.take().unwrap());

@@ -3,10 +3,11 @@
 use std::fs::File;
 use std::io::Read;
 use std::os::unix::fs::OpenOptionsExt;
-use std::process::{Child, Command, ExitStatus};
+use std::process::{Command, ExitStatus};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use interop::{ChildGuard, SpawnGuarded as _};
 use nix::fcntl::OFlag;
 use nix::pty::{PtyMaster, grantpt, posix_openpt, ptsname_r, unlockpt};
 
@@ -31,7 +32,7 @@ fn terminal() -> (File, PtyMaster) {
 
 /// Starts `beamlink top`, and waits until it shows something. Returns the other side of its
 /// terminal, too. It reads keys from `keyboard`, or else from that terminal.
-fn top(address: &str, keyboard: Option<File>) -> (Child, PtyMaster) {
+fn top(address: &str, keyboard: Option<File>) -> (ChildGuard, PtyMaster) {
     let (terminal, mut screen) = terminal();
     let top = format!(
         "stty rows 30 cols 120 <&1; exec '{}' top http://{address} --delay 200ms",
@@ -43,7 +44,7 @@ fn top(address: &str, keyboard: Option<File>) -> (Child, PtyMaster) {
         .stdin(keyboard.unwrap_or_else(|| terminal.try_clone().unwrap()))
         .stdout(terminal.try_clone().unwrap())
         .stderr(terminal)
-        .spawn()
+        .spawn_guarded()
         .unwrap();
     let mut shown = Vec::new();
     while !String::from_utf8_lossy(&shown).contains("zz_http") {
@@ -54,7 +55,7 @@ fn top(address: &str, keyboard: Option<File>) -> (Child, PtyMaster) {
     (child, screen)
 }
 
-fn end(mut child: Child) -> ExitStatus {
+fn end(mut child: ChildGuard) -> ExitStatus {
     let begin = Instant::now();
     loop {
         if let Some(status) = child.try_wait().unwrap() {

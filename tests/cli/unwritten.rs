@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::{Read, pipe};
 use std::process::{Command, Output, Stdio};
 
+use interop::SpawnGuarded as _;
+
 use crate::cli::join::Join;
 use crate::harness::closed_pipe;
 
@@ -75,7 +77,11 @@ fn run(words: &[&str], stdout: impl Into<Stdio>, stderr: impl Into<Stdio>) -> Ou
         .args(words)
         .env_clear()
         .env("RELEASE_COOKIE", "monster_cookie");
-    let child = command.stdout(stdout).stderr(stderr).spawn().unwrap();
+    let child = command
+        .stdout(stdout)
+        .stderr(stderr)
+        .spawn_guarded()
+        .unwrap();
     child.wait_with_output().unwrap()
 }
 
@@ -178,7 +184,7 @@ fn a_reader_that_has_seen_enough_ends_the_command() {
         let (mut reader, writer) = pipe().unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_beamlink"));
         let command = command.args(words).stdout(writer).stderr(Stdio::piped());
-        let child = command.spawn().unwrap();
+        let child = command.spawn_guarded().unwrap();
         reader.read_exact(&mut [0; 10]).unwrap();
         drop(reader);
         let output = child.wait_with_output().unwrap();

@@ -2,10 +2,11 @@
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use interop::{ChildGuard, SpawnGuarded as _};
 use serde_json::Value;
 
 use crate::cli::join::{Join, LONG};
@@ -184,38 +185,26 @@ fn an_epmd_that_does_not_answer_16() {
     expect(&output, 16, "", "did not answer within 300ms");
 }
 
-/// `beamlink epmd` that runs.
-struct Epmd(Child);
-
-impl Epmd {
-    fn start(port: &str) -> Epmd {
-        let child = Command::new(env!("CARGO_BIN_EXE_beamlink"))
-            .args(["epmd", "--epmd-port", port, "--epmd-addr", "127.0.0.1"])
-            .env_clear()
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let epmd = Epmd(child);
-        let end = Instant::now() + LONG;
-        while TcpStream::connect(("127.0.0.1", port.parse::<u16>().unwrap())).is_err() {
-            assert!(Instant::now() < end, "it does not listen");
-            thread::sleep(Duration::from_millis(10));
-        }
-        epmd
+/// Starts `beamlink epmd`, and waits until it listens.
+fn start_epmd(port: &str) -> ChildGuard {
+    let child = Command::new(env!("CARGO_BIN_EXE_beamlink"))
+        .args(["epmd", "--epmd-port", port, "--epmd-addr", "127.0.0.1"])
+        .env_clear()
+        .stderr(Stdio::null())
+        .spawn_guarded()
+        .unwrap();
+    let end = Instant::now() + LONG;
+    while TcpStream::connect(("127.0.0.1", port.parse::<u16>().unwrap())).is_err() {
+        assert!(Instant::now() < end, "it does not listen");
+        thread::sleep(Duration::from_millis(10));
     }
-}
-
-impl Drop for Epmd {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+    child
 }
 
 #[test]
 fn an_epmd_of_ours_knows_no_such_name_12_and_leaves_on_sigterm() {
     let port = interop::tcp().to_string();
-    let mut epmd = Epmd::start(&port);
+    let mut epmd = start_epmd(&port);
     let output = beamlink(
         &["ping", "nobody@localhost", "--epmd-port", &port],
         &[COOKIE],
@@ -230,8 +219,8 @@ fn an_epmd_of_ours_knows_no_such_name_12_and_leaves_on_sigterm() {
     );
     let second = beamlink(&["epmd", "--epmd-port", &port], &[]);
     expect(&second, 1, "", "in use");
-    interop::signal(epmd.0.id(), "TERM");
-    assert_eq!(epmd.0.wait().unwrap().code(), Some(0));
+    interop::signal(epmd.id(), "TERM");
+    assert_eq!(epmd.wait().unwrap().code(), Some(0));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use interop::{Certificates, Missing, Namespace, Program};
+use interop::{Certificates, Missing, Namespace, Program, SpawnGuarded as _};
 
 /// The host name under which libcluster looks for the API server.
 pub(super) const MASTER: &str = "kubernetes.default.svc.cluster.local";
@@ -109,7 +109,7 @@ impl ControlPlane<'_> {
         let mut child = kubectl
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            .spawn()
+            .spawn_guarded()
             .unwrap();
         child
             .stdin

@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
-use std::process::{Child, ChildStderr, Stdio};
+use std::process::{ChildStderr, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use interop::{Beamlink, BeamlinkOptions, Missing, Namespace};
+use interop::{Beamlink, BeamlinkOptions, ChildGuard, Missing, Namespace, SpawnGuarded as _};
 
 pub(super) const EPMD_PORT: u16 = 4369;
 pub(super) const LIMIT: Duration = Duration::from_secs(40);
 
 /// `dnsmasq` with the names in a hosts file.
 pub(super) struct NameServer {
-    child: Child,
+    child: ChildGuard,
     folder: tempfile::TempDir,
     /// Open, because it writes there.
     _log: BufReader<ChildStderr>,
@@ -39,7 +39,7 @@ impl NameServer {
             .arg(format!("--addn-hosts={}", table.display()))
             .args(args)
             .stderr(Stdio::piped())
-            .spawn()
+            .spawn_guarded()
             .unwrap();
         let mut log = BufReader::new(child.stderr.take().unwrap());
         let mut line = String::new();
@@ -67,13 +67,6 @@ impl NameServer {
 
     pub(super) fn signal(&self, name: &str) {
         interop::signal(self.child.id(), name);
-    }
-}
-
-impl Drop for NameServer {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -271,6 +271,9 @@ fn the_doctor_examines_each_node_that_rpc_reaches() {
 #[ignore = "system"]
 fn a_node_with_an_ipv6_name_that_listens_on_ipv4_is_told_of_the_flag() {
     on_network("ip", |network| {
+        if let Err(missing) = network.hosts[0].inside(interop::ipv6).flatten() {
+            return missing.skip();
+        }
         for at in 0..2 {
             let add = format!("ip address add 2001:db8::{}/64 dev eth0 nodad", at + 1);
             shell(&network.hosts[at], &add);

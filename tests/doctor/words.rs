@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use interop::{BeamNode, BeamOptions, Epmd, Otp};
+use interop::{BeamNode, BeamOptions, Epmd, Otp, SpawnGuarded as _};
 
 fn beamlink(words: &[&str]) -> Output {
     beamlink_with(&[], words)
@@ -215,7 +215,7 @@ fn watching_goes_on_until_told_to_stop() {
         .env_clear()
         .env("RELEASE_COOKIE", "nobody")
         .stdout(std::process::Stdio::piped())
-        .spawn()
+        .spawn_guarded()
         .unwrap();
     let mut lines = std::io::BufRead::lines(std::io::BufReader::new(child.stdout.take().unwrap()));
     for _ in 0..2 {

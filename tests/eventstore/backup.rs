@@ -8,6 +8,7 @@ use std::sync::Mutex;
 
 use beamlink::eventstore::Expected::Any;
 use beamlink::eventstore::{BackupError, Imported, NewEvent, Payload};
+use interop::SpawnGuarded as _;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -147,11 +148,11 @@ fn a_cut_export_stores_no_gap(ground: &mut OpenStore) {
     let mut named = events(ground, &format!("import {}", file.path().display()));
     let mut redirected = events(ground, "import -");
     for command in [&mut named, redirected.stdin(file.reopen().unwrap())] {
-        let said = output(command.spawn().unwrap(), 2);
+        let said = output(command.spawn_guarded().unwrap(), 2);
         assert!(said.contains("incomplete") && said.contains("nothing was stored"));
     }
     assert!(ground.run(ground.store.streams()).unwrap().is_empty());
-    let mut piped = events(ground, "import -").spawn().unwrap();
+    let mut piped = events(ground, "import -").spawn_guarded().unwrap();
     piped.stdin.take().unwrap().write_all(cut).unwrap();
     assert!(output(piped, 2).contains("the records before that were stored"));
     let partial = length(ground, "long");
@@ -228,12 +229,12 @@ fn a_failed_export_leaves_no_file(ground: &mut OpenStore) {
     let mut closed = events(ground, "export -");
     let closed = closed
         .stdout(crate::harness::closed_pipe())
-        .spawn()
+        .spawn_guarded()
         .unwrap();
     assert!(output(closed, 19).contains("cannot write the export"));
     let mut full = events(ground, "export -");
     let full = full.stdout(File::create("/dev/full").unwrap());
-    assert!(output(full.spawn().unwrap(), 19).contains("No space"));
+    assert!(output(full.spawn_guarded().unwrap(), 19).contains("No space"));
 
     let directory = tempfile::tempdir().unwrap();
     let files = |directory: &Path| fs::read_dir(directory).unwrap().count();
@@ -246,7 +247,7 @@ fn a_failed_export_leaves_no_file(ground: &mut OpenStore) {
     let leader = ground.leader();
     ground.ask(leader, &format!(":sys.suspend({server})"));
     let mut stopped = events(ground, "export file");
-    let stopped = stopped.current_dir(&directory).spawn().unwrap();
+    let stopped = stopped.current_dir(&directory).spawn_guarded().unwrap();
     eventually(|| (files(directory.path()) == 1).then_some(()));
     assert!(!directory.path().join("file").exists());
     kill_process(Pid::from_child(&stopped), Signal::TERM).unwrap();
@@ -258,7 +259,10 @@ fn a_failed_export_leaves_no_file(ground: &mut OpenStore) {
 fn a_terminal_gets_progress_and_no_export(ground: &mut OpenStore) {
     let terminal = nix::pty::openpty(None, None).unwrap();
     let slave = || terminal.slave.try_clone().unwrap();
-    let refused = events(ground, "export -").stdout(slave()).spawn().unwrap();
+    let refused = events(ground, "export -")
+        .stdout(slave())
+        .spawn_guarded()
+        .unwrap();
     assert!(output(refused, 2).contains("terminal"));
     let shown = events(ground, "export -").stderr(slave()).output().unwrap();
     assert!(shown.status.success());
@@ -313,7 +317,7 @@ fn a_count_that_may_be_too_low_says_so(ground: &mut OpenStore) {
     let leader = ground.leader();
     faults::logs(ground, "suspend");
     let words = format!("import - --node {}", ground.cluster.members[leader].name());
-    let mut import = events(ground, &words).spawn().unwrap();
+    let mut import = events(ground, &words).spawn_guarded().unwrap();
     import.stdin.take().unwrap().write_all(&whole).unwrap();
     // The write goes on, but its answer is lost.
     ground.wait(leader, "holds?(log(), \"unanswered\")");

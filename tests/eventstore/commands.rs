@@ -3,11 +3,11 @@
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use beamlink::eventstore::Expected::Any;
 use beamlink::eventstore::NewEvent;
-use interop::{Beamlink, BeamlinkOptions, Program};
+use interop::{Beamlink, BeamlinkOptions, ChildGuard, Program, SpawnGuarded as _};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -43,7 +43,7 @@ fn nothing_is_found(ground: &mut OpenStore) {
     for round in 0..5 {
         let mut command = Command::new(BEAMLINK);
         command.args(["inspect", "--all", ground.cluster.members[0].name()]);
-        let mut child = prepared(ground, &mut command).spawn().unwrap();
+        let mut child = prepared(ground, &mut command).spawn_guarded().unwrap();
         let mut appended = 0;
         while child.try_wait().unwrap().is_none() {
             appended += 1;
@@ -82,8 +82,8 @@ pub(crate) fn events(ground: &OpenStore, words: &str) -> Command {
     command
 }
 
-fn spawn(ground: &OpenStore, command: &mut Command, input: &str) -> Child {
-    let mut child = prepared(ground, command).spawn().unwrap();
+fn spawn(ground: &OpenStore, command: &mut Command, input: &str) -> ChildGuard {
+    let mut child = prepared(ground, command).spawn_guarded().unwrap();
     child
         .stdin
         .take()
@@ -93,13 +93,13 @@ fn spawn(ground: &OpenStore, command: &mut Command, input: &str) -> Child {
     child
 }
 
-pub(crate) fn start(ground: &OpenStore, words: &str, input: &str) -> Child {
+pub(crate) fn start(ground: &OpenStore, words: &str, input: &str) -> ChildGuard {
     spawn(ground, &mut events(ground, words), input)
 }
 
 /// Returns stdout and stderr of a program that must end with `status`.
 #[track_caller]
-pub(crate) fn output(child: Child, status: i32) -> String {
+pub(crate) fn output(child: ChildGuard, status: i32) -> String {
     let output = child.wait_with_output().unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert_eq!(output.status.code(), Some(status), "{text}");

@@ -5,6 +5,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 
 use beamlink::eventstore::Expected::{Any, NoStream};
 use beamlink::eventstore::NewEvent;
+use interop::SpawnGuarded as _;
 use serde_json::Value;
 
 use crate::eventstore::commands::{done, events, output, start};
@@ -41,7 +42,10 @@ pub(crate) fn lines_of_several_streams_need_merge(ground: &mut OpenStore) {
     file.write_all(lines.as_bytes()).unwrap();
     let from_file = |words, status| {
         let input = File::open(&file).unwrap();
-        output(events(ground, words).stdin(input).spawn().unwrap(), status)
+        output(
+            events(ground, words).stdin(input).spawn_guarded().unwrap(),
+            status,
+        )
     };
     let said = from_file("append mixed", 2);
     assert!(said.starts_with("beamlink: line 3") && said.contains("--merge"));

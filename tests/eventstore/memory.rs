@@ -7,6 +7,7 @@ use beamlink::eventstore::Expected::Any;
 use beamlink::eventstore::{NewEvent, Payload};
 use beamlink::term::Term;
 use data_encoding::BASE64;
+use interop::SpawnGuarded as _;
 
 use crate::eventstore::commands::{BEAMLINK, done, output, prepared};
 use crate::eventstore::ground::{OpenStore, on_ground};
@@ -35,7 +36,7 @@ fn limited(ground: &OpenStore, words: &str, input: &str, status: i32) -> String 
     command.args(["-c", "ulimit -d 131072 && exec \"$@\"", "sh"]);
     command.args([BEAMLINK, "events"]).args(words.split(' '));
     let command = prepared(ground, &mut command).env("BEAMLINK_TIMEOUT", "60");
-    output(command.stdin(stdin).spawn().unwrap(), status)
+    output(command.stdin(stdin).spawn_guarded().unwrap(), status)
 }
 
 fn append(ground: &OpenStore, stream: &str, data: impl IntoIterator<Item = Payload>) {

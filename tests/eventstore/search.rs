@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Stdio;
 
-use interop::{BeamNode, BeamOptions, Bridge, Otp};
+use interop::{BeamNode, BeamOptions, Bridge, Otp, SpawnGuarded as _};
 
 use crate::eventstore::commands::{BEAMLINK, events, output};
 use crate::eventstore::ground::{COOKIE, OpenStore};
@@ -19,7 +19,10 @@ pub(crate) fn settings_come_from_files(ground: &mut OpenStore) {
         let mut command = events(ground, &format!("{words} --env-file env --config toml"));
         command.env_remove("BEAMLINK_EVENTS_NODE");
         command.env("BEAMLINK_NO_GOSSIP", "true");
-        output(command.current_dir(&directory).spawn().unwrap(), status)
+        output(
+            command.current_dir(&directory).spawn_guarded().unwrap(),
+            status,
+        )
     };
     let other = format!("BEAMLINK_EVENTS_NODE={member}\r\nEX_ESDB_STORE_ID=other\r\n");
     let toml = format!("[events]\nnode = '{member}'\nstore = 'third'");
@@ -62,7 +65,7 @@ fn heartbeats_of_the_configured_cluster_lead_to_a_node() {
             .env("EX_ESDB_GOSSIP_MULTICAST_ADDR", group)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        command.spawn().unwrap()
+        command.spawn_guarded().unwrap()
     };
     let strangers = [health(2, "other", GROUP), health(2, "ours", "239.255.0.2")];
     assert!(output(health(2, "ours", GROUP), 0).contains("ex_esdb@n0"));

@@ -1,8 +1,9 @@
 //! Stores whose nodes disagree, as each command judges them.
 
-use std::process::{Child, Command};
+use std::process::Command;
 
 use beamlink::eventstore::Expected::Any;
+use interop::{ChildGuard, SpawnGuarded as _};
 use serde_json::Value;
 
 use crate::eventstore::commands::{BEAMLINK, done, output, prepared, start};
@@ -42,11 +43,11 @@ pub(crate) fn run(
 }
 
 /// Starts such a command line.
-pub(crate) fn spawn(ground: &OpenStore, directory: &tempfile::TempDir, line: &str) -> Child {
+pub(crate) fn spawn(ground: &OpenStore, directory: &tempfile::TempDir, line: &str) -> ChildGuard {
     let script = format!("beamlink() {{ \"$0\" \"$@\"; }}; {line}");
     let mut shell = Command::new("sh");
     shell.args(["-c", &script, BEAMLINK]).current_dir(directory);
-    prepared(ground, &mut shell).spawn().unwrap()
+    prepared(ground, &mut shell).spawn_guarded().unwrap()
 }
 
 /// Checks that all commands fail and name `fault`. Returns the doctor's first finding.

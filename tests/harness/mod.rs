@@ -6,7 +6,7 @@ mod loopback;
 mod network;
 
 use std::io::{Write, pipe};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use interop::Missing;
 
@@ -23,6 +23,20 @@ pub(crate) fn on_ground<T>(ground: Result<T, Missing>, test: impl FnOnce(T)) {
         Ok(ground) => test(ground),
         Err(missing) => missing.skip(),
     }
+}
+
+/// The variable by which a test knows that [`this_test_again`] has started it.
+pub(crate) const INNER: &str = "INNER_TEST";
+
+/// Returns a command that runs the calling test in a process of its own.
+pub(crate) fn this_test_again() -> Command {
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    let thread = std::thread::current();
+    command
+        .args(["--exact", thread.name().unwrap()])
+        .env(INNER, "1");
+    command.env_remove("RUST_TEST_NOCAPTURE");
+    command
 }
 
 /// The end of a pipe whose reader is gone.

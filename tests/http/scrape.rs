@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use interop::{Missing, Namespace};
+use interop::{Missing, Namespace, SpawnGuarded as _};
 
 use crate::harness::{ENCRYPTED, LIMIT, Network, lists, logged_nothing, on_ground, ready};
 use crate::http::client::{Answer, PORT, answer, connect, get, wait_text};
@@ -56,7 +56,7 @@ fn promtool_has_nothing_to_say_against_the_metrics() {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            .spawn()
+            .spawn_guarded()
         else {
             return Missing("promtool (Debian's prometheus)".to_owned()).skip();
         };
@@ -88,6 +88,9 @@ fn number(text: &str, name: &str) -> f64 {
 #[test]
 #[ignore = "system"]
 fn a_thousand_slow_clients_delay_neither_ticks_nor_scrapes() {
+    if let Err(missing) = interop::allow_open_files(1000) {
+        return missing.skip();
+    }
     on_ground(Network::new(&["node0", "node1"]), |ground| {
         // A twin without slow clients shows what a busy machine costs.
         let hosts = [&ground.hosts[0], &ground.hosts[1]];

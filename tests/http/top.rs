@@ -5,6 +5,8 @@ use std::process::Stdio;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
+use interop::SpawnGuarded as _;
+
 use crate::harness::{ENCRYPTED, LIMIT, Network, lists, on_ground, ready};
 use crate::http::client::PORT;
 
@@ -33,7 +35,10 @@ fn top_shows_the_cluster_and_leaves_on_q() {
             "/dev/null",
         ]);
         script.env("TERM", "xterm-256color").env("SHELL", "/bin/sh");
-        let script = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let script = script
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn_guarded();
         let mut script = script.unwrap();
         let (mut keys, mut screen) = (script.stdin.take().unwrap(), script.stdout.take().unwrap());
         let (sender, shown) = channel();

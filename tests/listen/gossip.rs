@@ -3,7 +3,7 @@ use std::process::Stdio;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use interop::{BeamNode, Otp};
+use interop::{BeamNode, Otp, SpawnGuarded as _};
 use serde_json::{Value, json};
 
 use crate::listen::ground::{COOKIE, GROUP, LIMIT, Network, SECRET, objects, on, text};
@@ -42,7 +42,7 @@ fn who_is_heard_with_which_secret_and_where_a_dial_would_go() {
         let listen = |at: usize| {
             let mut command = ground.exesdb_command(at, &[&words[..], &secrets[..]].concat());
             command.stdout(Stdio::piped()).stderr(Stdio::piped());
-            command.spawn().unwrap()
+            command.spawn_guarded().unwrap()
         };
         // All groups are heard where no node runs.
         let (listener, apart) = (listen(0), listen(4));
@@ -181,7 +181,7 @@ fn no_node_hears_strangers_because_somebody_listens() {
         // A node that starts later is left alone for as long as it runs.
         let words = ["gossip", "listen", "--seconds", "60"];
         let mut listener = ground.exesdb_command(2, &words);
-        let mut listener = listener.stdout(Stdio::null()).spawn().unwrap();
+        let mut listener = listener.stdout(Stdio::null()).spawn_guarded().unwrap();
         let joins = |group: &str| {
             let shown = ground.hosts[2].command("ip").arg("maddr").output().unwrap();
             text(&shown.stdout).contains(group)

@@ -6,6 +6,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use interop::SpawnGuarded as _;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
@@ -92,7 +93,7 @@ impl Operator {
     fn interrupt(&self, script: &str, words: &str, then: impl FnOnce()) {
         let mut command = self.command(script, Some("good"));
         let command = command.process_group(0).stdout(Stdio::piped());
-        let mut child = command.spawn().unwrap();
+        let mut child = command.spawn_guarded().unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
         assert!(lines.any(|line| line.unwrap().contains(words)), "{words}");
         then();
@@ -175,7 +176,7 @@ impl Operator {
     fn survives_two_scripts_at_once(&mut self) {
         self.append();
         let mut stop = self.command(STOP, None);
-        let mut stop = stop.stdout(Stdio::piped()).spawn().unwrap();
+        let mut stop = stop.stdout(Stdio::piped()).spawn_guarded().unwrap();
         let mut lines = BufReader::new(stop.stdout.take().unwrap()).lines();
         assert!(lines.any(|line| line.unwrap().contains("Exported")));
         self.run(START, None).succeeds();

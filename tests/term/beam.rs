@@ -2,12 +2,12 @@
 
 use std::cell::Cell;
 use std::io::{self, Read, Write};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::{LazyLock, Mutex, PoisonError};
 
 use beamlink::term::{Term, decode};
 use bytes::Bytes;
-use interop::{Missing, Otp};
+use interop::{ChildGuard, Missing, Otp, SpawnGuarded as _};
 
 const SERVER: &str = r#"
     Port = open_port({fd, 0, 1}, [binary, {packet, 4}, eof]),
@@ -34,7 +34,7 @@ const SERVER: &str = r#"
 "#;
 
 pub(crate) struct Beam {
-    child: Child,
+    child: ChildGuard,
 }
 
 /// Asks the BEAM, or says loudly that there is none and returns `None`. If the BEAM dies, only this
@@ -87,7 +87,7 @@ impl Beam {
             .env("ERL_CRASH_DUMP_BYTES", "0")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .spawn();
+            .spawn_guarded();
         Beam {
             child: child.unwrap(),
         }

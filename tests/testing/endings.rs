@@ -2,24 +2,14 @@
 //! process of its own, which plays the user's test.
 
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use beamlink::term::Term;
+use interop::SpawnGuarded as _;
 
 use super::{Outcome, shop};
-
-pub(super) const INNER: &str = "INNER_TEST";
-
-pub(super) fn this_test_again() -> Command {
-    let mut command = Command::new(std::env::current_exe().unwrap());
-    let thread = std::thread::current();
-    command
-        .args(["--exact", thread.name().unwrap()])
-        .env(INNER, "1");
-    command.env_remove("RUST_TEST_NOCAPTURE");
-    command
-}
+use crate::harness::{INNER, this_test_again};
 
 #[track_caller]
 fn exits(pid: &str) {
@@ -77,7 +67,7 @@ async fn nothing_survives_a_test_process_that_is_killed() -> Outcome {
     let mut test = command
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
-        .spawn()?;
+        .spawn_guarded()?;
     let mut lines = BufReader::new(test.stderr.take().unwrap()).lines();
     let pids = lines.find_map(|line| Some(line.ok()?.strip_prefix("pids ")?.to_owned()));
     test.kill()?;

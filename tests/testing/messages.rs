@@ -7,8 +7,8 @@ use beamlink::term::{Atom, Term};
 use beamlink::testing::TestError;
 use futures_util::future::join_all;
 
-use super::endings::{INNER, this_test_again};
 use super::{Outcome, shop};
+use crate::harness::{INNER, this_test_again};
 
 const CRASHES: &str = "{Task, fn -> raise \"boom\" end}";
 const STAYS: &str = "{Agent, fn -> 0 end}";

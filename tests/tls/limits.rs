@@ -60,6 +60,7 @@ fn a_connection_is_made_anew_before_its_keys_are_used_up() {
 #[ignore = "system"]
 fn clients_that_never_finish_keep_nobody_out() {
     with_one(|ground| {
+        interop::allow_open_files(300 + 256)?;
         let mut beam = ground.strict_beam("inet_tls", "")?;
         let node = ground.node(ground.options().load().unwrap());
         let connect = |_| TcpStream::connect(("127.0.0.1", node.dist_port())).unwrap();
@@ -100,6 +101,7 @@ fn clients_that_end_tls_at_once_block_nobody() {
 #[test]
 fn ipv6_works_too() {
     with_one(|ground| {
+        interop::ipv6()?;
         let mut beam = ground.strict_beam("inet6_tls", "")?;
         let node = ground.node(ground.options().load().unwrap());
         ground.tokio.block_on(node.connect(&peer())).unwrap();

@@ -5,6 +5,7 @@ use std::process::Stdio;
 
 use beamlink::Node;
 use beamlink::epmd::EpmdMode;
+use interop::SpawnGuarded as _;
 use serde_json::Value;
 
 use crate::harness::lists;
@@ -111,7 +112,11 @@ fn waiting_for_stdin_does_not_count_towards_the_timeout() {
     with_one(|ground| {
         let children = [&[][..], &["--all"]].map(|all| {
             let mut command = beamlink(ground.epmd.port(), &["rpc", PEER, "--timeout", "5s"]);
-            command.args(all).stdin(Stdio::piped()).spawn().unwrap()
+            command
+                .args(all)
+                .stdin(Stdio::piped())
+                .spawn_guarded()
+                .unwrap()
         });
         std::thread::sleep(std::time::Duration::from_secs(6));
         for mut child in children {

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use interop::{BeamNode, Otp};
+use interop::{BeamNode, Otp, SpawnGuarded as _};
 use serde_json::json;
 
 use crate::harness::on_ground;
@@ -133,7 +133,7 @@ fn a_container_is_as_full_as_the_kernel_counts() {
             .env("ERL_EPMD_PORT", ground.epmd.port().to_string())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .spawn()
+            .spawn_guarded()
             .unwrap();
         std::io::Read::read_exact(node.stdout.as_mut().unwrap(), &mut [0; 5]).unwrap();
         let (_, value) = report(&ground, &["full@localhost"]);

@@ -1,6 +1,6 @@
 //! What each command does and says.
 
-use interop::Otp;
+use interop::{Otp, SpawnGuarded as _};
 use serde_json::Value;
 
 use crate::visit::ground::{PEER, Target, with_each};
@@ -269,9 +269,9 @@ fn a_node_with_a_long_name() {
 
 #[test]
 fn a_node_without_elixir() {
-    let Ok(epmd) = interop::Epmd::start(interop::tcp(), None) else {
-        let missing = interop::Missing("no epmd".to_owned());
-        return missing.skip();
+    let epmd = match interop::Epmd::start(interop::tcp(), None) {
+        Ok(epmd) => epmd,
+        Err(missing) => return missing.skip(),
     };
     let port = epmd.port().to_string();
     let erl = std::process::Command::new("erl")
@@ -285,7 +285,7 @@ fn a_node_without_elixir() {
             "false",
         ])
         .env("ERL_EPMD_PORT", &port)
-        .spawn();
+        .spawn_guarded();
     let Ok(mut erl) = erl else {
         let missing = interop::Missing("no erl".to_owned());
         return missing.skip();

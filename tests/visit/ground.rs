@@ -1,11 +1,11 @@
 //! Runs the built command against a BEAM with the fixture.
 
 use std::io::Write;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
 pub(crate) use interop::signal;
-use interop::{BeamNode, BeamOptions, Missing, Otp};
+use interop::{BeamNode, BeamOptions, ChildGuard, Missing, Otp, SpawnGuarded as _};
 
 use crate::harness::{Loopback, extends};
 
@@ -78,9 +78,9 @@ impl Target {
     }
 
     /// Starts the command with nothing on stdin, and does not wait for it.
-    pub(crate) fn start(&self, words: &[&str]) -> Child {
+    pub(crate) fn start(&self, words: &[&str]) -> ChildGuard {
         let mut command = beamlink(self.epmd.port(), words);
-        command.stdin(Stdio::null()).spawn().unwrap()
+        command.stdin(Stdio::null()).spawn_guarded().unwrap()
     }
 
     /// Runs the command, which must end with status 0 and write only `stdout`.
@@ -124,7 +124,7 @@ pub(crate) fn beamlink(epmd: u16, words: &[&str]) -> Command {
 /// Runs the command with `stdin`.
 pub(crate) fn command_at(epmd: u16, words: &[&str], stdin: &str) -> Said {
     let mut command = beamlink(epmd, words);
-    let mut child = command.stdin(Stdio::piped()).spawn().unwrap();
+    let mut child = command.stdin(Stdio::piped()).spawn_guarded().unwrap();
     // A command that reads none may have ended.
     let _ = child.stdin.take().unwrap().write_all(stdin.as_bytes());
     Said::of(&child.wait_with_output().unwrap())

@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use beamlink::probe::Probe;
-use interop::{BeamNode, Otp};
+use interop::{BeamNode, Otp, SpawnGuarded as _};
 use serde_json::{Value, json};
 
 use crate::harness::on_ground;
@@ -491,7 +491,7 @@ fn a_node_that_stops_answering_gets_a_note() {
     with_each(|ground| {
         let mut command = beamlink(ground.epmd.port(), &["inspect", PEER, "--interval", "5s"]);
         let command = command.stdout(Stdio::null()).stderr(Stdio::piped());
-        let mut child = command.spawn().unwrap();
+        let mut child = command.spawn_guarded().unwrap();
         ground
             .beam
             .wait_until("Fixture.Witness.jobs() > 0", "true", LIMIT);

@@ -3,6 +3,8 @@
 use std::fs::File;
 use std::process::{Command, Stdio};
 
+use interop::SpawnGuarded as _;
+
 use crate::visit::ground::{LIMIT, PEER, Said, Target, beamlink, with_one};
 
 /// Returns the command with 512 MiB of data, which allows 8 MiB or 524,288 terms.
@@ -99,7 +101,7 @@ fn a_node_under_a_memory_limit_survives_a_message_that_exceeds_it() {
             let child = command
                 .stdout(Stdio::piped())
                 .stderr(Stdio::piped())
-                .spawn()
+                .spawn_guarded()
                 .unwrap();
             let id = rustix::process::Pid::from_child(&child);
             let output = scope.spawn(|| child.wait_with_output().unwrap());
@@ -136,7 +138,7 @@ fn an_idle_node_leaves_its_address_space_to_messages() {
         command
             .env("TOKIO_WORKER_THREADS", "2")
             .stderr(Stdio::null());
-        let mut child = command.spawn().unwrap();
+        let mut child = command.spawn_guarded().unwrap();
         ground
             .beam
             .wait_until(":zz@localhost in Node.list()", "true", LIMIT);

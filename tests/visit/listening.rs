@@ -1,13 +1,15 @@
 //! A command that prints until it is ended: `pubsub` or `logs`.
 
 use std::io::{BufRead, BufReader, Read};
-use std::process::{Child, ChildStdout};
+use std::process::ChildStdout;
 use std::time::{Duration, Instant};
+
+use interop::ChildGuard;
 
 use crate::visit::ground::{LIMIT, Target, signal};
 
 pub(crate) struct Listening {
-    child: Child,
+    child: ChildGuard,
     stdout: BufReader<ChildStdout>,
 }
 
@@ -19,7 +21,7 @@ impl Listening {
         listening
     }
 
-    pub(crate) fn of(mut child: Child) -> Listening {
+    pub(crate) fn of(mut child: ChildGuard) -> Listening {
         let stdout = BufReader::new(child.stdout.take().unwrap());
         Listening { child, stdout }
     }

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader};
 
-use interop::BeamNode;
+use interop::{BeamNode, SpawnGuarded as _};
 use serde_json::{Value, json};
 
 use crate::visit::beside::bare;
@@ -331,7 +331,7 @@ fn a_node_that_has_exited_is_not_called_running() {
             let name = format!("gone{}@localhost", via.len());
             let mut beam = BeamNode::start(ground.beam_options(&name)).unwrap();
             let mut command = bare(ground, &[&["logs", &name, "--wait"], via].concat());
-            let mut child = command.spawn().unwrap();
+            let mut child = command.spawn_guarded().unwrap();
             beam.wait_until(FILTERS, "1", LIMIT);
             // The command tries again only when the node has left EPMD.
             signal(child.id(), "STOP");

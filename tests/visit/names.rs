@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use beamlink::runtime::{PeerAddress, Runtime, RuntimeSettings};
 use beamlink::{Cookie, NodeName};
-use interop::{BeamNode, BeamOptions, Otp};
+use interop::{BeamNode, BeamOptions, Otp, SpawnGuarded as _};
 
 use crate::visit::ground::{COOKIE, PEER, Target, with_each, with_each_named, with_one};
 
@@ -139,7 +139,7 @@ fn code_without_a_node_is_told() {
         .args(["rpc", "Node.list()"])
         .stdin(std::process::Stdio::piped())
         .stderr(std::process::Stdio::piped())
-        .spawn()
+        .spawn_guarded()
         .unwrap();
     let stdin = child.stdin.take();
     let output = child.wait_with_output().unwrap();

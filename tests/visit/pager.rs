@@ -1,15 +1,17 @@
 //! Output of remote code that nobody reads for a while: a pager at its first page.
 
 use std::io::Read;
-use std::process::{Child, ChildStdout};
+use std::process::ChildStdout;
 use std::time::Duration;
+
+use interop::ChildGuard;
 
 use crate::visit::ground::{PEER, Target};
 
 /// Longer than the node's `net_ticktime` of four seconds, after which it gives up a peer that does not tick.
 const UNREAD: Duration = Duration::from_secs(9);
 
-fn rpc(ground: &Target, words: &[&str]) -> (Child, ChildStdout) {
+fn rpc(ground: &Target, words: &[&str]) -> (ChildGuard, ChildStdout) {
     let mut child = ground.start(&[&["rpc", PEER], words].concat());
     let stdout = child.stdout.take().unwrap();
     (child, stdout)
@@ -17,7 +19,7 @@ fn rpc(ground: &Target, words: &[&str]) -> (Child, ChildStdout) {
 
 /// Returns the most memory that the command has had. Do not call it right after the spawn, which
 /// can return while the child still shares the memory of this program.
-fn peak_memory(child: &Child) -> u64 {
+fn peak_memory(child: &ChildGuard) -> u64 {
     let path = format!("/proc/{}/status", child.id());
     let status = std::fs::read_to_string(path).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Stdio;
 
-use interop::{BeamNode, BeamOptions, Bridge, Otp, Program};
+use interop::{BeamNode, BeamOptions, Bridge, Otp, Program, SpawnGuarded as _};
 
 use crate::visit::beside::{bare, expect};
 use crate::visit::ground::{COOKIE, LIMIT, Said, Target, with_one};
@@ -145,7 +145,7 @@ fn heartbeats_and_discovery_lead_to_a_beam_of_the_cluster() {
         let mut command = hosts[2].command(BINARY);
         command.args(["nodes", "--env-file"]).arg(file);
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        command.spawn().unwrap()
+        command.spawn_guarded().unwrap()
     });
     for (child, (_, status, part)) in Vec::from_iter(started).into_iter().zip(runs) {
         let said = Said::of(&child.wait_with_output().unwrap());

@@ -3,6 +3,8 @@
 use std::io::Write;
 use std::process::Stdio;
 
+use interop::SpawnGuarded as _;
+
 use crate::visit::ground::{LIMIT, PEER, Target, beamlink, signal};
 use crate::visit::shell::ENDLESS;
 use crate::visit::tmux::{Tmux, with_tmux};
@@ -75,7 +77,7 @@ fn sigterm_during_an_evaluation_is_a_failure() {
         tmux.wait_ended();
         tmux.wait(|screen| screen.contains("before the end of its evaluation"));
 
-        let mut piped = remote.stdin(Stdio::piped()).spawn().unwrap();
+        let mut piped = remote.stdin(Stdio::piped()).spawn_guarded().unwrap();
         writeln!(piped.stdin.take().unwrap(), "{code}").unwrap();
         terminate(piped.id());
         assert_eq!(piped.wait().unwrap().code(), Some(16));
@@ -130,7 +132,7 @@ fn a_shell_ends_if_its_command_falls_silent() {
         let mut command = beamlink(ground.epmd.port(), &["remote", PEER]);
         let mut silent = None;
         ground.leaving_no_process(|ground| {
-            let child = silent.insert(command.stdin(Stdio::piped()).spawn().unwrap());
+            let child = silent.insert(command.stdin(Stdio::piped()).spawn_guarded().unwrap());
             let line = "Process.register(self(), :busy); Process.sleep(:infinity)";
             writeln!(child.stdin.as_ref().unwrap(), "{line}").unwrap();
             ground

@@ -1,7 +1,8 @@
 //! A node that falls silent: each command says so, can be left, and claims no cause.
 
 use std::io::{BufRead, BufReader, Read};
-use std::process::Child;
+
+use interop::ChildGuard;
 
 use crate::visit::ground::{LIMIT, PEER, Said, Target, signal, with_one};
 use crate::visit::tmux::{Tmux, with_tmux};
@@ -9,7 +10,7 @@ use crate::visit::tmux::{Tmux, with_tmux};
 const WAITS: &str = "Process.register(self(), :code); receive do: (:go -> :done)";
 
 /// Starts `rpc`, and returns when its code waits.
-fn waiting(ground: &mut Target, flags: &[&str]) -> Child {
+fn waiting(ground: &mut Target, flags: &[&str]) -> ChildGuard {
     let child = ground.start(&[&["rpc", PEER, WAITS], flags].concat());
     let runs = "is_pid(Process.whereis(:code))";
     ground.beam.wait_until(runs, "true", LIMIT);

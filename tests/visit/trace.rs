@@ -1,8 +1,8 @@
 //! `beamlink trace`: what it prints and omits, filters, a hot function, and `kill -9`.
 
 use std::io::Read as _;
-use std::process::Child;
 
+use interop::ChildGuard;
 use serde_json::Value;
 
 use crate::visit::ground::{LIMIT, PEER, Said, Target, signal, with_each};
@@ -22,14 +22,14 @@ fn with_sessions(mut test: impl FnMut(&mut Target)) {
 }
 
 /// Starts the command, and waits until it traces.
-fn start(ground: &Target, words: &[&str]) -> Child {
+fn start(ground: &Target, words: &[&str]) -> ChildGuard {
     let mut child = ground.start(&[&["trace", PEER], words].concat());
     await_note(&mut child);
     child
 }
 
 /// Reads the note of one node, and nothing after it.
-fn await_note(child: &mut Child) {
+fn await_note(child: &mut ChildGuard) {
     let (mut line, mut byte) = (String::new(), [0]);
     while !line.ends_with('\n') && child.stderr.as_mut().unwrap().read(&mut byte).unwrap() > 0 {
         line.push(byte[0].into());
@@ -37,17 +37,17 @@ fn await_note(child: &mut Child) {
     assert!(line.contains("tracing up to"), "{line}");
 }
 
-fn finish(child: Child) -> Said {
+fn finish(child: ChildGuard) -> Said {
     let said = Said::of(&child.wait_with_output().unwrap());
     assert_eq!(said.status, Some(0), "{said:?}");
     said
 }
 
-fn output(child: Child) -> String {
+fn output(child: ChildGuard) -> String {
     finish(child).stdout
 }
 
-fn interrupt(child: Child) -> Said {
+fn interrupt(child: ChildGuard) -> Said {
     signal(child.id(), "INT");
     finish(child)
 }

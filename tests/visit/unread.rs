@@ -2,19 +2,21 @@
 
 use std::fs::File;
 use std::io::Write;
-use std::process::{Child, Stdio};
+use std::process::Stdio;
+
+use interop::{ChildGuard, SpawnGuarded as _};
 
 use crate::harness::closed_pipe;
 use crate::visit::ground::{PEER, Said, Target, beamlink, with_one};
 
 /// Starts `code` with each command that runs code.
-fn start(ground: &Target, code: &str, stdout: fn() -> Stdio) -> [Child; 3] {
+fn start(ground: &Target, code: &str, stdout: fn() -> Stdio) -> [ChildGuard; 3] {
     let arguments = format!("[{code:?}]");
     let apply = ["apply", PEER, "Code", "eval_string", &arguments];
     [&["rpc", PEER][..], &["remote", PEER], &apply].map(|words| {
         let mut command = beamlink(ground.epmd.port(), words);
         let command = command.stdin(Stdio::piped()).stdout(stdout());
-        let mut child = command.spawn().unwrap();
+        let mut child = command.spawn_guarded().unwrap();
         // `apply` reads none, and may have exited.
         let _ = writeln!(child.stdin.take().unwrap(), "{code}");
         child

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use beamlink::node::{Via, ViaError};
-use interop::{Missing, Otp};
+use interop::{Missing, Otp, SpawnGuarded as _};
 
 use crate::harness::on_ground;
 use crate::visit::beside::{bare, expect};
@@ -56,7 +56,9 @@ fn relays(ground: &mut Target, programs: &str, place: impl Fn(&str) -> PathBuf, 
 
     for is_killed in [true, false] {
         ground.beam.wait_until("Node.list(:hidden)", "[]", LIMIT);
-        let mut logs = bare(ground, &["logs", "--via", &via]).spawn().unwrap();
+        let mut logs = bare(ground, &["logs", "--via", &via])
+            .spawn_guarded()
+            .unwrap();
         ground
             .beam
             .wait_until("length(Node.list(:hidden))", "1", LIMIT);

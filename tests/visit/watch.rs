@@ -1,10 +1,9 @@
 //! `beamlink inspect --watch`: what begins and ends, spikes, and a node that restarts.
 
 use std::io::{BufRead, BufReader};
-use std::process::Child;
 use std::sync::mpsc::{Receiver, channel};
 
-use interop::BeamNode;
+use interop::{BeamNode, ChildGuard};
 use serde_json::Value;
 
 use crate::visit::ground::{LIMIT, PEER, Target, signal, with_each, with_one};
@@ -12,7 +11,7 @@ use crate::visit::incidents::report;
 
 /// A running `inspect --watch`.
 struct Watch {
-    child: Child,
+    child: ChildGuard,
     lines: Receiver<String>,
 }
 
@@ -44,13 +43,6 @@ impl Watch {
     fn stop(mut self) -> Option<i32> {
         signal(self.child.id(), "INT");
         self.child.wait().unwrap().code()
-    }
-}
-
-impl Drop for Watch {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -1,5 +1,7 @@
 use std::ffi::OsString;
+use std::fs::Permissions;
 use std::net::Ipv4Addr;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use beamlink::epmd::EpmdMode;
@@ -45,6 +47,7 @@ impl Machine {
 
     fn file(self, name: &str, content: &str) -> Machine {
         std::fs::write(self.path(name), content).unwrap();
+        std::fs::set_permissions(self.path(name), Permissions::from_mode(0o644)).unwrap();
         self
     }
 

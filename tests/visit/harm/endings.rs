@@ -1,10 +1,10 @@
 //! Every command that visits a node leaves it as it was, however the command ends.
 
 use std::io::Write;
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use interop::Otp;
+use interop::{ChildGuard, Otp, SpawnGuarded as _};
 
 use crate::harness::on_ground;
 use crate::visit::ground::{LIMIT, PEER, Target, beamlink, signal};
@@ -141,13 +141,13 @@ fn visit(
         let mut child = command
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
-            .spawn()
+            .spawn_guarded()
             .unwrap();
         // A command that reads none may have exited.
         let _ = child.stdin.take().unwrap().write_all(stdin.as_bytes());
         child
     };
-    let mut children: Vec<Child> = (0..count).map(start).collect();
+    let mut children: Vec<ChildGuard> = (0..count).map(start).collect();
     if let Some(name) = ending {
         // With no free slot, OTP 25 stops at the next connection. The doctor makes several, and
         // code that prints makes the node dial its killed command.
@@ -198,7 +198,7 @@ fn visit(
 }
 
 /// Waits until each command has exited, or is counted by the expression `begun`.
-fn wait_until_begun(ground: &mut Target, begun: &str, children: &mut [Child]) {
+fn wait_until_begun(ground: &mut Target, begun: &str, children: &mut [ChildGuard]) {
     let begin = Instant::now();
     loop {
         let visitors: usize = ground.beam.value(begun).parse().unwrap();

@@ -70,8 +70,13 @@ impl Watchdog {
         }))))
     }
 
-    pub(super) fn spawn(&self, command: &mut Command) -> io::Result<std::process::Child> {
+    /// Watches the process that `command` starts, and its descendants. This works only on Linux.
+    pub fn mark(&self, command: &mut Command) {
         command.env(MARK, &self.0.lock().unpoisoned().token);
+    }
+
+    pub(super) fn spawn(&self, command: &mut Command) -> io::Result<std::process::Child> {
+        self.mark(command);
         let child = command.spawn()?;
         self.update(|pids| pids.insert(child.id()));
         Ok(child)

@@ -221,6 +221,10 @@ async fn a_stranger_has_two_seconds_to_ask() {
 
 #[tokio::test]
 async fn hundreds_of_nodes_are_kept() {
+    // The server gives a quarter of the limit to nodes.
+    if let Err(missing) = interop::allow_open_files(4 * 300) {
+        return missing.skip();
+    }
     let (epmd, _server) = start(ServerSettings::default());
     let mut nodes = Vec::new();
     for number in 0..300 {
