@@ -5,7 +5,7 @@ use interop::BeamNode;
 use serde_json::Value;
 
 use crate::doctor::catalogue::codes;
-use crate::harness::{COOKIE, LONG_LIMIT, Network, Report, on_ground};
+use crate::harness::{COOKIE, ENCRYPTED, LONG_LIMIT, Network, Report, SECRET, on_ground};
 
 /// Runs the doctor on the host `at`, where it has to find the node and its cookie.
 fn beside(network: &Network, at: usize, cookie: &str, flags: &[&str]) -> Value {
@@ -99,5 +99,26 @@ fn a_node_behind_nat_is_examined_and_told_what_to_publish() {
         publish(9100);
         let report = beside(&network, 0, COOKIE, &["--listen=0.1"]);
         assert_eq!(report["verdict"], "healthy", "{:#}", report["findings"]);
+    });
+}
+
+/// The hint named ExESDB's variables, which bring the warning about lone stores to any cluster.
+#[test]
+#[ignore = "system"]
+fn the_variable_for_the_secret_is_that_of_exesdb_only_if_the_settings_show_it() {
+    on_ground(Network::new(&["a", "ops"]), |network| {
+        let _node = BeamNode::start(ENCRYPTED.of_beam(network.beam("shop", 0))).unwrap();
+        let hint = |name, value| {
+            let mut doctor = network.command(1, &["doctor", "shop@a", "--listen", "8"]);
+            let report = Report::of(doctor.env("RELEASE_COOKIE", COOKIE).env(name, value)).0;
+            let mut findings = report["findings"].as_array().unwrap().iter();
+            let hint = findings.find(|finding| finding["code"] == "join-hears-nobody");
+            hint.map(|hint| hint["remedy"].as_str().unwrap().to_owned())
+        };
+        for variable in ["BEAMLINK_SECRET", "EX_ESDB_CLUSTER_SECRET"] {
+            let remedy = hint(variable, "wrong").unwrap();
+            assert!(remedy.contains(variable), "{remedy}");
+            assert_eq!(hint(variable, SECRET), None);
+        }
     });
 }

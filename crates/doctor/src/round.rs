@@ -240,7 +240,8 @@ impl Doctor {
             stores: self.wants(Section::ExEsdb),
             pairs: self.wants(Section::Whole),
         };
-        let (survey, recording, candidates) = Visits::survey(scope, begun).await;
+        let (mut survey, recording, candidates) = Visits::survey(scope, begun).await;
+        survey.expects_exesdb = sources.expects_exesdb;
         let findings = of_sections(&survey, |section| self.wants(section));
         let matrix = Matrix::of(&survey.nodes).with_topology(&survey.nodes, &survey.services);
         let untied = untied(&survey);

@@ -7,6 +7,10 @@ use crate::finding::{Finding, Subject};
 use crate::heartbeats::{Key, Reason, Table};
 use crate::survey::{Environment, Examined, Facts, Origin, Strategy, Survey, untied};
 
+/// Heartbeats that cannot be read do not show whether their sender runs ExESDB.
+const SECRET_SETTINGS: &str =
+    "--secret-file, EX_ESDB_CLUSTER_SECRET for ExESDB, BEAMLINK_SECRET for other clusters";
+
 /// The end of these remedies, which a node that is connected does not need.
 const BY_HAND: &str = ". Until then, connect it by hand (Node.connect/1)";
 
@@ -53,17 +57,19 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
                     "this command has no secret, so it cannot identify the sender of these \
                      heartbeats",
                 )
-                .remedy("give it the secret of the cluster (--secret-file, EX_ESDB_CLUSTER_SECRET)")
+                .remedy(format!(
+                    "give it the secret of the cluster ({SECRET_SETTINGS})"
+                ))
         } else if survey.is_from_inside && survey.has_peer() {
             finding
                 .hint()
                 .means("a node there has a different gossip secret, or belongs to another cluster")
                 .remedy("run `beamlink doctor` to find out which")
         } else if survey.answering_members().next().is_none() {
-            finding.remedy(
+            finding.remedy(format!(
                 "if that is the cluster that you mean, give this command its secret \
-                 (--secret-file, EX_ESDB_CLUSTER_SECRET). Otherwise name a node of yours",
-            )
+                 ({SECRET_SETTINGS}). Otherwise name a node of yours",
+            ))
         } else {
             finding
         });

@@ -1,6 +1,7 @@
 //! Gossip settings under which a node that joins from this host would hear none of the members that the doctor hears. The doctor
 //! listens on all usual addresses, and learns the secrets of the nodes that it visits. `join` does neither.
 
+use super::precautions::shows_exesdb;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::gossip::{EXESDB_GROUP, Gossip};
@@ -22,7 +23,9 @@ pub(super) fn finding(survey: &Survey) -> Option<Finding> {
     if missing.contains(&Missing::default()) {
         return None;
     }
-    let (reasons, remedies) = first.reasons_and_remedies();
+    let strangers = survey.other_clusters.iter().map(|(node, _)| node);
+    let is_exesdb = survey.expects_exesdb || survey.nodes.iter().chain(strangers).any(shows_exesdb);
+    let (reasons, remedies) = first.reasons_and_remedies(is_exesdb);
     let seen = format!(
         "`beamlink join` with these settings would miss all {} members whose heartbeats arrive \
          here: {}",
@@ -66,11 +69,22 @@ impl Missing {
     }
 
     /// Returns each reason, and for each what `join` must be started with.
-    fn reasons_and_remedies(&self) -> (Vec<String>, Vec<String>) {
+    fn reasons_and_remedies(&self, is_exesdb: bool) -> (Vec<String>, Vec<String>) {
+        // ExESDB's variables also bring the warning about lone stores, which only its users need.
+        let (address_variables, secret_variable) = match is_exesdb {
+            true => (
+                "EX_ESDB_GOSSIP_MULTICAST_ADDR, EX_ESDB_CLUSTER_PORT",
+                "EX_ESDB_CLUSTER_SECRET",
+            ),
+            false => (
+                "BEAMLINK_MULTICAST_ADDR, BEAMLINK_GOSSIP_PORT",
+                "BEAMLINK_SECRET",
+            ),
+        };
         let address = self.address.map(|(address, port)| {
             (
                 format!("they gossip at {address}:{port}, where it does not listen"),
-                format!("--multicast-addr {address} --gossip-port {port} (EX_ESDB_GOSSIP_MULTICAST_ADDR, EX_ESDB_CLUSTER_PORT)"),
+                format!("--multicast-addr {address} --gossip-port {port} ({address_variables})"),
             )
         });
         let secret = self.secret.as_ref().map(|secret| match secret {
@@ -80,7 +94,7 @@ impl Missing {
             ),
             Secret::Other(theirs) => (
                 format!("their gossip secret is {theirs}, which it does not have"),
-                "the secret of the cluster (--secret-file, EX_ESDB_CLUSTER_SECRET)".to_owned(),
+                format!("the secret of the cluster (--secret-file, {secret_variable})"),
             ),
         });
         address.into_iter().chain(secret).unzip()
@@ -109,8 +123,8 @@ mod tests {
 
     const GROUP: Ipv4Addr = Ipv4Addr::new(239, 1, 2, 3);
 
-    /// What is found if a member gossips at [`GROUP`] under this secret.
-    fn found(settings: Gossip, secret: Option<&str>) -> Option<String> {
+    /// Returns a survey in which a member gossips at [`GROUP`] under this secret.
+    fn survey(settings: Gossip, secret: Option<&str>) -> Survey {
         let name = "a@h".parse().unwrap();
         let mut survey = Survey {
             settings: Some(settings),
@@ -141,7 +155,34 @@ mod tests {
         survey
             .heartbeats
             .note(&none, from, (GROUP, 45_892), &packet, Instant::now());
-        finding(&survey).map(|finding| format!("{}; {}", finding.seen, finding.remedy))
+        survey
+    }
+
+    fn found(settings: Gossip, secret: Option<&str>) -> Option<String> {
+        let finding = finding(&survey(settings, secret))?;
+        Some(format!("{}; {}", finding.seen, finding.remedy))
+    }
+
+    /// The hint led clusters without ExESDB to the warning about lone stores.
+    #[test]
+    fn the_variables_are_those_of_exesdb_exactly_if_something_shows_it() {
+        for signs in 0..8 {
+            let mut survey = survey(Gossip::default(), Some("theirs"));
+            survey.expects_exesdb = signs & 1 != 0;
+            let mut other = survey.nodes[0].clone();
+            if signs & 2 != 0 {
+                other.node = "reg_gh@h".parse().unwrap();
+                other.facts.as_mut().unwrap().applications = vec!["ex_esdb".to_owned()];
+                survey.nodes.push(other.clone());
+            }
+            if signs & 4 != 0 {
+                (other.node, other.facts) = ("ex_esdb@silent".parse().unwrap(), None);
+                survey.nodes.push(other);
+            }
+            let remedy = finding(&survey).unwrap().remedy;
+            let named = ["BEAMLINK_", "EX_ESDB_"].map(|prefix| remedy.matches(prefix).count());
+            assert_eq!(named, if signs == 0 { [3, 0] } else { [0, 3] }, "{remedy}");
+        }
     }
 
     #[test]

@@ -61,7 +61,7 @@ pub struct Survey {
     /// Whether a running node made it. Such a node does not visit the senders of heartbeats that it ignores: those under
     /// another secret, and plain ones if it has a secret.
     pub(crate) is_from_inside: bool,
-    /// Whether the settings of that node show ExESDB.
+    /// Whether the settings of that node, or of the doctor, show ExESDB.
     pub(crate) expects_exesdb: bool,
     /// The nodes that do not answer a running node, and whose hosts do not answer it either.
     pub(crate) on_silent_hosts: Vec<NodeName>,

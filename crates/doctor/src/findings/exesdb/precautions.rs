@@ -114,7 +114,7 @@ pub(crate) fn add_precautions(
 }
 
 /// Returns whether `node` runs ExESDB or its gateway. Without an answer, only its name can tell.
-fn shows_exesdb(node: &Examined) -> bool {
+pub(crate) fn shows_exesdb(node: &Examined) -> bool {
     (node.facts.as_ref()).map_or(is_exesdb_name(&node.node), Facts::runs_exesdb)
 }
 
