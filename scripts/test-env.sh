@@ -15,16 +15,24 @@ done <"${checkout:?}/interop/setting-prefixes.txt"
 
 # Puts the real directory of a program first in PATH, because a version manager's shim fails once a
 # test has changed HOME or the working directory. Only a real installation has the directory $1.
-# The other arguments are a command that prints the root of the installation as its last line.
+# The other arguments are a command that prints lines NAME=VALUE: the ROOT of the installation, and
+# the variables by which the shim tells Mix where Hex is.
 bypass_shim() {
     found=$(command -v "$2") || return 0
     [ ! -d "$(dirname "$(readlink -f "$found")")/../$1" ] || return 0
     shift
-    # If the program is broken, the tests that need it report that.
-    found=$("$@" </dev/null 2>/dev/null | tail -n 1) || return 0
-    [ -z "$found" ] || [ ! -x "$found/bin/$1" ] || PATH=$found/bin:$PATH
+    # A broken program prints no such line, and the tests that need it then report its error.
+    while read -r line; do
+        case $line in
+            ROOT=*) PATH=${line#*=}/bin:$PATH ;;
+            MIX_HOME=?* | MIX_ARCHIVES=?*) export "${line?}" ;;
+        esac
+    done <<END
+$("$@" </dev/null 2>/dev/null)
+END
 }
 
 bypass_shim releases erl -noshell -eval 'io:setopts([{encoding, file:native_name_encoding()}]),
-    io:format("~n~ts", [code:root_dir()]), halt().'
-bypass_shim lib/elixir elixir -e 'IO.write(["\n", Path.expand("../..", :code.lib_dir(:elixir))])'
+    io:format("~nROOT=~ts", [code:root_dir()]), halt().'
+bypass_shim lib/elixir elixir -e 'IO.puts("\nROOT=#{Path.expand("../..", :code.lib_dir(:elixir))}")
+    for name <- ~w(MIX_HOME MIX_ARCHIVES), do: IO.puts("#{name}=#{System.get_env(name)}")'

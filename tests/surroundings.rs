@@ -75,7 +75,7 @@ fn a_beam_starts_behind_shims_although_its_test_replaces_home() {
         let home = tempfile::tempdir().unwrap();
         let path = std::env::var("PATH").unwrap();
         fs::write(home.path().join("path"), &path).unwrap();
-        let script = "#!/bin/sh -e\nPATH=$(cat ~/path)\nexec \"${0##*/}\" \"$@\"";
+        let script = "#!/bin/sh -e\nPATH=$(cat ~/path)\nMIX_HOME=~ exec \"${0##*/}\" \"$@\"";
         // A script that this process wrote could be busy, because other tests fork meanwhile.
         let write = "echo \"$0\" | tee elixir >erl && chmod +x elixir erl";
         let mut shell = Command::new("sh");
@@ -85,6 +85,8 @@ fn a_beam_starts_behind_shims_although_its_test_replaces_home() {
         let script = "HOME=/nonexistent elixir -e 'IO.write(System.otp_release())'";
         let release = through_runner(TEST, script, &env);
         assert_eq!(otp.version().split('.').next(), Some(&*release));
+        // asdf and mise keep Hex in the installation.
+        assert_eq!(through_runner(TEST, "echo $MIX_HOME", &env).trim(), home);
     });
 }
 
