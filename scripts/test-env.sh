@@ -6,8 +6,8 @@ while read -r prefix; do
     for variable in $(env | LC_ALL=C sed -n "s/^\(${prefix}[A-Za-z0-9_]*\)=.*/\1/p"); do
         case $variable in
             # These configure the tests themselves.
-            BEAMLINK_BINARY | BEAMLINK_CHECK_VERDICTS | BEAMLINK_OTP_CACHE) ;;
-            EX_ESDB_IMAGE | EX_ESDB_PATH | FIXTURE_HEX) ;;
+            BEAMLINK_BINARY | BEAMLINK_BUILD_CACHE | BEAMLINK_CHECK_VERDICTS) ;;
+            BEAMLINK_OTP_CACHE | EX_ESDB_IMAGE | EX_ESDB_PATH | FIXTURE_HEX) ;;
             *) unset "$variable" ;;
         esac
     done

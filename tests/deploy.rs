@@ -425,6 +425,9 @@ IO.inspect([nothing | applications] ++ [healthy.()])
 
 #[test]
 fn the_stack_s_health_check_knows_the_fixture_and_exesdb() {
+    if let Err(missing) = interop::installed("elixir") {
+        return missing.skip();
+    }
     let services = [
         (
             "ex-esdb-cluster.yaml",
@@ -450,12 +453,8 @@ fn the_stack_s_health_check_knows_the_fixture_and_exesdb() {
         // `${VARIABLE:-the default}`
         let check = check.split_once(":-").unwrap().1.strip_suffix('}').unwrap();
         let arguments = ["-e", states, "--", check];
-        match Command::new("elixir").args(arguments).output() {
-            Ok(output) => {
-                let said = String::from_utf8_lossy(&output.stdout);
-                assert_eq!(said.trim_end(), expected, "{output:?}");
-            }
-            Err(error) => Missing(format!("elixir: {error}")).skip(),
-        }
+        let output = Command::new("elixir").args(arguments).output().unwrap();
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(said.trim_end(), expected, "{output:?}");
     }
 }

@@ -226,17 +226,18 @@ const BEAM: &str = r#"
 
 #[test]
 fn a_beam_shares_the_port_hears_and_is_heard() {
+    if let Err(missing) = interop::installed("erl") {
+        return missing.skip();
+    }
     block_on(async {
         let local = settings(GROUP).port(0).multicast_if(Ipv4Addr::LOCALHOST);
         let one = Member::open("one@host", &local);
         let script = BEAM.replace("PORT", &one.socket.port().to_string());
-        let erl = Command::new("erl")
+        let mut erl = Command::new("erl")
             .args(["-noinput", "-eval", &script])
             .stdout(Stdio::piped())
-            .spawn_guarded();
-        let Ok(mut erl) = erl else {
-            return skipped("no erl");
-        };
+            .spawn_guarded()
+            .unwrap();
         let mut lines = BufReader::new(erl.stdout.take().unwrap()).lines();
         assert_eq!(lines.next().unwrap().unwrap(), "ready");
         one.send().unwrap();

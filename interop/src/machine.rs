@@ -8,8 +8,8 @@ use crate::skip::{Missing, OrBroken as _};
 
 /// The open files of the other tests that run in the same process.
 const OTHER_FILES: u64 = 256;
-/// This is enough for all tests at once. A hard limit can be a billion, and a BEAM that inherited
-/// so high a soft limit would allocate gigabytes for its ports.
+/// The soft limit that is enough for all tests at once. The hard limit can be a billion, and a BEAM
+/// that inherited that as its soft limit would allocate gigabytes for its ports.
 const ALL_FILES: u64 = 8192;
 
 /// Raises the soft limit of this process, so that the test can open `count` files.

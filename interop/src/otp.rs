@@ -70,7 +70,7 @@ pub(crate) fn docker_root() -> Result<PathBuf, Missing> {
     cached("Docker with containerd", "docker", "docker/usr/bin/docker")
 }
 
-/// The version of the `erl` in `PATH`. Only the program can tell it, because it may be a shim.
+/// The version of the `erl` in `PATH`. It is asked, because a shim has no installation beside it.
 static HOST_VERSION: LazyLock<String> = LazyLock::new(|| {
     let print = r#"Release = erlang:system_info(otp_release),
         File = filename:join([code:root_dir(), "releases", Release, "OTP_VERSION"]),

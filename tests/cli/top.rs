@@ -61,10 +61,7 @@ fn end(mut child: ChildGuard) -> ExitStatus {
         if let Some(status) = child.try_wait().unwrap() {
             return status;
         }
-        if begin.elapsed() > LONG {
-            child.kill().unwrap();
-            panic!("it goes on");
-        }
+        assert!(begin.elapsed() <= LONG, "it goes on");
         thread::sleep(Duration::from_millis(10));
     }
 }

@@ -178,8 +178,8 @@ impl ControlPlane<'_> {
     /// files of this service account, and the user of the manifest.
     pub(super) fn pod(&self, hostname: &str, account: &str) -> Vec<String> {
         let script = format!(
-            "hostname {hostname} && mount -t tmpfs none /run && touch /run/beamlink && \
-             mount --bind \"$0\" /run/beamlink && mkdir -p /run/secrets/kubernetes.io && \
+            "hostname {hostname} && mount -t tmpfs none /run && \
+             install -m 755 \"$0\" /run/beamlink && mkdir -p /run/secrets/kubernetes.io && \
              ln -s {} /run/secrets/kubernetes.io/serviceaccount && \
              KUBERNETES_SERVICE_HOST={} HOME=/nonexistent exec setpriv --reuid 65532 \
              --regid 65532 --clear-groups /run/beamlink \"$@\"",

@@ -89,6 +89,7 @@ fn resolve_names() -> Result<(), Missing> {
         unreachable!()
     };
     let debian = Debian::new(own)?;
+    own.inside(interop::ipv6)??;
     let server = NameServer::start(db, &["--local=/#/".to_owned()])?;
     server.set(&[
         (db.address().to_owned(), "db.internal"),

@@ -96,23 +96,22 @@ fn a_node_under_a_memory_limit_survives_a_message_that_exceeds_it() {
             "small@localhost",
         ];
         let words = [&words[..], &["--peer", PEER]].concat();
-        let said = std::thread::scope(|scope| {
-            let mut command = command(ground, &words);
-            let child = command
-                .stdout(Stdio::piped())
-                .stderr(Stdio::piped())
-                .spawn_guarded()
-                .unwrap();
-            let id = rustix::process::Pid::from_child(&child);
-            let output = scope.spawn(|| child.wait_with_output().unwrap());
-            ground.beam.wait_until(listed, "true", LIMIT);
-            let down = "receive do: ({:nodedown, _} -> :ok)";
-            ground.beam.value(&format!(
-                "Node.monitor(:small@localhost, true); {call}; {down}"
-            ));
-            let _ = rustix::process::kill_process(id, rustix::process::Signal::TERM);
-            Said::of(&output.join().unwrap())
-        });
+        let mut command = command(ground, &words);
+        let child = command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn_guarded()
+            .unwrap();
+        let id = rustix::process::Pid::from_child(&child);
+        // A scope would wait for the node forever if the test failed.
+        let output = std::thread::spawn(|| child.wait_with_output().unwrap());
+        ground.beam.wait_until(listed, "true", LIMIT);
+        let down = "receive do: ({:nodedown, _} -> :ok)";
+        ground.beam.value(&format!(
+            "Node.monitor(:small@localhost, true); {call}; {down}"
+        ));
+        let _ = rustix::process::kill_process(id, rustix::process::Signal::TERM);
+        let said = Said::of(&output.join().unwrap());
         assert_eq!(said.status, Some(0), "{}", said.stderr);
         assert!(said.stderr.contains("memory limit"), "{}", said.stderr);
     });
