@@ -5,7 +5,7 @@ use interop::BeamNode;
 use serde_json::Value;
 
 use crate::doctor::catalogue::codes;
-use crate::harness::{COOKIE, ENCRYPTED, LONG_LIMIT, Network, Report, SECRET, on_ground};
+use crate::harness::{COOKIE, LONG_LIMIT, Network, Report, SECRET, on_ground};
 
 /// Runs the doctor on the host `at`, where it has to find the node and its cookie.
 fn beside(network: &Network, at: usize, cookie: &str, flags: &[&str]) -> Value {
@@ -105,9 +105,10 @@ fn a_node_behind_nat_is_examined_and_told_what_to_publish() {
 /// The hint named ExESDB's variables, which bring the warning about lone stores to any cluster.
 #[test]
 #[ignore = "system"]
-fn the_variable_for_the_secret_is_that_of_exesdb_only_if_the_settings_show_it() {
+fn the_variable_for_the_secret_is_that_of_exesdb_only_if_a_variable_shows_it() {
     on_ground(Network::new(&["a", "ops"]), |network| {
-        let _node = BeamNode::start(ENCRYPTED.of_beam(network.beam("shop", 0))).unwrap();
+        let options = network.beam("shop", 0).env("FIXTURE_GOSSIP", "on");
+        let mut node = BeamNode::start(options.env("FIXTURE_SECRET", SECRET)).unwrap();
         let hint = |name, value| {
             let mut doctor = network.command(1, &["doctor", "shop@a", "--listen", "8"]);
             let report = Report::of(doctor.env("RELEASE_COOKIE", COOKIE).env(name, value)).0;
@@ -120,5 +121,9 @@ fn the_variable_for_the_secret_is_that_of_exesdb_only_if_the_settings_show_it() 
             assert!(remedy.contains(variable), "{remedy}");
             assert_eq!(hint(variable, SECRET), None);
         }
+        // While an ExESDB node boots, only its variables show what it is.
+        node.value(r#"System.put_env("EX_ESDB_CLUSTER_PORT", "45892")"#);
+        let remedy = hint("BEAMLINK_SECRET", "wrong").unwrap();
+        assert!(remedy.contains("EX_ESDB_CLUSTER_SECRET"), "{remedy}");
     });
 }

@@ -6,7 +6,7 @@ use crate::code::Code;
 use crate::finding::{Finding, Subject};
 use crate::gossip::{EXESDB_GROUP, Gossip};
 use crate::heartbeats::{Destination, HeardNode};
-use crate::survey::{Strategy, Survey};
+use crate::survey::{Examined, Strategy, Survey};
 
 /// Returns `None` if `join` would hear a member, because that one leads it to the others.
 pub(super) fn finding(survey: &Survey) -> Option<Finding> {
@@ -24,7 +24,9 @@ pub(super) fn finding(survey: &Survey) -> Option<Finding> {
         return None;
     }
     let strangers = survey.other_clusters.iter().map(|(node, _)| node);
-    let is_exesdb = survey.expects_exesdb || survey.nodes.iter().chain(strangers).any(shows_exesdb);
+    let is_exesdb = survey.expects_exesdb
+        || (survey.nodes.iter().chain(strangers))
+            .any(|node| shows_exesdb(node) || has_exesdb_variable(node));
     let (reasons, remedies) = first.reasons_and_remedies(is_exesdb);
     let seen = format!(
         "`beamlink join` with these settings would miss all {} members whose heartbeats arrive \
@@ -35,6 +37,15 @@ pub(super) fn finding(survey: &Survey) -> Option<Finding> {
     let here = Subject::Host(survey.host_name.clone());
     let remedy = format!("start it with {}", remedies.join(" and "));
     Some(Finding::new(Code::JoinHearsNobody, here, seen).remedy(remedy))
+}
+
+/// Recognizes an ExESDB node that is booting, and gossips before its application has started.
+fn has_exesdb_variable(node: &Examined) -> bool {
+    let mut variables = node
+        .facts
+        .iter()
+        .flat_map(|facts| facts.environment.shown());
+    variables.any(|(name, _)| name.starts_with("EX_ESDB_"))
 }
 
 /// What keeps `join` from hearing a member.
@@ -119,7 +130,7 @@ mod tests {
     use crate::GossipSecret;
     use crate::gossip::Codec;
     use crate::heartbeats::Candidates;
-    use crate::survey::{Examined, Facts, Origin, Reach};
+    use crate::survey::{Facts, Origin, Reach};
 
     const GROUP: Ipv4Addr = Ipv4Addr::new(239, 1, 2, 3);
 
