@@ -84,12 +84,15 @@ fn the_guide_works_without_root_and_after_sudo() {
     user.stack.events(&["append", "order-7", "placed", "1"]);
     user.run(&command_in(GUIDE, "(umask 077")).succeeds();
     user.run("mv store.events remote.events").succeeds();
-    let with_function = |commands: &str| {
-        let body = command_in(GUIDE, "docker run --rm -i --log-driver none");
-        user.run(&format!("beamlink() {{ {body}; }}; {commands}"))
-    };
+    let function = format!("beamlink() {{ {}; }}", command_in(GUIDE, "docker run --rm"));
+    let with_function = |commands: &str| user.run(&format!("{function}; {commands}"));
     with_function(&command_in(GUIDE, "beamlink events export")).succeeds();
     with_function("beamlink events compare *.events && test -O store.events").succeeds();
+    // These exports used to succeed, and then vanished with the container.
+    for directory in ["..", "/state", "/dev/shm"] {
+        let export = format!("{function}; beamlink events export {directory}/store.events");
+        user.sudo(&export).fails(19);
+    }
 
     // The build prints this word if it runs our `cargo`.
     let compiles_after = |edit: &str| {
