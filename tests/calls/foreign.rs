@@ -101,6 +101,7 @@ async fn links_and_monitors_of_nodes_of_c_and_java_do_what_they_can() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         let (watched, name) = (server.clone(), peer.clone());
+        let (monitored, monitoring) = tokio::sync::oneshot::channel();
         let (told, telling) = tokio::sync::oneshot::channel();
         let _watcher = node.spawn(async move |mut process: Process| {
             let sleep = (&Atom::from_static("timer"), &Atom::from_static("sleep"));
@@ -108,8 +109,11 @@ async fn links_and_monitors_of_nodes_of_c_and_java_do_what_they_can() {
             let notsup = SpawnError::NotStarted(Atom::from_static("notsup"));
             assert_eq!(spawned.await, Err(notsup));
             process.monitor(Item::Pid(watched));
+            let _ = monitored.send(());
             let _ = told.send(process.receive().await);
         });
+        // The process may start late, and must still find the peer alive.
+        monitoring.await.unwrap();
         heard(node, peer).await;
         assert_eq!(node.runtime().peers().len(), 1, "the connection has lasted");
         drop(foreign);
