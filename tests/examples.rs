@@ -310,8 +310,10 @@ fn service_joins_from_an_env_file_with_its_server_ready() {
         let options = BeamOptions::new(&Otp::host()?, "app@172.20.0.2", COOKIE, epmd.port());
         let mut beam = BeamNode::start(options.on(&hosts[0]).env("FIXTURE_GOSSIP", "on"))?;
         beam.value(
-            "spawn(fn -> :net_kernel.monitor_nodes(true); receive do {:nodeup, it} -> \
-             :persistent_term.put(:doubled, GenServer.call({:double, it}, 2)) end end)",
+            "parent = self(); spawn(fn -> :net_kernel.monitor_nodes(true); \
+             send(parent, :ready); receive do {:nodeup, it} -> \
+             :persistent_term.put(:doubled, GenServer.call({:double, it}, 2)) end end); \
+             receive do: (:ready -> :ok)",
         );
         let folder = tempfile::tempdir().unwrap();
         let file = format!("\u{feff}RELEASE_COOKIE=\"{COOKIE}\"\r\nBEAMLINK_STATE_DIR=none\r\n");

@@ -157,10 +157,12 @@ fn ports_that_are_closed_silent_or_something_else() {
     on_ground(Network::new(&["node0"]), |ground| {
         let mut node = BeamNode::start(ground.beam("ex_esdb", 0)).unwrap();
         // Accepted by the kernel, and never answered.
-        let silent = "spawn(fn -> {:ok, _} = :gen_tcp.listen(5001, [:binary]); Process.sleep(:infinity) end)";
-        node.value(silent);
-        let banner = "spawn(fn -> {:ok, l} = :gen_tcp.listen(5002, [:binary]); {:ok, s} = :gen_tcp.accept(l); :gen_tcp.send(s, \"SSH-2.0-OpenSSH\"); Process.sleep(60000) end)";
-        node.value(banner);
+        node.value("{:ok, _} = Agent.start(fn -> {:ok, _} = :gen_tcp.listen(5001, []) end)");
+        node.value(
+            "{:ok, agent} = Agent.start(fn -> {:ok, _} = :gen_tcp.listen(5002, []) end); \
+             Agent.cast(agent, fn {:ok, listener} -> {:ok, socket} = :gen_tcp.accept(listener); \
+             :gen_tcp.send(socket, \"SSH-2.0-OpenSSH\"); Process.sleep(60000) end)",
+        );
         let peers = [
             "closed@node0=5000",
             "silent@node0=5001",

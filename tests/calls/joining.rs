@@ -15,9 +15,11 @@ fn no_peer_meets_a_node_before_it_joins() {
             ground.expect(&format!("Node.connect(:{name}@localhost)"), "false");
             ground.expect(
                 &format!(
-                    "spawn(fn -> :net_kernel.monitor_nodes(true, node_type: :all); receive do \
-                     {{:nodeup, :{name}@localhost = it, _}} -> \
-                     :persistent_term.put(:{name}, GenServer.call({{:one, it}}, nil)) end end); :ok"
+                    "parent = self(); \
+                     spawn(fn -> :net_kernel.monitor_nodes(true, node_type: :all); \
+                     send(parent, :ready); receive do {{:nodeup, :{name}@localhost = it, _}} -> \
+                     :persistent_term.put(:{name}, GenServer.call({{:one, it}}, nil)) end end); \
+                     receive do: (:ready -> :ok)"
                 ),
                 ":ok",
             );

@@ -35,6 +35,8 @@ fn a_suspension_that_is_left_in_a_whole_store_is_ended() {
             1,
             &format!("spawn(fn -> {suspend}; Process.sleep(:infinity) end)"),
         );
+        let status = "Process.info(Process.whereis(store_cluster()), :status)";
+        ground.wait(1, &format!("{status} == {{:status, :suspended}}"));
         let directory = tempfile::tempdir().unwrap();
         let first = &doctor(ground, &directory)["findings"][0];
         assert!(first["evidence"]["resume"].is_string(), "{first:#}");

@@ -217,9 +217,10 @@ fn call_cast_and_send() {
         for command in ["call", "cast", "send"] {
             ground.expect_failure(&[command, PEER, "nobody", "1"], 17, &["noproc", "nobody"]);
         }
-        let dead = ground
-            .beam
-            .value("pid = spawn(fn -> nil end); Process.sleep(50); pid");
+        let dead = ground.beam.value(
+            "{pid, monitor} = spawn_monitor(fn -> nil end); \
+             receive do: ({:DOWN, ^monitor, _, _, _} -> pid)",
+        );
         ground.expect_failure(&["send", PEER, &dead, "1"], 17, &["noproc"]);
         let crashed = ["call", PEER, "crasher", "{:exit, :reason}"];
         ground.expect_failure(&crashed, 17, &["the server exited", ":reason"]);

@@ -77,7 +77,9 @@ fn a_tree_is_read_while_its_supervisor_is_stuck() {
              Process.unlink(pid); \
              start = &DynamicSupervisor.start_child(:boss, {Agent, &1}); \
              Enum.each(1..120, fn _ -> start.(&self/0) end); \
-             spawn(fn -> start.(fn -> Process.sleep(:infinity) end) end); \
+             parent = self(); \
+             spawn(fn -> start.(fn -> send(parent, :ready); Process.sleep(:infinity) end) end); \
+             receive do: (:ready -> :ok); \
              spawn(fn -> Process.link(pid); Process.sleep(:infinity) end)",
         );
         let text = ground.command(&["inspect", PEER, "--tree"], "").stdout;
