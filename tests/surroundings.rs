@@ -90,6 +90,47 @@ fn a_beam_starts_behind_shims_although_its_test_replaces_home() {
     });
 }
 
+/// A greeting in `~/.iex.exs` appeared in the output that the tests of `remote` compare.
+#[test]
+fn a_test_has_the_files_of_the_home_directory_except_those_that_a_beam_evaluates() {
+    on_ground(Otp::host(), |_| {
+        let (erlang, elixir) = ("io:format(\"greeting\").", "IO.puts(\"greeting\"); []");
+        for (file, code, program) in [
+            (".erlang", erlang, "erl -noshell -s init stop"),
+            (
+                ".config/erlang/.erlang",
+                erlang,
+                "erl -noshell -s init stop",
+            ),
+            (".iex.exs", elixir, "(echo 'System.halt()'; yes '') | iex"),
+            (".mix/config.exs", elixir, "mix local"),
+        ] {
+            let home = tempfile::tempdir().unwrap();
+            for (file, text) in [
+                (file, code),
+                (".mix/rebar3", "re"),
+                (".hex/cache", "tained"),
+            ] {
+                let path = home.path().join(file);
+                fs::create_dir_all(path.parent().unwrap()).unwrap();
+                fs::write(path, text).unwrap();
+            }
+            let env = [("HOME", home.path().to_str().unwrap())];
+            let script = format!(
+                "unset MIX_HOME MIX_XDG XDG_CONFIG_HOME; cd /; {program}; \
+                 cat ~/.mix/rebar3 ~/.hex/cache"
+            );
+            let of_user = through_runner("beamlink", &script, &env);
+            assert!(of_user.contains("greeting"), "{file}: {of_user}");
+            let [mix, config] = [".mix", ".config"].map(|name| format!("{}/{name}", env[0].1));
+            let env = [env[0], ("MIX_HOME", &mix), ("XDG_CONFIG_HOME", &config)];
+            let of_test = through_runner(TEST, &script, &env);
+            assert!(!of_test.contains("greeting"), "{file}: {of_test}");
+            assert!(of_test.ends_with("retained"), "{file}: {of_test}");
+        }
+    });
+}
+
 /// A node that a failed test had left kept the pipe of `cargo test | tee` open.
 #[test]
 fn a_test_that_fails_leaves_no_process() {

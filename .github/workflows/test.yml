@@ -37,6 +37,23 @@ jobs:
       - run: ./scripts/test
       - run: rustup target add aarch64-apple-darwin && ./scripts/check-macos
 
+  # Users install the newest tools. The fixture has no mix.lock, so Hex gives it the newest, too.
+  newest-tools:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    env:
+      RUSTUP_TOOLCHAIN: stable
+    steps:
+      - uses: actions/checkout@v6
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - uses: erlef/setup-beam@v1
+        with:
+          # Unlike `latest`, a range selects no release candidate.
+          otp-version: "> 0"
+          elixir-version: "> 0"
+      - run: ./scripts/test
+
   # The part `ci` is `.ci/run`. The parts of `scripts/test --all` join it weekly, on request, and
   # for pull requests with the label "all tests".
   parts:

@@ -26,9 +26,9 @@ defmodule Beamlink.BuildTest do
   # The sources must be older than a run of cargo. After that run, nothing needs cargo.
   Process.sleep(1100)
   compile.()
-  File.rename!("crate/target/debug/.fingerprint", "crate/target/debug/.away")
+  File.rename!("crate/build", "crate/away")
   false = Shop.Pricing.__mix_recompile__?()
-  File.rename!("crate/target/debug/.away", "crate/target/debug/.fingerprint")
+  File.rename!("crate/away", "crate/build")
   {"first", ^server} = {File.read!("version"), Process.whereis(Shop.Pricing)}
 
   File.write!("crate/build.rs", ~s|fn main() { println!("cargo::rustc-env=VERSION=second") }|)
@@ -63,7 +63,8 @@ defmodule Beamlink.BuildTest do
       File.write!(Path.join(folder, path), text)
     end
 
-    env = ~w(-u MIX_BUILD_PATH -u CARGO_TARGET_DIR MIX_ENV=dev) ++ ["PROGRAM=#{rust()}"]
+    cargo = ~w(CARGO_TARGET_DIR=target CARGO_BUILD_BUILD_DIR=build)
+    env = ~w(-u MIX_BUILD_PATH MIX_ENV=dev) ++ cargo ++ ["PROGRAM=#{rust()}"]
     code = "File.cd!(#{inspect(folder)})\n" <> @script
     line(vm(["--cookie", cookie()], code, env), ~r/^all done/)
   end

@@ -216,6 +216,8 @@ impl Otp {
             }
         };
         command.args(["-c", ENTER]).arg(root).arg(program);
+        // The test's own home directory may not exist there.
+        command.env("HOME", "/root");
         command
     }
 }

@@ -33,7 +33,9 @@ async fn a_silent_partition_makes_two_holders_of_a_global_name() -> Outcome {
 #[tokio::test]
 async fn a_link_is_held_one_way_delayed_and_limited() -> Outcome {
     let Some(shop) = shop() else { return Ok(()) };
-    let mut cluster = shop.nodes(2).start().await?;
+    // No tick may close a held connection, however long a busy machine takes for a restart.
+    let nodes = shop.nodes(2).erl("-kernel net_ticktime 7200");
+    let mut cluster = nodes.start().await?;
     let sell = ":rpc.call(hd(Node.list()), Shop, :sell, [1], 200) == {:badrpc, :timeout}";
     // The call takes effect, and only its answer is held.
     cluster.link(1, 0).one_way().hold();

@@ -42,7 +42,7 @@ impl SpawnService for Arc<Answers> {
         }
         let ends = self
             .ends
-            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| {
+            .try_update(Ordering::SeqCst, Ordering::SeqCst, |left| {
                 left.checked_sub(1)
             });
         if ends.is_ok() {
