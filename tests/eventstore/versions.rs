@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use beamlink::eventstore::Expected::Any;
+use beamlink::eventstore::Expected::{Any, NoStream};
 use beamlink::eventstore::{AppendError, Store, StoreError};
 
 use crate::eventstore::commands::{done, output, start};
@@ -12,6 +12,7 @@ use crate::eventstore::sides::run;
 #[test]
 fn a_store_of_another_version() {
     on_ground(&[
+        both_answers_of_a_transaction_are_understood,
         an_append_that_is_refused_is_not_unknown,
         a_store_that_cannot_be_written_can_be_read,
         a_store_that_cannot_be_read_is_not_opened,
@@ -45,6 +46,36 @@ fn nothing_is_said_about_the_store(ground: &mut OpenStore) {
         for claim in ["FAULT", "restart", "healthy", "reset"] {
             assert!(!said.contains(claim), "{words}: {said}");
         }
+    }
+}
+
+/// The client took each success of khepri 0.20 for a failure, paused, and read its events back.
+fn both_answers_of_a_transaction_are_understood(ground: &mut OpenStore) {
+    let members = 0..ground.cluster.members.len();
+    for is_bare in [true, false] {
+        let set = format!("Application.put_env(:fixture, :bare_transactions, {is_bare})");
+        for member in members.clone() {
+            ground.ask(member, &set);
+            ground.ask(
+                member,
+                ":erlang.trace_pattern({:khepri, :get, 3}, true, [:call_count])",
+            );
+        }
+        let stream = format!("bare-{is_bare}");
+        assert_eq!(ground.append(&stream, NoStream, "a b").unwrap(), 1);
+        for member in members.clone() {
+            let reads = ground.ask(
+                member,
+                ":erlang.trace_info({:khepri, :get, 3}, :call_count)",
+            );
+            assert_eq!(reads, "{:call_count, 0}", "{stream}");
+        }
+        let refused = ground.append(&stream, NoStream, "c d");
+        assert!(
+            matches!(refused, Err(AppendError::WrongVersion { .. })),
+            "{refused:?}"
+        );
+        assert_eq!(ground.ids(&stream), "a b");
     }
 }
 

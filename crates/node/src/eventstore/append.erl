@@ -30,9 +30,13 @@ try lists:map(Convert, Events) of
               {if_all, [Key, {if_node_exists, false}]}]
              || {{Before, Own}, {Key, _}} <- lists:zip(lists:droplast(Records), tl(Records))],
         Puts = [fun khepri_tx:put/2, [Path | Further], [Record || {_, Record} <- Records]],
+        First = fun(Results) -> hd([Failed || Failed <- Results, Failed =/= ok] ++ [ok]) end,
+        %% khepri 0.20 returns the bare list, and raises its errors. The events may be stored all
+        %% the same, so the `catch` below must not cover this call.
         Result =
             case khepri:transaction(Store, fun lists:zipwith/3, Puts, rw, #{timeout => Timeout}) of
-                {ok, Results} -> hd([Failed || Failed <- Results, Failed =/= ok] ++ [ok]);
+                {ok, [_ | _] = Wrapped} -> First(Wrapped);
+                [_ | _] = Bare -> First(Bare);
                 Error -> Error
             end,
         {written, Result, whereis(Store)}
