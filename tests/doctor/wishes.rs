@@ -163,6 +163,45 @@ fn discovery_that_does_not_run_is_the_first_fault_of_nodes_that_are_apart() {
     });
 }
 
+/// Each request gets the status 403, so the advice to bind a Role shows that one was sent.
+#[test]
+fn kubernetes_is_asked_only_as_the_nodes_libcluster_would_ask_it() {
+    with_two(("two@localhost", COOKIE), |doctor, mut nodes| {
+        nodes[0].value("Fixture.KubernetesApi.answer(403, [])");
+        let [with_ca, without_ca] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        std::fs::write(with_ca.path().join("ca.crt"), "certificate").unwrap();
+        let slices = "kubernetes_ip_lookup_mode: :endpoint_slices";
+        let pinned = "kubernetes_trusted_peer_cert_file: \"/peer.crt\"";
+        for (version, account, option, expected) in [
+            ("3.6.1", &with_ca, "", "bind a Role"),
+            (
+                "3.6.1",
+                &with_ca,
+                "kubernetes_ip_lookup_mode: :pods",
+                "bind a Role",
+            ),
+            ("3.6.1", &with_ca, slices, "strategy-unexamined"),
+            ("3.6.1", &with_ca, pinned, "strategy-unexamined"),
+            ("3.5.0", &without_ca, "", "bind a Role"),
+            ("3.5.1", &without_ca, "", "ca.crt is missing"),
+            ("3.10.0", &without_ca, "", "ca.crt is missing"),
+        ] {
+            nodes[0].value(&format!(
+                "Application.unload(:libcluster); \
+                 :ok = :application.load({{:application, :libcluster, vsn: ~c{version:?}}})"
+            ));
+            let config = format!(
+                "[kubernetes_selector: \"a=b\", kubernetes_node_basename: \"app\", \
+                 kubernetes_service_account_path: {:?}, {option}]",
+                account.path()
+            );
+            configure(&mut nodes[0], "Cluster.Strategy.Kubernetes", &config);
+            let first = doctor.report(&["app@localhost"])["findings"][0].to_string();
+            assert!(first.contains(expected), "{version} {config}: {first}");
+        }
+    });
+}
+
 #[test]
 fn only_a_member_is_told_to_take_the_cookie() {
     with_two(("broker@localhost", "its_own"), |doctor, mut nodes| {

@@ -391,7 +391,8 @@ codes! {
         means: "nodes that poll DNS find no new nodes",
         remedy: "check the name servers in /etc/resolv.conf, and allow UDP and TCP 53",
         more: "dns_cluster and libcluster treat an error as an empty answer; libcluster's DNSPoll \
-            and Kubernetes.DNS then disconnect their nodes.",
+            and Kubernetes.DNS then disconnect their nodes, unless DNSPoll has `prune: false` \
+            (libcluster 3.6).",
     }
     DnsEmpty = "dns-no-address", Discovery, Fault {
         title: "The DNS name has no address",
@@ -520,13 +521,13 @@ codes! {
     }
     CrashingHeartbeats = "crashing-heartbeats", Discovery, Fault {
         title: "Heartbeats that crash libcluster",
-        means: "datagrams begin like heartbeats but contain no Erlang term. Each crashes the \
-            Gossip strategy of every node that reads it, and the fourth crash within 5 s stops \
-            its supervisor",
+        means: "datagrams begin like heartbeats but contain no Erlang term. Before libcluster \
+            3.5.1, each crashes the Gossip strategy of every node that reads it, and the fourth \
+            crash within 5 s stops its supervisor",
         remedy: "stop the sender; it is not a libcluster node",
-        more: "libcluster calls `binary_to_term/1` on the bytes after `heartbeat::`, which fails \
-            on JSON or a truncated term. Encrypted ones affect the nodes with that secret. The \
-            crashes can stop the whole application.",
+        more: "Those versions call `binary_to_term/1` on the bytes after `heartbeat::`, which \
+            fails on JSON or a truncated term. Encrypted ones affect the nodes with that secret. \
+            The crashes can stop the whole application.",
     }
     KubernetesForbidden = "kubernetes-forbidden", Discovery, Fault {
         title: "The service account lacks a permission",
@@ -534,7 +535,8 @@ codes! {
         remedy: "save the role and the binding below as files, and apply each: kubectl apply -f \
             FILE",
         more: "libcluster needs `list` for `endpoints`, beamlink for these or `endpointslices`, \
-            and both for `pods` in that mode. After a 403, libcluster disconnects its nodes.",
+            and both for `pods` in that mode. After a 403, libcluster disconnects its nodes. Its \
+            mode `:endpoint_slices` (3.6) needs only `endpointslices`, and keeps them.",
     }
     KubernetesUnanswered = "kubernetes-unanswered", Discovery, Fault {
         title: "The Kubernetes API does not answer",
@@ -899,7 +901,8 @@ codes! {
         remedy: "name the nodes that belong to the cluster: beamlink doctor NODE NODE",
         more: "The doctor knows dns_cluster, and libcluster's Epmd, LocalEpmd, ErlangHosts, \
             DNSPoll, Gossip and the three strategies for Kubernetes. It does not call a \
-            `resolver` or a `connect` function of the application.",
+            `resolver` or a `connect` function of the application, and repeats no look-up with \
+            `:endpoint_slices` or `kubernetes_trusted_peer_cert_file`.",
     }
     KernelDiffers = "kernel-settings-differ", Whole, Hint {
         title: "Kernel settings differ",

@@ -21,8 +21,8 @@ pub(crate) fn findings(answers: &KubernetesAnswers) -> Vec<Finding> {
         return vec![no_match(answers)];
     }
     let for_libcluster = |error| {
-        let means = "beamlink lists endpointslices instead. libcluster does not, and finds no \
-            nodes with this service account";
+        let means = "beamlink lists endpointslices instead. libcluster finds no nodes with \
+            this service account, except in the mode :endpoint_slices of 3.6";
         unanswered(answers, error).means(means)
     };
     let mut found = Vec::from_iter(answers.refusal_of_endpoints.as_ref().map(for_libcluster));

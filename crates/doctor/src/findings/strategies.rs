@@ -399,8 +399,8 @@ fn never_retrying(survey: &Survey, has_cause: bool) -> Option<Finding> {
     if wish.is_outdated {
         finding.seen = format!("in this version of libcluster, the {wish} never redials a node");
         finding.remedy = match wish.strategy.as_str() {
-            "Epmd" => format!("upgrade libcluster to 3.5, and {}", finding.remedy),
-            _ => "upgrade libcluster to 3.5".to_owned(),
+            "Epmd" => format!("upgrade libcluster to 3.6.1, and {}", finding.remedy),
+            _ => "upgrade libcluster to 3.6.1".to_owned(),
         };
     }
     match apart {

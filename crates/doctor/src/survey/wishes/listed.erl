@@ -87,9 +87,11 @@ Kubernetes = fun({kubernetes, Basename, Selector, Options}) ->
     Url = ["https://", Server, "/api/v1/namespaces/", Get(kubernetes_namespace, File("namespace")),
            "/", Get(kubernetes_ip_lookup_mode, endpoints), "?",
            uri_string:compose_query([{<<"labelSelector">>, Selector}])],
-    Tls = case File("ca.crt") of
-        <<>> -> [{verify, verify_none}];
-        _ -> [{verify, verify_peer}, {cacertfile, binary_to_list(filename:join(Account, "ca.crt"))}]
+    Ca = filename:join(Account, "ca.crt"),
+    Tls = case {File("ca.crt"), proplists:get_bool(needs_ca, Options)} of
+        {<<>>, true} -> throw({no_ca, Ca});
+        {<<>>, false} -> [{verify, verify_none}];
+        _ -> [{verify, verify_peer}, {cacertfile, binary_to_list(Ca)}]
     end,
     Token = {"authorization", "Bearer " ++ binary_to_list(File("token"))},
     Host = fun(Ip, Namespace, Hostname) ->
@@ -160,6 +162,8 @@ case Source of
         Subject = ["the request to Kubernetes for ", Labels],
         case Each(Kubernetes, [Source]) of
             [{error, {status, 403}}] -> {forbidden, Join([Subject, " is forbidden (status 403)"])};
+            [{error, {no_ca, Path}}] ->
+                Failed([Subject, " is not sent, because the file ", Path, " is missing or empty"]);
             [{error, unready}] ->
                 {unready, Join([Subject, " returns only pods that are not ready"])};
             Replies -> Merge(addresses, Subject, Replies)

@@ -78,7 +78,15 @@ Source = fun(Strategy, Config) ->
                 _ -> Need(kubernetes_selector)
             end,
             Options = [{Key, Value} || {Key, Value} <- Config, Value =/= nil],
-            {kubernetes, Need(kubernetes_node_basename), Selector, Options};
+            Basename = Need(kubernetes_node_basename),
+            Mode = proplists:get_value(kubernetes_ip_lookup_mode, Options, endpoints),
+            IsPinned = lists:keymember(kubernetes_trusted_peer_cert_file, 1, Options),
+            NeedsCa = application:get_key(libcluster, vsn) =/= undefined
+                andalso not IsOlder(libcluster, [3, 5, 1]),
+            case lists:member(Mode, [endpoints, pods]) andalso not IsPinned of
+                true -> {kubernetes, Basename, Selector, [{needs_ca, NeedsCa} | Options]};
+                false -> unexamined
+            end;
         _ -> unexamined
     end
 end,
