@@ -103,14 +103,14 @@ fn three_hosts_mesh_by_multicast() {
     unless_missing(|| three_hosts_mesh("239.255.0.1"));
 }
 
-/// What libcluster 3.5.0 does with each of these packets was seen by giving them to its own module.
+/// The lenient mode has the results of libcluster 3.5.0, and the strict one those of 3.6.1.
 #[test]
 fn the_fixture_takes_the_packets_that_libcluster_takes() {
     unless_missing(|| {
         let epmd = Epmd::start(tcp(), None)?;
         let options = BeamOptions::new(&Otp::host()?, "a@127.0.0.1", "interop", epmd.port());
         let mut node = BeamNode::start(options).unwrap();
-        let took = |node: &mut BeamNode, packet: &str| {
+        let took = |node: &mut BeamNode, packet: &str, is_lenient: bool| {
             let before = node.value("length(Fixture.Log.entries())");
             node.value(&format!(
                 "key = :crypto.hash(:sha256, \"s\"); iv = <<0::128>>; \
@@ -118,17 +118,25 @@ fn the_fixture_takes_the_packets_that_libcluster_takes() {
                  left = 16 - rem(byte_size(plain), 16); \
                  seal = fn padded -> iv <> :crypto.crypto_one_time(:aes_256_cbc, key, iv, padded, true) end; \
                  good = seal.(plain <> :binary.copy(<<left>>, left)); \
-                 Fixture.Gossip.handle_info({{:udp, nil, nil, nil, {packet}}}, %{{key: key}}); \
-                 {{good, left}} && :ok"
+                 of = &Fixture.Gossip.seal(\"heartbeat::\" <> :erlang.term_to_binary(&1), key); \
+                 state = %{{key: key, config: [lenient: {is_lenient}]}}; \
+                 Fixture.Gossip.handle_info({{:udp, nil, nil, nil, {packet}}}, state); \
+                 {{good, left, of}} && :ok"
             ));
             node.value("length(Fixture.Log.entries())") != before
         };
+        assert!(took(&mut node, "good", false) && took(&mut node, "good", true));
+        let json = "Fixture.Gossip.seal(\"heartbeat::{}\", key)";
+        assert!(!took(&mut node, json, false));
         for packet in [
-            "good",
+            "of.(%{node: :\"nobody@127.0.0.1\", guest: 1})",
+            "of.(%{node: :nobody})",
+            "Fixture.Gossip.seal(plain <> <<1>>, key)",
             "good <> \"1234567\"",
             "seal.(plain <> :binary.copy(<<0>>, left))",
         ] {
-            assert!(took(&mut node, packet), "{packet}");
+            assert!(took(&mut node, packet, true), "{packet}");
+            assert!(!took(&mut node, packet, false), "{packet}");
         }
         for packet in [
             "plain",
@@ -138,7 +146,8 @@ fn the_fixture_takes_the_packets_that_libcluster_takes() {
             "seal.(plain <> :binary.copy(<<17>>, left))",
             "seal.(:binary.copy(<<16>>, 16))",
         ] {
-            assert!(!took(&mut node, packet), "{packet}");
+            assert!(!took(&mut node, packet, true), "{packet}");
+            assert!(!took(&mut node, packet, false), "{packet}");
         }
         Ok(())
     });

@@ -2,6 +2,7 @@
 
 mod citizen;
 mod exesdb;
+mod first_heartbeats;
 mod guests;
 mod hosts;
 mod join;

@@ -133,6 +133,18 @@ pub fn is_of_visitor(name: &str) -> bool {
     prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 
+/// The numbers in the names of temporary hidden nodes, `remsh16` to `remsh31`. One-shot commands
+/// use the lower ones.
+#[doc(hidden)]
+pub const HIDDEN_NODE_NUMBERS: std::ops::Range<u32> = 16..32;
+
+/// Returns whether `node` is the temporary hidden node of any guest.
+#[doc(hidden)]
+pub fn is_hidden_node(node: &NodeName) -> bool {
+    let number = node.name().strip_prefix("remsh").map(str::parse);
+    matches!(number, Some(Ok(number)) if HIDDEN_NODE_NUMBERS.contains(&number))
+}
+
 impl FromStr for NodeName {
     type Err = NodeNameError;
 

@@ -173,6 +173,8 @@ impl Table {
             return self.record_heartbeat(from, to, node, key, now);
         }
         match candidates.read(packet) {
+            // Its guest sends a second heartbeat with its real name.
+            Reading::Heartbeat(node, _) if beamlink_wire::is_hidden_node(&node) => None,
             Reading::Heartbeat(node, key) => self.record_heartbeat(from, to, node, key, now),
             Reading::Unreadable(reason) => {
                 self.record_unreadable(from.ip(), to, reason, packet.len(), now)
@@ -375,5 +377,15 @@ mod tests {
         assert_eq!(table.nodes().len(), MAX_ROWS);
         assert_eq!(table.unreadable().len(), MAX_ROWS);
         assert_eq!(table.unlisted(), 2 * MAX_ROWS as u64);
+    }
+
+    #[test]
+    fn only_the_temporary_hidden_nodes_of_guests_get_no_row() {
+        let numbers = (0..40).map(|number| (number.to_string(), !(16..32).contains(&number)));
+        for (suffix, has_row) in numbers.chain([("_beamlink".to_owned(), true)]) {
+            let (packet, none) = (plain(&format!("remsh{suffix}@host")), Candidates::new([]));
+            let news = Table::default().note(&none, from(2), GROUP, &packet, Instant::now());
+            assert_eq!(news.is_some(), has_row, "{suffix}");
+        }
     }
 }

@@ -13,6 +13,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use beamlink_wire::is_hidden_node;
 use rand::seq::IndexedRandom;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::{Semaphore, watch};
@@ -23,7 +24,7 @@ use self::discovering::Discovering;
 use self::unresolved::Unresolved;
 use super::libraries::{self, LibrariesInUse, LibrariesOfPeers, Library};
 use super::notice::{Notice, Wording};
-use super::visibility::{Visibility, is_hidden_node};
+use super::visibility::Visibility;
 use super::{
     Action, Direction, DownReason, Event, Membership, MembershipConfig, Overview, Refusal,
     RefusalKind, Request, Shared, SourceView, mesh,

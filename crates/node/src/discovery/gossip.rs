@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use beamlink_wire::is_hidden_node;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -175,23 +176,31 @@ impl Exchange {
         self.presence = presence;
     }
 
-    /// Chooses the name in the next heartbeat.
-    fn choose_name(&mut self) {
-        let is_recent = |named_at: Instant| named_at.elapsed() < LONGER_THAN_A_DIAL;
-        match &self.presence.name {
-            Some(own) if own == self.reporter.own_name() => self.codec.show(),
-            Some(hidden_node) if !self.hidden_node_named_at.is_some_and(is_recent) => {
-                self.hidden_node_named_at = Some(Instant::now());
-                self.codec.hide(Some(hidden_node));
+    /// Chooses the name that BEAMs shall dial now.
+    fn choose_name(&mut self) -> Option<NodeName> {
+        let name = self.presence.name.clone()?;
+        if name != *self.reporter.own_name() {
+            let is_recent = |named_at: Instant| named_at.elapsed() < LONGER_THAN_A_DIAL;
+            if self.hidden_node_named_at.is_some_and(is_recent) {
+                return None;
             }
-            _ => self.codec.hide(None),
+            self.hidden_node_named_at = Some(Instant::now());
         }
+        Some(name)
     }
 
     fn send(&mut self) {
-        self.choose_name();
-        // rand's generator for a thread is a secure one (ChaCha, seeded by the system).
-        let packets = self.codec.encode_all(rand::random);
+        let (name, mut packets) = (self.choose_name(), Vec::new());
+        if let Some(name) = &name {
+            self.codec.announce(name);
+            // rand's generator for a thread is a secure one (ChaCha, seeded by the system).
+            packets = self.codec.encode_all(rand::random);
+        }
+        // libcluster 3.6.1 drops a heartbeat with a second key, so other guests get their own.
+        if name.as_ref() != Some(self.reporter.own_name()) {
+            self.codec.hide(None);
+            packets.extend(self.codec.encode_all(rand::random));
+        }
         let sent = packets
             .iter()
             .try_for_each(|packet| self.socket.send(packet));
@@ -218,6 +227,12 @@ impl Exchange {
             Ok(received) => received,
             Err(error) => return log!(debug, %error, "the gossip socket reported an error"),
         };
+        // It may be our own echo, and its guest sends a second heartbeat with its real name.
+        if let Verdict::Heartbeat(node) | Verdict::PlainButSecret(node) = &verdict
+            && is_hidden_node(node)
+        {
+            return;
+        }
         let now = Instant::now().into_std();
         let heard = self.traffic.heard.lock();
         heard.unpoisoned().note(from.ip(), &verdict, now);

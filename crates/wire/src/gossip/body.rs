@@ -17,7 +17,8 @@ const SMALL_ATOM_EXT: u8 = 115;
 pub(super) const BINARY_EXT: u8 = 109;
 const COMPRESSED: u8 = 80;
 
-/// The key with the name of a guest that sends a heartbeat under another name, or without one. libcluster ignores it.
+/// The key with the name of a guest that sends a heartbeat under another name, or without one.
+/// libcluster 3.5.0 ignores the key, and 3.6.1 the whole heartbeat.
 pub(super) const GUEST: &str = "guest";
 
 /// The name of a BEAM that does not take part in distribution.
@@ -38,9 +39,10 @@ pub enum Malformed {
         /// Bytes received.
         length: usize,
     },
-    /// The body is JSON. A libcluster receiver without a secret crashes on it.
+    /// The body is JSON. Before libcluster 3.5.1, a receiver without a secret crashes on it.
     #[error(
-        "the body is JSON, not an Erlang term: this crashes libcluster nodes that have no secret"
+        "the body is JSON, not an Erlang term: this crashes libcluster nodes that have no \
+         secret, before version 3.5.1"
     )]
     Json,
     /// The body is not an external term: it does not begin with the version byte 131.
@@ -165,8 +167,8 @@ impl<'a> RawAtom<'a> {
 /// Finds the value of `node` in a heartbeat that begins with [`PREFIX`]. A guest that is not visible yet puts its name as a
 /// binary under the key [`GUEST`]: that name is returned then, and `node` may be missing.
 ///
-/// As libcluster's pattern `%{node: n}` does, this takes maps with further keys, and as `binary_to_term/1`
-/// does, it takes bytes behind the term. Those keys and values may be any data, but no pids or funs.
+/// As libcluster 3.5.0 does, this takes maps with further keys, and bytes behind the term. Those
+/// keys and values may be any data, but no pids or funs.
 pub(super) fn node_atom(heartbeat: &[u8]) -> Result<RawAtom<'_>, Malformed> {
     let mut reader = Reader {
         bytes: heartbeat,

@@ -3,7 +3,7 @@
 //! Most programs need only the settings in [`Gossip`]. The other items are low-level.
 //!
 //! A heartbeat is the text `heartbeat::` and the term `#{node => Name}`, plain or encrypted with
-//! AES-256-CBC under the SHA-256 of a shared secret (`lib/strategy/gossip.ex` of libcluster 1.0 to 3.5).
+//! AES-256-CBC under the SHA-256 of a shared secret (libcluster 1.0 to 3.6).
 //! [`Codec`] encodes and decodes datagrams, [`Schedule`] says when to send, [`Heard`] counts what arrived from each address, and
 //! [`GossipSocket`] sends and receives.
 

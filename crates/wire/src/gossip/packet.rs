@@ -13,7 +13,7 @@ use super::body::{
     ATOM_UTF8_EXT, BINARY_EXT, GUEST, MAP_EXT, Malformed, PREFIX, SMALL_ATOM_UTF8_EXT, VERSION,
     node_atom,
 };
-use crate::{GossipSecret, NodeName};
+use crate::{GossipSecret, NodeName, is_hidden_node};
 
 /// The maximum length of an accepted datagram in bytes, which is what fits in an Ethernet frame.
 /// libcluster's longest heartbeat has 1,072 bytes.
@@ -200,8 +200,24 @@ impl Codec {
 
     /// Makes future heartbeats announce `substitute`, or no node, so that BEAMs do not dial this
     /// node yet. Other beamlink nodes can still read this node's name from them.
+    ///
+    /// libcluster 3.6.1 ignores such heartbeats. Use [`Codec::announce`] to let it dial a
+    /// substitute.
     pub fn hide(&mut self, substitute: Option<&NodeName>) {
         self.plain = guest_heartbeat(&self.own, substitute);
+    }
+
+    /// Makes future heartbeats announce `node`, in exactly the form that libcluster sends.
+    ///
+    /// ```
+    /// use beamlink::{NodeName, gossip::Codec};
+    /// let [a, b] = ["a@host", "b@host"].map(|name| name.parse::<NodeName>().unwrap());
+    /// let mut codec = Codec::new(&a, None);
+    /// codec.announce(&b);
+    /// assert_eq!(codec.encode([0; 16]), Codec::new(&b, None).encode([0; 16]));
+    /// ```
+    pub fn announce(&mut self, node: &NodeName) {
+        self.plain = plain_heartbeat(node);
     }
 
     /// Makes future heartbeats announce this node again, as those of a [new](Codec::new) codec do.
@@ -246,8 +262,8 @@ impl Codec {
         [iv.as_slice(), &body].concat()
     }
 
-    /// Decodes a datagram. Accepts the same heartbeats as libcluster's `lib/strategy/gossip.ex`,
-    /// except those with compressed terms or invalid node names.
+    /// Decodes a datagram. Accepts the same heartbeats as libcluster 3.5.0, except those with
+    /// compressed terms or invalid node names. libcluster 3.6.1 accepts fewer.
     pub fn decode(&self, packet: &[u8]) -> Verdict {
         let length = packet.len();
         if length > MAX_PACKET {
@@ -329,9 +345,9 @@ impl fmt::Debug for Codec {
 }
 
 impl EitherForm {
-    /// Remembers that a peer uses this form, if it is one.
+    /// Remembers that a peer uses this form, if it is one. A hidden node may be our own.
     fn note(&self, form: u8, verdict: Verdict) -> Verdict {
-        if matches!(verdict, Verdict::Heartbeat(_)) {
+        if matches!(&verdict, Verdict::Heartbeat(node) if !is_hidden_node(node)) {
             self.heard.fetch_or(form, Relaxed);
         }
         verdict
@@ -394,8 +410,8 @@ fn put_node(packet: &mut Vec<u8>, node: &NodeName) {
 
 /// Decrypts into `space` and takes the padding off; `None` when the secret is another or the padding is bad.
 ///
-/// Two quirks are libcluster's: a last byte of 0 stands for no padding, and bytes behind the last whole
-/// block are left out, as `crypto:crypto_one_time/5` does without complaint.
+/// Two quirks are libcluster 3.5.0's: a last byte of 0 stands for no padding, and bytes behind the
+/// last whole block are left out, as `crypto:crypto_one_time/5` does without complaint.
 fn decrypt<'a>(
     cipher: &Aes256,
     packet: &[u8],

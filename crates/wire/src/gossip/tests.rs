@@ -465,3 +465,15 @@ fn a_guest_that_is_not_to_be_dialled_is_known_to_guests_only() {
         assert_eq!(codec.encode(IV), Codec::new(&guest, None).encode(IV));
     }
 }
+
+/// Otherwise a guest beside plain nodes would also send the encrypted form for ever.
+#[test]
+fn the_echo_of_the_hidden_node_selects_no_form() {
+    let mut codec = Codec::new(&node("zz@host"), Some(&GossipSecret::new(""))).in_either_form();
+    let hidden_node = node("remsh16@host");
+    codec.announce(&hidden_node);
+    codec.decode(&codec.encode(IV));
+    codec.decode(&plain_codec().encode(IV));
+    let exact = Codec::new(&hidden_node, None).encode(IV);
+    assert_eq!(codec.encode_all(|| IV), [exact]);
+}

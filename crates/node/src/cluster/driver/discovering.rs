@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use beamlink_wire::is_hidden_node;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::Driver;
 use crate::NodeName;
-use crate::cluster::visibility::is_hidden_node;
 use crate::cluster::{Event, RefusalKind};
 use crate::discovery::{
     Access, Change, Lists, Prepared, Presence, Rejection, Report, Reporter, StrategyView,

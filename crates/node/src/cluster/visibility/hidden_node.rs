@@ -8,6 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use beamlink_wire::HIDDEN_NODE_NUMBERS as NUMBERS;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
 
@@ -19,8 +20,6 @@ use crate::log;
 use crate::otp;
 use crate::runtime::{Listener, PeerEvent, Runtime, RuntimeSettings};
 
-/// The numbers in its names, `remsh16` to `remsh31`. One-shot commands use the lower ones.
-const NUMBERS: std::ops::Range<u32> = 16..32;
 /// How long EPMD may take to register it.
 const LIMIT: Duration = Duration::from_secs(1);
 
@@ -113,12 +112,6 @@ impl Drop for HiddenNode {
     fn drop(&mut self) {
         self.runtime.stop();
     }
-}
-
-/// Returns whether `node` is the temporary hidden node of any guest.
-pub(crate) fn is_hidden_node(node: &NodeName) -> bool {
-    let number = node.name().strip_prefix("remsh");
-    number.is_some_and(|number| number.parse().is_ok_and(|number| NUMBERS.contains(&number)))
 }
 
 fn start_runtime(node: &Runtime, name: NodeName) -> (Runtime, UnboundedReceiver<PeerEvent>) {

@@ -55,7 +55,7 @@ use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use self::hidden_node::HiddenNode;
-pub(crate) use self::hidden_node::{ListenAt, is_hidden_node};
+pub(crate) use self::hidden_node::ListenAt;
 pub(super) use self::state::Action;
 use self::state::{AskAs, PATIENCE, State};
 pub(crate) use self::state::{Config, PeerAnswer};
