@@ -7,6 +7,7 @@ use interop::{BeamNode, Beamlink};
 use crate::beam::exesdb::stores;
 use crate::harness::{
     COOKIE, ENCRYPTED, LONG_LIMIT, Network, is_event, lists, logged_nothing, on_ground, ready,
+    start_strategy,
 };
 use crate::http::client::{PORT, wait_text};
 
@@ -66,6 +67,24 @@ fn four_guests_that_stop_one_after_the_other_reset_no_store() {
         }
         expect_no_reset(&mut nodes, &before);
         logged_nothing(&mut nodes);
+    });
+}
+
+/// That format has no place for the name of a guest that waits.
+#[test]
+#[ignore = "system"]
+fn one_of_three_guests_with_authenticated_gossip_becomes_visible() {
+    on_ground(Network::new(&["node0"]), |ground| {
+        let (mut nodes, before) = stores(&ground);
+        for node in &mut nodes {
+            start_strategy(node, "AuthenticatedGossip", "[]");
+        }
+        let _guests = [0, 1, 2].map(|number| {
+            let flags = ["--authenticated-gossip", "--name", &name(number)];
+            Beamlink::start(ground.beamlink(0).args(&flags))
+        });
+        expect(&mut nodes, 1, 2);
+        expect_no_reset(&mut nodes, &before);
     });
 }
 

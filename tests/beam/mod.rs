@@ -1,5 +1,6 @@
 //! beamlink among real BEAM nodes. Every judgement is the BEAM's: nodes are asked over their own stdin and stdout.
 
+mod authenticated_gossip;
 mod citizen;
 mod exesdb;
 mod first_heartbeats;

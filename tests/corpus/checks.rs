@@ -163,6 +163,21 @@ pub(crate) fn gossip_packet(bytes: &[u8]) {
     }
 }
 
+/// A datagram that decodes encodes to the same bytes. A fuzzer cannot guess a tag, so the bytes are
+/// also tried as a name.
+pub(crate) fn authenticated_gossip(bytes: &[u8]) {
+    use beamlink::gossip::authenticated::{decode, encode};
+    let secret = GossipSecret::new("vector-secret-one");
+    if let Some((Ok(node), time)) = decode(&secret, bytes) {
+        let nonce = bytes[5..17].try_into().unwrap();
+        assert_eq!(encode(&secret, &node, time, nonce), bytes);
+    }
+    if let Ok(node) = NodeName::new(&String::from_utf8_lossy(bytes)) {
+        let (name, _) = decode(&secret, &encode(&secret, &node, 1, [0; 12])).unwrap();
+        assert!(node.as_str() == "nonode@nohost" || name == Ok(node));
+    }
+}
+
 /// Any datagram gets a verdict, and one that is accepted is accepted once.
 pub(crate) fn reckon_packet(bytes: &[u8]) {
     let mut codec = ReckonCodec::new(GossipSecret::new("dev_cluster_secret_2025"));

@@ -42,6 +42,7 @@ fn typed_values() {
 #[test]
 fn gossip_packets() {
     run("gossip_packet", checks::gossip_packet);
+    run("authenticated_gossip", checks::authenticated_gossip);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The doctor before clusters of real nodes: nothing to find in a sound one, and in each that has one fault, this fault first.
 
 mod advice;
+mod authenticated_gossip;
 pub(crate) mod catalogue;
 mod causes;
 mod changes;

@@ -2,9 +2,9 @@
 
 use std::process::Command;
 
-use interop::BeamlinkOptions;
+use interop::{BeamNode, BeamlinkOptions};
 
-use super::{COOKIE, Loopback};
+use super::{COOKIE, LONG_LIMIT, Loopback};
 
 const BEAMLINK: &str = env!("CARGO_BIN_EXE_beamlink");
 
@@ -41,5 +41,16 @@ impl LoopbackGossip {
         let mut command = Command::new(BEAMLINK);
         command.args(words).env_clear().envs(self.env.clone());
         command
+    }
+}
+
+/// Replaces the strategy of `node` by that of libcluster with this name, or by our stand-in for it.
+pub(crate) fn start_strategy(node: &mut BeamNode, name: &str, config: &str) {
+    let module = format!("Cluster.Strategy.{name}");
+    node.value(&format!("Fixture.Discovery.start({module}, {config})"));
+    node.wait_until("Fixture.Discovery.started?()", "true", LONG_LIMIT);
+    match &*node.value(&format!("function_exported?({module}, :init, 1)")) {
+        "true" => interop::used(&format!("the real {module}")),
+        _ => interop::used(&format!("our stand-in for {module}")),
     }
 }

@@ -13,7 +13,7 @@ use interop::Missing;
 
 pub(crate) use differential::{Report, pick, restart, with_seeds};
 pub(crate) use loopback::Loopback;
-pub(crate) use loopback_gossip::LoopbackGossip;
+pub(crate) use loopback_gossip::{LoopbackGossip, start_strategy};
 pub(crate) use network::{
     COOKIE, ENCRYPTED, EPMD_PORT, GUEST, Gossip, LIMIT, LONG_LIMIT, Network, SECRET, is_event,
     lists, logged_nothing, ready,

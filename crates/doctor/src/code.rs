@@ -576,6 +576,21 @@ codes! {
         remedy: "start it with a name (RELEASE_NODE and RELEASE_DISTRIBUTION, --sname, --name)",
         more: "libcluster starts even if the node is not distributed.",
     }
+    GossipStrategyDiffers = "gossip-strategy-differs", Discovery, Fault {
+        title: "Nodes mix Gossip and AuthenticatedGossip",
+        means: "the two strategies silently ignore each other's heartbeats",
+        remedy: "give it the other nodes' topology with Cluster.Strategy.AuthenticatedGossip \
+            (libcluster 3.6.1) for its next start. Until then, connect it by hand (Node.connect/1)",
+        more: "ExESDB's gateway always uses Gossip, so its peers need that. This is a hint while \
+            the nodes are connected.",
+    }
+    GossipClockDiffers = "gossip-clock-differs", Discovery, Fault {
+        title: "A node's clock differs",
+        means: "AuthenticatedGossip ignores heartbeats whose time is off by more than \
+            max_clock_skew",
+        remedy: "correct the clock of its host, or enable NTP on all hosts (timedatectl)",
+        more: "The default is 30 s. This is a hint while the nodes are connected.",
+    }
     PlainHeartbeats = "plain-heartbeats", Discovery, Fault {
         title: "A node gossips without a secret",
         means: "it and the others, which have a secret, silently ignore each other's heartbeats",
@@ -900,7 +915,7 @@ codes! {
         means: "the doctor does not know which nodes it should find",
         remedy: "name the nodes that belong to the cluster: beamlink doctor NODE NODE",
         more: "The doctor knows dns_cluster, and libcluster's Epmd, LocalEpmd, ErlangHosts, \
-            DNSPoll, Gossip and the three strategies for Kubernetes. It does not call a \
+            DNSPoll, both gossip strategies and the three for Kubernetes. It does not call a \
             `resolver` or a `connect` function of the application, and repeats no look-up with \
             `:endpoint_slices` or `kubernetes_trusted_peer_cert_file`.",
     }

@@ -42,6 +42,7 @@ pub struct Sources {
     pub(super) untied: Vec<NodeName>,
     pub(super) via: Option<Via>,
     pub(super) expects_exesdb: bool,
+    pub(super) is_gossip_authenticated: bool,
 }
 
 /// What the sources have answered.
@@ -126,6 +127,17 @@ impl Sources {
     /// ```
     pub fn exesdb(mut self, is_expected: bool) -> Sources {
         self.expects_exesdb = is_expected;
+        self
+    }
+
+    /// Sets whether a node that joins from this host uses AuthenticatedGossip. That matters only
+    /// for `join-hears-nobody`, because the doctor always reads both formats.
+    ///
+    /// ```
+    /// let sources = beamlink::doctor::Sources::default().authenticated_gossip(true);
+    /// ```
+    pub fn authenticated_gossip(mut self, is_used: bool) -> Sources {
+        self.is_gossip_authenticated = is_used;
         self
     }
 

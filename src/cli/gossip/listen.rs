@@ -65,6 +65,7 @@ async fn listen(settings: Listen, time: Option<Duration>) -> Result<(), Failure>
     let not_started = |error: io::Error| Failure::new(Exit::NotStarted, error);
     let mut signals = Signals::new().map_err(not_started)?;
     let candidates = Candidates::new(settings.candidates);
+    let candidates = settings.cookie.iter().fold(candidates, Candidates::cookie);
     let listening = Listening::begin_with(&settings.gossip, candidates, settings.reckon.as_ref());
     for deaf in listening.deaf() {
         console::warning(deaf);
@@ -153,6 +154,7 @@ impl View {
             heard,
             reach: self.looks.of(heard),
             candidates: self.listening.candidates(),
+            is_authenticated: self.listening.table().is_authenticated(heard),
             now: Instant::now(),
         }
     }
@@ -172,7 +174,8 @@ impl View {
     fn tell_unreadable(&self, at: usize) -> io::Result<()> {
         match (self.listening.table().unreadable().get(at), self.way) {
             (Some(row), Way::Lines) => {
-                console::try_print(&format!("cannot read {}\n", rows::unreadable_line(row)))
+                let line = rows::unreadable_line(row, self.listening.table());
+                console::try_print(&format!("cannot read {line}\n"))
             }
             (Some(row), Way::Json) => write_json("unreadable", rows::unreadable_json(row)),
             _ => Ok(()),

@@ -17,6 +17,7 @@ pub(super) struct Row<'a> {
     /// None: it is being looked at.
     pub(super) reach: Option<&'a Reach>,
     pub(super) candidates: &'a Candidates,
+    pub(super) is_authenticated: bool,
     pub(super) now: Instant,
 }
 
@@ -46,11 +47,16 @@ impl Row<'_> {
             Some(_) => Key::Secret(0),
             None => Key::Plain,
         };
-        match self.heard.key {
+        let secret = match self.heard.key {
+            Key::Plain if self.is_authenticated => "our cookie".to_owned(),
             Key::Plain if ours == Key::Plain => "none, like ours".to_owned(),
             Key::Plain => "NONE".to_owned(),
             key if key == ours => "ours".to_owned(),
             key => format!("ANOTHER: {}", self.candidates.label(key)),
+        };
+        match self.is_authenticated {
+            true => secret + " (AuthenticatedGossip)",
+            false => secret,
         }
     }
 
@@ -99,7 +105,7 @@ impl Row<'_> {
             Key::Secret(at) => self.candidates.all().get(at),
         };
         let ago = self.now.saturating_duration_since(times.last);
-        json!({
+        let mut object = json!({
             "node": heard.node.as_str(),
             "source": heard.source.ip().to_string(),
             "source_port": heard.source.port(),
@@ -135,7 +141,11 @@ impl Row<'_> {
                 Registered::NoAnswer(error) => json!({"verdict": "no_answer", "error": error}),
             }),
             "connected": self.reach.and_then(|reach| reach.connected),
-        })
+        });
+        if self.is_authenticated {
+            object["authenticated"] = true.into();
+        }
+        object
     }
 
     /// One line that says all of it.
@@ -175,6 +185,7 @@ pub(super) fn table<'a>(
             heard,
             reach: reach(heard),
             candidates,
+            is_authenticated: table.is_authenticated(heard),
             now,
         };
         lines.push(row.cells());
@@ -185,7 +196,7 @@ pub(super) fn table<'a>(
     }
     for row in table.unreadable() {
         // Writing to a string does not fail.
-        let _ = writeln!(text, "{}", unreadable_line(row));
+        let _ = writeln!(text, "{}", unreadable_line(row, table));
     }
     if table.unlisted() > 0 {
         let _ = writeln!(
@@ -198,10 +209,14 @@ pub(super) fn table<'a>(
 }
 
 /// One line for datagrams that cannot be read.
-pub(super) fn unreadable_line(row: &Unreadable) -> String {
+pub(super) fn unreadable_line(row: &Unreadable, table: &Table) -> String {
+    let format = match table.has_unknown_key(row.source) {
+        true => " (AuthenticatedGossip: give its secret, or else its cookie)",
+        false => "",
+    };
     let to = shown(&row.to).join(", ");
     format!(
-        "{} × {} bytes from {} to {to}: {}",
+        "{} × {} bytes from {} to {to}: {}{format}",
         row.times.count, row.length, row.source, row.reason
     )
 }

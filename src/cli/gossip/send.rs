@@ -1,9 +1,10 @@
 //! `beamlink gossip send`: one heartbeat.
 
 use std::net::Ipv4Addr;
+use std::time::SystemTime;
 
 use beamlink::NodeName;
-use beamlink::gossip::{Codec, GossipSocket};
+use beamlink::gossip::{Codec, GossipSocket, authenticated};
 use serde_json::json;
 
 use crate::cli::console;
@@ -45,14 +46,20 @@ fn send(node: &NodeName, settings: &Heartbeat) -> Result<Answer, Failure> {
     let failed = |error: &dyn std::error::Error| Failure::new(Exit::NotStarted, error);
     let socket =
         GossipSocket::open_with(gossip, &settings.also_at).map_err(|error| failed(&error))?;
-    let packet = Codec::new(node, gossip.secret.as_ref()).encode(rand::random());
+    let time = authenticated::unix_millis(SystemTime::now());
+    let packet = match &settings.authenticated_by {
+        Some(key) => authenticated::encode(key, node, time, rand::random()),
+        None => Codec::new(node, gossip.secret.as_ref()).encode(rand::random()),
+    };
     socket.send(&packet).map_err(|error| failed(&error))?;
     let address = |group: &Ipv4Addr| format!("{group}:{}", gossip.port);
     let to = address(&gossip.multicast_addr);
     let also_to: Vec<String> = settings.also_at.iter().map(address).collect();
-    let key = match &gossip.secret {
-        Some(secret) => format!("encrypted with {secret}"),
-        None => "plain".to_owned(),
+    let key = match (&gossip.secret, settings.authenticated_by.is_some()) {
+        (Some(secret), true) => format!("authenticated with {secret}"),
+        (None, true) => "authenticated with the cookie".to_owned(),
+        (Some(secret), false) => format!("encrypted with {secret}"),
+        (None, false) => "plain".to_owned(),
     };
     let length = packet.len();
     let mut told = json!({

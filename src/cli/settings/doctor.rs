@@ -120,6 +120,7 @@ impl Examine {
         let nodes: Vec<_> = nodes.collect();
         let name = release::node(&mut from, surroundings)?;
         let gossip = from.gossip()?;
+        let sources = sources.authenticated_gossip(from.is_gossip_authenticated(&gossip)?);
         let (discover, reckon) = from.discover(peer_port)?;
         let sources = discover.iter().fold(sources, add_source);
         let sources = match reckon {

@@ -3,10 +3,11 @@
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use beamlink::GossipSecret;
 use beamlink::discovery::Reckon;
 use beamlink::doctor::discovery::Candidate;
 use beamlink::gossip::Gossip;
+use beamlink::gossip::authenticated::secret_or_cookie;
+use beamlink::{Cookie, GossipSecret};
 
 use super::error::SettingsError;
 use super::flags::{Only, Subset};
@@ -40,6 +41,8 @@ pub(crate) struct Listen {
     pub(crate) gossip: Gossip,
     /// The configured secret, then those of the flags.
     pub(crate) candidates: Vec<Candidate>,
+    /// For AuthenticatedGossip without a secret.
+    pub(crate) cookie: Option<Cookie>,
     /// `None` without a secret of ReckonDB.
     pub(crate) reckon: Option<Reckon>,
     pub(crate) epmd_port: u16,
@@ -83,7 +86,21 @@ impl Listen {
         for path in to_try.get(&table::SECRET_FILE).unwrap_or_default() {
             candidates.push(in_file(Path::new(path.as_str()))?);
         }
+        // Most listeners need no cookie, so only a flag may cause an error or a warning.
+        let warnings = from.warnings.len();
+        let cookie = match to_try
+            .get(&table::COOKIE)
+            .or(to_try.get(&table::COOKIE_FILE))
+        {
+            Some(_) => Some(from.cookie()?),
+            None => {
+                let cookie = from.cookie().ok();
+                from.warnings.truncate(warnings);
+                cookie
+            }
+        };
         Ok(Listen {
+            cookie,
             gossip,
             candidates,
             reckon: from.reckon(false)?,
@@ -111,6 +128,8 @@ fn in_file(path: &Path) -> Result<Candidate, SettingsError> {
 #[derive(Debug)]
 pub(crate) struct Heartbeat {
     pub(crate) gossip: Gossip,
+    /// The secret or the cookie, if the heartbeat is one of AuthenticatedGossip.
+    pub(crate) authenticated_by: Option<GossipSecret>,
     /// Further addresses to which it is sent, besides the one in `gossip`.
     pub(crate) also_at: Vec<Ipv4Addr>,
     pub(crate) json: bool,
@@ -128,8 +147,15 @@ impl Heartbeat {
         surroundings: &Surroundings,
     ) -> Result<Heartbeat, SettingsError> {
         let mut from = Resolver::new(&flags.flags, surroundings)?;
+        let gossip = from.gossip()?;
+        let authenticated_by = match (from.is_gossip_authenticated(&gossip)?, &gossip.secret) {
+            (false, _) => None,
+            (true, None) => Some(secret_or_cookie(None, &from.cookie()?)),
+            (true, secret) => secret.clone(),
+        };
         Ok(Heartbeat {
-            gossip: from.gossip()?,
+            gossip,
+            authenticated_by,
             also_at: from.gossip_also_at.clone(),
             json: from.with_default(&table::ANSWER_JSON, resolve::switch)?,
             warnings: from.0.warnings,

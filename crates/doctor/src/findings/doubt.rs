@@ -13,6 +13,8 @@ use crate::survey::{Belonging, Difference, Matrix, Survey, Tie, judge};
 /// The findings whose remedy makes a node like the majority, which may be the other cluster.
 const COMPARING: &[Code] = &[
     Code::NameForm,
+    Code::GossipStrategyDiffers,
+    Code::GossipClockDiffers,
     Code::PlainHeartbeats,
     Code::SecretDiffers,
     Code::AddressDiffers,

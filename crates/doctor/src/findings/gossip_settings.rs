@@ -1,6 +1,7 @@
 //! Gossip settings that should be the same on all nodes, according to the nodes and to the heartbeats that arrive.
 
-use super::majority::{Split, answered, differing_from_members, each};
+use super::authenticated_gossip::{clocks, strategies};
+use super::majority::{Split, answered, differing_from_members};
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -17,10 +18,15 @@ const BY_HAND: &str = ". Until then, connect it by hand (Node.connect/1)";
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut found = other_secrets(survey);
     found.extend(plain(survey));
-    found.extend(differences(survey));
+    found.extend(differences(survey, false));
+    found.extend(differences(survey, true));
     let is_connected = |node: &NodeName| {
         (survey.answering_members()).all(|other| other.node == *node || other.lists(node))
     };
+    for finding in strategies(survey).into_iter().chain(clocks(survey)) {
+        let is_hint = finding.subject.nodes().iter().all(is_connected);
+        found.push(if is_hint { finding.hint() } else { finding });
+    }
     for finding in &mut found {
         let nodes = finding.subject.nodes();
         if !nodes.is_empty() && nodes.iter().all(is_connected) {
@@ -51,6 +57,10 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
             None => Subject::address(row.source),
         };
         let finding = Finding::new(Code::SecretDiffers, subject, seen);
+        let finding = match survey.heartbeats.has_unknown_key(row.source) {
+            true => finding.evidence("strategy", "AuthenticatedGossip, which may use the cookie"),
+            false => finding,
+        };
         found.push(if row.reason == Reason::NoSecret {
             finding
                 .means(
@@ -84,6 +94,7 @@ fn plain(survey: &Survey) -> Vec<Finding> {
         (plain_senders(&survey.heartbeats), seen)
     } else {
         let rows = survey.heartbeats.nodes().iter();
+        let rows = rows.filter(|row| !survey.heartbeats.is_authenticated(row));
         let keys = rows.map(|row| (row.node.clone(), row.key)).collect();
         let Some(Split::Odd(Key::Secret(_), odd)) = Split::of(keys) else {
             return Vec::new();
@@ -111,15 +122,20 @@ fn plain_senders(heartbeats: &Table) -> Vec<NodeName> {
 fn explained(survey: &Survey) -> impl Iterator<Item = &Examined> {
     let asked = survey.nodes.iter().filter(|node| {
         let facts = node.facts.as_ref();
-        facts.is_some_and(|facts| facts.gossips.is_some())
+        facts.is_some_and(|facts| facts.gossips.is_some()) || survey.has_key_of_other_cookie(node)
     });
     asked.chain(survey.other_clusters.iter().map(|(node, _)| node))
 }
 
-fn differences(survey: &Survey) -> Vec<Finding> {
+/// Compares the nodes that run AuthenticatedGossip, or those that run Gossip.
+fn differences(survey: &Survey, is_authenticated: bool) -> Vec<Finding> {
     let (all, untied) = (&survey.nodes, untied(survey));
     let of = |value: fn(&Strategy) -> Option<String>| {
-        each(all, |facts| facts.gossip.as_ref().map(value))
+        let value = |node| survey.gossip(node, is_authenticated).map(value);
+        Vec::from_iter(
+            all.iter()
+                .flat_map(|node| Some((node.node.clone(), value(node)?))),
+        )
     };
     let shown = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
     let mut secrets = of(|strategy| strategy.secret.as_ref().map(ToString::to_string));
@@ -129,8 +145,8 @@ fn differences(survey: &Survey) -> Vec<Finding> {
         secrets,
         &untied,
         |secret| match secret {
-            Some(_) => Code::SecretDiffers,
-            None => Code::PlainHeartbeats,
+            None if !is_authenticated => Code::PlainHeartbeats,
+            _ => Code::SecretDiffers,
         },
         "gossip secret",
         shown,

@@ -4,25 +4,23 @@
 use super::precautions::shows_exesdb;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::gossip::authenticated::MAX_CLOCK_SKEW;
 use crate::gossip::{EXESDB_GROUP, Gossip};
-use crate::heartbeats::{Destination, HeardNode};
-use crate::survey::{Examined, Strategy, Survey};
+use crate::heartbeats::Destination;
+use crate::survey::{Examined, Survey};
 
 /// Returns `None` if `join` would hear a member, because that one leads it to the others.
 pub(super) fn finding(survey: &Survey) -> Option<Finding> {
-    let settings = survey.settings.as_ref()?;
-    let member = |row: &HeardNode| {
-        let mut nodes = survey.nodes.iter();
-        let node = nodes.find(|node| node.node == row.node)?;
-        let facts = node.facts.as_ref().filter(|facts| facts.is_beam())?;
-        Some(Missing::of(settings, facts.gossip.as_ref()?, row))
-    };
-    let rows = survey.heartbeats.nodes().iter();
-    let missing: Vec<Missing> = rows.filter_map(member).collect();
-    let first = missing.first()?;
-    if missing.contains(&Missing::default()) {
-        return None;
-    }
+    let mut missing = Vec::from_iter(survey.nodes.iter().filter_map(|node| {
+        // A member may run both strategies.
+        let ways =
+            [false, true].map(|is_authenticated| Missing::of(survey, node, is_authenticated));
+        ways.into_iter().flatten().min()
+    }));
+    missing.sort();
+    let first = missing
+        .first()
+        .filter(|first| **first != Missing::default())?;
     let strangers = survey.other_clusters.iter().map(|(node, _)| node);
     let is_exesdb = survey.expects_exesdb
         || (survey.nodes.iter().chain(strangers))
@@ -48,16 +46,20 @@ fn has_exesdb_variable(node: &Examined) -> bool {
     variables.any(|(name, _)| name.starts_with("EX_ESDB_"))
 }
 
-/// What keeps `join` from hearing a member.
-#[derive(Debug, Default, PartialEq, Eq)]
+/// What keeps `join` from hearing a member. The least value is the easiest to correct.
+#[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Missing {
+    /// The milliseconds between its clock and ours, if they are too many.
+    skew: Option<u64>,
+    /// The value that `--authenticated-gossip` needs, if it has the other one.
+    switch: Option<bool>,
     /// Where the member sends its heartbeats, if `join` would not listen there.
     address: Option<Destination>,
     /// The secret of the member, if `join` would not know it.
     secret: Option<Secret>,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Secret {
     /// The member has none, and so its heartbeats are ignored.
     None,
@@ -66,17 +68,30 @@ enum Secret {
 }
 
 impl Missing {
-    fn of(settings: &Gossip, member: &Strategy, row: &HeardNode) -> Missing {
+    /// Compares our settings with the member's AuthenticatedGossip, or with its Gossip.
+    fn of(survey: &Survey, node: &Examined, is_authenticated: bool) -> Option<Missing> {
+        let (settings, member) = (
+            survey.settings.as_ref()?,
+            survey.gossip(node, is_authenticated)?,
+        );
+        node.facts.as_ref().filter(|facts| facts.is_beam())?;
+        let row = survey.heartbeats.node(&node.node)?;
         let is_heard = row.to.iter().any(|to| hears(settings, *to));
         let secret = match &member.secret {
             Some(secret) if settings.secrets().any(|known| known == secret) => None,
             Some(secret) => Some(Secret::Other(secret.to_string())),
+            None if is_authenticated => settings.secret.as_ref().map(|_| Secret::None),
             None => settings.secrets().next().map(|_| Secret::None),
         };
-        Missing {
+        let process = survey.authenticated(node).filter(|_| is_authenticated);
+        let skew = process.map(|process| process.clock_offset.unsigned_abs());
+        Some(Missing {
+            skew: skew.filter(|skew| *skew > MAX_CLOCK_SKEW),
+            switch: (is_authenticated != survey.is_gossip_authenticated)
+                .then_some(is_authenticated),
             address: row.to.first().copied().filter(|_| !is_heard),
             secret,
-        }
+        })
     }
 
     /// Returns each reason, and for each what `join` must be started with.
@@ -108,7 +123,24 @@ impl Missing {
                 format!("the secret of the cluster (--secret-file, {secret_variable})"),
             ),
         });
-        address.into_iter().chain(secret).unzip()
+        let switch = self.switch.map(|is_on| {
+            let (theirs, value) = match is_on {
+                true => ("AuthenticatedGossip", ""),
+                false => ("Gossip", "=false"),
+            };
+            (
+                format!("they use libcluster's {theirs}"),
+                format!("--authenticated-gossip{value} (BEAMLINK_AUTHENTICATED_GOSSIP={is_on})"),
+            )
+        });
+        let clock = self.skew.map(|skew| {
+            let reason = format!("their clocks are {} s from that of this host", skew / 1000);
+            (reason, "correct clocks (timedatectl)".to_owned())
+        });
+        [switch, address, secret, clock]
+            .into_iter()
+            .flatten()
+            .unzip()
     }
 }
 
@@ -130,7 +162,7 @@ mod tests {
     use crate::GossipSecret;
     use crate::gossip::Codec;
     use crate::heartbeats::Candidates;
-    use crate::survey::{Facts, Origin, Reach};
+    use crate::survey::{Facts, Origin, Reach, Strategy};
 
     const GROUP: Ipv4Addr = Ipv4Addr::new(239, 1, 2, 3);
 

@@ -3,6 +3,7 @@
 
 #[cfg(feature = "tls")]
 mod alerts;
+mod authenticated_gossip;
 #[cfg(feature = "tls")]
 mod certificates;
 mod connections;

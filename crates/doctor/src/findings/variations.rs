@@ -227,9 +227,7 @@ fn rename(survey: &mut Survey, new: impl Fn(&NodeName) -> NodeName) {
         one(&mut probe.from);
         one(&mut probe.to);
     }
-    for row in survey.heartbeats.nodes_mut() {
-        one(&mut row.node);
-    }
+    survey.heartbeats.rename(&new);
     survey.refused.iter_mut().for_each(|it| one(&mut it.node));
     survey.traffic.iter_mut().for_each(|it| one(&mut it.node));
     for (node, names) in take(&mut survey.registered_instead) {
@@ -259,6 +257,7 @@ fn copy(survey: &Survey) -> Survey {
         behind_small_mtu: survey.behind_small_mtu.clone(),
         via_errors: survey.via_errors.clone(),
         settings: survey.settings.clone(),
+        is_gossip_authenticated: survey.is_gossip_authenticated,
         host_name: survey.host_name.clone(),
         own_addresses: survey.own_addresses.clone(),
         heartbeats: survey.heartbeats.clone(),

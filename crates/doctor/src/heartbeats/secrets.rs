@@ -2,8 +2,9 @@
 
 use std::fmt;
 
+use crate::gossip::authenticated::{self, secret_or_cookie};
 use crate::gossip::{Codec, MAX_PACKET, Malformed, Verdict};
-use crate::{GossipSecret, NodeName};
+use crate::{Cookie, GossipSecret, NodeName};
 use beamlink_node::discovery::{Reckon, ReckonDatagram};
 
 /// A gossip secret to try on received heartbeats, with a label for its source.
@@ -18,7 +19,8 @@ pub struct Candidate {
 /// How a heartbeat was encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Key {
-    /// The heartbeat was not encrypted.
+    /// Its sender has no secret. Gossip then does not encrypt, and AuthenticatedGossip uses the
+    /// cookie.
     Plain,
     /// The heartbeat was encrypted with the secret at this index in [`Candidates::all`].
     Secret(usize),
@@ -71,6 +73,7 @@ pub struct Candidates {
     labels: Vec<Candidate>,
     plain: Codec,
     codecs: Vec<Codec>,
+    cookie: Option<GossipSecret>,
 }
 
 impl Candidates {
@@ -87,6 +90,31 @@ impl Candidates {
             labels,
             plain: codec(None),
             codecs,
+            cookie: None,
+        }
+    }
+
+    /// Also tries `cookie` on the heartbeats of AuthenticatedGossip, as [`Key::Plain`].
+    ///
+    /// ```
+    /// let candidates = beamlink::doctor::discovery::Candidates::new([]).cookie(&"clique".into());
+    /// ```
+    #[must_use]
+    pub fn cookie(mut self, cookie: &Cookie) -> Candidates {
+        self.cookie = Some(secret_or_cookie(None, cookie));
+        self
+    }
+
+    /// Ignores the time, so that a node with a wrong clock is still listed.
+    fn read_authenticated(&self, packet: &[u8]) -> Reading {
+        let secrets = self.labels.iter().map(|candidate| &candidate.secret);
+        let cookie = self.cookie.iter().zip([Key::Plain]);
+        let mut keys = secrets.zip((0..).map(Key::Secret)).chain(cookie);
+        match keys.find_map(|(secret, key)| Some((authenticated::decode(secret, packet)?.0, key))) {
+            Some((Ok(node), key)) => Reading::Heartbeat(node, key),
+            Some((Err(malformed), _)) => Reading::Unreadable(Reason::Malformed(malformed)),
+            None if self.labels.is_empty() => Reading::Unreadable(Reason::NoSecret),
+            None => Reading::Unreadable(Reason::OtherSecret),
         }
     }
 
@@ -97,7 +125,10 @@ impl Candidates {
             label: "that of ReckonDB".to_owned(),
             secret: reckon.secret().clone(),
         };
-        Candidates::new(self.labels.into_iter().chain([candidate]))
+        Candidates {
+            cookie: self.cookie,
+            ..Candidates::new(self.labels.into_iter().chain([candidate]))
+        }
     }
 
     /// Returns the node that a datagram of ReckonDB announces, if one of the secrets fits.
@@ -125,6 +156,9 @@ impl Candidates {
     /// Decodes `packet`, trying each secret. The caller may truncate longer datagrams to
     /// [`MAX_PACKET`] + 1 bytes.
     pub fn read(&self, packet: &[u8]) -> Reading {
+        if authenticated::has_format(packet) {
+            return self.read_authenticated(packet);
+        }
         let keyed = (self.codecs.iter().enumerate())
             .find(|(_, codec)| codec.fits(packet))
             .map(|(at, codec)| (Key::Secret(at), codec));

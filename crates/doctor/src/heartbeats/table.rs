@@ -8,7 +8,7 @@ use super::secrets::{Candidates, Key, Reading, Reason};
 use crate::NodeName;
 use crate::cluster::SourceView;
 use crate::cluster::unresolved::docker_network;
-use crate::gossip::{Malformed, Verdict, is_of_reckon_db};
+use crate::gossip::{Malformed, Verdict, authenticated, is_of_reckon_db};
 
 /// The highest number of rows of each kind. Addresses and names can be forged, so there must be a limit.
 const MAX_ROWS: usize = 1024;
@@ -99,6 +99,8 @@ pub struct Table {
     nodes: Vec<HeardNode>,
     unreadable: Vec<Unreadable>,
     unlisted: u64,
+    /// The senders of AuthenticatedGossip, with their names if those could be read.
+    authenticated: BTreeSet<(IpAddr, Option<NodeName>)>,
 }
 
 impl Table {
@@ -172,8 +174,15 @@ impl Table {
             let (node, key) = candidates.read_reckon(packet)?;
             return self.record_heartbeat(from, to, node, key, now);
         }
-        match candidates.read(packet) {
-            // Its guest sends a second heartbeat with its real name.
+        let reading = candidates.read(packet);
+        if authenticated::has_format(packet) && self.authenticated.len() < 2 * MAX_ROWS {
+            self.authenticated.insert(match &reading {
+                Reading::Heartbeat(node, _) => (from.ip(), Some(node.clone())),
+                Reading::Unreadable(_) => (from.ip(), None),
+            });
+        }
+        match reading {
+            // It only stands in for a guest, and is gone a moment later.
             Reading::Heartbeat(node, _) if beamlink_wire::is_hidden_node(&node) => None,
             Reading::Heartbeat(node, key) => self.record_heartbeat(from, to, node, key, now),
             Reading::Unreadable(reason) => {
@@ -236,6 +245,17 @@ impl Table {
         &self.nodes
     }
 
+    /// Returns whether a heartbeat of this row was one of AuthenticatedGossip.
+    pub fn is_authenticated(&self, row: &HeardNode) -> bool {
+        (self.authenticated).contains(&(row.source.ip(), Some(row.node.clone())))
+    }
+
+    /// Returns whether `source` has sent AuthenticatedGossip that none of our keys opens.
+    #[doc(hidden)]
+    pub fn has_unknown_key(&self, source: IpAddr) -> bool {
+        self.authenticated.contains(&(source, None))
+    }
+
     /// Returns the first entry with this name. Each address that sends the name has one.
     pub(crate) fn node(&self, name: &NodeName) -> Option<&HeardNode> {
         self.nodes.iter().find(|row| row.node == *name)
@@ -244,6 +264,13 @@ impl Table {
     #[cfg(any(test, debug_assertions))]
     pub(crate) fn nodes_mut(&mut self) -> &mut [HeardNode] {
         &mut self.nodes
+    }
+
+    #[cfg(any(test, debug_assertions))]
+    pub(crate) fn rename(&mut self, new: impl Fn(&NodeName) -> NodeName) {
+        (self.nodes.iter_mut()).for_each(|row| row.node = new(&row.node));
+        let renamed = |(ip, node): &(_, Option<_>)| (*ip, node.as_ref().map(&new));
+        self.authenticated = self.authenticated.iter().map(renamed).collect();
     }
 
     /// Returns the entries for unreadable datagrams, in order of first arrival.

@@ -136,8 +136,14 @@ impl Evidence {
         };
         let refusing = survey.refusing();
         let address = node.and_then(|node| node.reach.address);
-        let has_other_secret = has_other_secret(name, address, survey);
-        let mut members = answered().filter(|other| certain.contains(&other.node));
+        let members = answered().filter(|other| certain.contains(&other.node));
+        let has_own_peers = match node.filter(|_| has_answered) {
+            Some(node) => !node.is_alone() && !node.gossips(),
+            None => refusing.contains(&name) && refusing.len() > 1 && members.clone().count() > 1,
+        };
+        // A key that comes from the cookie is no second difference.
+        let has_other_secret = has_other_secret(name, address, survey)
+            && (has_own_peers || !node.is_some_and(|node| survey.has_key_of_other_cookie(node)));
         let is_beside_cluster = answered().any(|other| seeks_peers(other, survey));
         Evidence {
             is_named: survey.named.contains(name),
@@ -165,10 +171,7 @@ impl Evidence {
                     !seeks_peers(node, survey) && !has_store
                 }),
             is_beside_cluster: is_beside_cluster && name.is_of_member(),
-            has_own_peers: match node.filter(|_| has_answered) {
-                Some(node) => !node.is_alone() && !node.gossips(),
-                None => refusing.contains(&name) && refusing.len() > 1 && members.nth(1).is_some(),
-            },
+            has_own_peers,
         }
     }
 }

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::difference::Difference;
+use super::gossip::{Authenticated, Strategy};
 use super::node::Examined;
 use super::probe::Probe;
 use super::services::Services;
@@ -50,6 +51,8 @@ pub struct Survey {
     pub(crate) via_errors: BTreeMap<NodeName, crate::node::ViaError>,
     /// The gossip settings of this host, if we listened for heartbeats.
     pub(crate) settings: Option<Gossip>,
+    /// Whether these settings choose AuthenticatedGossip.
+    pub(crate) is_gossip_authenticated: bool,
     /// The name of the host from which we look.
     pub(crate) host_name: String,
     /// Its addresses.
@@ -82,6 +85,33 @@ impl Survey {
     pub(crate) fn answering_members(&self) -> impl Iterator<Item = &Examined> {
         let nodes = self.nodes.iter();
         nodes.filter(|node| node.facts.is_some() && !node.is_guest())
+    }
+
+    /// Returns the process of `node` that runs AuthenticatedGossip.
+    pub(crate) fn authenticated(&self, node: &Examined) -> Option<&Authenticated> {
+        self.services.get(&node.node)?.authenticated.as_ref()
+    }
+
+    /// Returns the settings of its AuthenticatedGossip, or those of its Gossip. It may run both.
+    pub(crate) fn gossip<'a>(
+        &'a self,
+        node: &'a Examined,
+        is_authenticated: bool,
+    ) -> Option<&'a Strategy> {
+        let authenticated = self.authenticated(node).map(|process| &process.settings);
+        let first = node.facts.as_ref()?.gossip.as_ref();
+        match is_authenticated {
+            true => authenticated,
+            false => first.filter(|_| first != authenticated),
+        }
+    }
+
+    /// Returns whether the cookie that `node` refuses explains why its heartbeats are unreadable.
+    pub(crate) fn has_key_of_other_cookie(&self, node: &Examined) -> bool {
+        let mut members = self.nodes.iter().filter_map(|node| self.gossip(node, true));
+        node.refuses_cookie()
+            && (node.reach.address).is_some_and(|ip| self.heartbeats.has_unknown_key(ip))
+            && members.any(|gossip| gossip.secret.is_none())
     }
 
     /// Returns the nodes that refuse our cookie.

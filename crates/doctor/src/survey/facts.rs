@@ -42,7 +42,7 @@ pub struct Facts {
     pub machine: Option<String>,
     /// Whether the node was started with `-hidden`, which keeps it out of every `Node.list()`.
     pub hidden: bool,
-    /// Whether one of its processes runs libcluster's Gossip; `None` if it did not say.
+    /// Whether one of its processes runs Gossip or AuthenticatedGossip; `None` if it did not say.
     pub gossips: Option<bool>,
     /// The gossip settings that are in use, or those that are configured.
     pub gossip: Option<Strategy>,

@@ -2,18 +2,24 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::time::SystemTime;
 
+use beamlink_node::discovery::millis;
 use serde::{Serialize, Serializer};
 
 use super::environment::Environment;
 use super::peer::Peer;
 use super::terms::{address, field, ok, text};
 use crate::GossipSecret;
+use crate::gossip::authenticated::MAX_CLOCK_SKEW;
 use crate::gossip::{EXESDB_GROUP, Gossip};
 use crate::term::{Port, Term};
 
 /// A node with more ports than this is not asked about each of them.
 const MOST_PORTS: usize = 10_000;
+/// How many UDP sockets after that of Gossip are examined. Each costs a round trip, and a node's
+/// strategies start together.
+const MOST_FURTHER_SOCKETS: usize = 8;
 
 /// Where a node's gossip settings were found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -42,7 +48,7 @@ impl fmt::Display for Origin {
 pub struct Strategy {
     /// Where they were found.
     pub origin: Origin,
-    /// The secret; `None` for plain heartbeats.
+    /// The secret; `None` for plain heartbeats, or if AuthenticatedGossip uses the cookie.
     #[serde(serialize_with = "fingerprint")]
     pub secret: Option<GossipSecret>,
     /// The port.
@@ -79,23 +85,67 @@ pub(super) enum GossipProcess {
     Runs(Strategy),
 }
 
-/// Finds the process that gossips by its UDP socket, and reads its settings. Returns `None` if the node cannot be asked.
-pub(super) async fn process(peer: Peer<'_>) -> Option<GossipProcess> {
+/// A process that runs AuthenticatedGossip.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Authenticated {
+    pub(crate) settings: Strategy,
+    /// In milliseconds.
+    pub(crate) max_clock_skew: u64,
+    /// The milliseconds by which its clock is ahead of ours.
+    pub(crate) clock_offset: i64,
+}
+
+impl Authenticated {
+    /// Reads the state of `process`. Its `meta` has the key and the cookie, so nothing of that is
+    /// kept.
+    async fn ask(peer: Peer<'_>, process: &Term, socket: Port) -> Option<Authenticated> {
+        let state = peer.get("sys", "get_state", vec![process.clone()]).await?;
+        let config = field(&state, "config")?;
+        let unit = vec![Term::atom("millisecond")];
+        let time: i64 = peer.value("os", "system_time", unit).await?;
+        let skew = field(config, "max_clock_skew").and_then(Term::as_int);
+        let mut settings = Strategy::of(config, Origin::Process);
+        settings.socket = Some(socket);
+        // A generated secret need not be text.
+        if let Some(Term::Binary(secret)) = field(config, "secret") {
+            settings.secret = Some(GossipSecret::new(secret.to_vec()));
+        }
+        Some(Authenticated {
+            settings,
+            max_clock_skew: skew.map_or(MAX_CLOCK_SKEW, i64::unsigned_abs),
+            clock_offset: time.saturating_sub(millis(SystemTime::now())),
+        })
+    }
+}
+
+/// Finds the processes that gossip by their UDP sockets, and reads their settings. The first result
+/// is that of AuthenticatedGossip only if the node runs no Gossip. Returns `None` if the node
+/// cannot be asked.
+pub(super) async fn processes(peer: Peer<'_>) -> Option<(GossipProcess, Option<Authenticated>)> {
     let ports = peer.get("erlang", "ports", vec![]).await?;
     let ports = ports.as_list()?.to_vec();
     if ports.len() > MOST_PORTS {
         return None;
     }
     let infos = peer.map(("erlang", "port_info"), ports.clone()).await?;
+    let (mut classic, mut authenticated, mut further) = (None, None, 0..MOST_FURTHER_SOCKETS);
     for (port, info) in ports.into_iter().zip(&infos) {
         let name = field(info, "name").and_then(text);
-        let (Some("udp_inet"), Some(owner)) = (name.as_deref(), field(info, "connected")) else {
+        let (Some("udp_inet"), Some(owner), Term::Port(port)) =
+            (name.as_deref(), field(info, "connected"), port)
+        else {
             continue;
         };
-        if let (Term::Port(port), true) = (port, gossips(peer, owner).await) {
+        if classic.is_some() && further.next().is_none() {
+            break;
+        }
+        let module = initial_module(peer, owner).await.unwrap_or_default();
+        if module.ends_with(".AuthenticatedGossip") && authenticated.is_none() {
+            authenticated = Authenticated::ask(peer, owner, port).await;
+        } else if module.ends_with(".Gossip") && classic.is_none() {
             let busy = peer.may_be_silent();
             let state = busy.get("sys", "get_state", vec![owner.clone()]).await;
-            return Some(match state.as_ref().and_then(Strategy::running) {
+            classic = Some(match state.as_ref().and_then(Strategy::running) {
                 Some(strategy) => GossipProcess::Runs(Strategy {
                     socket: Some(port),
                     ..strategy
@@ -104,22 +154,17 @@ pub(super) async fn process(peer: Peer<'_>) -> Option<GossipProcess> {
             });
         }
     }
-    Some(GossipProcess::None)
+    let runs = |process: &Authenticated| GossipProcess::Runs(process.settings.clone());
+    let first = classic.or_else(|| authenticated.as_ref().map(runs));
+    Some((first.unwrap_or(GossipProcess::None), authenticated))
 }
 
-/// Returns whether the process runs a module named …Gossip. Only such processes are asked for their state.
-async fn gossips(peer: Peer<'_>, process: &Term) -> bool {
+/// Returns the module that `process` runs, which decides whether it may be asked for its state.
+async fn initial_module(peer: Peer<'_>, process: &Term) -> Option<String> {
     let arguments = vec![process.clone(), Term::atom("dictionary")];
-    let info = peer.get("erlang", "process_info", arguments).await;
-    let module = || {
-        let info = info?;
-        let [_, dictionary] = info.as_tuple()? else {
-            return None;
-        };
-        let call = field(dictionary, "$initial_call")?;
-        Some(call.as_tuple()?.first()?.as_atom()?.ends_with(".Gossip"))
-    };
-    module().unwrap_or(false)
+    let info = peer.get("erlang", "process_info", arguments).await?;
+    let call = field(info.as_tuple()?.get(1)?, "$initial_call")?;
+    text(call.as_tuple()?.first()?)
 }
 
 /// Returns the settings of the application libcluster, or those that the environment gives to ExESDB.

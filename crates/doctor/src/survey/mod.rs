@@ -52,6 +52,7 @@ pub use cookie_source::CookieSource;
 pub(crate) use dns::{DnsAnswers, DnsHost};
 pub use environment::Environment;
 pub use facts::{Facts, Interface, Limits};
+pub(crate) use gossip::Authenticated;
 pub use gossip::{Origin, Strategy};
 pub use matrix::Matrix;
 pub use mnesia::Mnesia;

@@ -10,7 +10,7 @@ use super::cookie_source::CookieSource;
 use super::environment::Environment;
 use super::facts::{Facts, Interface, Limits};
 use super::gaps::{Gaps, Topic};
-use super::gossip::{self, GossipProcess, Strategy};
+use super::gossip::{self, Authenticated, GossipProcess, Strategy};
 use super::node::Other;
 use super::peer::{Known, Peer, Questions, Unknown};
 use super::terms::{address, cookie, field, ok, text};
@@ -111,7 +111,7 @@ async fn applications_with_processes(peer: Peer<'_>) -> Known<Vec<String>> {
 }
 
 /// Asks for everything at the same time. Fails only if the node does not run the simplest calls.
-pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps)> {
+pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps, Option<Authenticated>)> {
     let nodes = visible_nodes(peer).await?;
     let [of_setup, of_peers, of_file, of_limits, of_gossip]: [Questions; 5] = Default::default();
     let (identity, setup, connections, cookie_file, limits, process) = tokio::join!(
@@ -120,7 +120,7 @@ pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps)> {
         of_peers.result(of_peers.to(peer).get("net_kernel", "nodes_info", vec![])),
         of_file.result(cookie_file(of_file.to(peer))),
         of_limits.result(Limits::ask(of_limits.to(peer))),
-        of_gossip.result(gossip::process(of_gossip.to(peer))),
+        of_gossip.result(gossip::processes(of_gossip.to(peer))),
     );
     let ((identity, mut gaps), setup) = (identity?, setup?);
     let connections = gaps.fill(Topic::Connections, connections).and_then(ok);
@@ -137,7 +137,7 @@ pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps)> {
         limits: gaps.fill(Topic::Limits, limits),
         ..identity
     };
-    let process = gaps.fill(Topic::Gossip, process);
+    let (process, authenticated) = gaps.fill(Topic::Gossip, process).unzip();
     if !gaps.0.is_empty() {
         // The node or the network may have stopped between two answers.
         visible_nodes(peer.with_limit(AGAIN)).await?;
@@ -148,7 +148,7 @@ pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps)> {
     let of_settings = Questions::default();
     let settings = gossip_settings(of_settings.to(peer), process, &facts);
     facts.gossip = gaps.fill(Topic::Gossip, of_settings.result(settings).await);
-    Ok((facts, gaps))
+    Ok((facts, gaps, authenticated.flatten()))
 }
 
 async fn gossip_settings(

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::facts::Facts;
 use super::gaps::{Gaps, Topic};
 use super::gateway::Gateway;
+use super::gossip::Authenticated;
 use super::libraries;
 use super::mnesia::Mnesia;
 use super::node::Examined;
@@ -41,6 +42,8 @@ pub struct Services {
     pub(crate) answering: Known<Option<Vec<NodeName>>>,
     /// Its strategies for discovery. Only a visit asks for them.
     pub(crate) wishes: Known<Vec<Wish>>,
+    /// Its AuthenticatedGossip, if that runs. Only a visit asks for it.
+    pub(crate) authenticated: Option<Authenticated>,
     /// The peers that it lost while the doctor listened, each with the reason.
     pub(crate) losses: Known<Vec<(NodeName, String)>>,
     /// The public fields of this type and of [`Facts`] that are empty because they are unknown.
@@ -60,6 +63,7 @@ impl Default for Services {
             tls: Ok(None),
             answering: Ok(None),
             wishes: Ok(Vec::new()),
+            authenticated: None,
             losses: Ok(Vec::new()),
             gaps: Gaps::default(),
         }

@@ -113,7 +113,7 @@ struct Answers {
 }
 
 async fn answers(peer: Peer<'_>, with_stores: bool, with_wishes: bool) -> Option<Answers> {
-    let (facts, gaps) = all_facts(peer).await.ok()?;
+    let (facts, gaps, authenticated) = all_facts(peer).await.ok()?;
     // Whether a node of ExESDB should have peers, and how they may be named, depends on its store.
     let asks_store = with_stores || with_wishes && facts.runs("ex_esdb");
     let stores = async {
@@ -137,7 +137,7 @@ async fn answers(peer: Peer<'_>, with_stores: bool, with_wishes: bool) -> Option
         }
     };
     let (stores, mut services, socket, wishes) = tokio::join!(stores, services, socket, wishes);
-    services.wishes = wishes;
+    (services.wishes, services.authenticated) = (wishes, authenticated);
     let (stores, replicas) = stores.unzip();
     services.replicas = replicas.unwrap_or_default();
     services.streams = streams(&services.replicas);

@@ -470,14 +470,18 @@ impl Visits {
             label: "the configured one".to_owned(),
             secret: secret.clone(),
         });
-        let found = self.done.iter().filter_map(|(node, visit)| {
-            let strategy = visit.examined.facts.as_ref()?.gossip.as_ref()?;
-            Some(Candidate {
+        let found = self.done.iter().flat_map(|(node, visit)| {
+            let first = visit.examined.facts.iter().flat_map(|facts| &facts.gossip);
+            let second = visit.services.authenticated.iter();
+            let strategies = first.chain(second.map(|process| &process.settings));
+            let secrets = strategies.filter_map(|strategy| strategy.secret.clone());
+            secrets.map(move |secret| Candidate {
                 label: format!("that of {node}"),
-                secret: strategy.secret.clone()?,
+                secret,
             })
         });
-        Candidates::new(configured.chain(found)).and_reckon(self.scope.reckon.as_ref())
+        let secrets = Candidates::new(configured.chain(found)).cookie(&self.scope.cookie);
+        secrets.and_reckon(self.scope.reckon.as_ref())
     }
 
     /// Asks each node for the cookie and the address that it uses for each other node.

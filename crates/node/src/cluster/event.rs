@@ -139,7 +139,8 @@ pub enum Event {
         address: Option<IpAddr>,
         /// Why the datagram was rejected.
         kind: VerdictKind,
-        /// A description of the problem, or `None` in a summary.
+        /// A description of the problem. A summary has one only for a wrong clock or the other
+        /// gossip strategy, whose `kind` is [`VerdictKind::Malformed`].
         detail: Option<String>,
         /// The number of datagrams that this event covers.
         count: u64,

@@ -158,6 +158,8 @@ fn told(message: &Option<String>, reason: &str, count: u64) -> String {
 pub struct Wording {
     /// Where our cookie came from.
     pub(crate) cookie_origin: String,
+    /// Where our gossip secret came from.
+    pub(crate) secret_origin: String,
     /// The flags that a printed command needs to reach the same nodes, with a space before each.
     pub(crate) command_flags: String,
     /// Whether the env file came through stdin, where a pasted command would not find it.
@@ -170,6 +172,7 @@ impl Default for Wording {
     fn default() -> Wording {
         Wording {
             cookie_origin: "this program".to_owned(),
+            secret_origin: "this program".to_owned(),
             command_flags: String::new(),
             is_env_from_stdin: false,
             expects_exesdb: false,

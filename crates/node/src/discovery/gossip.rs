@@ -1,20 +1,23 @@
-//! libcluster's Gossip as a strategy. It sends our heartbeats, so that BEAMs dial us, and reports
-//! the nodes whose heartbeats arrive, so that the driver can dial them.
+//! libcluster's Gossip and AuthenticatedGossip as a strategy. It sends our heartbeats, so that
+//! BEAMs dial us, and reports the nodes whose heartbeats arrive, so that the driver can dial them.
+
+mod format;
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
-use beamlink_wire::is_hidden_node;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use super::{Presence, Rejection, Report, Reporter, Strategy, is_here};
-use crate::gossip::{Codec, Gossip, GossipSocket, Heard, Received, Schedule, Source, Verdict};
+pub(crate) use self::format::{Decoded, Format};
+use super::{Mismatch, Presence, Rejection, Report, Reporter, Strategy, is_here};
+use crate::gossip::{Gossip, GossipSocket, Heard, Schedule, Source, Verdict};
 use crate::lock::Lock;
 use crate::log;
+use crate::runtime::Runtime;
 use crate::tally::Tally;
 use crate::timer::until;
 use crate::{GossipSecret, NodeName, gossip};
@@ -35,6 +38,10 @@ const LONGER_THAN_A_DIAL: Duration = Duration::from_secs(8);
 /// What is wrong if another host gossips under our name.
 pub(super) const OUR_NAME: &str = "another node gossips under our name; rename one of the two";
 
+/// Why an empty secret is refused.
+pub(crate) const EMPTY_SECRET: &str = "AuthenticatedGossip allows no empty secret: give that of \
+    the cluster, or none (--no-secret) to use the cookie";
+
 /// The counters and secrets of the heartbeats, which the strategy shares with the node.
 #[derive(Debug)]
 pub(crate) struct Traffic {
@@ -42,7 +49,7 @@ pub(crate) struct Traffic {
     /// Heartbeats that went out, and that did not.
     sent: [AtomicU64; 2],
     /// The secrets, our own first. `None` means that those of the settings still apply.
-    secrets: watch::Sender<Option<Vec<GossipSecret>>>,
+    secrets: watch::Sender<Option<[Option<GossipSecret>; 2]>>,
 }
 
 impl Default for Traffic {
@@ -77,7 +84,7 @@ impl Traffic {
     }
 
     /// Changes the secrets, that of our own heartbeats first.
-    pub(crate) fn set_secrets(&self, secrets: Vec<GossipSecret>) {
+    pub(crate) fn set_secrets(&self, secrets: [Option<GossipSecret>; 2]) {
         self.secrets.send_replace(Some(secrets));
     }
 }
@@ -90,6 +97,11 @@ pub(crate) struct Heartbeats {
     /// Further addresses of the socket.
     pub(crate) also_at: Vec<Ipv4Addr>,
     pub(crate) traffic: Arc<Traffic>,
+    pub(crate) is_authenticated: bool,
+    /// Has the current cookie.
+    pub(crate) runtime: Runtime,
+    /// Where the cookie and the secret came from.
+    pub(crate) origins: [String; 2],
 }
 
 impl Strategy for Heartbeats {
@@ -107,7 +119,9 @@ impl Strategy for Heartbeats {
         let own = reporter.own_name();
         let mut presence = reporter.presence();
         let mut exchange = Exchange {
-            codec: codec(own, self.settings.secrets()),
+            format: Format::new(own, &self.settings, self.is_authenticated),
+            runtime: self.runtime,
+            origins: self.origins,
             schedule: Schedule::new(Instant::now().into_std()),
             rejected: Tally::new(),
             presence: presence.borrow_and_update().clone(),
@@ -123,7 +137,9 @@ impl Strategy for Heartbeats {
 /// The heartbeats of a running node, in both directions.
 struct Exchange {
     socket: GossipSocket,
-    codec: Codec,
+    format: Format,
+    runtime: Runtime,
+    origins: [String; 2],
     schedule: Schedule,
     traffic: Arc<Traffic>,
     rejected: Tally<Rejection>,
@@ -141,7 +157,7 @@ impl Exchange {
         loop {
             let counted = self.rejected.next_due().map(Instant::from_std);
             tokio::select! {
-                received = next(&self.socket, &self.codec) => self.received(received).await,
+                received = next(&self.socket) => self.received(received).await,
                 () = until(self.heartbeat_due()) => self.send(),
                 () = until(counted) => self.report_counted().await,
                 // An interface that comes up after our start must join the multicast group, too.
@@ -152,8 +168,10 @@ impl Exchange {
                     self.appear(presence);
                 }
                 Ok(()) = secrets.changed() => {
-                    if let Some(secrets) = &*secrets.borrow_and_update() {
-                        self.codec = codec(self.reporter.own_name(), secrets.iter());
+                    if let Some(secrets) = &*secrets.borrow_and_update()
+                        && !self.format.set_secrets(secrets)
+                    {
+                        log!(warn, "the gossip secret is unchanged: {EMPTY_SECRET}");
                     }
                 }
             }
@@ -190,16 +208,12 @@ impl Exchange {
     }
 
     fn send(&mut self) {
-        let (name, mut packets) = (self.choose_name(), Vec::new());
-        if let Some(name) = &name {
-            self.codec.announce(name);
-            // rand's generator for a thread is a secure one (ChaCha, seeded by the system).
-            packets = self.codec.encode_all(rand::random);
-        }
-        // libcluster 3.6.1 drops a heartbeat with a second key, so other guests get their own.
-        if name.as_ref() != Some(self.reporter.own_name()) {
-            self.codec.hide(None);
-            packets.extend(self.codec.encode_all(rand::random));
+        let (name, cookie) = (self.choose_name(), self.runtime.cookie());
+        let packets = (self.format).encode(name.as_ref(), &cookie, SystemTime::now());
+        if packets.is_empty() {
+            return self
+                .schedule
+                .skip(Instant::now().into_std(), rand::random());
         }
         let sent = packets
             .iter()
@@ -212,27 +226,39 @@ impl Exchange {
     }
 
     /// Handles a datagram, and those that have arrived after it.
-    async fn received(&mut self, first: io::Result<Received>) {
+    async fn received(&mut self, first: io::Result<(SocketAddr, Vec<u8>)>) {
         self.handle_datagram(first).await;
         for _ in 1..AT_ONCE {
-            match self.socket.try_next(&self.codec) {
+            match self.socket.try_next_packet() {
                 Some(received) => self.handle_datagram(received).await,
                 None => break,
             }
         }
     }
 
-    async fn handle_datagram(&mut self, received: io::Result<Received>) {
-        let Received { from, verdict } = match received {
+    async fn handle_datagram(&mut self, received: io::Result<(SocketAddr, Vec<u8>)>) {
+        let (from, packet) = match received {
             Ok(received) => received,
             Err(error) => return log!(debug, %error, "the gossip socket reported an error"),
         };
-        // It may be our own echo, and its guest sends a second heartbeat with its real name.
-        if let Verdict::Heartbeat(node) | Verdict::PlainButSecret(node) = &verdict
-            && is_hidden_node(node)
-        {
-            return;
-        }
+        let cookie = self.runtime.cookie();
+        let (mismatch, seconds) = match self.format.decode(&packet, &cookie, SystemTime::now()) {
+            Decoded::Ignored => return,
+            Decoded::Verdict(verdict) => return self.handle_verdict(from, verdict).await,
+            Decoded::OtherStrategy(mismatch) => (mismatch, None),
+            Decoded::Stale(seconds) => (Mismatch::Clock, Some(seconds)),
+        };
+        let heard = self.traffic.heard.lock();
+        heard.unpoisoned().count(Mismatch::KIND);
+        let reason = Rejection::Mismatch(mismatch);
+        let detail = |_: &Exchange| match seconds {
+            Some(seconds) => format!("its time is {seconds} s from ours; {mismatch}"),
+            None => mismatch.to_string(),
+        };
+        self.reject(from.ip(), reason, detail).await;
+    }
+
+    async fn handle_verdict(&mut self, from: SocketAddr, verdict: Verdict) {
         let now = Instant::now().into_std();
         let heard = self.traffic.heard.lock();
         heard.unpoisoned().note(from.ip(), &verdict, now);
@@ -246,27 +272,42 @@ impl Exchange {
             // The network returns our own heartbeats. From another host, they mean a name clash.
             Verdict::OwnEcho if is_here(from.ip()) => {}
             Verdict::OwnEcho => {
-                if let Some(runtime) = &self.reporter.surroundings().runtime {
-                    runtime.note_namesake();
-                }
-                self.reject(from.ip(), Rejection::OurName, || OUR_NAME.to_owned())
+                self.runtime.note_namesake();
+                self.reject(from.ip(), Rejection::OurName, |_| OUR_NAME.to_owned())
                     .await;
             }
             verdict => {
                 let reason = Rejection::Datagram(verdict.kind());
-                self.reject(from.ip(), reason, || verdict.to_string()).await;
+                let detail = |exchange: &Exchange| exchange.describe(&verdict);
+                self.reject(from.ip(), reason, detail).await;
             }
         }
     }
 
+    fn describe(&self, verdict: &Verdict) -> String {
+        if !self.format.is_authenticated || !matches!(verdict, Verdict::Undecryptable { .. }) {
+            return verdict.to_string();
+        }
+        let ours = match (&self.format.secrets[0], &self.origins) {
+            (None, [origin, _]) => format!("cookie ({origin})"),
+            (Some(_), [_, origin]) => format!("secret ({origin}), and --no-secret uses the cookie"),
+        };
+        format!("its AuthenticatedGossip has another key: ours comes from the {ours}")
+    }
+
     /// Reports the first bad datagram at once, and counts further ones: anybody can send a flood.
-    async fn reject(&mut self, from: IpAddr, reason: Rejection, detail: impl FnOnce() -> String) {
+    async fn reject(
+        &mut self,
+        from: IpAddr,
+        reason: Rejection,
+        detail: impl FnOnce(&Exchange) -> String,
+    ) {
         let now = Instant::now().into_std();
         if self.rejected.note(Some(from), reason, now) {
             let report = Report::Rejected {
                 reason,
                 address: Some(from),
-                detail: Some(detail()),
+                detail: Some(detail(self)),
                 count: 1,
             };
             self.reporter.report(report).await;
@@ -292,14 +333,8 @@ impl Exchange {
     }
 }
 
-/// Creates the codec for these secrets. The first one is our own.
-fn codec<'a>(own: &NodeName, mut secrets: impl Iterator<Item = &'a GossipSecret>) -> Codec {
-    let codec = Codec::new(own, secrets.next());
-    secrets.fold(codec, Codec::also).in_either_form()
-}
-
-async fn next(socket: &GossipSocket, codec: &Codec) -> io::Result<Received> {
-    let received = socket.next(codec).await;
+async fn next(socket: &GossipSocket) -> io::Result<(SocketAddr, Vec<u8>)> {
+    let received = socket.next_packet().await;
     if received.is_err() {
         sleep(REST).await;
     }

@@ -77,7 +77,7 @@ pub use crate::resolve::is_here;
 pub use access::{Access, is_tool};
 #[cfg(feature = "dns")]
 pub use dns::{Dns, Srv};
-pub(crate) use gossip::{Heartbeats, Traffic};
+pub(crate) use gossip::{Decoded, EMPTY_SECRET, Format, Heartbeats, Traffic};
 pub use hosts::Hosts;
 #[cfg(feature = "kubernetes")]
 pub use kubernetes::{Kubernetes, KubernetesMode, UnknownKubernetesMode};
@@ -93,7 +93,7 @@ pub use presence::Presence;
 #[doc(hidden)]
 pub use reckon::{RECKON_TOLERANCE, ReckonDatagram, millis};
 pub use reckon::{Reckon, ReckonCodec, ReckonVerdict};
-pub(crate) use reporter::{Rejection, Report, Surroundings};
+pub(crate) use reporter::{Mismatch, Rejection, Report, Surroundings};
 pub use reporter::{Reporter, StrategyView};
 pub use strategy::Strategy;
 #[doc(hidden)]

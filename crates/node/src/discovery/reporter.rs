@@ -59,8 +59,34 @@ pub(crate) enum Report {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Rejection {
     Datagram(VerdictKind),
+    Mismatch(Mismatch),
     /// It came under our own name, from another host.
     OurName,
+}
+
+/// Why a heartbeat of libcluster is rejected, if no verdict says it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
+pub(crate) enum Mismatch {
+    #[error(
+        "it uses libcluster's AuthenticatedGossip; to join that node, add --authenticated-gossip \
+         (BEAMLINK_AUTHENTICATED_GOSSIP=true), or name it with --peer"
+    )]
+    Authenticated,
+    #[error(
+        "it uses libcluster's Gossip, and this node AuthenticatedGossip; to join that node, remove \
+         --authenticated-gossip (BEAMLINK_AUTHENTICATED_GOSSIP), or name it with --peer"
+    )]
+    Classic,
+    #[error(
+        "AuthenticatedGossip needs clocks within 30 s of each other: correct them (timedatectl), \
+         unless the heartbeat was delayed or replayed"
+    )]
+    Clock,
+}
+
+impl Mismatch {
+    /// The kind under which it is counted, because that released enum cannot grow.
+    pub(crate) const KIND: VerdictKind = VerdictKind::Malformed;
 }
 
 /// The current results of a discovery strategy.

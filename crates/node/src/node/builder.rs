@@ -41,6 +41,7 @@ pub struct NodeBuilder {
     /// Why the variables have not given a cookie.
     pub(crate) cookie_error: Option<String>,
     pub(crate) gossip: Option<Gossip>,
+    pub(crate) is_gossip_authenticated: bool,
     pub(crate) gossip_also_at: Vec<Ipv4Addr>,
     pub(crate) strategies: Vec<Wanted>,
     epmd_mode: EpmdMode,
@@ -80,6 +81,7 @@ impl NodeBuilder {
             cookie: None,
             cookie_error: None,
             gossip: None,
+            is_gossip_authenticated: false,
             gossip_also_at: Vec::new(),
             strategies: Vec::new(),
             epmd_mode: EpmdMode::Auto,
@@ -134,7 +136,23 @@ impl NodeBuilder {
     /// Enables libcluster's Gossip strategy, in which nodes find each other through UDP heartbeats.
     /// It is off by default.
     pub fn gossip(mut self, gossip: Gossip) -> NodeBuilder {
-        self.gossip = Some(gossip);
+        (self.gossip, self.is_gossip_authenticated) = (Some(gossip), false);
+        self
+    }
+
+    /// Enables libcluster's AuthenticatedGossip strategy instead of [Gossip](NodeBuilder::gossip).
+    /// Of the two methods, the last call counts.
+    ///
+    /// The key is derived from [`Gossip::secret`], or else from the node's current cookie. An empty
+    /// secret fails the start with [`StartError::Settings`]. Clocks may differ by at most 30 s.
+    ///
+    /// ```
+    /// use beamlink::{Node, gossip::Gossip};
+    /// let builder = Node::builder("zz_maint_app@host").authenticated_gossip(Gossip::default());
+    /// ```
+    pub fn authenticated_gossip(mut self, gossip: Gossip) -> NodeBuilder {
+        (self.gossip, self.is_gossip_authenticated) = (Some(gossip), true);
+        self.wording.secret_origin = Wording::default().secret_origin;
         self
     }
 

@@ -157,9 +157,9 @@ impl Node {
     }
 
     /// Uses `secret` to encrypt and decrypt heartbeats from now on. If `old` is given, heartbeats
-    /// are sent and accepted with that secret too.
+    /// are sent and accepted with that secret too. With AuthenticatedGossip, an empty secret
+    /// changes nothing, and is logged.
     pub fn set_gossip_secret(&self, secret: Option<GossipSecret>, old: Option<GossipSecret>) {
-        let secrets = secret.into_iter().chain(old);
-        self.handle.shared.traffic().set_secrets(secrets.collect());
+        self.handle.shared.traffic().set_secrets([secret, old]);
     }
 }

@@ -15,7 +15,8 @@ pub enum StartError {
     /// The name is not a valid node name.
     #[error(transparent)]
     Name(#[from] NodeNameError),
-    /// A variable or a file of [`Node::from_env_file`](super::Node::from_env_file) cannot be used.
+    /// A setting cannot be used, such as a variable or a file of
+    /// [`Node::from_env_file`](super::Node::from_env_file).
     #[error("{0}")]
     Settings(String),
     /// No cookie was given.

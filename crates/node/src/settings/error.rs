@@ -99,6 +99,8 @@ pub enum Problem {
     Code(String),
     #[error("{0:?} has an address without a port: write name@host=address:port")]
     NoPort(String),
+    #[error("{}", crate::discovery::EMPTY_SECRET)]
+    EmptySecret,
     #[error("{0:?} is a file, not a node: give it with --env-file or --config")]
     File(String),
     #[error(transparent)]

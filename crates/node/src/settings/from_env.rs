@@ -74,6 +74,7 @@ async fn find_host(variables: NodeSettings, builder: NodeBuilder) -> Option<Stri
     let settings = NodeSettings {
         cookie: builder.cookie?,
         gossip: builder.gossip,
+        is_gossip_authenticated: builder.is_gossip_authenticated,
         gossip_also_at: builder.gossip_also_at,
         epmd_port: builder.epmd_port,
         peer_port: builder.peer_port,

@@ -30,6 +30,7 @@ pub struct NodeSettings {
     pub net_ticktime: Duration,
     /// `None` to neither send heartbeats nor listen for them.
     pub gossip: Option<Gossip>,
+    pub is_gossip_authenticated: bool,
     /// Further addresses for heartbeats, besides the one in `gossip`.
     pub gossip_also_at: Vec<Ipv4Addr>,
     pub peers: Vec<Peer>,
@@ -76,6 +77,10 @@ impl NodeSettings {
         } else {
             Some(from.gossip()?)
         };
+        let is_gossip_authenticated = match &gossip {
+            Some(gossip) => from.is_gossip_authenticated(gossip)?,
+            None => false,
+        };
         let epmd = from.with_default(&table::EPMD, resolve::epmd_mode)?;
         let epmd_port = from.with_default(&table::EPMD_PORT, resolve::port)?;
         let epmd_addresses = from.epmd_addresses()?;
@@ -101,6 +106,7 @@ impl NodeSettings {
         let cookie_origin = from.report.origin(&table::COOKIE);
         let wording = Wording {
             cookie_origin: cookie_origin.map_or_else(String::new, |origin| origin.to_string()),
+            secret_origin: from.origin(&table::SECRET).to_string(),
             command_flags: from.sources.flags.for_command(),
             is_env_from_stdin: from.sources.flags.env_file == Some("/dev/stdin".into()),
             expects_exesdb: super::exesdb::is_configured(&from.sources),
@@ -112,6 +118,7 @@ impl NodeSettings {
             force_visible,
             net_ticktime: Duration::from_secs(net_ticktime.get().into()),
             gossip,
+            is_gossip_authenticated,
             gossip_also_at: std::mem::take(&mut from.gossip_also_at),
             peers,
             discover,
@@ -163,6 +170,7 @@ impl NodeSettings {
         for address in &self.gossip_also_at {
             builder = builder.gossip_also_at(*address);
         }
+        builder.is_gossip_authenticated = self.is_gossip_authenticated;
         builder.tls = self.tls.clone();
         if let Some(address) = self.dist_addr {
             builder = builder.dist_address(address);

@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 use std::future::ready;
 use std::net::IpAddr;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use futures_util::future::join_all;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
@@ -16,8 +16,8 @@ use super::discover::Discover;
 use super::name::OwnHosts;
 use super::node::NodeSettings;
 use crate::cluster::{NameForm, is_beam};
-use crate::discovery::{Access, Wanted, first_lists, own_address};
-use crate::gossip::{Codec, GossipSocket, Verdict};
+use crate::discovery::{Access, Decoded, Format, Wanted, first_lists, own_address};
+use crate::gossip::{GossipSocket, Verdict};
 use crate::node::NodeBuilder;
 use crate::resolve::lookup_host;
 use crate::runtime::{PeerAddress, Route};
@@ -99,9 +99,7 @@ pub(super) async fn by_lists(
 pub(super) async fn by_heartbeats(settings: &NodeSettings) -> Option<String> {
     let gossip = settings.gossip.as_ref()?;
     let socket = GossipSocket::open_with(gossip, &settings.gossip_also_at).ok()?;
-    let mut secrets = gossip.secrets();
-    let codec = Codec::new(&settings.name, secrets.next());
-    let codec = secrets.fold(codec, Codec::also).in_either_form();
+    let mut format = Format::new(&settings.name, gossip, settings.is_gossip_authenticated);
     let (mut tried, mut visits) = (HashSet::new(), FuturesUnordered::new());
     let first = async {
         loop {
@@ -111,8 +109,10 @@ pub(super) async fn by_heartbeats(settings: &NodeSettings) -> Option<String> {
                         return Some(beam);
                     }
                 }
-                received = socket.next(&codec) => {
-                    if let Verdict::Heartbeat(peer) = received.ok()?.verdict
+                received = socket.next_packet() => {
+                    let (_, packet) = received.ok()?;
+                    let decoded = format.decode(&packet, &settings.cookie, SystemTime::now());
+                    if let Decoded::Verdict(Verdict::Heartbeat(peer)) = decoded
                         && peer.is_of_member()
                         && tried.len() < MOST_VISITS
                         && tried.insert(peer.clone())

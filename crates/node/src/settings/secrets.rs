@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::discovery::Reckon;
+use crate::gossip::Gossip;
 use crate::{Cookie, GossipSecret};
 use beamlink_wire::host::CookiePlace;
 use zeroize::Zeroizing;
@@ -74,6 +75,22 @@ impl Resolver<'_> {
         };
         self.report.note_secret(&table::SECRET, &secret, origin);
         Ok(Some(secret))
+    }
+
+    /// Returns whether AuthenticatedGossip is chosen. It then refuses an empty secret, also in a
+    /// variable, because the user did not mean to expose the cookie to guesses.
+    pub fn is_gossip_authenticated(&mut self, gossip: &Gossip) -> Result<bool, SettingsError> {
+        let is_authenticated = self.with_default(&table::AUTHENTICATED_GOSSIP, switch)?;
+        let empty = match &gossip.secret {
+            _ if !is_authenticated || self.with_default(&table::NO_SECRET, switch)? => None,
+            Some(secret) => (secret.expose().is_empty()).then(|| self.origin(&table::SECRET)),
+            None => self.sources.empty_variable(table::SECRET.env[0]),
+        };
+        let problem = Problem::EmptySecret;
+        match empty {
+            Some(origin) => Err(SettingsError::Value { origin, problem }),
+            None => Ok(is_authenticated),
+        }
     }
 
     fn secret_of_gossip(&mut self, given: Given) -> Result<(GossipSecret, Origin), SettingsError> {

@@ -188,6 +188,15 @@ pub const NO_GOSSIP: Setting = Setting {
     help: "Neither send heartbeats nor listen for them",
 };
 
+pub const AUTHENTICATED_GOSSIP: Setting = Setting {
+    key: "gossip.authenticated",
+    flag: "authenticated-gossip",
+    env: &["BEAMLINK_AUTHENTICATED_GOSSIP"],
+    help: "Use libcluster's AuthenticatedGossip instead of Gossip. Its key comes from the secret, \
+           or else from the cookie",
+    ..NO_GOSSIP
+};
+
 pub const GOSSIP_PORT: Setting = Setting {
     key: "gossip.port",
     flag: "gossip-port",
@@ -586,6 +595,7 @@ const CERTIFICATES: &[&Setting] = &[
 
 /// How to send and hear libcluster's heartbeats.
 const HEARTBEATS: &[&Setting] = &[
+    &AUTHENTICATED_GOSSIP,
     &GOSSIP_PORT,
     &IF_ADDR,
     &MULTICAST_IF,
@@ -638,6 +648,8 @@ pub const LISTEN: Groups = &[&[
     &MULTICAST_ADDR,
     &LISTEN_SECRET,
     &LISTEN_SECRET_FILE,
+    &COOKIE,
+    &COOKIE_FILE,
     &EPMD_PORT,
     &LISTEN_JSON,
 ]];
@@ -659,7 +671,7 @@ pub const DOCTOR: Groups = &[
 ];
 
 /// The settings of a command that sends one.
-pub const HEARTBEAT: Groups = &[HEARTBEATS, &[&ANSWER_JSON]];
+pub const HEARTBEAT: Groups = &[HEARTBEATS, &[&COOKIE, &COOKIE_FILE, &ANSWER_JSON]];
 
 /// The settings of an EPMD.
 pub const SERVE_EPMD: Groups = &[&[&EPMD_PORT, &EPMD_ADDR, &LOG]];

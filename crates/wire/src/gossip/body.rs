@@ -130,8 +130,8 @@ impl From<NodeNameError> for NameFault {
 /// An atom as encoded in the datagram.
 #[derive(Clone, Copy)]
 pub(super) struct RawAtom<'a> {
-    bytes: &'a [u8],
-    latin1: bool,
+    pub(super) bytes: &'a [u8],
+    pub(super) latin1: bool,
 }
 
 impl<'a> RawAtom<'a> {

@@ -75,6 +75,12 @@ impl Heard {
         source.tally.of(kind) == 1
     }
 
+    /// Counts a datagram that no verdict describes, without remembering its source.
+    #[doc(hidden)]
+    pub fn count(&mut self, kind: VerdictKind) {
+        self.totals.add(kind);
+    }
+
     /// The count of all datagrams.
     pub fn totals(&self) -> &Tally {
         &self.totals

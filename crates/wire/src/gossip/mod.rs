@@ -7,6 +7,8 @@
 //! [`Codec`] encodes and decodes datagrams, [`Schedule`] says when to send, [`Heard`] counts what arrived from each address, and
 //! [`GossipSocket`] sends and receives.
 
+#[doc(hidden)]
+pub mod authenticated;
 mod body;
 mod group;
 mod heard;

@@ -54,6 +54,13 @@ impl Schedule {
         self.due = now;
     }
 
+    /// Schedules the next heartbeat as [`Schedule::sent`] does, although none was sent.
+    #[doc(hidden)]
+    pub fn skip(&mut self, now: Instant, random: u64) {
+        let span = MAX_PAUSE.as_millis() as u64;
+        self.due = now + Duration::from_millis(1 + random % span);
+    }
+
     /// Records the outcome of sending a heartbeat at `now`, and schedules the next one.
     ///
     /// `random` is a random number that selects a pause from 1 ms to [`MAX_PAUSE`], also after a
@@ -64,8 +71,7 @@ impl Schedule {
         now: Instant,
         random: u64,
     ) -> Option<Turn> {
-        let span = MAX_PAUSE.as_millis() as u64;
-        self.due = now + Duration::from_millis(1 + random % span);
+        self.skip(now, random);
         let before = std::mem::replace(&mut self.failing, outcome.err());
         match &self.failing {
             now_failing if *now_failing == before => None,

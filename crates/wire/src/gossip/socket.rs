@@ -175,11 +175,17 @@ impl GossipSocket {
     /// Skips the datagrams of ReckonDB, which runs its own gossip protocol on the same port. Also
     /// skips empty datagrams, which the doctor sends to test whether its host receives gossip.
     pub async fn next(&self, codec: &Codec) -> io::Result<Received> {
+        Ok(decode(codec, self.next_packet().await?))
+    }
+
+    /// Like [`GossipSocket::next`], but returns the sender and the bytes.
+    #[doc(hidden)]
+    pub async fn next_packet(&self) -> io::Result<(SocketAddr, Vec<u8>)> {
         let mut buffer = [0; MAX_PACKET + 1];
         loop {
-            let received = self.receive(&mut buffer).await?;
-            if let Some(received) = decode(codec, &buffer, received) {
-                return Ok(received);
+            let (length, from) = self.receive(&mut buffer).await?;
+            if !is_skipped(&buffer[..length]) {
+                return Ok((from, buffer[..length].to_vec()));
             }
         }
     }
@@ -187,14 +193,17 @@ impl GossipSocket {
     /// Like [`GossipSocket::next`], but returns `None` instead of waiting. It also returns `None`
     /// after skipping 64 datagrams.
     pub fn try_next(&self, codec: &Codec) -> Option<io::Result<Received>> {
+        Some(self.try_next_packet()?.map(|packet| decode(codec, packet)))
+    }
+
+    /// Like [`GossipSocket::try_next`], but returns the sender and the bytes.
+    #[doc(hidden)]
+    pub fn try_next_packet(&self) -> Option<io::Result<(SocketAddr, Vec<u8>)>> {
         let mut buffer = [0; MAX_PACKET + 1];
         for _ in 0..PASSED_OVER {
             match self.try_receive(&mut buffer)? {
-                Ok(received) => {
-                    if let Some(received) = decode(codec, &buffer, received) {
-                        return Some(Ok(received));
-                    }
-                }
+                Ok((length, _)) if is_skipped(&buffer[..length]) => {}
+                Ok((length, from)) => return Some(Ok((from, buffer[..length].to_vec()))),
                 Err(error) => return Some(Err(error)),
             }
         }
@@ -223,11 +232,11 @@ impl GossipSocket {
     }
 }
 
-/// Decodes the first `length` bytes of `buffer`. Returns `None` if they are empty or ReckonDB's.
-fn decode(codec: &Codec, buffer: &[u8], (length, from): (usize, SocketAddr)) -> Option<Received> {
-    let packet = &buffer[..length];
-    (!packet.is_empty() && !is_of_reckon_db(packet)).then(|| Received {
-        from,
-        verdict: codec.decode(packet),
-    })
+fn is_skipped(packet: &[u8]) -> bool {
+    packet.is_empty() || is_of_reckon_db(packet)
+}
+
+fn decode(codec: &Codec, (from, packet): (SocketAddr, Vec<u8>)) -> Received {
+    let verdict = codec.decode(&packet);
+    Received { from, verdict }
 }

@@ -22,7 +22,7 @@ const OF_OTP_25: [&str; 2] = [
     "b06b913f16a68f8cb7fb264403b451a217ceaf7b5f34f070900e3adc431ce8fee1978a001942996ad25cd56198d46349",
 ];
 
-fn unhex(text: &str) -> Vec<u8> {
+pub(super) fn unhex(text: &str) -> Vec<u8> {
     let digit = |byte: u8| char::from(byte).to_digit(16).unwrap() as u8;
     let pairs = text.as_bytes().chunks(2);
     pairs

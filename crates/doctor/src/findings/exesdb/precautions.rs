@@ -34,6 +34,7 @@ const AT_NEXT_START: &[Code] = &[
     Code::TlsOnly,
     Code::PlainOnly,
     Code::CookieMismatch,
+    Code::GossipStrategyDiffers,
     Code::PlainHeartbeats,
     Code::SecretDiffers,
     Code::AddressDiffers,

@@ -56,6 +56,7 @@ Source = fun(Strategy, Config) ->
     end,
     case {Strategy, Get(resolver)} of
         {<<"Gossip">>, _} -> heartbeats;
+        {<<"AuthenticatedGossip">>, _} -> heartbeats;
         {<<"LocalEpmd">>, _} -> local_epmd;
         {<<"ErlangHosts">>, _} -> erlang_hosts;
         {<<"Epmd">>, _} ->

@@ -12,7 +12,7 @@ use super::Driver;
 use crate::NodeName;
 use crate::cluster::{Event, RefusalKind};
 use crate::discovery::{
-    Access, Change, Lists, Prepared, Presence, Rejection, Report, Reporter, StrategyView,
+    Access, Change, Lists, Mismatch, Prepared, Presence, Rejection, Report, Reporter, StrategyView,
     Surroundings,
 };
 use crate::epmd::EpmdState;
@@ -183,6 +183,18 @@ impl Driver {
                     address,
                     kind,
                     detail,
+                    count,
+                }),
+                Report::Rejected {
+                    reason: Rejection::Mismatch(mismatch),
+                    address,
+                    detail,
+                    count,
+                } => self.tell(Event::HeartbeatRejected {
+                    address,
+                    kind: Mismatch::KIND,
+                    // Without a detail, the log would show only the kind, which blames the sender.
+                    detail: detail.or_else(|| Some(format!("{count} more: {mismatch}"))),
                     count,
                 }),
                 Report::Rejected {

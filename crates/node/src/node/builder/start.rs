@@ -14,7 +14,7 @@ use super::{HostFinder, NodeBuilder};
 use crate::cluster::{
     self, AtGuestLimit, Demand, ListenAt, Shared, Visibility, VisibilityConfig, exesdb::ExEsdb,
 };
-use crate::discovery::{Heartbeats, Prepared, Wanted, is_here};
+use crate::discovery::{EMPTY_SECRET, Heartbeats, Prepared, Wanted, is_here};
 use crate::dist::HandshakeError;
 use crate::epmd::{EpmdKeeper, EpmdMode, EpmdSettings};
 use crate::gossip::GossipSocket;
@@ -171,6 +171,12 @@ impl NodeBuilder {
             let why = self.cookie_error.clone();
             why.map_or(StartError::NoCookie, StartError::Settings)
         })?;
+        if let Some(gossip) = &self.gossip
+            && self.is_gossip_authenticated
+            && gossip.secrets().any(|secret| secret.expose().is_empty())
+        {
+            return Err(StartError::Settings(EMPTY_SECRET.to_owned()));
+        }
         if let Some(HostFinder(find)) = &self.host_finder
             && let Some(host) = find(self.clone()).await
         {
@@ -221,6 +227,10 @@ impl NodeBuilder {
                 settings,
                 also_at: self.gossip_also_at.clone(),
                 traffic: shared.traffic().clone(),
+                is_authenticated: self.is_gossip_authenticated,
+                runtime: runtime.clone(),
+                origins: [&self.wording.cookie_origin, &self.wording.secret_origin]
+                    .map(String::clone),
             });
         let strategies = heartbeats.map(Prepared::new).into_iter();
         let strategies = strategies.chain(self.strategies.iter().map(Wanted::prepare));
