@@ -63,6 +63,11 @@ pub(super) struct Activity {
     pub(super) message_queue_len: u64,
     pub(super) reductions: u64,
     pub(super) wait: Option<Waiting>,
+    /// The process that has spawned it. Only a process with a `wait` is asked for that.
+    pub(super) parent: Option<Term>,
+    /// Whether it has a `wait`, and is known not to be a supervisor.
+    #[serde(default)]
+    pub(super) is_worker: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Deserialize)]

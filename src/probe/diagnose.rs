@@ -194,7 +194,7 @@ fn stalled(node: &str, stall: &Stall) -> Inspection {
 
 pub(super) fn finding(inspected: &str, problem: Problem) -> Finding {
     let node = match &problem {
-        Problem::Deadlock { cycle } => cycle.first().map_or(inspected, |first| &first.node),
+        Problem::Deadlock { cycle, .. } => cycle.first().map_or(inspected, |first| &first.node),
         Problem::Blocked { process, .. } => &process.node,
         _ => inspected,
     };

@@ -64,6 +64,9 @@ pub enum Problem {
     Deadlock {
         /// The deadlocked processes. Each waits for the next, and the last for the first.
         cycle: Vec<ProcessRef>,
+        /// The process whose death ends the deadlock with the least harm. Processes that are linked
+        /// to it die, too. It is `None` if each choice could stop a supervisor and its children.
+        to_kill: Option<ProcessRef>,
     },
     /// At least 80% of a limit are used, or 25% are used and steady growth reaches it within ten
     /// minutes. Such growth is an observation if at least 5% are used.

@@ -112,7 +112,7 @@ pub(super) fn with_all(finding: &Finding) -> impl Iterator<Item = &Finding> {
 /// Returns the one process that a problem is about.
 pub(super) fn subject(problem: &Problem) -> Option<&ProcessRef> {
     match problem {
-        Problem::Deadlock { cycle } => cycle.first(),
+        Problem::Deadlock { cycle, .. } => cycle.first(),
         Problem::Mailbox { process, .. }
         | Problem::Blocked { process, .. }
         | Problem::BusyProcess { process, .. }
@@ -190,7 +190,7 @@ fn is_cause(cause: &Finding, effect: &Finding) -> bool {
     };
     match (&cause.problem, &effect.problem) {
         (P::Deadlock { .. }, P::Deadlock { .. }) => false,
-        (P::Deadlock { cycle }, _) => involves(cycle),
+        (P::Deadlock { cycle, .. }, _) => involves(cycle),
         (P::Connection { peer, .. }, P::Blocked { is_silent, .. }) if *is_silent => {
             *peer == effect.node
         }
@@ -313,7 +313,7 @@ impl Problem {
             Problem::CrashLoop { supervisor, .. } | Problem::Unreadable { supervisor } => {
                 supervisor.name.clone()
             }
-            Problem::Deadlock { cycle } => cycle.iter().map(ProcessRef::to_string).collect(),
+            Problem::Deadlock { cycle, .. } => cycle.iter().map(ProcessRef::to_string).collect(),
             other => likeness(other).unwrap_or_default(),
         }
     }
@@ -324,7 +324,7 @@ fn gravity(problem: &Problem) -> (u8, Reverse<u64>) {
     use Problem as P;
     let millionths = |share: f64| (share * 1e6) as u64;
     let (kind, size) = match problem {
-        P::Deadlock { cycle } => (0, cycle.len() as u64),
+        P::Deadlock { cycle, .. } => (0, cycle.len() as u64),
         P::MnesiaPartition { .. } => (1, 0),
         P::Limit {
             seconds_left: Some(seconds),

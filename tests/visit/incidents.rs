@@ -505,7 +505,7 @@ fn a_node_that_stops_answering_gets_a_note() {
 }
 
 /// Returns the words of the first command in a remedy.
-fn command_in(finding: &Value) -> Vec<&str> {
+pub(super) fn command_in(finding: &Value) -> Vec<&str> {
     let command = finding["remedy"]
         .as_str()
         .unwrap()

@@ -5,6 +5,7 @@ mod application;
 mod attribution;
 mod beside;
 mod commands;
+mod deadlocks;
 mod errors;
 mod foreign;
 mod ground;

@@ -105,12 +105,33 @@ fn follow<'a>(
 fn deadlocks([_, second, third]: &[Activities; 3]) -> Vec<Problem> {
     let cycle = |first: &Activity| {
         let (chain, back_to) = follow(third, second, first);
-        let cycle: Vec<_> = chain.into_iter().map(Activity::to_ref).collect();
+        let cycle: Vec<_> = chain.iter().copied().map(Activity::to_ref).collect();
         // Each member finds the cycle, so only the least reports it.
         let is_reporter = back_to == Some(0) && cycle.iter().min() == cycle.first();
-        is_reporter.then_some(Problem::Deadlock { cycle })
+        is_reporter.then(|| Problem::Deadlock {
+            cycle,
+            to_kill: to_kill(&chain).map(Activity::to_ref),
+        })
     };
     third.0.iter().filter_map(cycle).collect()
+}
+
+/// Chooses a worker of `cycle`, preferably one that is still starting. Beside a supervisor, it must
+/// be its child, because another server may be that supervisor's front, as in Horde.
+fn to_kill<'a>(cycle: &[&'a Activity]) -> Option<&'a Activity> {
+    let (mut workers, supervisors): (Vec<&Activity>, Vec<_>) =
+        cycle.iter().partition(|member| member.is_worker);
+    if !supervisors.is_empty() {
+        // A supervisor exits if one of its first children does not start, and its node may halt.
+        let is_in_init = |frame: &String| frame.contains("init_children");
+        (supervisors.iter()).find(|supervisor| !supervisor.frames().iter().any(is_in_init))?;
+        let parents = Vec::from_iter(supervisors.iter().map(|supervisor| Some(&supervisor.id)));
+        workers.retain(|worker| parents.contains(&worker.parent.as_ref()));
+    }
+    workers.into_iter().min_by_key(|worker| {
+        let mut waits = cycle.iter().flat_map(|member| &member.wait);
+        !waits.any(|wait| wait.kind == WaitKind::Start && wait.callee.as_ref() == Some(&worker.id))
+    })
 }
 
 fn is_occupied(seen: &Measurements, id: &Term) -> bool {
@@ -442,6 +463,8 @@ mod tests {
             own_frame: None,
             message_queue_len: 0,
             reductions: 0,
+            parent: None,
+            is_worker: true,
             wait: callee.map(|callee| Waiting {
                 kind: WaitKind::Call,
                 callee: Some(id(callee)),
@@ -493,6 +516,25 @@ mod tests {
         })]
 
         #[test]
+        fn only_a_worker_is_killed_and_beside_a_supervisor_only_its_child(
+            members in prop::array::uniform4((any::<bool>(), 0..4usize, any::<bool>())),
+        ) {
+            let mut cycle = look(&[Some(1), Some(2), Some(3), Some(0)], "a", 3).0;
+            for (at, (is_worker, parent, is_starting)) in members.into_iter().enumerate() {
+                cycle[at].is_worker = is_worker;
+                cycle[at].parent = Some(cycle[parent].id.clone());
+                if is_starting {
+                    cycle[(at + 3) % 4].wait.as_mut().unwrap().kind = WaitKind::Start;
+                }
+            }
+            let is_plain = members.iter().all(|member| member.0);
+            let is_safe = |at: &usize| members[*at].0 && (is_plain || !members[members[*at].1].0);
+            let starting = (0..4).filter(is_safe).find(|at| members[*at].2);
+            let expected = starting.or((0..4).find(is_safe)).map(|at| &cycle[at].id);
+            prop_assert_eq!(to_kill(&Vec::from_iter(&cycle)).map(|chosen| &chosen.id), expected);
+        }
+
+        #[test]
         fn each_caller_is_in_one_deadlock_or_leads_to_one_end(
             callees in prop::collection::vec(prop::option::weighted(0.8, 0..8u32), 8),
         ) {
@@ -500,7 +542,7 @@ mod tests {
             let after = |steps, at| (0..steps).try_fold(at, |at: u32, _| callees[at as usize]);
             let is_in_cycle = |at: &u32| (1..=8).any(|steps| after(steps, *at) == Some(*at));
             let members = deadlocks(&looks).into_iter().map(|problem| match problem {
-                Problem::Deadlock { cycle } => cycle.len(),
+                Problem::Deadlock { cycle, .. } => cycle.len(),
                 _ => 0,
             });
             prop_assert_eq!(members.sum::<usize>(), (0..8).filter(is_in_cycle).count());

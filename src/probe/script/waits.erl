@@ -8,7 +8,7 @@
 #{ask := Ask, ask_each := AskEach, column := Column, fold_parts := FoldParts,
   frames := Frames, greatest := Greatest, name_of := NameOf, resolve := Resolve, select := Select,
   call_on := CallOn, connecting := Connecting, in_batches := InBatches, skip := Skip,
-  'try' := Try, with_few_links := WithFewLinks} = CommonFile,
+  initial_call := InitialCall, 'try' := Try, with_few_links := WithFewLinks} = CommonFile,
 #{own_frame := OwnFrame} = StacksFile,
 
 % The functions in which a process waits for one other process.
@@ -144,6 +144,13 @@ WithUnreached = fun
     (Wait, _) -> Wait
 end,
 
+% The initial call is that of proc_lib if the process is too large to be asked for its own.
+MaySupervise = fun(Pid) ->
+    Modules = [supervisor, supervisor2, supervisor3, brod_supervisor3, supervisor_bridge, proc_lib],
+    map_get(trap_exit, Ask(Pid, [trap_exit]))
+        andalso lists:member(element(1, InitialCall(Pid)), Modules)
+end,
+
 % Id is a pid, or {Name, Node} if that node has not answered.
 DescribeActivity = fun(Id) ->
     Unknown = #{id => Id, name => nil, stack => [], message_queue_len => 0, reductions => 0,
@@ -153,13 +160,17 @@ DescribeActivity = fun(Id) ->
         Info = Ask(Pid, [status, message_queue_len, reductions | WaitItems]),
         #{current_function := Current, current_stacktrace := Stack} = Info,
         Name = Try(fun() -> NameOf(Pid) end),
-        Wait = case is_map_key(Current, WaitKinds) of
-            true -> WithUnreached(DescribeWait(Pid, Info), Pid);
-            false -> nil
+        OfWait = case is_map_key(Current, WaitKinds) of
+            true ->
+                Parent = Try(fun() -> map_get(parent, Ask(Pid, [parent])) end),
+                IsWorker = Try(fun() -> MaySupervise(Pid) end) =:= false,
+                #{wait => WithUnreached(DescribeWait(Pid, Info), Pid), parent => Parent,
+                  is_worker => IsWorker};
+            false -> #{}
         end,
-        Figures = maps:with([status, message_queue_len, reductions], Info),
+        Figures = maps:merge(OfWait, maps:with([status, message_queue_len, reductions], Info)),
         Inner = Frames(Stack),
-        maps:merge(Unknown, Figures#{name => Name, stack => Inner, wait => Wait,
+        maps:merge(Unknown, Figures#{name => Name, stack => Inner,
                                      own_frame => OwnFrame(Pid, Inner)})
     catch
         throw:silent -> Unknown#{status => silent};

@@ -19,13 +19,18 @@ impl Here<'_> {
     }
 
     pub(super) fn deadlock(&self, problem: &Problem) -> Option<Parts> {
-        let Problem::Deadlock { cycle, .. } = problem else {
+        let Problem::Deadlock { cycle, to_kill, .. } = problem else {
             return None;
         };
-        let kill = self.apply("exit", cycle.first()?, ", kill");
-        let remedy = format!(
-            "replace one of these calls with a cast. To recover now, kill a process: {kill}"
-        );
+        let recovery = match to_kill {
+            Some(process) => format!(
+                "To recover now, kill this process: {}. Processes that are linked to it die, too, \
+                 and its supervisor may restart others",
+                self.apply("exit", process, ", kill")
+            ),
+            None => "Killing any of these processes could stop a supervision tree".to_owned(),
+        };
+        let remedy = format!("replace one of these calls with a cast. {recovery}");
         let chain: Vec<_> = cycle.iter().chain(cycle.first()).collect();
         Some(("Deadlock", self.chain(&chain), remedy))
     }

@@ -1,0 +1,42 @@
+//! Follows the advice of `inspect` for deadlocks in which a supervisor takes part.
+
+use crate::visit::ground::{LIMIT, PEER, with_each};
+use crate::visit::incidents::{command_in, report};
+
+/// The command killed the first process of the cycle, which usually was the supervisor.
+#[test]
+fn the_advised_kill_ends_a_deadlock_and_spares_the_healthy_children() {
+    with_each(|ground| {
+        for kind in ["child", "front", "nested", "sibling", "stranger", "booting"] {
+            ground
+                .beam
+                .value(&format!("Fixture.Deadlock.plant(:{kind})"));
+            ground
+                .beam
+                .wait_until("Fixture.Deadlock.healthy()", "100", LIMIT);
+            let finding = &report(ground, &[PEER]).1["findings"][0];
+            assert_eq!(finding["kind"], "deadlock", "{kind}: {finding}");
+            let remedy = finding["remedy"].to_string();
+            if ["stranger", "booting"].contains(&kind) {
+                assert!(!remedy.contains("beamlink"), "{kind}: {remedy}");
+            } else {
+                ground.expect(&command_in(finding), "true\n");
+                ground
+                    .beam
+                    .wait_until("Process.whereis(:stuck)", "nil", LIMIT);
+                ground.beam.value("Supervisor.count_children(:boss)");
+                assert_eq!(
+                    ground.beam.value("Fixture.Deadlock.healthy()"),
+                    "100",
+                    "{kind}"
+                );
+                assert!(remedy.contains("linked to it die"), "{remedy}");
+            }
+            ground
+                .beam
+                .value("Process.exit(Process.whereis(:boss), :kill)");
+            let left = "{Fixture.Deadlock.healthy(), Process.whereis(:stuck)}";
+            ground.beam.wait_until(left, "{0, nil}", LIMIT);
+        }
+    });
+}
