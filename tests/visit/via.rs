@@ -154,6 +154,31 @@ fn the_command_can_ask_on_the_terminal_and_outlives_ctrl_c() {
     });
 }
 
+/// sudo makes the terminal raw, and a pager only turns echo and line editing off.
+#[test]
+#[ignore = "system"]
+fn the_terminal_loses_the_modes_of_the_command_and_keeps_those_of_a_pager() {
+    with_tmux(|ground| {
+        let (stopped, ignored) = ("--default-signal", "--ignore-signal=TTIN,TTOU");
+        for (signals, before, meanwhile, after) in [
+            (stopped, "sane", "raw -echo", "isig icanon echo"),
+            (ignored, "sane", "raw -echo", "isig icanon echo"),
+            (stopped, "-icanon -echo", "sane", "isig -icanon -echo"),
+            (ignored, "sane", "-icanon -echo", "isig -icanon -echo"),
+        ] {
+            let script = format!(
+                "stty {before}; env {signals} \"$0\" ping app --via 'stty {meanwhile} </dev/tty;'; \
+                 echo modes $(stty -a | grep -Eow -e '-?(isig|icanon|echo)') end; read line"
+            );
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &script, env!("CARGO_BIN_EXE_beamlink")]);
+            let tmux = Tmux::start(shell.env("ERL_EPMD_PORT", ground.epmd.port().to_string()));
+            let expected = format!("modes {after} end");
+            tmux.wait(|screen| screen.contains("pong") && screen.contains(&expected));
+        }
+    });
+}
+
 #[test]
 fn a_printed_command_names_the_node_and_the_way_but_no_secret() {
     with_one(|ground| {

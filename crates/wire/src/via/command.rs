@@ -14,7 +14,9 @@ use std::sync::{Mutex, MutexGuard};
 
 use nix::sys::signal::{self, SigSet, SigmaskHow};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, getpgrp, kill_process_group, waitid};
-use rustix::termios::{tcgetpgrp, tcsetpgrp};
+use rustix::termios::{
+    LocalModes, OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr, tcsetpgrp,
+};
 
 use crate::lock::Lock;
 
@@ -29,8 +31,8 @@ pub(super) struct Starting {
     group: Pid,
     command: Option<Child>,
     is_detached: bool,
-    /// The terminal, while the command has it.
-    terminal: Option<(File, MutexGuard<'static, ()>)>,
+    /// The terminal, while the command has it, and its modes before that.
+    terminal: Option<(File, Termios, MutexGuard<'static, ()>)>,
 }
 
 impl Starting {
@@ -57,8 +59,7 @@ impl Starting {
             && let (turn, Ok(terminal)) = (TERMINAL.lock().unpoisoned(), File::open("/dev/tty"))
             && tcgetpgrp(&terminal) == Ok(getpgrp())
         {
-            tcsetpgrp(&terminal, starting.group)?;
-            starting.terminal = Some((terminal, turn));
+            starting.lend(terminal, turn)?;
         }
         let command = shell(&format!("{} {}", command.trim(), shell_word(command)))
             .stdin(OwnedFd::from(socket.try_clone()?))
@@ -76,14 +77,19 @@ impl Starting {
             && self.terminal.is_none()
         {
             let turn = TERMINAL.lock().unpoisoned();
-            let terminal = File::open("/dev/tty")?;
-            tcsetpgrp(&terminal, self.group)?;
-            self.terminal = Some((terminal, turn));
+            self.lend(File::open("/dev/tty")?, turn)?;
         }
         // ssh catches the signal, and stops itself a moment later than the watchdog.
         if self.terminal.is_some() {
             self.resume();
         }
+        Ok(())
+    }
+
+    fn lend(&mut self, terminal: File, turn: MutexGuard<'static, ()>) -> io::Result<()> {
+        let modes = tcgetattr(&terminal)?;
+        tcsetpgrp(&terminal, self.group)?;
+        self.terminal = Some((terminal, modes, turn));
         Ok(())
     }
 
@@ -115,14 +121,21 @@ impl Drop for Starting {
         if !self.is_detached {
             let _ = kill_process_group(self.group, Signal::TERM);
         }
-        self.resume();
         // SIGTTOU would stop us, because we are in the background.
-        if let Some((terminal, _)) = &self.terminal
+        if let Some((terminal, modes, _)) = &self.terminal
             && let Ok(mask) = SigSet::from(signal::SIGTTOU).thread_swap_mask(SigmaskHow::SIG_BLOCK)
         {
             let _ = tcsetpgrp(terminal, getpgrp());
+            // If it was lent from the start, a pager may have set its modes meanwhile. Unlike sudo,
+            // a pager leaves Ctrl+C on.
+            let has_ctrl_c = |now: Termios| now.local_modes.contains(LocalModes::ISIG);
+            if !(ignores_ttin() && tcgetattr(terminal).is_ok_and(has_ctrl_c)) {
+                let _ = tcsetattr(terminal, OptionalActions::Now, modes);
+            }
             let _ = mask.thread_set_mask();
         }
+        // sudo makes the terminal raw if it is resumed while it still has that.
+        self.resume();
         // Ctrl+C reaches only the group that has the terminal, but is meant for us, too.
         let watchdog = self.watchdog.take_if(|_| !self.is_detached);
         let ended = watchdog.and_then(if self.terminal.is_some() {
