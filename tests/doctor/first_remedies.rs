@@ -5,7 +5,9 @@ use interop::BeamNode;
 use serde_json::Value;
 
 use crate::doctor::catalogue::codes;
-use crate::harness::{COOKIE, LONG_LIMIT, Network, Report, SECRET, on_ground};
+use crate::harness::{
+    COOKIE, LONG_LIMIT, Network, Report, SECRET, lists, on_ground, ready, start_strategy,
+};
 
 /// Runs the doctor on the host `at`, where it has to find the node and its cookie.
 fn beside(network: &Network, at: usize, cookie: &str, flags: &[&str]) -> Value {
@@ -126,4 +128,113 @@ fn the_variable_for_the_secret_is_that_of_exesdb_only_if_a_variable_shows_it() {
         let remedy = hint("BEAMLINK_SECRET", "wrong").unwrap();
         assert!(remedy.contains("EX_ESDB_CLUSTER_SECRET"), "{remedy}");
     });
+}
+
+/// Returns the word after `prefix` in `remedy`.
+#[track_caller]
+fn after<'a>(remedy: &'a str, prefix: &str) -> &'a str {
+    let (_, rest) = remedy.split_once(prefix).expect(remedy);
+    rest.split([' ', ',', ')'])
+        .next()
+        .unwrap()
+        .trim_end_matches('.')
+}
+
+/// The doctor said `healthy` without a hint, or its hint omitted the broadcast address.
+#[test]
+#[ignore = "system"]
+fn one_hint_leads_join_to_a_group_a_port_or_a_broadcast() {
+    on_ground(Network::new(&["a", "ops"]), |network| {
+        let options = network
+            .beam("shop", 0)
+            .env("EX_ESDB_CLUSTER_SECRET", SECRET);
+        let mut node = BeamNode::start(options).unwrap();
+        let broadcast = r#"multicast_addr: "255.255.255.255""#;
+        for (config, given) in [
+            (r#"multicast_addr: "239.1.2.3""#, Some("BEAMLINK_SECRET")),
+            ("port: 45999", Some("BEAMLINK_SECRET")),
+            (broadcast, Some("EX_ESDB_CLUSTER_SECRET")),
+            (broadcast, None),
+        ] {
+            start_strategy(
+                &mut node,
+                "Gossip",
+                &format!("[secret: {SECRET:?}, {config}]"),
+            );
+            let hint = |flags: &[&str], env: &[(&str, &str)]| {
+                let mut doctor = network.command(1, &["doctor", "shop@a", "--listen=0.1"]);
+                doctor.args(flags).env("RELEASE_COOKIE", COOKIE);
+                let report = Report::of(doctor.envs(env.to_vec())).0;
+                let mut findings = report["findings"].as_array().unwrap().iter();
+                let hint = findings.find(|finding| finding["code"] == "join-hears-nobody");
+                hint.map(|hint| hint["remedy"].as_str().unwrap().to_owned())
+            };
+            let env = Vec::from_iter(given.map(|name| (name, SECRET)));
+            assert_eq!(hint(&["--via", "env"], &env), None);
+            let remedy = hint(&[], &env).expect(config);
+            let secret = (
+                given.unwrap_or_else(|| after(&remedy, "--secret-file, ")),
+                SECRET,
+            );
+            let (address, port) = (after(&remedy, "-addr "), after(&remedy, "-port "));
+            let flags = ["--multicast-addr", address, "--gossip-port", port];
+            let of_address = (after(&remedy, &format!("{port} (")), address);
+            let variables = [secret, of_address, (after(&remedy, "_ADDR, "), port)];
+            for (flags, env) in [(&flags[..], &[secret][..]), (&[], &variables)] {
+                assert_eq!(hint(flags, env), None, "{remedy}");
+                let options = network.beamlink(1).args(flags);
+                let guest = ready(
+                    env.iter()
+                        .fold(options, |all, (name, value)| all.env(name, value)),
+                );
+                lists(&mut node, &network.guest(1), LONG_LIMIT);
+                guest.terminate();
+                node.wait_until("Node.list(:connected)", "[]", LONG_LIMIT);
+            }
+        }
+    });
+}
+
+/// A release passes RELEASE_NODE to `--sname`, unless RELEASE_DISTRIBUTION names the other flag.
+#[test]
+#[ignore = "system"]
+fn an_old_address_is_corrected_first_and_the_advised_name_boots() {
+    on_ground(Network::new(&["a", "old"]), |network| {
+        let _node = BeamNode::start(network.named("shop@a", 0)).unwrap();
+        network.hosts[0].resolve("a", Some(network.address(1)));
+        let doctor = || beside(&network, 0, COOKIE, &["shop@a", "--listen=0.1"]);
+        let remedy = first_remedy(&doctor(), "host-resolves-elsewhere", "shop@a");
+        let flag = format!("--{}", after(&remedy, "RELEASE_DISTRIBUTION="));
+        let name = after(&remedy, "RELEASE_NODE=").replace("shop", "second");
+        let mut elixir = network.hosts[0].command("elixir");
+        elixir.args([&flag, &name, "--cookie", COOKIE, "-e", "IO.write(node())"]);
+        assert_eq!(elixir.output().unwrap().stdout, name.as_bytes());
+        assert!(remedy.contains("all nodes need") && remedy.contains("Stored data"));
+
+        let (first, _) = remedy.split_once(". ").unwrap();
+        network.hosts[0].resolve("a", Some(after(first, "let a resolve to ")));
+        assert_eq!(codes(&doctor()), [""; 0]);
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn a_name_that_another_machine_cannot_dial_is_not_advised_for_its_list() {
+    for (wrong, is_short) in [("shop@127.0.0.1", false), ("shop@b", true)] {
+        let network = Network::without_epmd(&["a", "b"]).and_then(|hosts| hosts.with_epmds(2));
+        on_ground(network, |network| {
+            let [own, listed] = [0, 1].map(|at| format!("shop@{}", network.address(at)));
+            let options = vec![network.named(&own, 0), network.named(wrong, 1)];
+            let mut nodes = BeamNode::start_all(options).unwrap();
+            let config = format!("[hosts: [:{own:?}, :{listed:?}], timeout: 1_000]");
+            start_strategy(&mut nodes[0], "Epmd", &config);
+            let report = beside(&network, 0, COOKIE, &["--listen=0.1"]);
+            let remedy = first_remedy(&report, "strategy-wrong-names", &own);
+            assert!(!remedy.contains(wrong), "{remedy}");
+            assert_eq!(remedy.contains("RELEASE_DISTRIBUTION=name"), is_short);
+            nodes.remove(1).stop();
+            let _renamed = BeamNode::start(network.named(after(&remedy, "node as "), 1)).unwrap();
+            lists(&mut nodes[0], &listed, LONG_LIMIT);
+        });
+    }
 }

@@ -119,7 +119,8 @@ codes! {
         title: "Long and short names are mixed",
         means: "nodes with short names (no dot in the host) and long names never connect",
         remedy: "start it like the others: --sname or RELEASE_DISTRIBUTION=sname for short names, \
-            --name or =name for long ones",
+            --name or =name for long ones. All nodes need the same form. Stored data can depend \
+            on the old name",
         more: "The dialling node logs \"System running to use fully qualified hostnames\" or \
             \"System NOT running ...\". libcluster logs at most \"unable to connect\".",
     }
@@ -286,10 +287,11 @@ codes! {
     }
     CertificateWithoutSan = "certificate-without-san", Nodes, Fault {
         title: "A certificate lacks subjectAltName",
-        means: "OTP 29 refuses it, because it ignores the common name (CN)",
+        means: "OTP 29 and security updates of 26 to 28 refuse it, because they ignore the common \
+            name (CN)",
         remedy: "issue a certificate with subjectAltName, such as DNS:node1, before upgrading \
             other nodes",
-        more: "This is a hint while only OTP 25 and 27 dial the node.",
+        more: "This is a hint while no node refuses it.",
     }
     CertificateUsage = "certificate-usage", Nodes, Fault {
         title: "A certificate allows only one role",
@@ -309,8 +311,8 @@ codes! {
         title: "Nodes share no TLS version",
         means: "the nodes cannot connect, because they allow different versions",
         remedy: "allow both: {versions, ['tlsv1.3', 'tlsv1.2']} in the server and client options",
-        more: "By default, OTP 25 to 29.0 allow only TLS 1.2 for distribution, and 29.1 also \
-            1.3.",
+        more: "By default, distribution allows only TLS 1.2. OTP 29.1 and recent patches of 27 and \
+            28 also allow 1.3.",
     }
     TlsCiphers = "no-common-cipher", Nodes, Fault {
         title: "Nodes share no cipher",

@@ -243,6 +243,7 @@ impl Doctor {
         let (mut survey, recording, candidates) = Visits::survey(scope, begun).await;
         survey.expects_exesdb = sources.expects_exesdb;
         survey.is_gossip_authenticated = sources.is_gossip_authenticated;
+        survey.gossip_also_at = sources.gossip_also_at.clone();
         let findings = of_sections(&survey, |section| self.wants(section));
         let matrix = Matrix::of(&survey.nodes).with_topology(&survey.nodes, &survey.services);
         let untied = untied(&survey);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::finding::Finding;
@@ -43,6 +44,7 @@ pub struct Sources {
     pub(super) via: Option<Via>,
     pub(super) expects_exesdb: bool,
     pub(super) is_gossip_authenticated: bool,
+    pub(super) gossip_also_at: Vec<Ipv4Addr>,
 }
 
 /// What the sources have answered.
@@ -138,6 +140,16 @@ impl Sources {
     /// ```
     pub fn authenticated_gossip(mut self, is_used: bool) -> Sources {
         self.is_gossip_authenticated = is_used;
+        self
+    }
+
+    /// Adds a further address at which such a node gossips, as `NodeBuilder::gossip_also_at` does.
+    ///
+    /// ```
+    /// let sources = beamlink::doctor::Sources::default().gossip_also_at([233, 252, 1, 32].into());
+    /// ```
+    pub fn gossip_also_at(mut self, address: Ipv4Addr) -> Sources {
+        self.gossip_also_at.push(address);
         self
     }
 

@@ -121,6 +121,8 @@ impl Examine {
         let name = release::node(&mut from, surroundings)?;
         let gossip = from.gossip()?;
         let sources = sources.authenticated_gossip(from.is_gossip_authenticated(&gossip)?);
+        let also_at = from.gossip_also_at.iter().copied();
+        let sources = also_at.fold(sources, Sources::gossip_also_at);
         let (discover, reckon) = from.discover(peer_port)?;
         let sources = discover.iter().fold(sources, add_source);
         let sources = match reckon {

@@ -200,7 +200,7 @@ fn expires_soon(owner: &NodeName, own: &TlsUse, others: &[&TlsUse]) -> Option<Fi
     })
 }
 
-/// Finds a certificate that is accepted by its common name, which OTP 29 ignores.
+/// Finds a certificate that is accepted by its common name, which current OTP releases ignore.
 fn without_alternative_names(
     owner: &NodeName,
     own: &TlsUse,
@@ -215,8 +215,8 @@ fn without_alternative_names(
     let file = own.server.certfile.as_deref().unwrap_or("its certificate");
     let seen = format!("{file} names no host in subjectAltName");
     let finding = Finding::new(code_of(&error)?, Subject::Node(owner.clone()), seen).means(
-        "OTP 25 and 27 accept its common name instead, but OTP 29 does not: the node cannot be \
-         dialled after an upgrade",
+        "older releases accept its common name instead, but OTP 29 and security updates of 26 to \
+         28 do not: the node cannot be dialled after an upgrade",
     );
     Some(with_remedy(finding, &error, None).hint())
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::majority::subject;
+use super::names::if_new_form;
 use super::strategies::HEADLESS;
 use crate::NodeName;
 use crate::code::Code;
@@ -114,10 +115,11 @@ fn other_host(host: &DnsHost, name: &str, answers: &DnsAnswers) -> Option<Findin
     } else {
         ""
     };
+    let form = String::from_iter(full_name.parse().map(|old| if_new_form(&old, true)));
     let finding = Finding::new(Code::DnsHostForm, Subject::address(address), seen);
     Some(finding.remedy(format!(
         "start it with that name, in rel/env.sh.eex: export RELEASE_DISTRIBUTION=name \
-         RELEASE_NODE={name}@{address}{flags}"
+         RELEASE_NODE={name}@{address}{flags}{form}"
     )))
 }
 

@@ -2,6 +2,7 @@
 
 use beamlink_wire::shell::quoted;
 
+use super::names::{if_new_form, new_form};
 use crate::NodeName;
 use crate::cluster::unresolved::{container_command, hosts_command};
 use crate::code::Code;
@@ -68,10 +69,11 @@ fn only_for_its_host(node: &NodeName) -> Finding {
         seen,
     )
     .means("those nodes cannot dial it, and `global` then disconnects members from each other")
-    .remedy(
+    .remedy(format!(
         "if it is a tool, such as a shell or Livebook, start it with -hidden. If it is a \
-             member, name it by an address that the other hosts reach",
-    )
+         member, name it by an address that the other hosts reach{}",
+        if_new_form(node, true)
+    ))
     .evidence("name", node.host())
 }
 
@@ -184,7 +186,8 @@ pub(super) fn number_for_host(node: &NodeName) -> Option<Finding> {
     ));
     Some(finding.remedy(format!(
         "start it with a long name that contains the whole address: --name {name}@ADDRESS \
-         (RELEASE_DISTRIBUTION=name, RELEASE_NODE={name}@ADDRESS)"
+         (RELEASE_NODE={name}@ADDRESS){}",
+        new_form(true)
     )))
 }
 
@@ -293,6 +296,13 @@ pub(super) fn leads_elsewhere(node: &Examined, outcome: &ProbeOutcome) -> Option
     let remedy = match reason {
         "econnrefused" => format!("{publish}. If the other nodes are on its network, {rename}"),
         _ => format!("{rename}. If the other nodes cannot reach that, {publish}"),
+    } + &if_new_form(&node.node, true);
+    let remedy = match node.node.host() {
+        host if host.parse() == Ok(ip) || host.parse::<u32>().is_ok() => remedy,
+        host => format!(
+            "if that address is wrong, let {host} resolve to {own} on all hosts (/etc/hosts, DNS). \
+             Otherwise {remedy}"
+        ),
     };
     let seen = format!(
         "its name leads to {ip}, which is not an address of its host, and port {port} there does \

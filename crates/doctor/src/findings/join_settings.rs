@@ -1,13 +1,16 @@
-//! Gossip settings under which a node that joins from this host would hear none of the members that the doctor hears. The doctor
-//! listens on all usual addresses, and learns the secrets of the nodes that it visits. `join` does neither.
+//! Gossip settings under which a node that joins from this host would hear no examined member. The
+//! doctor listens on all usual addresses, and learns the settings of the nodes that it visits.
+//! `join` does neither.
+
+use std::net::{IpAddr, Ipv4Addr};
 
 use super::precautions::shows_exesdb;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
+use crate::gossip::Gossip;
 use crate::gossip::authenticated::MAX_CLOCK_SKEW;
-use crate::gossip::{EXESDB_GROUP, Gossip};
 use crate::heartbeats::Destination;
-use crate::survey::{Examined, Survey};
+use crate::survey::{Examined, Origin, Survey};
 
 /// Returns `None` if `join` would hear a member, because that one leads it to the others.
 pub(super) fn finding(survey: &Survey) -> Option<Finding> {
@@ -27,13 +30,18 @@ pub(super) fn finding(survey: &Survey) -> Option<Finding> {
             .any(|node| shows_exesdb(node) || has_exesdb_variable(node));
     let (reasons, remedies) = first.reasons_and_remedies(is_exesdb);
     let seen = format!(
-        "`beamlink join` with these settings would miss all {} members whose heartbeats arrive \
-         here: {}",
+        "`beamlink join` with these settings would miss all {} members that gossip: {}",
         missing.len(),
         reasons.join(", and ")
     );
     let here = Subject::Host(survey.host_name.clone());
-    let remedy = format!("start it with {}", remedies.join(" and "));
+    let mut remedy = format!("start it with {}", remedies.join(" and "));
+    if !survey
+        .answering_members()
+        .any(|node| survey.heartbeats.hears(&node.node))
+    {
+        remedy += ". If this host is outside of their network, name a node instead (--peer)";
+    }
     Some(Finding::new(Code::JoinHearsNobody, here, seen).remedy(remedy))
 }
 
@@ -53,7 +61,7 @@ struct Missing {
     skew: Option<u64>,
     /// The value that `--authenticated-gossip` needs, if it has the other one.
     switch: Option<bool>,
-    /// Where the member sends its heartbeats, if `join` would not listen there.
+    /// Where the member sends its heartbeats, if `join` must be told that.
     address: Option<Destination>,
     /// The secret of the member, if `join` would not know it.
     secret: Option<Secret>,
@@ -74,22 +82,38 @@ impl Missing {
             survey.settings.as_ref()?,
             survey.gossip(node, is_authenticated)?,
         );
-        node.facts.as_ref().filter(|facts| facts.is_beam())?;
-        let row = survey.heartbeats.node(&node.node)?;
-        let is_heard = row.to.iter().any(|to| hears(settings, *to));
+        let facts = node.facts.as_ref().filter(|facts| facts.is_beam())?;
+        let row = survey.heartbeats.node(&node.node);
+        let is_running = member.origin == Origin::Process && !facts.hidden && !node.is_behind_via();
+        let mut all = match member.multicast_addr {
+            IpAddr::V4(address) if is_running => vec![(address, member.port)],
+            _ => Vec::new(),
+        };
+        // A member may have a second topology with Gossip, which only its heartbeats show.
+        let classic =
+            row.filter(|row| !is_authenticated && !survey.heartbeats.is_authenticated(row));
+        all.extend(classic.iter().flat_map(|row| &row.to));
+        let heard_at = all
+            .iter()
+            .find(|to| hears(settings, &survey.gossip_also_at, **to));
+        let to = *heard_at.or(all.first())?;
         let secret = match &member.secret {
             Some(secret) if settings.secrets().any(|known| known == secret) => None,
             Some(secret) => Some(Secret::Other(secret.to_string())),
             None if is_authenticated => settings.secret.as_ref().map(|_| Secret::None),
             None => settings.secrets().next().map(|_| Secret::None),
         };
+        // ExESDB's variable for the secret makes `join` use two groups, unless it has an address.
+        let may_lose_broadcast = matches!(secret, Some(Secret::Other(_)))
+            && !to.0.is_multicast()
+            && to.0 != settings.multicast_addr;
         let process = survey.authenticated(node).filter(|_| is_authenticated);
         let skew = process.map(|process| process.clock_offset.unsigned_abs());
         Some(Missing {
             skew: skew.filter(|skew| *skew > MAX_CLOCK_SKEW),
             switch: (is_authenticated != survey.is_gossip_authenticated)
                 .then_some(is_authenticated),
-            address: row.to.first().copied().filter(|_| !is_heard),
+            address: (heard_at.is_none() || may_lose_broadcast).then_some(to),
             secret,
         })
     }
@@ -109,14 +133,14 @@ impl Missing {
         };
         let address = self.address.map(|(address, port)| {
             (
-                format!("they gossip at {address}:{port}, where it does not listen"),
+                format!("they gossip at {address}:{port}, which is not in its settings"),
                 format!("--multicast-addr {address} --gossip-port {port} ({address_variables})"),
             )
         });
         let secret = self.secret.as_ref().map(|secret| match secret {
             Secret::None => (
                 "they have no gossip secret, but it has one".to_owned(),
-                "--no-secret".to_owned(),
+                "--no-secret (BEAMLINK_NO_SECRET=true)".to_owned(),
             ),
             Secret::Other(theirs) => (
                 format!("their gossip secret is {theirs}, which it does not have"),
@@ -144,25 +168,23 @@ impl Missing {
     }
 }
 
-/// Returns whether the socket of `join` receives what is sent to `to`. A socket for all addresses of a host also receives broadcasts.
-fn hears(settings: &Gossip, (address, port): Destination) -> bool {
-    let own = settings.multicast_addr;
+/// Returns whether the sockets of `join` receive what is sent to this destination. A socket for all
+/// addresses of a host also receives broadcasts, but with several groups, each is bound to its own.
+fn hears(settings: &Gossip, also_at: &[Ipv4Addr], (address, port): Destination) -> bool {
     let is_broadcast = !address.is_multicast() && settings.if_addr.is_unspecified();
-    // Where ExESDB is configured and no address is, `join` listens at both defaults.
-    let is_default = own == EXESDB_GROUP && address == Gossip::default().multicast_addr;
-    port == settings.port && (address == own || is_broadcast || is_default)
+    let is_given = address == settings.multicast_addr || also_at.contains(&address);
+    port == settings.port && (is_given || is_broadcast && also_at.is_empty())
 }
 
 #[cfg(test)]
 mod tests {
-    use std::net::{IpAddr, Ipv4Addr};
     use std::time::Instant;
 
     use super::*;
     use crate::GossipSecret;
     use crate::gossip::Codec;
     use crate::heartbeats::Candidates;
-    use crate::survey::{Facts, Origin, Reach, Strategy};
+    use crate::survey::{Facts, Reach, Strategy};
 
     const GROUP: Ipv4Addr = Ipv4Addr::new(239, 1, 2, 3);
 
@@ -247,5 +269,16 @@ mod tests {
         assert!(!unknown.contains("theirs,"), "{unknown}");
         let plain = found(there().secret(secret), None).unwrap();
         assert!(plain.contains("they have no gossip secret"), "{plain}");
+    }
+
+    #[test]
+    fn an_unheard_member_is_judged_only_by_its_process() {
+        for origin in [Origin::Process, Origin::Application, Origin::Environment] {
+            let mut survey = survey(Gossip::default(), None);
+            survey.heartbeats = Default::default();
+            let facts = survey.nodes[0].facts.as_mut().unwrap();
+            facts.gossip.as_mut().unwrap().origin = origin;
+            assert_eq!(finding(&survey).is_some(), origin == Origin::Process);
+        }
     }
 }

@@ -181,7 +181,12 @@ fn all(survey: &Survey) -> Vec<Finding> {
     found.extend(cluster_monitor::finding(nodes, &survey.services));
     found.extend(libraries::findings(nodes, &survey.services));
     found.extend(hidden::findings(nodes));
-    found.extend(join_settings::finding(survey));
+    if found
+        .iter()
+        .all(|finding| finding.code != Code::GossipOutOfReach)
+    {
+        found.extend(join_settings::finding(survey));
+    }
     found.extend(nodes.iter().flat_map(limits::findings));
     found.extend(limits::unvisited(survey));
     found.extend(unexamined::finding(nodes, &survey.services));

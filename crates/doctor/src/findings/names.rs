@@ -32,6 +32,24 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     found
 }
 
+/// Returns the sentences that end a remedy which can change the form of a node's name.
+pub(super) fn new_form(is_long: bool) -> String {
+    let (form, value) = if is_long {
+        ("long", "name")
+    } else {
+        ("short", "sname")
+    };
+    format!(
+        ". If it gets a {form} name, all nodes need one (RELEASE_DISTRIBUTION={value}). Stored \
+         data, such as that of Mnesia or Ra, can depend on the old name"
+    )
+}
+
+/// Returns those sentences if the name `old` has the other form, and otherwise nothing.
+pub(super) fn if_new_form(old: &NodeName, is_long: bool) -> String {
+    String::from_iter((old.is_long() != is_long).then(|| new_form(is_long)))
+}
+
 /// A connection was refused because one name is long and the other short.
 pub(super) fn other_form(node: &NodeName, seen: String) -> Finding {
     Finding::new(Code::NameForm, Subject::Node(node.clone()), seen)
@@ -101,7 +119,7 @@ fn long_without_dot(node: &NodeName, has_long: bool) -> Finding {
         format!(
             "start it with a short name: --sname {name} (RELEASE_DISTRIBUTION=sname). Or give all \
              nodes host names with a dot: {long}"
-        )
+        ) + &new_form(false)
     };
     other_form(node, seen)
         .means(

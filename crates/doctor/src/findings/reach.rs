@@ -103,7 +103,7 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                 finding.remedy = format!(
                     "start the node if it is down. If it runs under another name, start it as \
                      {name} (RELEASE_NODE), or correct the name where it is configured"
-                );
+                ) + &names::new_form(name.is_long());
             }
             finding
         }
@@ -132,8 +132,9 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                     "a node answers only to its own name, with the host spelled exactly the same",
                 )
                 .remedy(format!(
-                    "if you mean {got}, use the name {got}, or start that node as {name}. {}",
-                    host_names::otherwise_dns()
+                    "if you mean {got}, use the name {got}, or start that node as {name}. {}{}",
+                    host_names::otherwise_dns(),
+                    names::if_new_form(&node.real_name().unwrap_or(name.clone()), name.is_long())
                 ))
         }
         Obstacle::Handshake(error @ HandshakeError::Closed(crate::dist::Stage::Status)) => {

@@ -2,11 +2,13 @@
 
 use std::net::IpAddr;
 
+use beamlink_wire::host::peer::is_loopback;
 use beamlink_wire::shell::quoted;
 
 use super::consequences::{explains_separation, is_unregistered, lacks_gossip, nodes};
 use super::delivery;
 use super::majority::subject;
+use super::names::if_new_form;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::{Finding, Subject};
@@ -353,8 +355,11 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
         quoted(name.name())
     );
     let (why, remedy) = if name.is_long() != own.is_long() {
-        let own = if own.is_long() { "long" } else { "short" };
-        (format!("its own name is {own}"), rename)
+        let form = if own.is_long() { "long" } else { "short" };
+        (
+            format!("its own name is {form}"),
+            rename + &if_new_form(own, name.is_long()),
+        )
     } else if !facts.has_family_of(name) {
         let own = if facts.uses_ipv6() { "IPv6" } else { "IPv4" };
         (format!("it uses only {own}"), rename)
@@ -364,10 +369,20 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
         (format!("the node there is called {theirs}"), remedy)
     } else {
         let real = target.real_name()?;
+        let is_on_its_host = target
+            .reach
+            .address
+            .is_some_and(|ip| match ip.is_loopback() {
+                true => node.is_reached_at(&survey.own_addresses),
+                false => node.is_at(ip),
+            });
+        let can_dial = real.is_long() == own.is_long()
+            && (!is_loopback(real.host()) || is_on_its_host && real != *own);
         let remedy = match wish.wants {
             Wants::Addresses(_) => rename,
-            _ => format!("list {real} in its place, or start that node as {name}"),
-        };
+            _ if can_dial => format!("list {real} in its place, or start that node as {name}"),
+            _ => format!("start that node as {name}"),
+        } + &if_new_form(&real, name.is_long());
         (format!("the node there is called {real}"), remedy)
     };
     let seen = format!("its {wish} dials {name}, but {why}");

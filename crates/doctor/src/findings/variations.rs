@@ -258,6 +258,7 @@ fn copy(survey: &Survey) -> Survey {
         via_errors: survey.via_errors.clone(),
         settings: survey.settings.clone(),
         is_gossip_authenticated: survey.is_gossip_authenticated,
+        gossip_also_at: survey.gossip_also_at.clone(),
         host_name: survey.host_name.clone(),
         own_addresses: survey.own_addresses.clone(),
         heartbeats: survey.heartbeats.clone(),

@@ -1,7 +1,7 @@
 //! The answers of all nodes of a cluster.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use super::difference::Difference;
@@ -53,6 +53,8 @@ pub struct Survey {
     pub(crate) settings: Option<Gossip>,
     /// Whether these settings choose AuthenticatedGossip.
     pub(crate) is_gossip_authenticated: bool,
+    /// Their further addresses.
+    pub(crate) gossip_also_at: Vec<Ipv4Addr>,
     /// The name of the host from which we look.
     pub(crate) host_name: String,
     /// Its addresses.

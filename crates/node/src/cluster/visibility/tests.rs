@@ -172,6 +172,8 @@ async fn a_peer_that_closes_each_connection_of_the_hidden_node_is_asked_under_ou
     let ground = Ground::new(COOKIE, 1).await;
     ground.answers.ends.store(super::ATTEMPTS, Ordering::SeqCst);
     ground.expect_admission().await;
+    let caller = ground.answers.caller.lock().unwrap();
+    assert_eq!(*caller, ground.own.name().as_str());
 }
 
 #[tokio::test]

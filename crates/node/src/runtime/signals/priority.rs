@@ -39,6 +39,9 @@ impl Process {
     /// It is delivered as an ordinary message unless the alias was created with priority and its
     /// node supports priority messages (OTP 28 or later).
     ///
+    /// Keep the message below 32 KiB unless the receiver has at least ERTS 16.4.0.6 (OTP 28) or
+    /// 17.0.6 (OTP 29). A bug in earlier versions lets a larger one crash the receiving node.
+    ///
     /// # Errors
     /// Fails as [`Process::send`] does.
     pub async fn send_priority(&self, alias: &Reference, message: Term) -> Result<(), SendError> {

@@ -1,7 +1,7 @@
 //! Answers the questions of a guest as a BEAM would.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::runtime::{Exit, Process, Running, SpawnRequest, SpawnService};
@@ -16,6 +16,8 @@ pub(super) struct Answers {
     pub(super) is_taken: AtomicBool,
     /// Turns that were taken.
     pub(super) turns: AtomicUsize,
+    /// The node that asked last.
+    pub(super) caller: Mutex<String>,
     /// Whether it is a BEAM without ExESDB instead.
     pub(super) is_plain: AtomicBool,
     /// Whether it has just started.
@@ -40,6 +42,7 @@ impl SpawnService for Arc<Answers> {
                 std::future::pending().await
             });
         }
+        *self.caller.lock().unwrap() = request.from.node.as_str().to_owned();
         let ends = self
             .ends
             .try_update(Ordering::SeqCst, Ordering::SeqCst, |left| {
