@@ -82,6 +82,10 @@ impl<'a> Reload<'a> {
                 Settings::resolve(&flags, &Surroundings::of_this_process())
             });
             let read = match read.await {
+                // With settings that are meant for Gossip, the key could come from the cookie.
+                Ok(Ok(new)) if new.is_gossip_authenticated != settings.is_gossip_authenticated => {
+                    Err("AuthenticatedGossip can be turned on or off only by a restart".to_owned())
+                }
                 Ok(Ok(settings)) => Ok((Secrets::of(&settings), settings.node.tls)),
                 Ok(Err(error)) => Err(error.to_string()),
                 Err(panicked) => Err(panicked.to_string()),

@@ -39,7 +39,10 @@ fn the_log_leads_the_command_into_every_list() {
         let join = |flags| ready(gossip.join(flags).env("BEAMLINK_SECRET", "leftover"));
         for (flags, words) in [
             (&[][..], [STRATEGY, SWITCH, "--peer"]),
-            (&[SWITCH], ["another key", "BEAMLINK_SECRET", "--no-secret"]),
+            (
+                &[SWITCH],
+                ["or its cookie", "env BEAMLINK_SECRET", "--no-secret"],
+            ),
         ] {
             let line = join(flags).wait_stderr(LONG_LIMIT, |line| line.contains("rejected"));
             assert!(words.iter().all(|word| line.contains(word)), "{line}");
@@ -165,5 +168,19 @@ fn all_commands_can_share_a_file_with_the_switch() {
                 assert!(said.contains(expected), "{words}: {said}");
             }
         }
+    });
+}
+
+/// Otherwise the heartbeats would go on, with a key that comes from the cookie.
+#[test]
+fn a_reload_that_removes_the_switch_and_the_secret_is_refused() {
+    on_loopback(|_, gossip| {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "[gossip]\nauthenticated = true\nsecret = 's'").unwrap();
+        let guest = ready(gossip.join(&["--config", file.path().to_str().unwrap()]));
+        std::fs::write(&file, "").unwrap();
+        guest.hang_up();
+        let line = guest.wait_stderr(LONG_LIMIT, |line| line.contains("SIGHUP"));
+        assert!(line.contains("nothing was changed"), "{line}");
     });
 }

@@ -97,6 +97,16 @@ fn a_member_with_another_cookie_is_a_fault() {
                 codes(&doctor(network, &[SWITCH])),
                 ["fault cookie-mismatch"]
             );
+            let found = codes(&doctor(network, &[SWITCH, "--cookie=wrong"]));
+            assert!(
+                found.iter().all(|code| code == "fault cookie-mismatch"),
+                "{found:?}"
+            );
+            // A stranger behind a firewall is no fault of the cluster.
+            let mut iptables = network.hosts[2].command("iptables");
+            iptables.args(["-A", "INPUT", "-i", "eth0", "-p", "tcp", "-j", "DROP"]);
+            assert!(iptables.status().unwrap().success());
+            assert_eq!(codes(&doctor(network, &[SWITCH])), ["hint secret-differs"]);
         },
     );
 }
@@ -111,7 +121,7 @@ fn beside_exesdb_the_others_are_told_to_use_gossip_with_the_precautions() {
             nodes[2].value(":ok = Application.start(:ex_esdb)");
             start_strategy(&mut nodes[2], "Gossip", "[]");
             let first = &doctor(network, &[])["findings"][0];
-            assert!(first["subject"].to_string().contains("app@n0"), "{first:#}");
+            assert!(first["subject"].to_string().contains("app@n2"), "{first:#}");
             for words in [
                 "first save the events",
                 "Strategy.Gossip",

@@ -581,8 +581,9 @@ codes! {
     GossipStrategyDiffers = "gossip-strategy-differs", Discovery, Fault {
         title: "Nodes mix Gossip and AuthenticatedGossip",
         means: "the two strategies silently ignore each other's heartbeats",
-        remedy: "give it the other nodes' topology with Cluster.Strategy.AuthenticatedGossip \
-            (libcluster 3.6.1) for its next start. Until then, connect it by hand (Node.connect/1)",
+        remedy: "give all nodes the same topology with Cluster.Strategy.AuthenticatedGossip \
+            (libcluster 3.6.1) for their next start. Until then, connect it by hand \
+            (Node.connect/1)",
         more: "ExESDB's gateway always uses Gossip, so its peers need that. This is a hint while \
             the nodes are connected.",
     }

@@ -1,6 +1,6 @@
 //! What keeps nodes with AuthenticatedGossip apart besides their settings: strategies and clocks.
 
-use std::cmp::Reverse;
+use std::cmp::{Reverse, min_by_key};
 
 use super::majority::subject;
 use super::precautions::shows_exesdb;
@@ -17,11 +17,13 @@ pub(super) fn strategies(survey: &Survey) -> Option<Finding> {
     });
     let (one, other) = (classic.first()?, authenticated.first()?);
     let seen = format!("{one} runs Gossip, but {other} runs AuthenticatedGossip");
-    let finding = |nodes| Finding::new(Code::GossipStrategyDiffers, subject(nodes), seen);
+    // A partition is reported for its smaller side, and this finding must explain it.
+    let fewer = subject(min_by_key(classic, authenticated, Vec::len));
+    let finding = Finding::new(Code::GossipStrategyDiffers, fewer, seen);
     Some(match survey.nodes.iter().any(shows_exesdb) {
-        false => finding(classic),
-        true => finding(authenticated).remedy(
-            "give it the other nodes' topology with Cluster.Strategy.Gossip for its next start, \
+        false => finding,
+        true => finding.remedy(
+            "give all nodes the same topology with Cluster.Strategy.Gossip for their next start, \
              because ExESDB's gateway always uses that",
         ),
     })

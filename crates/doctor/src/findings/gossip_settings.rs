@@ -57,11 +57,15 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
             None => Subject::address(row.source),
         };
         let finding = Finding::new(Code::SecretDiffers, subject, seen);
-        let finding = match survey.heartbeats.has_unknown_key(row.source) {
-            true => finding.evidence("strategy", "AuthenticatedGossip, which may use the cookie"),
-            false => finding,
-        };
-        found.push(if row.reason == Reason::NoSecret {
+        found.push(if survey.heartbeats.has_unknown_key(row.source) {
+            let finding = finding.remedy(
+                "if that is a node of your cluster, compare the secrets of AuthenticatedGossip \
+                 (--secret-file, BEAMLINK_SECRET), or the cookies if there are none",
+            );
+            // That strategy is made for networks with strangers.
+            let has_cluster = survey.answering_members().any(|node| !node.is_alone());
+            if has_cluster { finding.hint() } else { finding }
+        } else if row.reason == Reason::NoSecret {
             finding
                 .means(
                     "this command has no secret, so it cannot identify the sender of these \

@@ -113,7 +113,7 @@ impl Survey {
         let mut members = self.nodes.iter().filter_map(|node| self.gossip(node, true));
         node.refuses_cookie()
             && (node.reach.address).is_some_and(|ip| self.heartbeats.has_unknown_key(ip))
-            && members.any(|gossip| gossip.secret.is_none())
+            && (!self.has_peer() || members.any(|gossip| gossip.secret.is_none()))
     }
 
     /// Returns the nodes that refuse our cookie.

@@ -160,6 +160,7 @@ pub struct Wording {
     pub(crate) cookie_origin: String,
     /// Where our gossip secret came from.
     pub(crate) secret_origin: String,
+    pub(crate) is_gossip_authenticated: bool,
     /// The flags that a printed command needs to reach the same nodes, with a space before each.
     pub(crate) command_flags: String,
     /// Whether the env file came through stdin, where a pasted command would not find it.
@@ -173,6 +174,7 @@ impl Default for Wording {
         Wording {
             cookie_origin: "this program".to_owned(),
             secret_origin: "this program".to_owned(),
+            is_gossip_authenticated: false,
             command_flags: String::new(),
             is_env_from_stdin: false,
             expects_exesdb: false,
@@ -252,7 +254,7 @@ impl Wording {
             } => Notice::HeartbeatRejected {
                 source: address,
                 reason: kind.as_str(),
-                message: detail.map(|detail| detail + remedy_for_secret(kind)),
+                message: detail.map(|detail| detail + remedy_for_secret(kind, self)),
                 count,
             },
         }
@@ -282,10 +284,14 @@ impl Wording {
 }
 
 /// Returns the end of the warning about a heartbeat that our gossip secret does not fit.
-fn remedy_for_secret(kind: VerdictKind) -> &'static str {
+fn remedy_for_secret(kind: VerdictKind, wording: &Wording) -> &'static str {
     match kind {
         VerdictKind::PlainButSecret => "; to join that node, add --no-secret",
         VerdictKind::EncryptedButNoSecret => " (--secret-file, EX_ESDB_CLUSTER_SECRET)",
+        VerdictKind::Undecryptable if wording.is_gossip_authenticated => {
+            "; to join that node, give its secret (--secret-file, BEAMLINK_SECRET), or its cookie \
+             if it has none"
+        }
         VerdictKind::Undecryptable => {
             "; to join that node, give its secret (--secret-file, EX_ESDB_CLUSTER_SECRET)"
         }

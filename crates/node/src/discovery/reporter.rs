@@ -68,13 +68,14 @@ pub(crate) enum Rejection {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 pub(crate) enum Mismatch {
     #[error(
-        "it uses libcluster's AuthenticatedGossip; to join that node, add --authenticated-gossip \
-         (BEAMLINK_AUTHENTICATED_GOSSIP=true), or name it with --peer"
+        "it uses libcluster's AuthenticatedGossip; if that node does not connect, add \
+         --authenticated-gossip (BEAMLINK_AUTHENTICATED_GOSSIP=true), or name it with --peer"
     )]
     Authenticated,
     #[error(
-        "it uses libcluster's Gossip, and this node AuthenticatedGossip; to join that node, remove \
-         --authenticated-gossip (BEAMLINK_AUTHENTICATED_GOSSIP), or name it with --peer"
+        "it uses libcluster's Gossip, and this node AuthenticatedGossip; if that node does not \
+         connect, remove --authenticated-gossip (BEAMLINK_AUTHENTICATED_GOSSIP), or name it with \
+         --peer"
     )]
     Classic,
     #[error(

@@ -107,6 +107,7 @@ impl NodeSettings {
         let wording = Wording {
             cookie_origin: cookie_origin.map_or_else(String::new, |origin| origin.to_string()),
             secret_origin: from.origin(&table::SECRET).to_string(),
+            is_gossip_authenticated,
             command_flags: from.sources.flags.for_command(),
             is_env_from_stdin: from.sources.flags.env_file == Some("/dev/stdin".into()),
             expects_exesdb: super::exesdb::is_configured(&from.sources),

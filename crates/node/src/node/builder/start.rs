@@ -250,7 +250,10 @@ impl NodeBuilder {
             joined: joined.subscribe(),
             dist_port,
             gossip: self.gossip,
-            wording: self.wording.clone(),
+            wording: cluster::notice::Wording {
+                is_gossip_authenticated: self.is_gossip_authenticated,
+                ..self.wording.clone()
+            },
             is_supervised: self.parent.is_some(),
         });
         if let Some(last_life) = last_life {
