@@ -238,3 +238,56 @@ fn a_name_that_another_machine_cannot_dial_is_not_advised_for_its_list() {
         });
     }
 }
+
+/// The doctor told the healthy node to take the loopback name of its peer.
+#[test]
+#[ignore = "system"]
+fn a_peer_with_a_loopback_name_is_the_one_to_rename() {
+    let network = Network::without_epmd(&["a", "b"]).and_then(|hosts| hosts.with_epmds(2));
+    on_ground(network, |network| {
+        let [own, right] = [0, 1].map(|at| format!("shop@{}", network.address(at)));
+        let _own = BeamNode::start(network.named(&own, 0)).unwrap();
+        let report_beside = |name| {
+            let mut peer = BeamNode::start(network.named(name, 1)).unwrap();
+            peer.value(&format!("true = Node.connect(:{own:?})"));
+            let report = beside(&network, 0, COOKIE, &[&own, "--listen=0.1"]);
+            peer.stop();
+            report
+        };
+        let report = report_beside("shop@127.0.0.1");
+        let remedy = first_remedy(&report, "host-resolves-elsewhere", "shop@127.0.0.1");
+        assert!(remedy.contains("name it by an address"), "{remedy}");
+        assert_eq!(codes(&report_beside(&right)), [""; 0]);
+    });
+}
+
+#[test]
+#[ignore = "system"]
+fn each_remedy_that_asks_a_short_name_to_become_long_says_what_that_needs() {
+    on_ground(Network::new(&["a"]), |network| {
+        let [own, typo, peer] =
+            ["shop", "shp", "peer"].map(|name| format!("{name}@{}", network.address(0)));
+        let options = vec![network.named("shop@a", 0), network.named(&peer, 0)];
+        let mut nodes = BeamNode::start_all(options).unwrap();
+        start_strategy(&mut nodes[0], "Epmd", &format!("[hosts: [:{typo:?}]]"));
+        for (code, words) in [
+            ("node-unknown", [&own, "--only=nodes"]),
+            ("node-unknown", [&typo, "--only=nodes"]),
+            ("strategy-wrong-names", ["shop@a", "--only=whole"]),
+            ("name-form", [&peer, "shop@a"]),
+        ] {
+            let report = beside(&network, 0, COOKIE, &[words[0], words[1], "--listen=0.1"]);
+            let mut findings = report["findings"].as_array().unwrap().iter();
+            let remedy = findings
+                .find(|finding| finding["code"] == code)
+                .expect(code)["remedy"]
+                .to_string();
+            for part in ["RELEASE_DISTRIBUTION", "nodes need", "Stored data"] {
+                assert!(remedy.contains(part), "{words:?}: {remedy}");
+            }
+        }
+        nodes.remove(0).stop();
+        let mut renamed = BeamNode::start(network.named(&own, 0)).unwrap();
+        assert_eq!(renamed.value(&format!("Node.connect(:{peer:?})")), "true");
+    });
+}

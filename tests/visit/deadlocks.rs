@@ -7,7 +7,15 @@ use crate::visit::incidents::{command_in, report};
 #[test]
 fn the_advised_kill_ends_a_deadlock_and_spares_the_healthy_children() {
     with_each(|ground| {
-        for kind in ["child", "front", "nested", "sibling", "stranger", "booting"] {
+        for kind in [
+            "child",
+            "front",
+            "nested",
+            "sibling",
+            "stranger",
+            "booting",
+            "behind_boot",
+        ] {
             ground
                 .beam
                 .value(&format!("Fixture.Deadlock.plant(:{kind})"));
@@ -17,7 +25,7 @@ fn the_advised_kill_ends_a_deadlock_and_spares_the_healthy_children() {
             let finding = &report(ground, &[PEER]).1["findings"][0];
             assert_eq!(finding["kind"], "deadlock", "{kind}: {finding}");
             let remedy = finding["remedy"].to_string();
-            if ["stranger", "booting"].contains(&kind) {
+            if ["stranger", "booting", "behind_boot"].contains(&kind) {
                 assert!(!remedy.contains("beamlink"), "{kind}: {remedy}");
             } else {
                 ground.expect(&command_in(finding), "true\n");

@@ -163,6 +163,12 @@ fn the_terminal_loses_the_modes_of_the_command_and_keeps_those_of_a_pager() {
         for (signals, before, meanwhile, after) in [
             (stopped, "sane", "raw -echo", "isig icanon echo"),
             (ignored, "sane", "raw -echo", "isig icanon echo"),
+            (
+                ignored,
+                "sane",
+                "-echo </dev/tty; exit 1",
+                "isig icanon echo",
+            ),
             (stopped, "-icanon -echo", "sane", "isig -icanon -echo"),
             (ignored, "sane", "-icanon -echo", "isig -icanon -echo"),
         ] {
@@ -173,8 +179,8 @@ fn the_terminal_loses_the_modes_of_the_command_and_keeps_those_of_a_pager() {
             let mut shell = Command::new("sh");
             shell.args(["-c", &script, env!("CARGO_BIN_EXE_beamlink")]);
             let tmux = Tmux::start(shell.env("ERL_EPMD_PORT", ground.epmd.port().to_string()));
-            let expected = format!("modes {after} end");
-            tmux.wait(|screen| screen.contains("pong") && screen.contains(&expected));
+            let (expected, fails) = (format!("modes {after} end"), meanwhile.contains("exit"));
+            tmux.wait(|screen| screen.contains("pong") != fails && screen.contains(&expected));
         }
     });
 }

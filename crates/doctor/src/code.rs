@@ -154,7 +154,7 @@ codes! {
         title: "A strategy dials names that the nodes do not have",
         means: "a node answers only to its exact name, so these attempts fail",
         remedy: "start each node under the name that is dialled (RELEASE_DISTRIBUTION, \
-            RELEASE_NODE), or correct the strategy",
+            RELEASE_NODE), or correct the strategy. Stored data can depend on the old name",
         more: "Strategies for DNS dial `basename@address`, but a release has a short name by \
             default. An IPv6 address also needs `-proto_dist inet6_tcp`.",
     }
@@ -427,7 +427,8 @@ codes! {
         title: "A node is not named by its address",
         means: "nodes that poll DNS dial name@address, and give up if the node has another name",
         remedy: "start it as NAME@ADDRESS, in rel/env.sh.eex: export RELEASE_DISTRIBUTION=name \
-            RELEASE_NODE=NAME@ADDRESS",
+            RELEASE_NODE=NAME@ADDRESS. All nodes need long names. Stored data can depend on the \
+            old name",
         more: "`app@10.0.0.7` and `app@web-1` are different nodes. SRV records and `:hostname` \
             mode find nodes with host names.",
     }
@@ -567,7 +568,8 @@ codes! {
     KubernetesOtherName = "kubernetes-other-name", Discovery, Fault {
         title: "A pod lacks the expected node",
         means: "other nodes keep dialling a name that does not exist there",
-        remedy: "correct the strategy's basename or mode, or the node's name (RELEASE_NODE)",
+        remedy: "correct the strategy's basename or mode, or the node's name (RELEASE_NODE). All \
+            nodes need RELEASE_DISTRIBUTION=name. Stored data can depend on the old name",
         more: "All nodes need the same basename, and a host that fits the mode: `ip`, `dns` or \
             `hostname`. A guest in the application's service makes all nodes log \"unable to \
             connect\".",

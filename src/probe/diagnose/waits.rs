@@ -110,10 +110,25 @@ fn deadlocks([_, second, third]: &[Activities; 3]) -> Vec<Problem> {
         let is_reporter = back_to == Some(0) && cycle.iter().min() == cycle.first();
         is_reporter.then(|| Problem::Deadlock {
             cycle,
-            to_kill: to_kill(&chain).map(Activity::to_ref),
+            to_kill: to_kill(&chain)
+                .filter(|_| !blocks_boot(third, first))
+                .map(Activity::to_ref),
         })
     };
     third.0.iter().filter_map(cycle).collect()
+}
+
+/// Returns whether a top supervisor waits for `member` while it starts its first children. It would
+/// exit after a kill, and its node may halt.
+fn blocks_boot(look: &Activities, member: &Activity) -> bool {
+    look.0.iter().any(|activity| {
+        let parent = activity.parent.as_ref().and_then(|parent| look.get(parent));
+        let is_top = parent.is_none_or(|parent| parent.is_worker || parent.wait.is_none());
+        let is_in_init = |frame: &String| frame.contains("init_children");
+        is_top
+            && activity.frames().iter().any(is_in_init)
+            && (follow(look, look, activity).0.iter()).any(|callee| callee.id == member.id)
+    })
 }
 
 /// Chooses a worker of `cycle`, preferably one that is still starting. Beside a supervisor, it must
@@ -122,9 +137,6 @@ fn to_kill<'a>(cycle: &[&'a Activity]) -> Option<&'a Activity> {
     let (mut workers, supervisors): (Vec<&Activity>, Vec<_>) =
         cycle.iter().partition(|member| member.is_worker);
     if !supervisors.is_empty() {
-        // A supervisor exits if one of its first children does not start, and its node may halt.
-        let is_in_init = |frame: &String| frame.contains("init_children");
-        (supervisors.iter()).find(|supervisor| !supervisor.frames().iter().any(is_in_init))?;
         let parents = Vec::from_iter(supervisors.iter().map(|supervisor| Some(&supervisor.id)));
         workers.retain(|worker| parents.contains(&worker.parent.as_ref()));
     }

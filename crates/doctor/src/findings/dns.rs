@@ -262,6 +262,11 @@ mod tests {
         hosts[1].full_name = Some("app@web-1".to_owned());
         let expected =
             "dns-host-differs host 10.0.0.8: its node is called app@web-1, not app@10.0.0.8";
+        assert!(
+            findings(&answers(&hosts, None))[0]
+                .remedy
+                .contains("Stored data")
+        );
         assert_eq!(shown(&answers(&hosts, None)), [expected]);
     }
 

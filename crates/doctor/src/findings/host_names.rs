@@ -58,7 +58,7 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
 }
 
 /// A node with loopback in its name is visible to nodes on other hosts.
-fn only_for_its_host(node: &NodeName) -> Finding {
+pub(super) fn only_for_its_host(node: &NodeName) -> Finding {
     let seen = format!(
         "on other hosts, {} is not the host of this node",
         node.host()
@@ -142,7 +142,8 @@ pub(super) fn unresolved_by(from: &NodeName, to: &NodeName, uses_ipv6: Option<bo
                 "the node uses only {own}, and the host has only an {other} address"
             ))
             .remedy(format!(
-                "start all nodes {change}, or give them names with {own} addresses"
+                "start all nodes {change}, or give them names with {own} addresses{}",
+                if_new_form(to, true)
             ));
     }
     finding.remedy(format!(
@@ -356,6 +357,18 @@ mod tests {
         assert!(finding.remedy.contains("--name a@ADDRESS"), "{finding}");
         for name in ["a@node0", "a@192.168.0.1", "a@192x"] {
             assert_eq!(of(name), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn each_address_that_replaces_a_short_name_comes_with_the_variable_and_the_warning() {
+        let [number, short] = ["a@50", "a@localhost"].map(|name| name.parse().unwrap());
+        for finding in [
+            number_for_host(&number).unwrap(),
+            only_for_its_host(&short),
+            unresolved_by(&number, &short, Some(false)),
+        ] {
+            assert!(finding.remedy.ends_with(&new_form(true)), "{finding}");
         }
     }
 

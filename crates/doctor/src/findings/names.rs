@@ -249,6 +249,7 @@ mod tests {
         let found = blamed(&[&one, &two, &silent]);
         assert_eq!(found.len(), 2);
         assert!(found[0].1.contains("--sname a "), "{found:?}");
+        assert!(found[0].1.ends_with(&new_form(false)), "{found:?}");
         let short = node("a@h5", Some(false));
         let found = blamed(&[&short, &silent, &right]);
         assert_eq!(found[0].0, "a@h4.lan");

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 
+use beamlink_wire::host::peer::is_loopback;
+
 use super::majority::subject;
 use super::{cookies, host_names, names, tls};
 use crate::NodeName;
@@ -103,7 +105,11 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                 finding.remedy = format!(
                     "start the node if it is down. If it runs under another name, start it as \
                      {name} (RELEASE_NODE), or correct the name where it is configured"
-                ) + &names::new_form(name.is_long());
+                );
+                // The form of its name is unknown, but that of a release is short by default.
+                if name.is_long() || survey.answering_members().any(|other| other.node.is_long()) {
+                    finding.remedy += &names::new_form(name.is_long());
+                }
             }
             finding
         }
@@ -122,6 +128,14 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                 }
                 (code, _) => Finding::new(code, subject, seen),
             }
+        }
+        // The node that has answered in its place is healthy, and must keep its name.
+        Obstacle::Handshake(HandshakeError::WrongName { .. })
+            if is_loopback(name.host())
+                && (node.addresses_by_peers(&survey.nodes).iter())
+                    .any(|(ip, _)| !ip.is_loopback() && !home.contains(ip)) =>
+        {
+            host_names::only_for_its_host(name)
         }
         Obstacle::Handshake(HandshakeError::WrongName { got, .. })
             if got.split('@').next() == Some(name.name()) =>

@@ -127,9 +127,9 @@ impl Drop for Starting {
         {
             let _ = tcsetpgrp(terminal, getpgrp());
             // If it was lent from the start, a pager may have set its modes meanwhile. Unlike sudo,
-            // a pager leaves Ctrl+C on.
+            // a pager leaves Ctrl+C on. So does a prompt, but none is open once we detach.
             let has_ctrl_c = |now: Termios| now.local_modes.contains(LocalModes::ISIG);
-            if !(ignores_ttin() && tcgetattr(terminal).is_ok_and(has_ctrl_c)) {
+            if !(self.is_detached && ignores_ttin() && tcgetattr(terminal).is_ok_and(has_ctrl_c)) {
                 let _ = tcsetattr(terminal, OptionalActions::Now, modes);
             }
             let _ = mask.thread_set_mask();

@@ -25,7 +25,7 @@ impl Here<'_> {
         let recovery = match to_kill {
             Some(process) => format!(
                 "To recover now, kill this process: {}. Processes that are linked to it die, too, \
-                 and its supervisor may restart others",
+                 and its supervisor may restart others. A restart can bring the deadlock back",
                 self.apply("exit", process, ", kill")
             ),
             None => "Killing any of these processes could stop a supervision tree".to_owned(),
