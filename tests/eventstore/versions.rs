@@ -63,7 +63,9 @@ fn both_answers_of_a_transaction_are_understood(ground: &mut OpenStore) {
         }
         let stream = format!("bare-{is_bare}");
         assert_eq!(ground.append(&stream, NoStream, "a b").unwrap(), 1);
-        for member in members.clone() {
+        // The trigger of the real ExESDB reads each new event, too.
+        let is_real = ground.cluster.is_real();
+        for member in members.clone().filter(|_| !is_real) {
             let reads = ground.ask(
                 member,
                 ":erlang.trace_info({:khepri, :get, 3}, :call_count)",

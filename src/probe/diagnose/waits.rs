@@ -118,17 +118,12 @@ fn deadlocks([_, second, third]: &[Activities; 3]) -> Vec<Problem> {
     third.0.iter().filter_map(cycle).collect()
 }
 
-/// Returns whether a top supervisor waits for `member` while it starts its first children. It would
-/// exit after a kill, and its node may halt.
+/// Returns whether an application that is starting waits for `member`. A kill could fail that
+/// start, which halts the node.
 fn blocks_boot(look: &Activities, member: &Activity) -> bool {
-    look.0.iter().any(|activity| {
-        let parent = activity.parent.as_ref().and_then(|parent| look.get(parent));
-        let is_top = parent.is_none_or(|parent| parent.is_worker || parent.wait.is_none());
-        let is_in_init = |frame: &String| frame.contains("init_children");
-        is_top
-            && activity.frames().iter().any(is_in_init)
-            && (follow(look, look, activity).0.iter()).any(|callee| callee.id == member.id)
-    })
+    let booting = look.0.iter().filter(|activity| activity.is_booting);
+    let mut awaited = booting.flat_map(|activity| follow(look, look, activity).0);
+    awaited.any(|activity| activity.id == member.id)
 }
 
 /// Chooses a worker of `cycle`, preferably one that is still starting. Beside a supervisor, it must
@@ -477,6 +472,7 @@ mod tests {
             reductions: 0,
             parent: None,
             is_worker: true,
+            is_booting: false,
             wait: callee.map(|callee| Waiting {
                 kind: WaitKind::Call,
                 callee: Some(id(callee)),

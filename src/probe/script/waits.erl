@@ -151,6 +151,13 @@ MaySupervise = fun(Pid) ->
         andalso lists:member(element(1, InitialCall(Pid)), Modules)
 end,
 
+% The group leader is the master of the application. Other nodes would cost a further round trip.
+IsBooting = fun(Pid) when node(Pid) =:= node() ->
+    {_, Leader} = process_info(Pid, group_leader),
+    {_, {Module, Function, _}} = process_info(Leader, current_function),
+    {Module, Function} =:= {application_master, init_loop}
+end,
+
 % Id is a pid, or {Name, Node} if that node has not answered.
 DescribeActivity = fun(Id) ->
     Unknown = #{id => Id, name => nil, stack => [], message_queue_len => 0, reductions => 0,
@@ -165,7 +172,7 @@ DescribeActivity = fun(Id) ->
                 Parent = Try(fun() -> map_get(parent, Ask(Pid, [parent])) end),
                 IsWorker = Try(fun() -> MaySupervise(Pid) end) =:= false,
                 #{wait => WithUnreached(DescribeWait(Pid, Info), Pid), parent => Parent,
-                  is_worker => IsWorker};
+                  is_worker => IsWorker, is_booting => Try(fun() -> IsBooting(Pid) end) =:= true};
             false -> #{}
         end,
         Figures = maps:merge(OfWait, maps:with([status, message_queue_len, reductions], Info)),

@@ -59,12 +59,14 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
         let finding = Finding::new(Code::SecretDiffers, subject, seen);
         found.push(if survey.heartbeats.has_unknown_key(row.source) {
             let finding = finding.remedy(
-                "if that is a node of your cluster, compare the secrets of AuthenticatedGossip \
-                 (--secret-file, BEAMLINK_SECRET), or the cookies if there are none",
+                "compare its secret for AuthenticatedGossip with ours (--secret-file, \
+                 BEAMLINK_SECRET), or else the cookies. A stranger's heartbeats do no harm",
             );
             // That strategy is made for networks with strangers.
-            let has_cluster = survey.answering_members().any(|node| !node.is_alone());
-            if has_cluster { finding.hint() } else { finding }
+            let mut members = survey.answering_members();
+            let is_hint =
+                members.any(|node| !node.is_alone() || survey.authenticated(node).is_none());
+            if is_hint { finding.hint() } else { finding }
         } else if row.reason == Reason::NoSecret {
             finding
                 .means(
