@@ -68,7 +68,7 @@ pub(super) struct Activity {
     /// Whether it has a `wait`, and is known not to be a supervisor.
     #[serde(default)]
     pub(super) is_worker: bool,
-    /// Whether it has a `wait`, and its application on the inspected node is still starting.
+    /// Whether it has a `wait`, and its application is still starting.
     #[serde(default)]
     pub(super) is_booting: bool,
 }

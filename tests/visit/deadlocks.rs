@@ -48,3 +48,21 @@ fn the_advised_kill_ends_a_deadlock_and_spares_the_healthy_children() {
         }
     });
 }
+
+#[test]
+fn no_kill_is_advised_on_a_peer_that_is_booting() {
+    with_each(|ground| {
+        let mut others = ground.with_two_more();
+        others[0].value("Fixture.Deadlock.plant(:booting)");
+        others[0].wait_until("Fixture.Deadlock.healthy()", "100", LIMIT);
+        let call = "spawn(Supervisor, :count_children, [{:boss, :b@localhost}])";
+        ground.beam.value(call);
+        // A busy machine can use up the time for following calls to another node.
+        let mut reports = (0..5).map(|_| report(ground, &[PEER]).1["findings"][0].clone());
+        let finding = reports.find(|first| first["kind"] == "deadlock").unwrap();
+        assert!(
+            !finding["remedy"].to_string().contains("beamlink"),
+            "{finding}"
+        );
+    });
+}

@@ -277,7 +277,7 @@ InBatches = fun InBatches(Fun, List) ->
 end,
 % Fails if the process has exited. One question to another node fetches all cheap items.
 Cheap = [status, message_queue_len, reductions, current_function, current_stacktrace, stack_size,
-         total_heap_size, initial_call, trap_exit, registered_name],
+         total_heap_size, initial_call, trap_exit, registered_name, group_leader],
 Ask = fun
     (Pid, Items) when node(Pid) =:= node() ->
         IsFlooded = Items -- Sizes =/= Items

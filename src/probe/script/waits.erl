@@ -151,10 +151,11 @@ MaySupervise = fun(Pid) ->
         andalso lists:member(element(1, InitialCall(Pid)), Modules)
 end,
 
-% The group leader is the master of the application. Other nodes would cost a further round trip.
-IsBooting = fun(Pid) when node(Pid) =:= node() ->
-    {_, Leader} = process_info(Pid, group_leader),
-    {_, {Module, Function, _}} = process_info(Leader, current_function),
+% The group leader is the master of the application.
+IsBooting = fun(Pid) ->
+    #{group_leader := Leader} = Ask(Pid, [group_leader]),
+    true = node(Leader) =:= node(Pid),
+    #{current_function := {Module, Function, _}} = Ask(Leader, [current_function]),
     {Module, Function} =:= {application_master, init_loop}
 end,
 

@@ -60,7 +60,7 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
         found.push(if survey.heartbeats.has_unknown_key(row.source) {
             let finding = finding.remedy(
                 "compare its secret for AuthenticatedGossip with ours (--secret-file, \
-                 BEAMLINK_SECRET), or else the cookies. A stranger's heartbeats do no harm",
+                 BEAMLINK_SECRET), or else the cookies, unless it is a stranger",
             );
             // That strategy is made for networks with strangers.
             let mut members = survey.answering_members();
