@@ -53,14 +53,8 @@ fn run() -> Result<(), Missing> {
         let options = network.named(&format!("app@{}", network.address(at)), at);
         // Directories of modules: the real libcluster and Jason.
         match std::env::var("KUBERNETES_LIBCLUSTER") {
-            Ok(paths) => {
-                interop::used("the real Kubernetes strategy of libcluster");
-                options.erl(&format!("-pa {paths}"))
-            }
-            Err(_) => {
-                interop::used("our stand-in for the Kubernetes strategy of libcluster");
-                options
-            }
+            Ok(paths) => options.erl(&format!("-pa {paths}")),
+            Err(_) => options,
         }
     };
     let mut cluster = Cluster {
@@ -86,11 +80,14 @@ impl Cluster<'_> {
     fn missing_role(&self, account: &str, discover: &str, resource: &str) -> String {
         eventually(|| {
             let report = self.doctor(account, discover);
-            report.blames(&["kubernetes-forbidden"])?;
-            let (seen, evidence) = (
-                report.first()["seen"].to_string(),
-                &report.first()["evidence"],
-            );
+            // The doctor also repeats the request of a real libcluster, and reports that first.
+            report.blames(&["kubernetes-forbidden", "strategy-lists-nobody"])?;
+            let mut findings = report.0["findings"].as_array().into_iter().flatten();
+            let forbidden = findings
+                .find(|finding| finding["code"] == "kubernetes-forbidden")
+                .filter(|finding| finding["severity"] == "fault")
+                .ok_or_else(|| format!("{:#}", report.0["findings"]))?;
+            let (seen, evidence) = (forbidden["seen"].to_string(), &forbidden["evidence"]);
             let yaml = ["role", "binding"].map(|name| evidence[name].as_str().unwrap());
             let is_it = seen.contains(&format!("may not list {resource} "));
             is_it.then(|| yaml.join("\n---\n")).ok_or(seen)
@@ -105,7 +102,10 @@ impl Cluster<'_> {
                  kubernetes_selector: \"beam-cluster=app\", polling_interval: 500, \
                  kubernetes_service_account_path: {account:?})"
             ));
-            println!("{} finds nodes by {strategy}", node.name());
+            interop::used(match &*strategy {
+                ":libcluster" => "the real Kubernetes strategy of libcluster",
+                _ => "our stand-in for the Kubernetes strategy of libcluster",
+            });
         }
         let role = self.missing_role("default", SELECTOR, "endpointslices");
         // That is enough for beamlink, and not for libcluster.
