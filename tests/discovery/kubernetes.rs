@@ -96,12 +96,7 @@ impl Pods {
 
     /// A node on the host `at`, which finds others as libcluster does.
     fn beam(&self, at: usize) -> BeamOptions<'_> {
-        let options = self.named(&format!("app@{}", self.address(at)), at);
-        // Folders of modules: the real libcluster and Jason.
-        match std::env::var("KUBERNETES_LIBCLUSTER") {
-            Ok(paths) => options.erl(&format!("-pa {paths}")),
-            Err(_) => options,
-        }
+        with_libcluster(self.named(&format!("app@{}", self.address(at)), at))
     }
 
     fn discover(&self, node: &mut BeamNode) {
@@ -110,16 +105,29 @@ impl Pods {
             "Fixture.Kubernetes.start(mode: :ip, kubernetes_node_basename: \"app\", kubernetes_selector: {SERVICE_LABEL:?}, \
              kubernetes_service_account_path: {account:?}, polling_interval: 1000)"
         ));
-        interop::used(match &*started {
-            ":libcluster" => "the real Kubernetes strategy of libcluster",
-            _ => "our stand-in for the Kubernetes strategy of libcluster",
-        });
+        report_strategy(&started);
     }
 
     fn enter(&self, at: usize) {
         let pod = (self.hosts[at].address().to_owned(), true);
         self.server.change(|cluster| cluster.pods.push(pod));
     }
+}
+
+/// Adds the real libcluster and Jason to the code path, if their directories are given.
+pub(super) fn with_libcluster(options: BeamOptions<'_>) -> BeamOptions<'_> {
+    match std::env::var("KUBERNETES_LIBCLUSTER") {
+        Ok(paths) => options.erl(&format!("-pa {paths}")),
+        Err(_) => options,
+    }
+}
+
+/// Tells the summary which strategy runs, by the result of `Fixture.Kubernetes.start`.
+pub(super) fn report_strategy(started: &str) {
+    interop::used(match started {
+        ":libcluster" => "the real Kubernetes strategy of libcluster",
+        _ => "our stand-in for the Kubernetes strategy of libcluster",
+    });
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::path::Path;
 use interop::{BeamNode, Missing, Program};
 
 use super::control_plane::{ControlPlane, LIMIT, MASTER, eventually};
+use super::kubernetes::{report_strategy, with_libcluster};
 use crate::harness::{COOKIE, Network, Report, restart};
 
 const GUEST: usize = 3;
@@ -49,14 +50,8 @@ fn run() -> Result<(), Missing> {
     for (at, pod) in [(1, "app-0"), (2, "app-1"), (GUEST, "beamlink-0")] {
         plane.place(pod, &network.hosts[at]);
     }
-    let options = |at: usize| {
-        let options = network.named(&format!("app@{}", network.address(at)), at);
-        // Directories of modules: the real libcluster and Jason.
-        match std::env::var("KUBERNETES_LIBCLUSTER") {
-            Ok(paths) => options.erl(&format!("-pa {paths}")),
-            Err(_) => options,
-        }
-    };
+    let options =
+        |at: usize| with_libcluster(network.named(&format!("app@{}", network.address(at)), at));
     let mut cluster = Cluster {
         nodes: BeamNode::start_all(vec![options(1), options(2)])?,
         plane,
@@ -102,10 +97,7 @@ impl Cluster<'_> {
                  kubernetes_selector: \"beam-cluster=app\", polling_interval: 500, \
                  kubernetes_service_account_path: {account:?})"
             ));
-            interop::used(match &*strategy {
-                ":libcluster" => "the real Kubernetes strategy of libcluster",
-                _ => "our stand-in for the Kubernetes strategy of libcluster",
-            });
+            report_strategy(&strategy);
         }
         let role = self.missing_role("default", SELECTOR, "endpointslices");
         // That is enough for beamlink, and not for libcluster.
