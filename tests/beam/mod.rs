@@ -3,6 +3,7 @@
 mod authenticated_gossip;
 mod citizen;
 mod exesdb;
+mod firewall;
 mod first_heartbeats;
 mod guests;
 mod hosts;

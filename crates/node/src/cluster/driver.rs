@@ -4,6 +4,7 @@
 //! It runs the dials and look-ups that the machine orders, and passes its events on to the user.
 
 mod appearing;
+mod collisions;
 mod discovering;
 mod reporting;
 mod unresolved;
@@ -20,6 +21,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
+use self::collisions::Collisions;
 use self::discovering::Discovering;
 use self::unresolved::Unresolved;
 use super::libraries::{self, LibrariesInUse, LibrariesOfPeers, Library};
@@ -35,7 +37,7 @@ use crate::dist::HandshakeError;
 use crate::epmd::{EpmdError, EpmdState, RegisterError};
 use crate::gossip::Gossip;
 use crate::log;
-use crate::runtime::{PeerAddress, PeerEvent, PeerInfo, Runtime};
+use crate::runtime::{DialError, PeerAddress, PeerEvent, PeerInfo, Runtime};
 use crate::tally::Tally;
 use crate::task;
 use crate::timer::until;
@@ -70,7 +72,7 @@ const DISPLACED: Duration = Duration::from_secs(1);
 enum Outcome {
     Dialled {
         node: NodeName,
-        result: Result<(), Refusal>,
+        result: Result<(), DialError>,
         /// Whether our cookie or certificate has changed since the dial began.
         is_outdated: bool,
     },
@@ -96,6 +98,8 @@ pub(crate) struct Driver {
     epmd: watch::Receiver<EpmdState>,
     /// The configured peers, until they are passed to the membership.
     named: Vec<NodeName>,
+    /// Whether any peer is configured.
+    has_named: bool,
     started: Instant,
     work: JoinSet<Outcome>,
     /// The dials under way. If the peer connects to us meanwhile, our dial is ended.
@@ -123,6 +127,7 @@ pub(crate) struct Driver {
     /// When to check that discovery has found somebody.
     silence_ends: Option<Instant>,
     unresolved: Unresolved,
+    collisions: Collisions,
     /// How many more rounds this node may fail to reach a member that it hears, before it warns.
     /// Zero once it has warned or joined.
     rounds_to_warning: u8,
@@ -138,6 +143,7 @@ impl Driver {
             shared: settings.shared,
             requests: settings.requests,
             discovering: Discovering::new(settings.strategies),
+            has_named: !settings.peers.is_empty(),
             named: settings
                 .peers
                 .iter()
@@ -169,6 +175,7 @@ impl Driver {
             is_defect_logged: false,
             silence_ends: None,
             unresolved: Unresolved::default(),
+            collisions: Collisions::default(),
             rounds_to_warning: reporting::ROUNDS_KEPT_OUT,
         }
     }
@@ -306,7 +313,7 @@ impl Driver {
             };
             Outcome::Dialled {
                 node: peer,
-                result: result.map_err(|error| Refusal::from(&error)),
+                result,
                 is_outdated: credentials.has_changed().unwrap_or(false),
             }
         });
@@ -342,6 +349,7 @@ impl Driver {
             PeerEvent::Up(info) => {
                 // Users must hear that this node is hidden before they hear of its connections.
                 self.follow_visibility();
+                self.collisions.forget(&info.name);
                 let direction = if info.dialled {
                     Direction::Outbound
                 } else {
@@ -415,7 +423,9 @@ impl Driver {
             } => {
                 let awaited = self.dials.remove(&node).is_some();
                 // The membership hears of a success by PeerEvent::Up.
-                if let (true, Err(refusal)) = (awaited, result) {
+                if awaited && let Err(error) = result {
+                    self.warn_of_collisions(&node, &error);
+                    let refusal = Refusal::from(&error);
                     self.shared.count_refused(refusal.kind);
                     self.membership.dial_failed(now, &node, refusal);
                     // The peer has seen the old cookie or certificate, so the new one gets a try.

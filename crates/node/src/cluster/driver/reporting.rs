@@ -61,11 +61,15 @@ impl Driver {
                 )
             })
             .collect();
+        let or_peer = match self.has_named {
+            true => "",
+            false => "one (--peer NODE) or ",
+        };
         log!(
             warn,
             "no node was found by {} in {} s: if the nodes find each other in another way, name \
-             one (--peer NODE) or that way (--discover); {networks}otherwise run `beamlink \
-             doctor{}` to find out why",
+             {or_peer}that way (--discover); {networks}otherwise run `beamlink doctor{}` to find \
+             out why",
             names.join(", "),
             SILENCE.as_secs(),
             self.wording.command_flags

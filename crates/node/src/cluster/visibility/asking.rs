@@ -15,12 +15,14 @@ use crate::cluster::{Event, RefusalKind, is_beam, mesh};
 use crate::dist::HandshakeError;
 use crate::lock::Lock;
 use crate::otp::erpc::RpcError;
-use crate::runtime::{DialError, HandshakeFailure, PeerAddress, Runtime};
+use crate::runtime::{DialError, HandshakeFailure, IfAlive, PeerAddress, Runtime};
 use crate::throttle::log_throttled;
 use crate::{NodeName, log};
 
 /// How long a member may take to answer for a new node, before that one is asked itself.
 pub(super) const SECOND_HAND: Duration = Duration::from_millis(500);
+/// How long the hidden node waits for the dial of a peer that has answered it with `nok`.
+const AFTER_NOK: Duration = Duration::from_millis(500);
 
 impl Visibility {
     /// Asks `peer`, which discovery has just found.
@@ -119,10 +121,10 @@ impl Visibility {
             AskAs::OwnName => Some(self.own_name_for(peer).lock_owned().await),
             AskAs::HiddenNode => None,
         };
-        let hidden = self.hidden_node_for(peer, name)?;
+        let preferred = self.hidden_node_for(peer, name)?;
         let (mut asking, mut connections) = (None, 0);
         loop {
-            hidden.runtime().connect(peer, address).await?;
+            let hidden = self.connect(&preferred, peer, address, name).await?;
             asking.get_or_insert_with(|| Asking::begin(self, peer));
             let mut peers = hidden.runtime().peers().into_iter();
             let connected_at = peers
@@ -152,6 +154,45 @@ impl Visibility {
             }
             pause().await;
         }
+    }
+
+    /// Connects the hidden node `preferred` to `peer`, or else one with another number. Returns the
+    /// one that is connected.
+    ///
+    /// A peer that is dialling the name of `preferred` may answer `nok`, and expects its own dial
+    /// to succeed. If a firewall drops that dial, the peer refuses the name for 7 s, and again
+    /// after each heartbeat that announces it.
+    async fn connect(
+        &self,
+        preferred: &Arc<HiddenNode>,
+        peer: &NodeName,
+        address: PeerAddress,
+        name: AskAs,
+    ) -> Result<Arc<HiddenNode>, DialError> {
+        let runtime = preferred.runtime();
+        // The peer has refused the names of hidden nodes, so another number would not help.
+        if name == AskAs::OwnName {
+            runtime.connect(peer, address).await?;
+            return Ok(preferred.clone());
+        }
+        let nok = match runtime.connect_with(peer, address, AFTER_NOK).await {
+            Ok(()) => return Ok(preferred.clone()),
+            Err(error) if error.is_nok() => error,
+            Err(error) => return Err(error),
+        };
+        for other_name in preferred.other_names() {
+            let other = HiddenNode::dialling_as(&self.running_node(peer)?, other_name);
+            let dial = other.runtime().dial_with(peer, address, IfAlive::GiveUp);
+            match dial.await {
+                Ok(()) => return Ok(Arc::new(other)),
+                // Try the next name if another guest of this host has this one. The peer is then
+                // connected to that guest, or is dialling it.
+                Err(DialError::AlreadyConnected { .. }) => {}
+                Err(error) if error.is_nok() => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Err(nok)
     }
 
     /// Gives a connected member a moment to answer for `peer`.

@@ -9,6 +9,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use beamlink_wire::HIDDEN_NODE_NUMBERS as NUMBERS;
+use rand::seq::SliceRandom as _;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::watch;
 
@@ -79,9 +80,27 @@ impl HiddenNode {
             AskAs::HiddenNode => name(rand::random_range(NUMBERS), node.name()),
             AskAs::OwnName => node.name().clone(),
         };
+        HiddenNode::dialling_as(node, name)
+    }
+
+    /// Starts a hidden node of `node` that only dials, under `name`.
+    pub(super) fn dialling_as(node: &Runtime, name: NodeName) -> HiddenNode {
         let (runtime, _events) = start_runtime(node, name);
         let opened = None;
         HiddenNode { runtime, opened }
+    }
+
+    /// Returns the names that a hidden node of this host can have, except its own, in the order in
+    /// which to try them.
+    pub(super) fn other_names(&self) -> Vec<NodeName> {
+        // The order is random, so that guests which start together choose different names. The
+        // upper half comes first, because guests register and announce the lowest free numbers.
+        let mut numbers = Vec::from_iter(NUMBERS);
+        numbers.shuffle(&mut rand::rng());
+        numbers.sort_by_key(|number| *number < NUMBERS.start.midpoint(NUMBERS.end));
+        let own = self.runtime.name();
+        let names = numbers.into_iter().map(|number| name(number, own));
+        names.filter(|name| name != own).collect()
     }
 
     /// Returns its name if EPMD has it, so that BEAMs can dial it.

@@ -2,6 +2,7 @@
 //! hidden node.
 
 mod answers;
+mod collisions;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use super::handshake_io::{HandshakeFailure, Wire, WireError};
 use super::stream::Stream;
 use super::table::{AttemptId, DialVerdict, ReachVerdict};
+use super::visit::IfAlive;
 use crate::NodeName;
 use crate::dist::{Connected, HandshakeError, InitiateProgress, Initiator, Local};
 use crate::epmd::{self, LookupError, NodeEntry};
@@ -110,6 +111,13 @@ pub enum DialError {
     },
 }
 
+impl DialError {
+    /// Returns whether the peer has answered `nok`: it is dialling us, and its name sorts later.
+    pub(crate) fn is_nok(&self) -> bool {
+        matches!(self, DialError::Handshake(failure) if failure.error == HandshakeError::Nok)
+    }
+}
+
 fn form(name: &NodeName) -> &'static str {
     if name.is_long() { "long" } else { "short" }
 }
@@ -120,6 +128,17 @@ impl Runtime {
     /// # Errors
     /// See [`DialError`].
     pub async fn dial(&self, peer: &NodeName, address: PeerAddress) -> Result<(), DialError> {
+        self.dial_with(peer, address, IfAlive::Replace).await
+    }
+
+    /// Does what [`Runtime::dial`] does. With [`IfAlive::GiveUp`], it returns
+    /// [`DialError::AlreadyConnected`] if the peer already has a connection under our name.
+    pub(crate) async fn dial_with(
+        &self,
+        peer: &NodeName,
+        address: PeerAddress,
+        if_alive: IfAlive,
+    ) -> Result<(), DialError> {
         let verdict = self.table().dial(peer);
         let DialVerdict::Go(id) = verdict else {
             let peer = peer.clone();
@@ -135,7 +154,7 @@ impl Runtime {
             return Err(DialError::AlreadyConnected { peer });
         }
         let wire = Wire::new(stream, limit);
-        let dialled = self.initiate(peer, id, wire, address).await;
+        let dialled = self.initiate(peer, id, wire, address, if_alive).await;
         let connected = dialled.map_err(|error| HandshakeFailure {
             address,
             peer: Some(peer.clone()),
@@ -170,23 +189,35 @@ impl Runtime {
     /// # Errors
     /// See [`DialError`].
     pub async fn connect(&self, peer: &NodeName, address: PeerAddress) -> Result<(), DialError> {
+        let setup_time = self.settings().setup_time;
+        self.connect_with(peer, address, setup_time).await
+    }
+
+    /// Does what [`Runtime::connect`] does, but waits only for `after_nok` for the peer's own dial
+    /// if the peer answers `nok`.
+    pub(crate) async fn connect_with(
+        &self,
+        peer: &NodeName,
+        address: PeerAddress,
+        after_nok: Duration,
+    ) -> Result<(), DialError> {
         let error = match self.dial(peer, address).await {
             Ok(()) => return Ok(()),
             Err(error) => error,
         };
-        let other_attempt = match &error {
-            DialError::AlreadyConnected { .. } => true,
-            DialError::Handshake(failure) => failure.error == HandshakeError::Nok,
-            _ => false,
+        let limit = match &error {
+            DialError::AlreadyConnected { .. } => self.settings().setup_time,
+            _ if error.is_nok() => after_nok,
+            _ => return Err(error),
         };
-        if other_attempt && self.comes_up(peer).await {
+        if self.comes_up(peer, limit).await {
             return Ok(());
         }
         Err(error)
     }
 
-    /// Waits until another attempt has connected `peer`. Returns false after the setup time.
-    async fn comes_up(&self, peer: &NodeName) -> bool {
+    /// Waits until another attempt has connected `peer`. Returns false after `limit`.
+    async fn comes_up(&self, peer: &NodeName, limit: Duration) -> bool {
         let up = async {
             let mut pause = Duration::from_millis(1);
             while self.connection(peer.atom()).is_none() {
@@ -194,7 +225,7 @@ impl Runtime {
                 pause = (pause * 2).min(Duration::from_millis(50));
             }
         };
-        timeout(self.settings().setup_time, up).await.is_ok()
+        timeout(limit, up).await.is_ok()
     }
 
     /// Notes that another host has sent a heartbeat under our name.
@@ -270,6 +301,7 @@ impl Runtime {
         id: AttemptId,
         mut wire: Wire,
         address: SocketAddr,
+        if_alive: IfAlive,
     ) -> Result<bool, HandshakeError> {
         let challenge = self.0.common.challenges.pose();
         let local = Local {
@@ -279,7 +311,8 @@ impl Runtime {
         let (mut machine, first) = Initiator::new(local, peer.clone(), challenge.number());
         // If the peer says that it is connected to us, it means a connection that we have lost. But
         // if another node has our name, the connection may be that node's, and must stay.
-        let dead = || !self.table().is_up(peer) && !self.has_namesake();
+        let may_replace = if_alive == IfAlive::Replace;
+        let dead = || may_replace && !self.table().is_up(peer) && !self.has_namesake();
         let is_ours = |challenge| self.0.common.challenges.contains(challenge);
         let Some(connected) = shake(&mut machine, &first, &mut wire, dead, is_ours).await? else {
             return Ok(false);

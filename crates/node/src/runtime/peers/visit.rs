@@ -252,7 +252,7 @@ fn new_creation() -> u32 {
 /// What to do if the peer has a connection under our name.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum IfAlive {
-    /// It may be that of another visit.
+    /// Leave that connection alone, because it may belong to another program.
     GiveUp,
     /// It is taken for an earlier one of ours, whose end the peer has not noticed.
     Replace,
