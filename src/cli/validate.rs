@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use beamlink::NodeName;
 use beamlink::doctor::validation::{
     Check, Outcome, connections_check, gossip_check, guests_check, members, members_check,
-    mnesia_check, replicas_check, store_check, swarm_check, swarm_too_young, unsupported_version,
+    mnesia_check, replicas_check, store_check, swarm_check, swarm_too_young, unknown_gossip,
+    unsupported_version,
 };
 use beamlink::doctor::{Examined, Report, Section};
 use beamlink::gossip::Gossip;
@@ -148,6 +149,7 @@ fn not_examined(report: &Report) -> Vec<String> {
         (!silent.is_empty()).then(|| format!("not examined, for lack of an answer: {silent}"));
     silent
         .into_iter()
+        .chain(unknown_gossip(&report.services))
         .chain(unsupported_version(&report.services))
         .chain(swarm_too_young(&report.nodes, &report.services))
         .collect()

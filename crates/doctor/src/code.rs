@@ -386,7 +386,8 @@ codes! {
         remedy: "run the doctor again. If the finding stays, `beamlink inspect NODE` shows what \
             keeps the node busy",
         more: "The finding names what is unknown. No other finding is derived from the missing \
-            answers.",
+            answers. A node encrypts each cookie or secret that it tells the doctor, and needs \
+            OTP's `crypto` and 2,000 free atoms to load that. It never sends one in the clear.",
     }
     DnsUnanswered = "dns-unanswered", Discovery, Fault {
         title: "The name servers do not answer",

@@ -158,11 +158,14 @@ pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
         }
     }
     let most = ports.into_iter().max_by_key(|(_, count)| *count);
+    let has_told = |node: &&&Examined| node.facts.as_ref().is_some_and(|it| it.gossips.is_some());
     let Some((port, _)) = most else {
-        return Check::absent("gossip", "no node gossips");
+        return match members.iter().all(|node| has_told(&node)) {
+            true => Check::absent("gossip", "no node gossips"),
+            false => Check::absent("gossip", "no node has said that it gossips"),
+        };
     };
     let port = wanted.unwrap_or(port);
-    let has_told = |node: &&&Examined| node.facts.as_ref().is_some_and(|it| it.gossips.is_some());
     let fault = |node: &&Examined| {
         let facts = node.facts.as_ref()?;
         let is_peer = |other: &&Examined| other.gossips() && node.lists(&other.node);
@@ -191,6 +194,19 @@ pub fn gossip_check(members: &[&Examined], wanted: Option<u16>) -> Check {
     };
     let passed = format!("UDP {port} is open on {open} of {count}{rest}");
     Check::new("gossip", &faults, passed)
+}
+
+/// Returns a sentence for each node whose gossip settings are unknown, with the cause.
+#[doc(hidden)]
+pub fn unknown_gossip(services: &BTreeMap<NodeName, Services>) -> Vec<String> {
+    let unknown = services
+        .iter()
+        .filter(|(_, services)| services.unknown().contains(&Topic::Gossip));
+    let sentence = |(node, services): (&NodeName, &Services)| {
+        let cause = services.cause(Topic::Gossip);
+        format!("{node}: a question about {} {cause}", Topic::Gossip)
+    };
+    unknown.map(sentence).collect()
 }
 
 /// Like [`store_check`], but does not check ExESDB's gateway workers.

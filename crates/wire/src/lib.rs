@@ -18,6 +18,8 @@ pub mod host;
 pub mod lock;
 pub mod log;
 pub mod proc_net;
+#[doc(hidden)]
+pub mod sealed;
 pub mod shell;
 pub mod via;
 

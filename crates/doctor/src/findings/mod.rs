@@ -189,7 +189,7 @@ fn all(survey: &Survey) -> Vec<Finding> {
     }
     found.extend(nodes.iter().flat_map(limits::findings));
     found.extend(limits::unvisited(survey));
-    found.extend(unexamined::finding(nodes, &survey.services));
+    found.extend(unexamined::findings(nodes, &survey.services));
     found
 }
 

@@ -6,14 +6,11 @@ use super::majority::subject;
 use crate::NodeName;
 use crate::code::Code;
 use crate::finding::Finding;
-use crate::survey::{Examined, Services, Topic};
+use crate::survey::{Cause, Examined, Services, Topic};
 
-/// Returns one finding for all of them. `exesdb/stores.rs` has the one for stores and Swarm.
-pub(super) fn finding(
-    all: &[Examined],
-    services: &BTreeMap<NodeName, Services>,
-) -> Option<Finding> {
-    let (mut nodes, mut topics) = (BTreeSet::new(), BTreeSet::new());
+/// Returns one finding for each cause. `exesdb/stores.rs` has the one for stores and Swarm.
+pub(super) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Finding> {
+    let mut by_cause: BTreeMap<Cause, (BTreeSet<NodeName>, BTreeSet<String>)> = BTreeMap::new();
     for node in all {
         let Some(services) = services.get(&node.node) else {
             continue;
@@ -23,13 +20,31 @@ pub(super) fn finding(
         let waits_for_peer = listed.any(|peer| services.misses(peer));
         for topic in &services.unknown() {
             if *topic != Topic::Swarm && !(*topic == Topic::Mnesia && waits_for_peer) {
+                let (nodes, topics) = by_cause.entry(services.cause(*topic)).or_default();
                 nodes.insert(node.node.clone());
                 topics.insert(topic.to_string());
             }
         }
     }
-    let topics = Vec::from_iter(topics).join(" or ");
-    let seen = format!("a question about {topics} got no answer in time");
-    let nodes = Vec::from_iter(nodes);
-    (!nodes.is_empty()).then(|| Finding::new(Code::NodeUnexamined, subject(nodes), seen))
+    let found = by_cause.into_iter().map(|(cause, (nodes, topics))| {
+        let topics = Vec::from_iter(topics).join(" or ");
+        let seen = format!("a question about {topics} {cause}");
+        let finding = Finding::new(Code::NodeUnexamined, subject(Vec::from_iter(nodes)), seen);
+        match cause {
+            Cause::NoAnswer => finding,
+            Cause::NoScript | Cause::Failed => {
+                finding.remedy("compare these values on the nodes themselves")
+            }
+            Cause::NoCrypto => finding.remedy(
+                "compare these values on the nodes themselves. To let the doctor do that, include \
+                 the application crypto in their next release",
+            ),
+            Cause::NoAtoms => finding.remedy(
+                "compare these values on the nodes themselves. To let the doctor do that, give \
+                 them a higher limit of atoms (+t) for their next start",
+            ),
+            Cause::OtherKey => finding.remedy("run the doctor again, with the current cookie"),
+        }
+    });
+    found.collect()
 }

@@ -16,6 +16,7 @@ use std::net::IpAddr;
 use super::cluster::Survey;
 use super::difference::Difference;
 use super::facts::Facts;
+use super::gaps::Topic;
 use super::needless::is_needless;
 use super::node::Examined;
 use super::reach::Stage;
@@ -161,9 +162,11 @@ impl Evidence {
             refuses_cookie: refusing.contains(&name),
             has_other_secret,
             has_other_gossip: has_other_secret
-                || node
-                    .filter(|_| has_answered)
-                    .is_some_and(|node| members.clone().any(|other| gossip_differs(node, other))),
+                || node.filter(|_| has_answered).is_some_and(|node| {
+                    members
+                        .clone()
+                        .any(|other| gossip_differs(node, other, survey))
+                }),
             is_standalone: is_beside_cluster
                 && name.is_of_member()
                 && node.is_some_and(|node| {
@@ -292,13 +295,18 @@ fn seeks_peers(node: &Examined, survey: &Survey) -> bool {
     !node.is_alone() || node.gossips() || !has_none
 }
 
-fn gossip_differs(one: &Examined, other: &Examined) -> bool {
+/// Returns whether the gossip settings of both nodes are known, and differ.
+fn gossip_differs(one: &Examined, other: &Examined, survey: &Survey) -> bool {
+    let is_unknown = |node: &Examined| {
+        let services = survey.services.get(&node.node);
+        services.is_some_and(|services| services.unknown().contains(&Topic::Gossip))
+    };
     let settings = |node: &Examined| {
         let gossip = node.facts.as_ref()?.gossip.as_ref()?;
         let secret = gossip.secret.as_ref().map(ToString::to_string);
         Some((secret, gossip.multicast_addr, gossip.port))
     };
-    settings(one) != settings(other)
+    !is_unknown(one) && !is_unknown(other) && settings(one) != settings(other)
 }
 
 /// Returns whether its heartbeats cannot be decrypted with any known secret, or are plain where

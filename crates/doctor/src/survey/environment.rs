@@ -4,7 +4,9 @@
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
+use super::gaps::Cause;
 use super::peer::Peer;
+use super::secrets;
 use super::terms::{ok, text};
 use crate::GossipSecret;
 use crate::term::Term;
@@ -14,7 +16,8 @@ const ADDRESS: &str = "EX_ESDB_GOSSIP_MULTICAST_ADDR";
 /// The first variable that is set counts.
 const PORTS: [&str; 2] = ["EX_ESDB_CLUSTER_PORT", "GOSSIP_PORT"];
 const INTERFACE: &str = "EX_ESDB_CLUSTER_INTERFACE";
-const NAMES: [&str; 5] = [SECRET, ADDRESS, PORTS[0], PORTS[1], INTERFACE];
+/// The variables that may travel in the clear.
+const NAMES: [&str; 4] = [ADDRESS, PORTS[0], PORTS[1], INTERFACE];
 /// Kubernetes sets this in each container.
 const KUBERNETES: &str = "KUBERNETES_SERVICE_HOST";
 
@@ -68,6 +71,17 @@ impl PartialEq for Environment {
 impl Eq for Environment {}
 
 impl Environment {
+    /// Asks for the variable with the secret.
+    pub(super) async fn ask_secret(peer: Peer<'_>) -> Result<Option<GossipSecret>, Cause> {
+        let value = secrets::variable(peer, SECRET).await?;
+        Ok(value.map(GossipSecret::new))
+    }
+
+    pub(super) fn with_secret(self, secret: Option<GossipSecret>) -> Environment {
+        Environment { secret, ..self }
+    }
+
+    /// Asks for everything but the secret.
     pub(super) async fn ask(peer: Peer<'_>) -> Environment {
         let names = Vec::from_iter(NAMES.into_iter().chain([KUBERNETES]).map(Term::charlist));
         let (values, flags) =

@@ -1,19 +1,67 @@
 //! What a node has left unanswered.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fmt;
 
-use super::peer::Known;
+use super::peer::Unknown;
 
-/// The topics of public fields that are unknown.
+/// The topics of public fields that are unknown, each with the cause.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Gaps(pub(crate) BTreeSet<Topic>);
+pub(crate) struct Gaps(pub(crate) BTreeMap<Topic, Cause>);
 
 impl Gaps {
     /// Returns the value for a public field about `topic`, and notes if it is unknown.
-    pub(super) fn fill<T: Default>(&mut self, topic: Topic, answer: Known<T>) -> T {
-        self.0.extend(answer.is_err().then_some(topic));
-        answer.unwrap_or_default()
+    pub(super) fn fill<T: Default>(
+        &mut self,
+        topic: Topic,
+        answer: Result<T, impl Into<Cause>>,
+    ) -> T {
+        answer.unwrap_or_else(|cause| {
+            self.0.insert(topic, cause.into());
+            T::default()
+        })
+    }
+}
+
+/// Why a topic is unknown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Cause {
+    /// The question got no answer in time.
+    NoAnswer,
+    /// The answer contains a secret, and the node cannot use `crypto` to seal it.
+    NoCrypto,
+    /// The node has too few free atoms for our script, or for `crypto`.
+    NoAtoms,
+    /// The cookie of our connection does not open the sealed answer.
+    OtherKey,
+    /// The node refuses to evaluate our script.
+    NoScript,
+    /// The question has raised an error in our script.
+    Failed,
+}
+
+impl From<Unknown> for Cause {
+    fn from(Unknown: Unknown) -> Cause {
+        Cause::NoAnswer
+    }
+}
+
+/// Completes the words "a question about …".
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Cause::NoAnswer => "got no answer in time",
+            Cause::NoCrypto => {
+                "got no answer, because the node cannot use OTP's crypto to encrypt a secret"
+            }
+            Cause::NoAtoms => "got no answer, because the node has too few free atoms",
+            Cause::OtherKey => {
+                "got an answer that our cookie does not decrypt, as when the node's cookie has \
+                 just changed"
+            }
+            Cause::NoScript => "got no answer, because the node does not evaluate our script",
+            Cause::Failed => "failed on the node",
+        })
     }
 }
 
@@ -22,8 +70,11 @@ impl Gaps {
 pub(crate) enum Topic {
     Applications,
     Connections,
+    Cookie,
+    PeerCookies,
     CookieFile,
     Gossip,
+    SecretVariable,
     Limits,
     Peers,
     Mnesia,
@@ -38,6 +89,9 @@ impl fmt::Display for Topic {
         f.write_str(match self {
             Topic::Applications => "its applications",
             Topic::Connections => "its connections",
+            Topic::Cookie => "its cookie",
+            Topic::PeerCookies => "its cookies for other nodes",
+            Topic::SecretVariable => "its variable EX_ESDB_CLUSTER_SECRET",
             Topic::CookieFile => "its cookie file",
             Topic::Gossip => "its gossip settings",
             Topic::Limits => "its memory and limits",

@@ -8,7 +8,9 @@ use beamlink_node::discovery::millis;
 use serde::{Serialize, Serializer};
 
 use super::environment::Environment;
+use super::gaps::Cause;
 use super::peer::Peer;
+use super::secrets;
 use super::terms::{address, field, ok, text};
 use crate::GossipSecret;
 use crate::gossip::authenticated::MAX_CLOCK_SKEW;
@@ -96,11 +98,9 @@ pub(crate) struct Authenticated {
 }
 
 impl Authenticated {
-    /// Reads the state of `process`. Its `meta` has the key and the cookie, so nothing of that is
-    /// kept.
-    async fn ask(peer: Peer<'_>, process: &Term, socket: Port) -> Option<Authenticated> {
-        let state = peer.get("sys", "get_state", vec![process.clone()]).await?;
-        let config = field(&state, "config")?;
+    /// Reads the `state` of the process that owns `socket`, and asks the node for its time.
+    async fn of(peer: Peer<'_>, state: &Term, socket: Port) -> Option<Authenticated> {
+        let config = field(state, "config")?;
         let unit = vec![Term::atom("millisecond")];
         let time: i64 = peer.value("os", "system_time", unit).await?;
         let skew = field(config, "max_clock_skew").and_then(Term::as_int);
@@ -120,32 +120,36 @@ impl Authenticated {
 
 /// Finds the processes that gossip by their UDP sockets, and reads their settings. The first result
 /// is that of AuthenticatedGossip only if the node runs no Gossip. Returns `None` if the node
-/// cannot be asked.
-pub(super) async fn processes(peer: Peer<'_>) -> Option<(GossipProcess, Option<Authenticated>)> {
-    let ports = peer.get("erlang", "ports", vec![]).await?;
-    let ports = ports.as_list()?.to_vec();
-    if ports.len() > MOST_PORTS {
-        return None;
-    }
-    let infos = peer.map(("erlang", "port_info"), ports.clone()).await?;
-    let (mut classic, mut authenticated, mut further) = (None, None, 0..MOST_FURTHER_SOCKETS);
-    for (port, info) in ports.into_iter().zip(&infos) {
-        let name = field(info, "name").and_then(text);
-        let (Some("udp_inet"), Some(owner), Term::Port(port)) =
-            (name.as_deref(), field(info, "connected"), port)
-        else {
-            continue;
-        };
-        if classic.is_some() && further.next().is_none() {
-            break;
+/// cannot be asked for its sockets, and fails if the settings of such a process are unknown.
+pub(super) async fn processes(
+    peer: Peer<'_>,
+) -> Result<Option<(GossipProcess, Option<Authenticated>)>, Cause> {
+    let Some(sockets) = udp_sockets(peer).await else {
+        return Ok(None);
+    };
+    let (mut classic, mut authenticated, mut further_sockets) = (None, None, 0);
+    for (port, owner) in sockets {
+        if classic.is_some() {
+            if further_sockets == MOST_FURTHER_SOCKETS {
+                break;
+            }
+            further_sockets += 1;
         }
-        let module = initial_module(peer, owner).await.unwrap_or_default();
+        let module = initial_module(peer, &owner).await.unwrap_or_default();
         if module.ends_with(".AuthenticatedGossip") && authenticated.is_none() {
-            authenticated = Authenticated::ask(peer, owner, port).await;
+            authenticated = match secrets::running_gossip(peer, &owner).await {
+                Ok(state) => Authenticated::of(peer, &state, port).await,
+                // The process has just exited, or belongs to another library.
+                Err(Cause::Failed) => None,
+                Err(cause) => return Err(cause),
+            };
         } else if module.ends_with(".Gossip") && classic.is_none() {
-            let busy = peer.may_be_silent();
-            let state = busy.get("sys", "get_state", vec![owner.clone()]).await;
-            classic = Some(match state.as_ref().and_then(Strategy::running) {
+            let running = match secrets::running_gossip(peer, &owner).await {
+                Ok(state) => Strategy::running(&state),
+                Err(Cause::NoAnswer | Cause::Failed) => None,
+                Err(cause) => return Err(cause),
+            };
+            classic = Some(match running {
                 Some(strategy) => GossipProcess::Runs(Strategy {
                     socket: Some(port),
                     ..strategy
@@ -156,44 +160,63 @@ pub(super) async fn processes(peer: Peer<'_>) -> Option<(GossipProcess, Option<A
     }
     let runs = |process: &Authenticated| GossipProcess::Runs(process.settings.clone());
     let first = classic.or_else(|| authenticated.as_ref().map(runs));
-    Some((first.unwrap_or(GossipProcess::None), authenticated))
+    Ok(Some((first.unwrap_or(GossipProcess::None), authenticated)))
+}
+
+/// Returns the node's UDP sockets, each with the process that owns it.
+async fn udp_sockets(peer: Peer<'_>) -> Option<Vec<(Port, Term)>> {
+    let ports = peer.get("erlang", "ports", vec![]).await?;
+    let ports = ports.as_list()?.to_vec();
+    if ports.len() > MOST_PORTS {
+        return None;
+    }
+    // Select the sockets before calling `port_info/1`. For a port that runs a program, that
+    // function returns the command line, which may contain a password.
+    let modules = peer
+        .map(("inet_db", "lookup_socket"), ports.clone())
+        .await?;
+    let mut sockets = Vec::new();
+    for (port, module) in ports.into_iter().zip(modules) {
+        if matches!(
+            ok(module).as_ref().and_then(Term::as_atom),
+            Some("inet_udp" | "inet6_udp")
+        ) {
+            sockets.push(port);
+        }
+    }
+    let infos = peer.map(("erlang", "port_info"), sockets.clone()).await?;
+    let with_owner = |(socket, info): (Term, Term)| match socket {
+        Term::Port(socket) => Some((socket, field(&info, "connected")?.clone())),
+        _ => None,
+    };
+    Some(
+        sockets
+            .into_iter()
+            .zip(infos)
+            .filter_map(with_owner)
+            .collect(),
+    )
 }
 
 /// Returns the module that `process` runs, which decides whether it may be asked for its state.
 async fn initial_module(peer: Peer<'_>, process: &Term) -> Option<String> {
-    let arguments = vec![process.clone(), Term::atom("dictionary")];
-    let info = peer.get("erlang", "process_info", arguments).await?;
-    let call = field(info.as_tuple()?.get(1)?, "$initial_call")?;
+    let arguments = vec![process.clone()];
+    let call = peer
+        .get("proc_lib", "translate_initial_call", arguments)
+        .await?;
     text(call.as_tuple()?.first()?)
 }
 
-/// Returns the settings of the application libcluster, or those that the environment gives to ExESDB.
-pub(super) async fn configured(peer: Peer<'_>, environment: &Environment) -> Option<Strategy> {
-    match of_libcluster(peer).await {
-        Some(strategy) => Some(strategy),
-        None => of_exesdb(environment),
-    }
-}
-
-async fn of_libcluster(peer: Peer<'_>) -> Option<Strategy> {
-    let arguments = vec![Term::atom("libcluster"), Term::atom("topologies")];
-    let topologies = ok(peer.get("application", "get_env", arguments).await?)?;
-    let topologies = topologies.as_list()?.iter();
-    let gossip = topologies
-        .filter_map(|pair| pair.as_tuple()?.get(1))
-        .find(|topology| {
-            let strategy = field(topology, "strategy").and_then(Term::as_atom);
-            strategy.is_some_and(|strategy| strategy.ends_with(".Gossip"))
-        })?;
-    let config = field(gossip, "config").cloned();
-    Some(Strategy::of(
-        &config.unwrap_or_else(Term::nil),
-        Origin::Application,
-    ))
+/// Returns the settings of the first topology with Gossip in the environment of the application
+/// libcluster.
+pub(super) async fn of_libcluster(peer: Peer<'_>) -> Result<Option<Strategy>, Cause> {
+    let topology = secrets::configured_gossip(peer).await?;
+    let config = field(&topology, "config");
+    Ok(config.map(|config| Strategy::of(config, Origin::Application)))
 }
 
 /// Returns the settings that ExESDB derives from its environment variables; `None` if none is set.
-fn of_exesdb(environment: &Environment) -> Option<Strategy> {
+pub(super) fn of_exesdb(environment: &Environment) -> Option<Strategy> {
     if *environment == Environment::default() {
         return None;
     }

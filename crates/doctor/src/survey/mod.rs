@@ -35,6 +35,7 @@ mod probe;
 mod questions;
 mod reach;
 mod reckon;
+mod secrets;
 mod services;
 mod terms;
 mod tls;
@@ -63,7 +64,7 @@ pub use stores::{Store, Stores};
 
 pub(super) use belonging::{Belonging, Tie, judge, untied};
 pub(super) use difference::Difference;
-pub(super) use gaps::Topic;
+pub(super) use gaps::{Cause, Topic};
 pub(super) use gateway::Gateway;
 #[cfg(feature = "kubernetes")]
 pub(super) use kubernetes::KubernetesAnswers;

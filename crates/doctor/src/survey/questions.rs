@@ -9,11 +9,12 @@ use serde::de::IgnoredAny;
 use super::cookie_source::CookieSource;
 use super::environment::Environment;
 use super::facts::{Facts, Interface, Limits};
-use super::gaps::{Gaps, Topic};
+use super::gaps::{Cause, Gaps, Topic};
 use super::gossip::{self, Authenticated, GossipProcess, Strategy};
 use super::node::Other;
 use super::peer::{Known, Peer, Questions, Unknown};
-use super::terms::{address, cookie, field, ok, text};
+use super::secrets;
+use super::terms::{address, field, ok, text};
 use crate::NodeName;
 use crate::otp::erpc::Script;
 use crate::term::{Atom, Term};
@@ -63,7 +64,7 @@ pub(super) async fn identity(peer: Peer<'_>) -> Known<(Facts, Gaps)> {
     facts.applications = match applications {
         Ok(applications) => applications,
         Err(Unknown) => {
-            gaps.0.insert(Topic::Applications);
+            gaps.0.insert(Topic::Applications, Cause::NoAnswer);
             applications_with_processes(peer).await?
         }
     };
@@ -114,66 +115,91 @@ async fn applications_with_processes(peer: Peer<'_>) -> Known<Vec<String>> {
 pub(crate) async fn all_facts(peer: Peer<'_>) -> Known<(Facts, Gaps, Option<Authenticated>)> {
     let nodes = visible_nodes(peer).await?;
     let [of_setup, of_peers, of_file, of_limits, of_gossip]: [Questions; 5] = Default::default();
-    let (identity, setup, connections, cookie_file, limits, process) = tokio::join!(
+    let (identity, setup, connections, cookie_file, limits, process, cookie, secret) = tokio::join!(
         identity(peer),
         of_setup.result(setup(of_setup.to(peer))),
         of_peers.result(of_peers.to(peer).get("net_kernel", "nodes_info", vec![])),
         of_file.result(cookie_file(of_file.to(peer))),
         of_limits.result(Limits::ask(of_limits.to(peer))),
         of_gossip.result(gossip::processes(of_gossip.to(peer))),
+        Box::pin(secrets::own_cookie(peer)),
+        Box::pin(Environment::ask_secret(peer)),
     );
     let ((identity, mut gaps), setup) = (identity?, setup?);
+    // Nodes of other kinds, such as beamlink, evaluate no script, so their errors are no gaps.
+    let (cookie, secret) = match identity.is_beam() {
+        true => (
+            gaps.fill(Topic::Cookie, cookie),
+            gaps.fill(Topic::SecretVariable, secret),
+        ),
+        false => (None, None),
+    };
     let connections = gaps.fill(Topic::Connections, connections).and_then(ok);
     let mut facts = Facts {
         nodes,
         connections: connections.map(|list| peers(&list)).unwrap_or_default(),
         proto_dist: setup.proto_dist,
         hidden: setup.hidden,
-        cookie: setup.cookie,
+        cookie,
         elixir: setup.elixir.filter(|_| identity.runs("elixir")),
-        environment: setup.environment,
+        environment: setup.environment.with_secret(secret),
         interfaces: setup.interfaces,
         cookie_file: gaps.fill(Topic::CookieFile, cookie_file),
         limits: gaps.fill(Topic::Limits, limits),
         ..identity
     };
-    let (process, authenticated) = gaps.fill(Topic::Gossip, process).unzip();
+    let (process, authenticated) = gaps.fill(Topic::Gossip, flattened(process)).unzip();
     if !gaps.0.is_empty() {
         // The node or the network may have stopped between two answers.
         visible_nodes(peer.with_limit(AGAIN)).await?;
     }
     facts.gossips = process
         .as_ref()
-        .map(|it| !matches!(it, GossipProcess::None));
-    let of_settings = Questions::default();
-    let settings = gossip_settings(of_settings.to(peer), process, &facts);
-    facts.gossip = gaps.fill(Topic::Gossip, of_settings.result(settings).await);
+        .map(|process| !matches!(process, GossipProcess::None));
+    let settings = gossip_settings(peer, process, &facts, &gaps).await;
+    // The findings take a node that gossips without settings for one whose settings differ. So if
+    // the settings are unknown, the process counts as unknown, too.
+    if settings.is_err() && facts.gossips == Some(true) {
+        facts.gossips = None;
+    }
+    facts.gossip = gaps.fill(Topic::Gossip, settings);
     Ok((facts, gaps, authenticated.flatten()))
+}
+
+/// Merges the timeout of a group of questions with the errors of its sealed answers.
+fn flattened<T>(result: Known<Result<T, Cause>>) -> Result<T, Cause> {
+    result?
 }
 
 async fn gossip_settings(
     peer: Peer<'_>,
     process: Option<GossipProcess>,
     facts: &Facts,
-) -> Option<Strategy> {
-    match process {
-        Some(GossipProcess::Runs(strategy)) => Some(strategy),
-        Some(GossipProcess::Busy(socket)) => Some(Strategy {
-            socket: Some(socket),
-            ..gossip::configured(peer, &facts.environment).await?
-        }),
-        _ if facts.runs("libcluster") => gossip::configured(peer, &facts.environment).await,
-        _ => None,
+    gaps: &Gaps,
+) -> Result<Option<Strategy>, Cause> {
+    let socket = match process {
+        Some(GossipProcess::Runs(strategy)) => return Ok(Some(strategy)),
+        Some(GossipProcess::Busy(socket)) => Some(socket),
+        _ if facts.runs("libcluster") => None,
+        _ => return Ok(None),
+    };
+    let mut strategy = Box::pin(gossip::of_libcluster(peer)).await?;
+    if strategy.is_none() {
+        // Settings from the environment would say "no secret" if only its value is unknown.
+        if let Some(cause) = gaps.0.get(&Topic::SecretVariable) {
+            return Err(*cause);
+        }
+        strategy = gossip::of_exesdb(&facts.environment);
     }
+    Ok(strategy.map(|strategy| Strategy { socket, ..strategy }))
 }
 
 /// Returns how it was started, and its interfaces.
 async fn setup(peer: Peer<'_>) -> Facts {
     let version = vec![Term::atom("elixir"), Term::atom("vsn")];
-    let (proto_dist, hidden, own_cookie, elixir, environment, interfaces) = tokio::join!(
+    let (proto_dist, hidden, elixir, environment, interfaces) = tokio::join!(
         peer.flag("proto_dist"),
         peer.get("init", "get_argument", vec![Term::atom("hidden")]),
-        peer.get("erlang", "get_cookie", vec![]),
         peer.get("application", "get_key", version),
         Environment::ask(peer),
         interfaces(peer),
@@ -182,7 +208,6 @@ async fn setup(peer: Peer<'_>) -> Facts {
         proto_dist,
         // The answer is `{ok, [[]]}`, or `error`.
         hidden: hidden.and_then(ok).is_some(),
-        cookie: own_cookie.as_ref().and_then(cookie),
         elixir: elixir.and_then(ok).as_ref().and_then(text),
         environment,
         interfaces,
@@ -190,24 +215,30 @@ async fn setup(peer: Peer<'_>) -> Facts {
     }
 }
 
-/// Returns the cookie and the address that a node uses for each of the others.
-pub(crate) async fn views_of_others(peer: Peer<'_>, names: &[NodeName]) -> Vec<Other> {
-    let others = names.iter().filter(|name| *name != peer.node());
-    let views = others.map(|name| async {
+/// Returns the cookie and the address that a node uses for each of the others. Notes in `gaps`
+/// whether a cookie is unknown.
+pub(crate) async fn views_of_others(
+    peer: Peer<'_>,
+    names: &[NodeName],
+    gaps: &mut Gaps,
+) -> Vec<Other> {
+    let others = Vec::from_iter(names.iter().filter(|name| *name != peer.node()));
+    let addresses = others.iter().map(|name| async {
         let host = name.host().trim_matches(['[', ']']);
         let arguments = vec![Term::charlist(host), Term::atom("inet")];
-        let node = Term::Atom(name.atom().clone());
-        let (resolved, theirs) = tokio::join!(
-            peer.get("inet", "getaddr", arguments),
-            peer.get("erlang", "get_cookie", vec![node]),
-        );
-        Other {
-            node: name.clone(),
-            address: resolved.and_then(ok).as_ref().and_then(address),
-            cookie: theirs.as_ref().and_then(cookie),
-        }
+        let resolved = peer.get("inet", "getaddr", arguments).await;
+        resolved.and_then(ok).as_ref().and_then(address)
     });
-    join_all(views).await
+    let (addresses, cookies) = tokio::join!(join_all(addresses), secrets::cookies(peer, &others));
+    // The survey asks again when it finds further nodes, and only the last answer counts.
+    gaps.0.remove(&Topic::PeerCookies);
+    let answers = others.into_iter().zip(addresses).zip(cookies);
+    let views = answers.map(|((name, address), cookie)| Other {
+        node: name.clone(),
+        address,
+        cookie: gaps.fill(Topic::PeerCookies, cookie),
+    });
+    views.collect()
 }
 
 /// Reads `60` or `{ongoing_change_to, 60}`.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::Facts;
-use super::gaps::{Gaps, Topic};
+use super::gaps::{Cause, Gaps, Topic};
 use super::gateway::Gateway;
 use super::gossip::Authenticated;
 use super::libraries;
@@ -147,7 +147,12 @@ impl Services {
         ];
         let unknown = topics.into_iter().filter(|(_, is_unknown)| *is_unknown);
         let unknown = unknown.map(|(topic, _)| topic);
-        unknown.chain(self.gaps.0.iter().copied()).collect()
+        unknown.chain(self.gaps.0.keys().copied()).collect()
+    }
+
+    /// Returns why `topic`, which is one of [`Services::unknown`], is unknown.
+    pub(crate) fn cause(&self, topic: Topic) -> Cause {
+        self.gaps.0.get(&topic).copied().unwrap_or(Cause::NoAnswer)
     }
 
     /// Asks a node that is visited, for Swarm only if the stores of ExESDB are of interest.

@@ -493,9 +493,9 @@ impl Visits {
         let views = self.done.values_mut().filter_map(|visit| {
             let visitor = visit.visitor.as_ref()?;
             let is_beam = visit.examined.facts.as_ref()?.is_beam();
-            let others = &mut visit.examined.others;
+            let (others, gaps) = (&mut visit.examined.others, &mut visit.services.gaps);
             is_beam.then_some(async {
-                *others = views_of_others(Peer::visited(visitor), &names).await;
+                *others = views_of_others(Peer::visited(visitor), &names, gaps).await;
             })
         });
         join_all(views).await;

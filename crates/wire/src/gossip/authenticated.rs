@@ -5,12 +5,10 @@ use std::collections::HashMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use aes_gcm::Aes256Gcm;
-use aes_gcm::aead::{Aead, KeyInit, Payload};
-use hkdf::Hkdf;
-use sha2::Sha256;
-use zeroize::Zeroizing;
+use aes_gcm::aead::{Aead, Payload};
 
 use super::body::{Malformed, RawAtom};
+use crate::sealed::derive_cipher;
 use crate::{Cookie, GossipSecret, NodeName};
 
 /// The most milliseconds between the time of an accepted heartbeat and ours, as in libcluster.
@@ -58,12 +56,8 @@ pub fn decode(secret: &GossipSecret, packet: &[u8]) -> Option<(Result<NodeName, 
 }
 
 fn cipher(secret: &GossipSecret) -> Aes256Gcm {
-    let mut key = Zeroizing::new([0; 32]);
-    let hkdf = Hkdf::<Sha256>::new(Some(b"libcluster authenticated gossip v1"), secret.expose());
-    if let Err(error) = hkdf.expand(b"aes-256-gcm", &mut *key) {
-        unreachable!("HKDF can derive 32 bytes: {error}");
-    }
-    Aes256Gcm::new((&*key).into())
+    let salt = b"libcluster authenticated gossip v1";
+    derive_cipher(salt, secret.expose(), b"aes-256-gcm")
 }
 
 /// The time of the last accepted heartbeat of each name, by which replays are recognized.

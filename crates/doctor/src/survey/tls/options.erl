@@ -32,7 +32,10 @@ end,
 Roles = [lists:ukeysort(1, Role(Side) ++ [Versions]) || Side <- [server, client]],
 Certificates = fun(File) ->
     case file:read_file(File) of
-        {ok, Text} -> [Der || {'Certificate', Der, not_encrypted} <- public_key:pem_decode(Text)];
+        {ok, Text} ->
+            % The file may also contain the key, so replace an error whose stack trace has its text.
+            Entries = try public_key:pem_decode(Text) catch _:_ -> exit(malformed_pem) end,
+            [Der || {'Certificate', Der, not_encrypted} <- Entries];
         {error, _} -> []
     end
 end,

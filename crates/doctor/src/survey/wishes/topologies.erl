@@ -78,10 +78,16 @@ Source = fun(Strategy, Config) ->
                 <<>> -> <<>>;
                 _ -> Need(kubernetes_selector)
             end,
-            Options = [{Key, Value} || {Key, Value} <- Config, Value =/= nil],
+            % Only the options that listed.erl reads leave the node, because another one may be
+            % a secret of the application.
+            Keys = [kubernetes_cluster_name, kubernetes_ip_lookup_mode, kubernetes_master,
+                    kubernetes_namespace, kubernetes_service_account_path, kubernetes_service_name,
+                    mode],
+            Options = [{Key, Value}
+                       || {Key, Value} <- Config, Value =/= nil, lists:member(Key, Keys)],
             Basename = Need(kubernetes_node_basename),
             Mode = proplists:get_value(kubernetes_ip_lookup_mode, Options, endpoints),
-            IsPinned = lists:keymember(kubernetes_trusted_peer_cert_file, 1, Options),
+            IsPinned = proplists:get_value(kubernetes_trusted_peer_cert_file, Config, nil) =/= nil,
             NeedsCa = application:get_key(libcluster, vsn) =/= undefined
                 andalso not IsOlder(libcluster, [3, 5, 1]),
             case lists:member(Mode, [endpoints, pods]) andalso not IsPinned of

@@ -215,7 +215,10 @@ fn what_a_node_did_not_tell_is_not_missing() {
     let mut survey = cluster("a:a:a");
     let services = survey.services.get_mut(&name('a')).unwrap();
     services.swarm = Err(crate::survey::Unknown);
-    services.gaps.0.insert(crate::survey::Topic::Mnesia);
+    services
+        .gaps
+        .0
+        .insert(crate::survey::Topic::Mnesia, crate::survey::Cause::NoAnswer);
     assert_eq!(
         found(&survey),
         ["node-unexamined a@h", "store-unexamined a@h"]
