@@ -65,7 +65,9 @@ pub enum Problem {
         /// The deadlocked processes. Each waits for the next, and the last for the first.
         cycle: Vec<ProcessRef>,
         /// The process whose death ends the deadlock with the least harm. Processes that are linked
-        /// to it die, too. It is `None` if each choice could stop a supervisor and its children.
+        /// to it die, and the callers that wait for it exit, too. Too many restarts then stop their
+        /// supervisor with all its children, or halt the node. It is `None` if the kill itself
+        /// could stop a supervisor or the node, whichever process is chosen.
         to_kill: Option<ProcessRef>,
     },
     /// At least 80% of a limit are used, or 25% are used and steady growth reaches it within ten

@@ -38,7 +38,15 @@ fn the_advised_kill_ends_a_deadlock_and_spares_the_healthy_children() {
                     "100",
                     "{kind}"
                 );
-                assert!(remedy.contains("linked to it die"), "{remedy}");
+                let (warning, _) = remedy.split_once('`').unwrap();
+                for risk in [
+                    "linked to it die",
+                    "callers",
+                    "its children",
+                    "halt the node",
+                ] {
+                    assert!(warning.contains(risk), "{remedy}");
+                }
             }
             ground
                 .beam
@@ -64,5 +72,22 @@ fn no_kill_is_advised_on_a_peer_that_is_booting() {
             !finding["remedy"].to_string().contains("beamlink"),
             "{finding}"
         );
+    });
+}
+
+/// The command killed `application_controller`, which halted the node.
+#[test]
+fn the_advised_kill_spares_the_application_controller() {
+    with_each(|ground| {
+        ground.beam.value("Fixture.Deadlock.plant(:config_change)");
+        let waits = "Process.info(Process.whereis(:application_controller), :message_queue_len)";
+        ground
+            .beam
+            .wait_until(waits, "{:message_queue_len, 1}", LIMIT);
+        let finding = &report(ground, &[PEER]).1["findings"][0];
+        assert_eq!(finding["kind"], "deadlock", "{finding}");
+        ground.expect(&command_in(finding), "true\n");
+        let answers = "is_list(Application.started_applications())";
+        assert_eq!(ground.beam.value(answers), "true");
     });
 }

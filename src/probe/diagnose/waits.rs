@@ -135,6 +135,10 @@ fn to_kill<'a>(cycle: &[&'a Activity]) -> Option<&'a Activity> {
         let parents = Vec::from_iter(supervisors.iter().map(|supervisor| Some(&supervisor.id)));
         workers.retain(|worker| parents.contains(&worker.parent.as_ref()));
     }
+    // The application controller is no supervisor, but the node halts if it exits.
+    workers.retain(|worker| {
+        worker.name.as_ref().and_then(Term::as_atom) != Some("application_controller")
+    });
     workers.into_iter().min_by_key(|worker| {
         let mut waits = cycle.iter().flat_map(|member| &member.wait);
         !waits.any(|wait| wait.kind == WaitKind::Start && wait.callee.as_ref() == Some(&worker.id))
@@ -514,6 +518,20 @@ mod tests {
             look
         };
         assert_eq!(count_chains(["a", "b", "c"].map(to_silent)), 1);
+    }
+
+    /// It was chosen because its pid is the lowest, and the kill halted the node.
+    #[test]
+    fn the_application_controller_is_never_killed() {
+        for at in [0, 1] {
+            let mut cycle = look(&[Some(1), Some(0)], "a", 3).0;
+            cycle[at].name = Some(Term::atom("application_controller"));
+            let chosen = to_kill(&Vec::from_iter(&cycle)).map(|chosen| &chosen.id);
+            assert_eq!(chosen, Some(&cycle[1 - at].id));
+            cycle[1 - at].is_worker = false;
+            cycle[at].parent = Some(cycle[1 - at].id.clone());
+            assert!(to_kill(&Vec::from_iter(&cycle)).is_none());
+        }
     }
 
     proptest! {
