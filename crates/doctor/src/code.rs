@@ -538,9 +538,11 @@ codes! {
         means: "nodes querying the Kubernetes API find no peers",
         remedy: "save the role and the binding below as files, and apply each: kubectl apply -f \
             FILE",
-        more: "libcluster needs `list` for `endpoints`, beamlink for these or `endpointslices`, \
-            and both for `pods` in that mode. After a 403, libcluster disconnects its nodes. Its \
-            mode `:endpoint_slices` (3.6) needs only `endpointslices`, and keeps them.",
+        more: "libcluster needs the permission `list` for `endpoints`. beamlink needs it for \
+            these or for `endpointslices`. In the mode `pods`, both need it for `pods`. After a \
+            403, libcluster disconnects its nodes. The mode `:endpoint_slices` of libcluster 3.6 \
+            is an exception: it needs the permission only for `endpointslices`, and its nodes stay \
+            connected after a 403.",
     }
     KubernetesUnanswered = "kubernetes-unanswered", Discovery, Fault {
         title: "The Kubernetes API does not answer",

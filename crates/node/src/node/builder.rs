@@ -135,6 +135,9 @@ impl NodeBuilder {
 
     /// Enables libcluster's Gossip strategy, in which nodes find each other through UDP heartbeats.
     /// It is off by default.
+    ///
+    /// This replaces all gossip settings from `Node::from_env_file` or `Node::from_env`, including
+    /// the secret. It also turns AuthenticatedGossip off.
     pub fn gossip(mut self, gossip: Gossip) -> NodeBuilder {
         (self.gossip, self.is_gossip_authenticated) = (Some(gossip), false);
         self
@@ -142,6 +145,9 @@ impl NodeBuilder {
 
     /// Enables libcluster's AuthenticatedGossip strategy instead of [Gossip](NodeBuilder::gossip).
     /// Of the two methods, the last call counts.
+    ///
+    /// This replaces all gossip settings from `Node::from_env_file` or `Node::from_env`, including
+    /// the secret. To keep those, set `BEAMLINK_AUTHENTICATED_GOSSIP=true` instead of calling it.
     ///
     /// The key is derived from [`Gossip::secret`], or else from the node's current cookie. An empty
     /// secret fails the start with [`StartError::Settings`]. Clocks may differ by at most 30 s.

@@ -276,7 +276,7 @@ pub const SECRET: Setting = Setting {
     expects: "a secret",
     heading: GOSSIP,
     help: "Secret that encrypts the heartbeats. Other users can see a flag in ps [default: no \
-           encryption]",
+           encryption, or the cookie with --authenticated-gossip]",
 };
 
 pub const NO_SECRET: Setting = Setting {
