@@ -99,7 +99,7 @@ fn a_member_with_another_cookie_is_a_fault() {
             );
             let found = codes(&doctor(network, &[SWITCH, "--cookie=wrong"]));
             assert!(
-                found.iter().all(|code| code == "fault cookie-mismatch"),
+                !found.is_empty() && found.iter().all(|code| code == "fault cookie-mismatch"),
                 "{found:?}"
             );
             // A stranger behind a firewall is no fault of the cluster.
