@@ -13,12 +13,14 @@ use crate::NodeName;
 use crate::cluster::exesdb::store::Side;
 use crate::term::{Atom, Term};
 
-/// Returns `template` as one line without its comments, and with its value for each `<%= name %>`.
-/// Lines are joined by spaces, so a template separates its statements by semicolons.
+/// Returns `template` as one line, without its comments, and with each `<%= name %>` replaced by
+/// the entry for `name` in `values`. Lines are joined by spaces, so a template must separate its
+/// statements by semicolons.
 fn render(template: &str, values: &[(&str, &str)]) -> String {
     let lines = template.lines().map(str::trim);
     let code = Vec::from_iter(lines.filter(|line| !line.is_empty() && !line.starts_with('#')));
-    // A single pass leaves a value alone that looks like a placeholder.
+    // Replace all placeholders in a single pass, so that a value which itself looks like a
+    // placeholder is not replaced again.
     let substitute = |part: &str| {
         let (name, rest) = part.split_once(" %>")?;
         let (_, value) = values.iter().find(|(key, _)| *key == name)?;
@@ -35,7 +37,8 @@ fn atom(name: &str) -> String {
     atom.to_elixir().to_string()
 }
 
-/// khepri waits without a time limit.
+/// Returns a `beamlink rpc` command that runs `code` on `node`. The command has a timeout of 60 s,
+/// because khepri has none of its own.
 fn rpc(node: &NodeName, code: &str) -> String {
     rpc_within(60, node, code)
 }
@@ -45,7 +48,8 @@ fn rpc_within(seconds: u32, node: &NodeName, code: &str) -> String {
     format!("beamlink rpc {node} --timeout {seconds} {code}")
 }
 
-/// Registers the running gateway workers of `store` with Swarm again, under the names they had.
+/// Returns a command that registers the running gateway workers of `store` with Swarm again, under
+/// their previous names.
 pub(super) fn register(store: &str, node: &NodeName) -> String {
     let workers = atom(&format!("exesdb_gatewayworkers_{store}"));
     let code = format!(
@@ -55,19 +59,20 @@ pub(super) fn register(store: &str, node: &NodeName) -> String {
     rpc(node, &code)
 }
 
-/// Lets Swarm's tracker stop waiting for another one.
+/// Returns a command that makes Swarm's tracker on `node` stop waiting for the tracker of another
+/// node.
 pub(super) fn stop_waiting(node: &NodeName) -> String {
     let template = include_str!("commands/stop_waiting.exs.eex");
     rpc(node, &render(template, &[]))
 }
 
-/// Starts a store that has stopped, with the replica that it has.
+/// Returns a command that starts the stopped `store` on `node` again, with its existing replica.
 pub(super) fn start(store: &str, node: &NodeName) -> String {
     let template = include_str!("commands/start.exs.eex");
     rpc(node, &render(template, &[("store", &atom(store))]))
 }
 
-/// Removes the member `gone` from the store that `node` runs.
+/// Returns a command that runs on `node`, and removes the member `gone` from `store`.
 pub(super) fn remove(store: &str, node: &NodeName, gone: &NodeName) -> String {
     let (store, gone) = (atom(store), atom(gone.as_str()));
     let code =
@@ -75,8 +80,9 @@ pub(super) fn remove(store: &str, node: &NodeName, gone: &NodeName) -> String {
     rpc(node, &code)
 }
 
-/// Deletes the replica on `node`, but only after it has been exported a moment before, and only if
-/// `node` can join `kept` afterwards. `khepri_cluster:reset/1` would wait forever without a leader.
+/// Returns a command line that exports the replica on `node` once more, and then deletes it. The
+/// commands fail unless `node` is connected to `kept`, whose store it must join afterwards. They do
+/// not use `khepri_cluster:reset/1`, which would wait forever if `side` has no leader.
 pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, side: &Side) -> String {
     let (export, store, kept) = (export(store, node), atom(store), atom(kept.as_str()));
     let step = |code: &str| {
@@ -95,13 +101,14 @@ pub(super) fn delete(store: &str, node: &NodeName, kept: &NodeName, side: &Side)
     }
 }
 
-/// Ends a suspension that `lead.exs.eex` has left. ExESDB may then delete the replica at once.
+/// Returns a command that resumes ExESDB's `StoreCluster` process on `node`, which `lead.exs.eex`
+/// has suspended. ExESDB may then delete the replica at once.
 pub(super) fn resume(store: &str, node: &NodeName) -> String {
     let template = include_str!("commands/resume.exs.eex");
     rpc(node, &render(template, &[("store", &atom(store))]))
 }
 
-/// Makes `node`, which has no replica, a member of the store on `kept`.
+/// Returns a command that makes `node`, which has no replica, a member of the store on `kept`.
 pub(super) fn join(store: &str, node: &NodeName, kept: &NodeName) -> String {
     let (store, kept) = (atom(store), atom(kept.as_str()));
     let code = format!(
@@ -110,8 +117,8 @@ pub(super) fn join(store: &str, node: &NodeName, kept: &NodeName) -> String {
     rpc(node, &code)
 }
 
-/// Replaces the replica on `node`, which need not be able to start, by a copy of the store on
-/// `kept`.
+/// Returns a command that replaces the replica on `node` by a copy of the store on `kept`. It also
+/// works if the old replica cannot start.
 pub(super) fn replace(store: &str, node: &NodeName, kept: &NodeName) -> String {
     let template = include_str!("commands/replace.exs.eex");
     let (store, kept) = (atom(store), atom(kept.as_str()));
@@ -119,10 +126,12 @@ pub(super) fn replace(store: &str, node: &NodeName, kept: &NodeName) -> String {
     rpc(node, &code)
 }
 
-/// Waits until `node` has copied the store. `validate` would also wait for unrelated faults to end,
-/// while the exported files are the only copy of some events.
+/// Returns a command that waits until `node` has copied the store. It does not use
+/// `beamlink validate`, which would also wait for unrelated faults to end, while the exported files
+/// are the only copy of some events.
 pub(super) fn wait_for_copy(store: &str, node: &NodeName) -> String {
-    // ExESDB may join once more by itself, which ends a wait with an exit.
+    // Call `khepri:fence` in a loop, and catch its failures. ExESDB may join the store once more by
+    // itself, which makes a waiting call exit.
     let code = format!(
         "Enum.find(Stream.interval(500), fn _ -> \
          try do :khepri.fence({}, 60_000) == :ok catch _, _ -> false end end); :ok",
@@ -136,14 +145,16 @@ pub(super) fn wait(node: &NodeName, replicas: impl Display) -> String {
     format!("beamlink validate {node} --replicas {replicas} --wait 120")
 }
 
-/// Replaces the placeholders in a remedy's command that waits for the store.
+/// Returns `remedy` with `node` and `replicas` in place of the placeholders `NODE` and `N` of its
+/// `beamlink validate` command.
 pub(super) fn fill_wait(remedy: &str, node: &NodeName, replicas: usize) -> String {
     let general = "beamlink validate NODE --replicas N --wait 120";
     let remedy = remedy.replace(general, &wait(node, replicas));
     remedy.replace(", where N is the number of nodes with the store", "")
 }
 
-/// Returns how the names of all files of `store` begin. No other store's names begin like that.
+/// Returns the prefix of the names of all files that a rescue of `store` exports. Hyphens in
+/// `store` are escaped, so that the files of no other store have this prefix.
 fn prefix(store: &str) -> String {
     format!("split-{}-", store.replace('%', "%25").replace('-', "%2D"))
 }
@@ -152,7 +163,8 @@ fn file(store: &str, source: &NodeName) -> String {
     quoted(&format!("{}{source}.events", prefix(store)))
 }
 
-/// The pattern includes the files of a rescue that was interrupted, and those that `--force` kept.
+/// Returns a shell pattern for all exported files of `store`. It also matches the files of an
+/// interrupted rescue, and older exports that `--force` has kept under another name.
 fn all_files(store: &str) -> String {
     format!("{}*.events*", quoted(&prefix(store)))
 }
@@ -162,22 +174,28 @@ fn events(command: &str, files: &str, store: &str, node: &NodeName) -> String {
     format!("beamlink events {command} {files} --store {store} --node {node}")
 }
 
-/// `--force` keeps the file of an earlier repair under another name, if it has other events.
+/// Returns a command that exports the replica on `source` to a file. If an earlier repair has left
+/// that file with other events, `--force` keeps it under another name.
 fn export(store: &str, source: &NodeName) -> String {
     events("export", &file(store, source), store, source) + " --replica --force"
 }
 
-/// Exports the replica of a node that is alone in its store. Without an id, the command finds it.
+/// Returns a command that exports the replica of a node that is the only member of its store. If
+/// `store` is `None`, the command finds the store's id itself.
 pub(super) fn export_lone(node: &NodeName, store: Option<&str>) -> String {
     of_lone("export", "", node, store) + " --replica --force"
 }
 
-/// The pattern includes what `--force` has kept of an earlier attempt, which has erased the store.
+/// Returns a command that imports what `export_lone` has exported. Its file pattern also matches
+/// older exports that `--force` has kept under another name, because an earlier attempt at the
+/// repair may have erased the store.
 pub(super) fn import_lone(node: &NodeName, store: Option<&str>) -> String {
     of_lone("import", "*", node, store) + " --keep-both"
 }
 
-/// The files are not among [`all_files`], because no rescue may import them.
+/// Returns a `beamlink events` command for the file of a node that is the only member of its store.
+/// The file's name does not match [`all_files`], because the rescue of a split store must not
+/// import it.
 fn of_lone(command: &str, pattern: &str, node: &NodeName, store: Option<&str>) -> String {
     let files = quoted(&format!("saved-{}-{node}.events", store.unwrap_or("store"))) + pattern;
     match store {
@@ -189,13 +207,15 @@ fn of_lone(command: &str, pattern: &str, node: &NodeName, store: Option<&str>) -
     }
 }
 
-/// The key of the note by which a later run of the doctor knows of files that wait for their
-/// import. `survey/exesdb/gateway_workers.erl` reads it.
+/// Returns the `persistent_term` key of the note that an export leaves on its node. The note tells
+/// a later run of the doctor that the exported files have not been imported yet.
+/// `survey/exesdb/gateway_workers.erl` reads it.
 fn note(store: &str) -> String {
     format!("{{:beamlink_rescue, {}}}", atom(store))
 }
 
-/// Exports the replica on `source`, and leaves the note there.
+/// Returns a command line that exports the replica on `source`, and then sets a `persistent_term`
+/// there as a note that the file has yet to be imported.
 pub(super) fn save(store: &str, source: &NodeName) -> String {
     let note = rpc(
         source,
@@ -204,7 +224,8 @@ pub(super) fn save(store: &str, source: &NodeName) -> String {
     format!("{} && {note}", export(store, source))
 }
 
-/// Imports the file of `kept` itself.
+/// Returns a command that imports into the store on `kept` only the file that was exported from
+/// `kept` itself.
 pub(super) fn import_own(store: &str, kept: &NodeName) -> String {
     events("import", &file(store, kept), store, kept) + " --keep-both"
 }
@@ -213,15 +234,17 @@ pub(super) fn import_all(store: &str, kept: &NodeName) -> String {
     events("import", &all_files(store), store, kept) + " --keep-both"
 }
 
-/// Checks that the store has all that is in the files, and then erases the notes on `noted`.
+/// Returns a command line that checks that the store contains everything in the exported files. If
+/// it does, the command line erases the notes that `save` has left on the nodes `noted`.
 pub(super) fn compare(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>) -> String {
     let erase = format!(":erpc.multicall({}); :ok", erase_arguments(store, noted));
     let compare = events("compare", &all_files(store), store, kept);
     format!("{compare} && {}", rpc(kept, &erase))
 }
 
-/// Moves the files of `store` into a new directory, so that no later rescue imports them. It
-/// compares them again, because a user may paste all steps at once.
+/// Returns a command line that moves the exported files of `store` into a new directory, so that no
+/// later rescue imports them. It first compares them with the store again, because a user who
+/// pastes all steps at once would run it even after a failed comparison.
 pub(super) fn archive(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>) -> String {
     let template = include_str!("commands/erase_notes.exs.eex");
     let erase = render(template, &[("arguments", &erase_arguments(store, noted))]);
@@ -231,7 +254,8 @@ pub(super) fn archive(store: &str, kept: &NodeName, noted: &BTreeSet<&NodeName>)
     format!("{compare} && {erase} && mv {files} {directory}")
 }
 
-/// Returns the arguments of a `multicall` that erases the notes on `noted`.
+/// Returns the arguments of a `multicall` that erases the notes which `save` has left on the nodes
+/// `noted`.
 fn erase_arguments(store: &str, noted: &BTreeSet<&NodeName>) -> String {
     let noted = Vec::from_iter(noted.iter().map(|node| atom(node.as_str()))).join(", ");
     format!(

@@ -5,6 +5,9 @@
 //! alone in its store also deletes it when it meets another one. Almost any remedy can cause that,
 //! also for a node that the doctor has not seen. So each report that fails warns of it, and the
 //! state of the examined stores decides only which steps follow.
+//!
+//! A *precaution* is the advice to save the events before following a remedy. A *lone* replica is
+//! that of a node which is the only member of its store.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,10 +52,12 @@ const AT_NEXT_START: &[Code] = &[
     Code::LoopbackName,
 ];
 
-/// The words by which a remedy of another code gives a node a new name or flag.
+/// Phrases which show that a remedy gives a node a new name or flag, and so needs a restart, even
+/// if its code is not in `AT_NEXT_START`.
 const OF_NEXT_START: [&str; 3] = ["RELEASE_NODE", "start that node as", "ERL_AFLAGS"];
 
-/// The findings whose remedy only waits or looks. That of any other may start or connect a node.
+/// The findings whose remedy only tells the user to wait or to investigate. The remedy of any other
+/// finding may start or connect a node, and so put a replica at risk.
 const PASSIVE: &[Code] = &[
     Code::NodeUnexamined,
     Code::ConnectionLost,
@@ -62,25 +67,30 @@ const PASSIVE: &[Code] = &[
     Code::StoreStarting,
 ];
 
-/// Separates the advice to save the lone replicas from a finding's own remedy.
+/// The text between the advice to save the events first and a finding's own remedy.
 const OTHER_ADVICE: &str = ". The other advice: ";
 
-/// Begins each report about ExESDB that fails, unless all its advice is passive.
+/// The warning that precedes the remedies of a failing report about ExESDB. It is omitted if no
+/// remedy starts or connects a node.
 const WARNING: &str = "first save the events of each ExESDB node that runs alone, also one that \
     this report does not show. It deletes them when it stops or meets another node. Run the doctor \
     on its host (docs/BACKUP.md). If it is down, copy its data directory before you start it";
 
-/// What decides on the [`WARNING`], besides the findings and the examined nodes.
+/// The facts that decide whether a report gets the [`WARNING`], besides its findings and the
+/// examined nodes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Context {
-    /// Whether the settings show ExESDB, or the name of a node that the guest cannot connect to.
+    /// Whether the cluster seems to run ExESDB even if no examined node does. Either the settings
+    /// say so, or the guest has failed to connect to a node whose name begins with `ex_esdb`.
     pub(crate) expects_exesdb: bool,
-    /// Whether the report fails even if it has no fault.
+    /// Whether the doctor could not examine what it was asked to. The report then fails even if it
+    /// has no fault.
     pub(crate) could_not_look: bool,
 }
 
 impl Context {
-    /// Returns the warning if a report with these findings and nodes is about ExESDB, and fails.
+    /// Returns the warning to save the events first, if the cluster runs ExESDB and the report with
+    /// the findings `found` fails.
     pub(crate) fn warning(self, found: &[Finding], all: &[Examined]) -> Option<&'static str> {
         let has_fault = (found.iter()).any(|finding| finding.severity == Severity::Fault);
         let is_exesdb = self.expects_exesdb || all.iter().any(shows_exesdb);
@@ -88,7 +98,8 @@ impl Context {
     }
 }
 
-/// Adds the precautions to a finished report about the nodes `all`.
+/// Adds the advice on saving ExESDB's events to the remedies in `found`, which must be the complete
+/// findings about the nodes `all`.
 pub(crate) fn add_precautions(
     found: &mut [Finding],
     all: &[Examined],
@@ -97,7 +108,8 @@ pub(crate) fn add_precautions(
 ) {
     let warns = context.warning(found, all).is_some();
     let mut lone = Vec::from_iter(all.iter().flat_map(|node| lone_replicas(node, services)));
-    // The plan for a split store begins with its own exports.
+    // Leave out the replicas for which a finding already has an export command. The rescue of a
+    // split store begins with its own exports.
     lone.retain(|(node, store)| {
         let export = store.map(|store| commands::save(store, node));
         let mut steps = found.iter().flat_map(|finding| &finding.evidence);
@@ -114,7 +126,8 @@ pub(crate) fn add_precautions(
     }
 }
 
-/// Returns whether `node` runs ExESDB or its gateway. Without an answer, only its name can tell.
+/// Returns whether `node` runs ExESDB or its gateway. If the node has not answered, this is guessed
+/// from its name.
 pub(crate) fn shows_exesdb(node: &Examined) -> bool {
     (node.facts.as_ref()).map_or(is_exesdb_name(&node.node), Facts::runs_exesdb)
 }
@@ -151,8 +164,9 @@ fn is_passive(finding: &Finding) -> bool {
         || remedy.starts_with("nothing") && !remedy.contains("Otherwise")
 }
 
-/// Returns each store that `node` runs alone and may leave, unless it is known to be empty. The id
-/// is `None` if the node has no peer, and did not say which stores it runs.
+/// Returns the stores of which `node` is the only member, and which it would delete to join another
+/// node. Stores that are known to be empty are left out. If the node has no peer and did not say
+/// which stores it runs, the result is one entry with `None` as the store's id.
 fn lone_replicas<'a>(
     node: &'a Examined,
     services: &'a BTreeMap<NodeName, Services>,
@@ -166,7 +180,9 @@ fn lone_replicas<'a>(
     }
     let has_events = |replica: &&LocalReplica| match services.streams.get(replica.id.as_str()) {
         Some(streams) => *streams > 0,
-        // A node that restarts beside its peers is often too busy to count its new, empty store.
+        // If the number of streams is unknown, assume that there are events, unless the store is
+        // starting on a node that has peers. Such a node has restarted, and is often too busy to
+        // count the streams of its new, empty store.
         None => replica.is_starting != Some(true) || node.is_alone(),
     };
     let lone = services
@@ -178,8 +194,9 @@ fn lone_replicas<'a>(
     Vec::from_iter(lone.map(|replica| (&node.node, Some(replica.id.as_str()))))
 }
 
-/// Returns why and how to save the `lone` replicas and the sides of a `split` store, as sentences
-/// in the order of the steps. If it `warns`, the steps leave out what the [`WARNING`] says.
+/// Returns the advice on saving the `lone` replicas and the sides of a `split` store, with one
+/// sentence for each step. If `warns` is set, the advice begins with the [`WARNING`], and the steps
+/// do not repeat what that says.
 fn saving(
     warns: bool,
     split: Option<&Finding>,
@@ -258,7 +275,8 @@ fn add_those_for_restarts(
     let wait = format!("stop no other node until `{wait}` succeeds");
     let before_restart = match version::finding(services) {
         Some(_) => format!("and {CANNOT_EXPORT}"),
-        // An ordinary export has only one side of a split store.
+        // Do not advise an ordinary export if the store is split, because it would save only one
+        // side. The finding about the split has its own export commands.
         None if found.iter().any(has_exports) => format!("so {wait}"),
         None => format!(
             "so export first (`beamlink events export FILE --node {}`), and {wait}",

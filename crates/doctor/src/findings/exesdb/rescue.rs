@@ -1,4 +1,5 @@
-//! Plans the rescue of a store, which brings the events of all its sides into one.
+//! Plans the *rescue* of a split store: the shell commands that export the replicas of all sides,
+//! let all nodes join one side, and import the exported events there.
 //!
 //! A plan can stop after any command, so it leaves two things on the nodes for the next one. Each
 //! export leaves a note, which only a successful comparison erases. And a replica that was made a
@@ -14,10 +15,11 @@ use crate::survey::{Gateway, Services};
 /// The name and the command line of each step, in their order.
 pub(super) type Steps = Vec<(String, String)>;
 
-/// What earlier plans for one store have left on the nodes.
+/// The state that earlier, unfinished rescues of one store have left on the nodes.
 pub(super) struct Rescue<'a> {
     store: &'a str,
-    /// The nodes with a note.
+    /// The nodes that have a note that their replica was exported, and that the file has yet to be
+    /// imported.
     pub(super) noted: BTreeSet<&'a NodeName>,
     suspended: BTreeSet<&'a NodeName>,
 }
@@ -38,7 +40,8 @@ impl<'a> Rescue<'a> {
         }
     }
 
-    /// Returns the nodes of `side` whose `StoreCluster` is suspended.
+    /// Returns the nodes of `side` on which an earlier rescue has suspended ExESDB's `StoreCluster`
+    /// process.
     pub(super) fn suspended_in<'b>(&self, side: &'b Side) -> Vec<&'b NodeName> {
         Vec::from_iter(
             side.nodes
@@ -47,8 +50,9 @@ impl<'a> Rescue<'a> {
         )
     }
 
-    /// Moves the side that stays to the front. A side that an earlier plan was about to delete
-    /// looks best, because it has a leader and the events, but nobody can join it.
+    /// Returns `sides` with the side whose store is to be kept at the front. That is the first side
+    /// that has a leader and is not suspended on all its nodes. An earlier rescue was about to
+    /// delete a suspended side: it has a leader and the events, but no node can join it.
     pub(super) fn kept_first(&self, sides: &[Side]) -> Vec<Side> {
         let can_stay =
             |side: &Side| side.leader.is_some() && self.suspended_in(side).len() < side.nodes.len();
@@ -59,7 +63,8 @@ impl<'a> Rescue<'a> {
         sides
     }
 
-    /// Returns the steps that save all `sides`, and then let ExESDB go on in the first one.
+    /// Returns the steps that export the replicas of all `sides`, and then resume ExESDB's
+    /// `StoreCluster` wherever it is suspended in the first side.
     pub(super) fn save(&self, sides: &[Side]) -> Steps {
         let all = sides.iter().flat_map(|side| &side.nodes);
         let mut steps = self.each("export", all, commands::save);
@@ -77,7 +82,8 @@ impl<'a> Rescue<'a> {
             return Vec::new();
         };
         let mut steps = self.save(sides);
-        // All replicas go first, because a leader that is left would send its log to a new one.
+        // Delete the replicas of all other sides before any node joins. A leader that still ran
+        // there would send its log to a newly started replica.
         for side in &sides[1..] {
             let delete = |store: &str, node: &NodeName| commands::delete(store, node, kept, side);
             steps.extend(self.each("delete", &side.nodes, delete));
@@ -86,13 +92,16 @@ impl<'a> Rescue<'a> {
         let join = |store: &str, node: &NodeName| commands::join(store, node, kept);
         steps.extend(self.each("join", others.clone(), join));
         steps.extend(self.each("wait", others, commands::wait_for_copy));
-        // A lone node can give up its store at any time. Its streams must then keep their names.
+        // Import the file of `kept` before the others, so that its streams keep their names in a
+        // conflict. This matters if `kept` is the only member of its store, because it can then
+        // delete that store at any time.
         steps.extend(self.each("import", [kept], commands::import_own));
         steps.extend(self.import(kept, sides.iter().flat_map(|side| &side.nodes)));
         steps
     }
 
-    /// Returns the last steps of a rescue whose sides are one already.
+    /// Returns the remaining steps of a rescue whose sides have already been merged: wait for the
+    /// nodes that are `copying` the store, and then import, compare and archive the files.
     pub(super) fn finish(&self, leader: &NodeName, copying: &[NodeName]) -> Steps {
         let mut steps = self.each("wait", copying, commands::wait_for_copy);
         steps.extend(self.import(leader, []));

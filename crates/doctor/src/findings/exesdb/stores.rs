@@ -37,7 +37,9 @@ fn views(
     all: &[Examined],
     services: &BTreeMap<NodeName, Services>,
 ) -> BTreeMap<NodeName, View> {
-    // A node that has not told us anything is up if it answers others, or has only just connected.
+    // Count a node as up, with an unknown replica, if it answers other nodes or if no attempt to
+    // reach it has failed. The latter covers a peer that has only just connected, and has not been
+    // asked yet. The loop below replaces the views of the nodes that have answered.
     let heard = all.iter().flat_map(|node| {
         let listed = node.listed().unwrap_or_default().iter();
         listed.filter(|other| node.hears(other, services))
@@ -45,8 +47,9 @@ fn views(
     let unasked = all.iter().filter(|node| node.stopped().is_none());
     let up = heard.chain(unasked.map(|node| &node.node));
     let mut views: BTreeMap<_, _> = up.map(|it| (it.clone(), View::UNKNOWN)).collect();
-    // A part that is cut off still names the members and the leader that it had before. The finding
-    // about the partition explains that. If it names other members, it is a store of its own.
+    // Ignore a replica outside of the largest part of a partition if it names the same members as a
+    // replica inside. It is only cut off and still reports its old leader, which the finding about
+    // the partition explains. A replica that names other members is a separate store.
     let parts = Matrix::working(all, services).parts();
     let largest = (parts.iter().rev()).max_by_key(|it| replicas_in(it, id, all).len());
     let is_cut_off = |node: &NodeName, own: &Store| {
@@ -79,7 +82,8 @@ fn views(
     views
 }
 
-/// Returns for each store whether each part of a partition has a quorum, as sentences.
+/// Returns a sentence for each store and each part of a partition, which says whether the store has
+/// a quorum in that part.
 pub(crate) fn quorums(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> String {
     let parts = Matrix::working(all, services).parts();
     let mut text = String::new();
@@ -88,7 +92,9 @@ pub(crate) fn quorums(all: &[Examined], services: &BTreeMap<NodeName, Services>)
             let replicas = replicas_in(part, id, all);
             let members = replicas.iter().flat_map(|it| it.members.iter().flatten());
             let members = BTreeSet::from_iter(members);
-            // A member that has not told us about its store may run it on this side.
+            // Also count the members whose replica is unknown, because they may run the store in
+            // this part: those that did not name their stores, and those that only answer other
+            // nodes of the part.
             let on_side = || all.iter().filter(|node| part.contains(&node.node));
             let may_run = |member: &&&NodeName| match on_side().find(|it| it.node == ***member) {
                 Some(node) => withheld_stores(node),
@@ -120,7 +126,8 @@ pub(super) fn withheld_stores(node: &Examined) -> bool {
 /// Returns the findings about stores.
 pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Finding> {
     if let Some(unsupported) = version::finding(services) {
-        // ExESDB 0.11 never asks its coordinator, so names matter only to other versions.
+        // Look for guests whose names sort first only if the version is unsupported. ExESDB 0.11
+        // never asks its coordinator, so the order of names matters only to other versions.
         return [guests_first(all), vec![unsupported]].concat();
     }
     let mut found = Vec::new();
@@ -136,7 +143,8 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     }));
     for (store, judgement) in &judgements {
         for new in of_store(store, judgement, all, &Rescue::of(store, services)) {
-            // A node that is down is one finding, however many stores it has.
+            // Merge findings with the same code and subject, so that a node that is down gets one
+            // finding, however many stores it has.
             let is_same = |old: &&mut Finding| (old.code, &old.subject) == (new.code, &new.subject);
             match found.iter_mut().find(is_same) {
                 Some(old) => {
@@ -192,8 +200,9 @@ pub(crate) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>
     found
 }
 
-/// Returns whether `node` has come back from a crash as a member, and has not joined anew yet. In
-/// a store with faults, ExESDB is often too busy to tell.
+/// Returns whether `node` is about to replace its replica, because it has come back from a crash as
+/// a member and has not rejoined yet. Stores with faults are ignored, because ExESDB is then often
+/// too busy to say whether it will rejoin.
 fn will_replace_replica(
     node: &NodeName,
     judgements: &BTreeMap<&str, Judgement>,
@@ -206,8 +215,9 @@ fn will_replace_replica(
     stores.any(|store| store.faults.is_empty() && store.members().len() > 1)
 }
 
-/// Returns a node that runs a store, and the number of members that it should have. That is unknown
-/// if all such nodes are starting: they may not have met the others yet.
+/// Returns the arguments for a `beamlink validate` command: a node that runs a store, and the
+/// number of members that the store should have. Returns `None` if all such nodes are starting,
+/// because they may not have met the other members yet.
 fn store_to_wait_for<'a>(
     all: &'a [Examined],
     judgements: &'a BTreeMap<&str, Judgement>,
@@ -217,7 +227,8 @@ fn store_to_wait_for<'a>(
         nodes.find(|node| !store.starting.contains(node))
     })?;
     let mut members = BTreeSet::from_iter(judgements.values().flat_map(Judgement::members));
-    // A node that stops gracefully leaves the store, so one that starts is not a member yet.
+    // Also count the ExESDB nodes that are starting. A node leaves the store when it stops
+    // gracefully, so after a restart it is not listed as a member yet.
     let booting = answered(all).filter(|(_, it)| it.is_starting() && it.runs("ex_esdb"));
     members.extend(booting.map(|(node, _)| node));
     Some((node, members.len()))
@@ -258,7 +269,8 @@ fn of_store(
         found.extend(unfinished(store, judgement, rescue));
         return found;
     }
-    // A replica that an earlier plan has deleted cannot start while another one has khepri's lock.
+    // Drop `StoreStopped` for the nodes that an earlier rescue has exported. If that rescue has
+    // deleted their replica, it cannot start while another replica holds khepri's lock.
     found.retain(|finding| match (finding.code, &finding.subject) {
         (Code::StoreStopped, Subject::Node(node)) => !rescue.noted.contains(node),
         _ => true,
@@ -266,7 +278,7 @@ fn of_store(
     found
 }
 
-/// Finds a rescue that has stopped, although no sides are left to merge.
+/// Finds a rescue that was interrupted and has steps left, although no sides remain to be merged.
 fn unfinished(store: &str, judgement: &Judgement, rescue: &Rescue<'_>) -> Option<Finding> {
     let side = judgement
         .sides
@@ -286,7 +298,9 @@ fn unfinished(store: &str, judgement: &Judgement, rescue: &Rescue<'_>) -> Option
         let means = "it may hold khepri's lock, so that no node can start or join the store";
         return Some(new(suspended, seen, rescue.save(&judgement.sides)).means(means));
     }
-    // A node that has yet to join could still replace the store, with all that was imported.
+    // Advise the import only if the store has no fault other than a member that is down. Otherwise
+    // a node that has yet to join could still replace the store, and the imported events would be
+    // lost.
     let is_harmless = |fault: &StoreFault| matches!(fault, StoreFault::MemberDown(_));
     if rescue.noted.is_empty() || !judgement.faults.iter().all(is_harmless) {
         return None;
@@ -330,7 +344,8 @@ fn finding(
             }
             with_rescue(finding, rescue, sides, all)
         }
-        // Nobody can join a store without a leader, and a change of its members may be pending.
+        // Print no rescue commands while the main side has no leader. No node can join a store
+        // without a leader, and a change of its members may still be pending.
         StoreFault::Outside(nodes) if judgement.sides.first()?.leader.is_none() => {
             new(Code::MembersDiffer, nodes).remedy(
                 "stop no node. Fix the other findings first, so that the store has a leader, and \
@@ -344,7 +359,9 @@ fn finding(
             };
             let (first, others) = judgement.sides.split_first()?;
             let outside = Vec::from_iter(others.iter().filter(is_outside).cloned());
-            // One plan covers all sides, because a side that is left can block the others' joins.
+            // Report all sides that are outside of the store in one finding, that of the first
+            // side. One rescue must cover them all, because a remaining side can block the joins of
+            // the others.
             if outside.first()?.nodes != *nodes {
                 return None;
             }
@@ -391,12 +408,12 @@ fn finding(
         StoreFault::Stopped(node) => stopped(node),
         StoreFault::WorkerWithoutStore(node) => stopped(node)
             .means("clients that reach its gateway worker read empty streams, and cannot append"),
-        // `cluster_monitor.rs` counts the guests, also where no store runs.
+        // Skip `TooManyGuests`. `cluster_monitor.rs` reports that, also if no store runs.
         _ => return None,
     })
 }
 
-/// Returns the directory and the free KiB of a node that has no room for its stores.
+/// Returns the data directory of `node` and the KiB that are free there, if its disk is full.
 fn full_disk<'a>(
     node: &NodeName,
     services: &'a BTreeMap<NodeName, Services>,
@@ -406,8 +423,9 @@ fn full_disk<'a>(
     gateway.disk.as_ref().filter(|(_, free)| *free < FULL_KIB)
 }
 
-/// Adds the commands that replace the replicas on the finding's node, where a majority of the
-/// members runs without that node and has room. ra can lose entries of its log on a full disk.
+/// Adds commands that replace the replicas of a node with a full disk or a stopped store, because
+/// ra can lose entries of its log on a full disk. A store gets such a command only if a majority of
+/// its members run it on other nodes whose disks are not full.
 fn add_replacement(
     finding: &mut Finding,
     judgements: &BTreeMap<&str, Judgement>,
@@ -429,7 +447,7 @@ fn add_replacement(
     }
 }
 
-/// Adds the commands that save the events of all sides in the store of the first one.
+/// Adds the commands that merge the events of all `sides` into the store of the first side.
 fn with_rescue(
     mut finding: Finding,
     rescue: &Rescue<'_>,

@@ -10,8 +10,8 @@ use crate::finding::Finding;
 use crate::findings::majority::subject;
 use crate::survey::{Examined, Services};
 
-/// Returns a node whose Swarm has just started. No tracker can be judged then, because the others
-/// may wait for that one.
+/// Returns a node that runs Swarm and has just started. While there is one, the doctor judges no
+/// Swarm tracker, because the others may just be waiting for that node's tracker.
 pub(crate) fn starting<'a>(
     nodes: &'a [Examined],
     services: &BTreeMap<NodeName, Services>,
@@ -42,9 +42,10 @@ pub(crate) fn findings(
                 let lacking = stores.filter(|store| services.has_worker(store) == Some(false));
                 unregistered.extend(lacking.map(|store| (&node.node, store)));
             }
-            // Another finding says that the tracker does not answer.
+            // Skip a tracker that does not answer. `stores.rs` reports it as `SwarmSilent`.
             None => {}
-            // It goes on by itself when that node answers again, or is disconnected.
+            // Skip a tracker that waits for a connected node which does not answer. The tracker
+            // continues by itself when that node answers again, or is disconnected.
             Some(_) if waits_for.is_some_and(|it| node.lists(it) && services.misses(it)) => {}
             Some(state) => waiting.push(Waiting {
                 node: &node.node,
@@ -57,12 +58,12 @@ pub(crate) fn findings(
     no_worker(&unregistered).into_iter().chain(stuck).collect()
 }
 
-/// A tracker that is not in the state `tracking`, so that it registers nothing.
+/// A Swarm tracker that is not in the state `tracking`, and therefore registers no names.
 #[derive(Clone, Copy)]
 struct Waiting<'a> {
     node: &'a NodeName,
     state: &'a str,
-    /// The node whose tracker it waits for, if it says so.
+    /// The node whose tracker this one waits for, if its state names one.
     waits_for: Option<&'a NodeName>,
 }
 
@@ -108,9 +109,10 @@ fn stuck(waiting: &[Waiting<'_>], others_work: bool) -> Option<Finding> {
     Some(commands.fold(finding, |it, command| it.evidence("command", command)))
 }
 
-/// Returns the nodes that must stop waiting so that the others go on: one of each circle of nodes
-/// that wait for each other, and each that waits for a tracker which does not wait itself. That one
-/// has forgotten it.
+/// Returns the nodes whose trackers must be told to stop waiting, so that all trackers continue.
+///
+/// These are one node of each cycle of trackers that wait for each other, and each node that waits
+/// for a tracker which is not waiting itself. Such a tracker has forgotten the request.
 fn to_release<'a>(waiting: &[Waiting<'a>]) -> Vec<&'a NodeName> {
     let after = |node: &&'a NodeName| {
         let one = waiting.iter().find(|one| one.node == *node);
@@ -121,7 +123,8 @@ fn to_release<'a>(waiting: &[Waiting<'a>]) -> Vec<&'a NodeName> {
         let is_forgotten = one
             .waits_for
             .is_none_or(|other| waiting.iter().all(|one| one.node != other));
-        // Only the way of a node in a circle leads back to it.
+        // `way` follows the chain of waiting nodes, and contains `one` only if `one` is in a cycle.
+        // Take the smallest name, so that exactly one node of each cycle is released.
         is_forgotten || way.min() == Some(one.node)
     };
     waiting

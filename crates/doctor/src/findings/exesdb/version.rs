@@ -9,8 +9,8 @@ use crate::finding::Finding;
 use crate::findings::majority::subject;
 use crate::survey::Services;
 
-/// Returns a finding if any node has such a version. It replaces all findings about stores and
-/// Swarm, because a store cannot be judged from some of its members.
+/// Returns a finding if any node runs an unsupported version of ExESDB. That finding replaces all
+/// findings about stores and Swarm, because a store cannot be judged from only some of its members.
 pub(crate) fn finding(services: &BTreeMap<NodeName, Services>) -> Option<Finding> {
     let unsupported = services.iter().filter_map(|(node, services)| {
         let version = services

@@ -10,7 +10,7 @@ use crate::term::Atom;
 /// What a node says about the gateway of ExESDB.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Gateway {
-    /// Its version of ExESDB. A node that is only a gateway has none.
+    /// The node's version of ExESDB. `None` if the node runs only the gateway.
     pub(crate) version: Option<String>,
     /// The stores for which it has a gateway worker.
     pub(crate) workers: Vec<String>,
@@ -18,13 +18,16 @@ pub(crate) struct Gateway {
     pub(crate) has_defect: bool,
     /// The guests that are connected to it as hidden nodes because of that defect.
     pub(crate) hidden_guests: Vec<NodeName>,
-    /// The directory of its stores and the KiB that are free there, if it can tell.
+    /// The data directory of the node's stores and the KiB that are free there, if known.
     pub(crate) disk: Option<(String, u64)>,
-    /// The stores that it may still join. If it is a member already, that replaces its replica.
+    /// The stores for which the node's first attempt to join the other nodes may still be due. If
+    /// the node is a member already, that join replaces its replica.
     pub(crate) joining: Vec<String>,
-    /// The stores whose `StoreCluster` is suspended, as a rescue leaves it until the deletion.
+    /// The stores whose `StoreCluster` process is suspended. The doctor's commands for a split
+    /// store suspend it until they have deleted the replica.
     pub(crate) suspended: Vec<String>,
-    /// The stores whose replica a rescue has exported here, without importing the file since.
+    /// The stores whose replica the doctor's commands for a split store have exported on this node,
+    /// and whose exported files have not been imported yet.
     pub(crate) in_rescue: Vec<String>,
 }
 

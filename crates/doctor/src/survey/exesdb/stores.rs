@@ -47,8 +47,8 @@ impl Stores {
     }
 }
 
-/// Asks a node that runs khepri for the stores that run there, and `with_streams` for the number of
-/// streams in each. Returns `None` if it does not answer.
+/// Asks a node that runs khepri which stores run there. If `with_streams` is set, it also asks for
+/// the number of streams in each. Returns `None` if the node does not answer.
 pub(in crate::survey) async fn stores(
     peer: Peer<'_>,
     with_streams: bool,

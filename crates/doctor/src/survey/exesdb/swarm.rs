@@ -24,7 +24,7 @@ pub(crate) struct Swarm {
 }
 
 impl Swarm {
-    /// Asks a node. Returns `None` if no tracker runs there.
+    /// Asks `peer` for the state of its Swarm tracker. Returns `None` if no tracker runs there.
     pub(crate) async fn ask(peer: Peer<'_>, facts: &Facts) -> Result<Option<Swarm>, Unknown> {
         if !facts.runs("swarm") {
             return Ok(None);
@@ -47,7 +47,8 @@ async fn tracker_state(peer: Peer<'_>) -> Result<Swarm, Unknown> {
     let script = Script::new(include_bytes!("swarm/state.etf"));
     let (state, waits_for) = match peer.run::<(Atom, Option<NodeName>)>(script).await {
         Ok((state, waits_for)) => (Some(state.as_str().to_owned()), waits_for),
-        // The node itself has waited for the tracker in vain.
+        // The node has answered, but its `sys:get_state/2` call to the tracker has exited, as after
+        // a timeout. Report that as a tracker without a state.
         Err(RpcError::Exit(_)) => (None, None),
         Err(_) => return Err(Unknown),
     };
