@@ -58,7 +58,9 @@ fn of_server(
                 .is_some_and(|own| own.alternative_names.is_some());
             let names = own.map(|own| own.alternative_names.unwrap_or(own.common_names));
             let mut names = names.unwrap_or_else(|| vec!["another host".to_owned()]);
-            // An address counts as `DNS:` or as `IP:`, depending on the release.
+            // If the certificate does list the wanted host, explain why it was refused anyway: it
+            // has no subjectAltName, or it has the host in the wrong form. Depending on the OTP
+            // release, an address must be given as `DNS:` or as `IP:`.
             match names.iter_mut().find(|name| **name == wanted) {
                 Some(_) if !has_extension => return CertificateFault::NoHost { wanted },
                 Some(name) => name.push_str(" in a form that this OTP release ignores"),

@@ -17,7 +17,8 @@ pub(super) fn strategies(survey: &Survey) -> Option<Finding> {
     });
     let (one, other) = (classic.first()?, authenticated.first()?);
     let seen = format!("{one} runs Gossip, but {other} runs AuthenticatedGossip");
-    // A partition is reported for its smaller side, and this finding must explain it.
+    // Make the smaller group the subject. A partition is reported for its smaller side too, and
+    // this finding can explain it only if both are about the same nodes.
     let fewer = subject(min_by_key(classic, authenticated, Vec::len));
     let finding = Finding::new(Code::GossipStrategyDiffers, fewer, seen);
     Some(match survey.nodes.iter().any(shows_exesdb) {
@@ -29,12 +30,13 @@ pub(super) fn strategies(survey: &Survey) -> Option<Finding> {
     })
 }
 
-/// Finds the members whose clocks are too far from that of most members. In a tie, the clock that
-/// is nearest to ours counts as right.
+/// Finds the members whose clocks are too far from those of most members. If no clock has a
+/// majority, the one that is nearest to this host's clock counts as right.
 pub(super) fn clocks(survey: &Survey) -> Vec<Finding> {
     let members = survey.answering_members();
     let all = Vec::from_iter(members.flat_map(|node| Some((node, survey.authenticated(node)?))));
-    // One side that accepts the other's heartbeats is enough, because it dials.
+    // Compare two clocks against the larger of the two limits. It is enough that one node accepts
+    // the other's heartbeats, because that node then dials the other.
     let agree = |one: &Authenticated, other: &Authenticated| {
         let limit = one.max_clock_skew.max(other.max_clock_skew);
         one.clock_offset.abs_diff(other.clock_offset) <= limit

@@ -66,7 +66,9 @@ fn of_probes(survey: &Survey) -> Vec<Finding> {
             }
         }
     }
-    // A node with another authority or version is refused by all others, and refuses them, too.
+    // For the errors in `mutual`, keep only the findings about the nodes that are refused most
+    // often. A node with another authority or TLS version is refused by all others, but it also
+    // refuses them, so each healthy node would get a finding too.
     let count = |it: &Finding| {
         it.evidence
             .iter()
@@ -131,7 +133,9 @@ fn of_probe(survey: &Survey, probe: &Probe) -> Option<Finding> {
     if probe.is_connected {
         finding =
             finding.means("the two are connected, but a new connection in this direction fails");
-        // They have connected before it expired, and never will again.
+        // Lower the finding to a hint, unless the certificate has expired or the doctor could not
+        // reach the dialled node. With an expired certificate, the two nodes have connected while
+        // it was valid, and can never connect again.
         let is_expired = code_of(&TlsError::Refused(CertificateFault::Expired(None))) == Some(code);
         let mut unreached = survey.nodes.iter().filter(|it| it.stopped().is_some());
         if !is_expired && !unreached.any(|it| it.node == probe.to) {
@@ -157,7 +161,8 @@ fn with_remedy(finding: Finding, error: &TlsError, release: Option<u32>) -> Find
         }
         _ => return finding,
     };
-    // Releases differ in which form of an address they accept.
+    // If the host is an IP address, advise listing it both as `DNS:` and as `IP:`, because OTP
+    // releases differ in which form they accept.
     let is_address = host.parse::<std::net::IpAddr>().is_ok();
     let address = if is_address {
         format!(",IP:{host}")
@@ -200,7 +205,8 @@ fn expires_soon(owner: &NodeName, own: &TlsUse, others: &[&TlsUse]) -> Option<Fi
     })
 }
 
-/// Finds a certificate that is accepted by its common name, which current OTP releases ignore.
+/// Finds a certificate without subjectAltName whose host other nodes check. Older OTP releases
+/// accept its common name instead, but current ones do not.
 fn without_alternative_names(
     owner: &NodeName,
     own: &TlsUse,

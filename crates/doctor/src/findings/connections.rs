@@ -17,7 +17,7 @@ const REACHABLE: &str = "the nodes resolve each other and reach each other's por
     finding says why, nothing tells them to connect: call Node.connect/1 on one of them, and check \
     how they discover each other";
 
-/// The most losses that a finding lists.
+/// The highest number of lost connections that a finding lists.
 const MOST_LOSSES: usize = 10;
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
@@ -67,7 +67,7 @@ fn lost(survey: &Survey) -> Option<Finding> {
     };
     let mut losses = BTreeSet::new();
     for (node, services) in &survey.services {
-        // `unexamined.rs` reports a node that did not say.
+        // Skip a node that did not answer this question. `unexamined.rs` reports it.
         let Ok(lost) = &services.losses else { continue };
         let lost = lost.iter().filter(|it| !is_guest(node) && !is_guest(&it.0));
         losses.extend(lost.map(|(peer, reason)| (peer, node, reason)));
@@ -77,7 +77,8 @@ fn lost(survey: &Survey) -> Option<Finding> {
     let seen = "connections ended while the doctor listened";
     let is_member = survey.nodes.iter().any(|it| peers.contains(&it.node));
     let finding = Finding::new(Code::ConnectionLost, subject(Vec::from_iter(peers)), seen);
-    // A node that the doctor has never met may be a shell, or a short job.
+    // Give only a hint if none of the lost peers is a node that the doctor knows. Such a peer may
+    // have been a remote shell or a short job.
     let finding = if is_member { finding } else { finding.hint() };
     Some(
         losses
@@ -89,8 +90,9 @@ fn lost(survey: &Survey) -> Option<Finding> {
     )
 }
 
-/// Finds the nodes from whose hosts nothing comes back to us, and which answer none of the BEAMs
-/// that answer us. A single node counts only if it is known to belong to them.
+/// Finds the nodes on the other side of a partition: their hosts do not answer the doctor, and they
+/// answer none of the BEAMs that the doctor has examined. A single such node is reported only if it
+/// is known to be a member.
 fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
     let side = ThisSide::of(survey, answered);
     let silent = survey.nodes.iter();
@@ -124,7 +126,8 @@ fn cut_off(survey: &Survey, answered: &Matrix) -> Option<Finding> {
     Some(finding)
 }
 
-/// The BEAMs that answer us, and what they know of other nodes.
+/// The doctor's side of a possible partition: the BEAMs that have answered the doctor. The methods
+/// tell what these know about other nodes.
 struct ThisSide<'a> {
     survey: &'a Survey,
     nodes: Vec<&'a Examined>,
@@ -167,10 +170,12 @@ impl<'a> ThisSide<'a> {
         name.is_of_member() && self.lists(name) || self.has_in_store(name)
     }
 
-    /// Returns whether nothing has come back from the host of `node`.
+    /// Returns whether the doctor got no response at all from the host of `node`, not even a
+    /// refusal.
     fn finds_silent(&self, node: &Examined) -> bool {
-        // The far end of a command does not tell a silent host from a stopped node, which nobody
-        // lists.
+        // If `--via` did not reach the node, count it as silent only if another node still lists
+        // it. The error does not distinguish a silent host from a stopped node, but a stopped node
+        // is not in any `Node.list()`.
         if self.survey.via_errors.contains_key(&node.node) {
             return self.lists(&node.node);
         }
@@ -178,8 +183,11 @@ impl<'a> ThisSide<'a> {
             .is_some_and(|(_, obstacle)| obstacle.is_of_silent_host())
     }
 
-    /// Returns whether the silent `node` may run behind a partition. A host is up if its EPMD
-    /// answers or its heartbeats arrive. A node that is only wanted may never have run.
+    /// Returns whether `node`, which does not answer, may still run behind a partition.
+    ///
+    /// The result is false if its EPMD has answered, because its host is then reachable. Unless the
+    /// node is known to be a member, the result is also false if its heartbeats arrive, or if a
+    /// discovery strategy dials it: a name in a configuration may never have had a node.
     fn may_have_lost(&self, node: &Examined) -> bool {
         let (survey, name) = (self.survey, &node.node);
         let is_known =

@@ -47,15 +47,19 @@ const RUNS: &[Code] = &[
 ];
 
 pub(super) fn without_consequences(mut found: Vec<Finding>) -> Vec<Finding> {
-    // Heartbeats are lost because they go elsewhere.
+    // Drop `GossipBlocked` for a node that has one of these findings. Its heartbeats are missed
+    // because they are sent elsewhere, not because the network blocks them.
     let elsewhere = [Code::NoBroadcast, Code::AddressDiffers, Code::PortDiffers];
     let known = subjects(&found, &elsewhere);
     found
         .retain(|finding| finding.code != Code::GossipBlocked || !known.contains(&finding.subject));
-    // The node runs, and the reason why nobody is connected to it is known.
+    // Drop `MemberDown` for a node that has one of the findings in `RUNS`. That finding shows that
+    // the node runs, and says why it is not connected.
     let known = subjects(&found, RUNS);
     found.retain(|finding| finding.code != Code::MemberDown || !known.contains(&finding.subject));
-    // The split stays a finding, because its remedy saves the events.
+    // If a stuck Swarm has caused a split store, name that cause in the finding about the split. Do
+    // not reduce the split to evidence like other consequences, because its remedy saves the
+    // events.
     let stuck = found.iter().filter(|it| it.code == Code::SwarmStuck);
     let stuck = Vec::from_iter(stuck.flat_map(nodes));
     for split in found.iter_mut().filter(|it| it.code == Code::SplitBrain) {
@@ -95,16 +99,19 @@ pub(crate) fn with_those_of_sources(
     let is_apart = !matrix.missing().is_empty();
     for mut finding in of_sources {
         let is_harmless = match finding.code {
-            // The nodes have found each other all the same.
+            // A node name that differs from the one that DNS suggests is harmless if the nodes are
+            // all connected anyway.
             Code::DnsHostForm => matrix.nodes.len() > 1 && !is_apart,
-            // The service account was enough for us, and that of the nodes may be another one.
+            // A missing permission is harmless if the nodes are all connected. The doctor has found
+            // them with its own service account, and the nodes may use another one.
             Code::KubernetesForbidden => !matrix.nodes.is_empty() && !is_apart,
             _ => false,
         };
         if is_harmless {
             finding = finding.hint();
         }
-        // The doctor has dialled a name that the source suggests and no node has.
+        // Drop the findings that a node on this host could not be reached. The doctor has dialled a
+        // name that it derived from DNS, and `finding` explains why that failed.
         if let (Code::DnsHostForm | Code::DnsFamilies, Subject::Host(host)) =
             (finding.code, &finding.subject)
         {
@@ -170,7 +177,8 @@ fn explained(found: Vec<Finding>, cause: Code, consequences: &[Code]) -> Vec<Fin
         let about = nodes(&finding);
         let explains = |cause: &&mut Finding| {
             let known = nodes(cause);
-            // Cookies that differ are a hint if the nodes are connected, which explains no gap.
+            // Do not let a cookie mismatch explain anything if it is only a hint. It is a hint if
+            // the nodes are connected in spite of it, so it has not caused a missing connection.
             let is_harmless =
                 (cause.code, cause.severity) == (Code::CookieMismatch, Severity::Hint);
             !is_harmless && !about.is_empty() && about.iter().all(|node| known.contains(node))
@@ -200,8 +208,9 @@ pub(super) fn nodes(finding: &Finding) -> Vec<String> {
     }
 }
 
-/// Returns whether `finding` says why members are apart. A name that is merely configured, and has
-/// no node, does not.
+/// Returns whether `finding` is a fault that explains why members are not connected. An unreachable
+/// node counts only if it is known to be a member, not if its name merely appears in a
+/// configuration.
 pub(super) fn explains_separation(finding: &Finding, survey: &Survey) -> bool {
     let about = nodes(finding);
     let mut about = (survey.nodes.iter()).filter(|node| about.contains(&node.node.to_string()));
@@ -216,7 +225,8 @@ pub(super) fn explains_separation(finding: &Finding, survey: &Survey) -> bool {
         }
 }
 
-/// Returns whether `finding` says that an EPMD lacks a name, which a wrong basename explains.
+/// Returns whether `finding` says that an EPMD does not list a node. A strategy that dials the
+/// wrong basename causes such findings.
 pub(super) fn is_unregistered(finding: &Finding) -> bool {
     finding.code == Code::NodeUnknown
 }

@@ -43,8 +43,11 @@ pub(super) fn blame_own(found: Vec<Finding>) -> Vec<Finding> {
     found
 }
 
-/// Returns the only node that accepts our cookie, and the members that refuse it, if these are
-/// several and that node has no peer. The cookie has then most likely come from that node.
+/// Finds a node whose cookie differs from that of all other members, although the doctor has the
+/// same one. Returns that node, and the members that refuse the cookie.
+///
+/// It must be the only member that accepts our cookie and have no peer, and several members must
+/// refuse the cookie. The doctor has then most likely taken its cookie from that node.
 pub(super) fn odd_node(survey: &Survey) -> Option<(&Examined, Vec<&NodeName>)> {
     let accepting = survey.nodes.iter();
     let accepting = accepting.filter(|node| node.is_connected() && node.node.is_of_member());
@@ -53,7 +56,9 @@ pub(super) fn odd_node(survey: &Survey) -> Option<(&Examined, Vec<&NodeName>)> {
     };
     let judge = judge(survey);
     let mut refusing = survey.refusing();
-    // Nodes with their own peers may be a second cluster, which is no reason to change.
+    // Count only the refusing nodes that are members, or that are in doubt because of their
+    // basename. The others, such as nodes with peers of their own, may be a second cluster, which
+    // is no reason to change the cookie of `odd`.
     refusing.retain(|node| {
         matches!(
             judge(node),
@@ -63,7 +68,8 @@ pub(super) fn odd_node(survey: &Survey) -> Option<(&Examined, Vec<&NodeName>)> {
     (odd.is_alone() && refusing.len() > 1).then_some((odd, refusing))
 }
 
-/// Replaces the refusals of several members by one finding about the [`odd_node`].
+/// Replaces the findings that several members refuse our cookie by one finding about the only node
+/// that accepts it, which [`odd_node`] finds.
 pub(super) fn blame_odd_node(survey: &Survey, found: &mut Vec<Finding>) {
     let Some((odd, refusing)) = odd_node(survey) else {
         return;
@@ -88,12 +94,14 @@ pub(super) fn blame_odd_node(survey: &Survey, found: &mut Vec<Finding>) {
 const REFUSED_BY: &str = "refused by";
 const CONNECTED_TO: &str = "connected to";
 
-/// Returns whether `finding` is that of [`blame_odd_node`].
+/// Returns whether [`blame_odd_node`] has created `finding`, so that it is about the only node that
+/// accepts our cookie.
 pub(crate) fn is_of_odd_node(finding: &Finding) -> bool {
     finding.evidence.iter().any(|(name, _)| name == REFUSED_BY)
 }
 
-/// Returns whether `finding` is about a node that refuses our cookie, but not the members.
+/// Returns whether `finding` is about a node that refuses our cookie, although a member is
+/// connected to it.
 pub(crate) fn is_of_connected_node(finding: &Finding) -> bool {
     finding
         .evidence
@@ -101,8 +109,9 @@ pub(crate) fn is_of_connected_node(finding: &Finding) -> bool {
         .any(|(name, _)| name == CONNECTED_TO)
 }
 
-/// Reports a node that has refused our cookie at `place`. If members are connected to it all the
-/// same, it was not started with a wrong one.
+/// Returns the finding for a node that has refused our cookie at the address `place`. If a member
+/// is connected to that node anyway, the finding does not blame the cookie that it was started
+/// with, but a later call of `Node.set_cookie`.
 pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Finding {
     let finding = refused(node, format!("it refuses our cookie at {place}"));
     let Some(peer) = survey.answering_members().find(|peer| peer.lists(node)) else {
@@ -146,7 +155,8 @@ pub(super) fn refused_visit(node: &NodeName, place: &str, survey: &Survey) -> Fi
         )
 }
 
-/// Returns whether a split could hide on `node` as long as nobody examines it.
+/// Returns whether `node` may have a replica of a store or of Mnesia. The doctor could then miss a
+/// split of that data as long as it cannot examine the node.
 fn may_hold_data(node: &NodeName, survey: &Survey) -> bool {
     let mut facts = survey.answering_members().flat_map(|peer| &peer.facts);
     let mut databases = (survey.services.values()).flat_map(|services| &services.mnesia);

@@ -21,7 +21,8 @@ pub(crate) fn findings(heartbeats: &Table, errors: &[ListenError], here: &str) -
 fn not_heartbeats(row: &Unreadable) -> Option<Finding> {
     let code = match row.reason {
         Reason::OtherSecret | Reason::NoSecret => return None,
-        // A doctor sends this to find out whether it receives its own datagrams.
+        // Ignore empty datagrams. A doctor sends them to find out whether it receives its own
+        // datagrams.
         Reason::Malformed(Malformed::NotGossip { length: 0 }) => return None,
         Reason::Malformed(Malformed::Json | Malformed::NotATerm { .. }) => Code::CrashingHeartbeats,
         Reason::Malformed(Malformed::NotAlive) => Code::NotAlive,

@@ -26,7 +26,8 @@ pub(super) fn remedy_for_loss(survey: &Survey) -> String {
     )
 }
 
-/// Returns the cause that is left if UDP is allowed, and what to do about it.
+/// Returns the likeliest reason why heartbeats get lost although the firewall allows UDP, and what
+/// to do about it.
 pub(super) fn remedy(survey: &Survey) -> String {
     let gossiping = Vec::from_iter(survey.answering_members().filter(|node| node.gossips()));
     let mut settings = (gossiping.iter()).filter_map(|node| node.facts.as_ref()?.gossip.as_ref());
@@ -55,8 +56,9 @@ pub(super) fn remedy(survey: &Survey) -> String {
     }
 }
 
-/// Returns the address by which others dial `node`, unless its heartbeats are known to come from
-/// there. If none has arrived, the first interface most likely has the default route.
+/// Returns the address at which other nodes dial `node`, if its heartbeats seem to leave from
+/// another of its addresses. If no heartbeat has arrived, they are assumed to leave from the first
+/// interface, which most likely has the default route.
 fn other_interface(node: &Examined, survey: &Survey) -> Option<IpAddr> {
     let mut addresses = node.own_addresses();
     addresses.retain(|ip| ip.is_ipv4() && !ip.is_loopback());

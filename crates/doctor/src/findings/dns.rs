@@ -16,7 +16,8 @@ pub(crate) fn findings(answers: &DnsAnswers) -> Vec<Finding> {
     }
     let expected = basename(answers);
     let of_host = |host| of_host(host, expected, answers);
-    // Most nodes listen on one family of addresses, although their hosts have both.
+    // Skip the IPv6 addresses if nodes were found only at IPv4 addresses, and the other way round.
+    // Most nodes listen on one address family, although their hosts have both.
     let has_node = |is_ipv6| {
         let mut hosts = answers.hosts.iter();
         hosts.any(|host| host.address.is_ipv6() == is_ipv6 && host.full_name.is_some())
@@ -92,12 +93,14 @@ fn basename(answers: &DnsAnswers) -> Option<&str> {
 fn other_host(host: &DnsHost, name: &str, answers: &DnsAnswers) -> Option<Finding> {
     let full_name = host.full_name.as_deref()?;
     let (own_name, own_host) = full_name.split_once('@')?;
-    // A host with two addresses behind the name has one of them in the name of its node.
+    // Do not report a node whose name contains any of the addresses that DNS has returned. A host
+    // may be listed with two addresses, and its node's name can contain only one.
     let is_listed = answers
         .hosts
         .iter()
         .any(|other| other.address.to_string() == own_host);
-    // One node can have only one of its addresses in its name.
+    // Report a node only for the first address at which it was found, because it can have only one
+    // of them in its name.
     let first = answers
         .hosts
         .iter()

@@ -1,4 +1,9 @@
 //! Puts the condition first in each remedy that can merge two clusters.
+//!
+//! The *condition* is the warning "if this is another cluster or application, keep the two apart".
+//! A remedy gets it if it concerns a node that may not be a member. That includes an *untied* node,
+//! which no connection, configuration or store links to a certain member, and a *stranger*, which
+//! `survey/belonging.rs` has judged to belong to another cluster or application.
 
 use std::cell::LazyCell;
 
@@ -10,7 +15,8 @@ use crate::heartbeats::Reason;
 use crate::severity::Severity;
 use crate::survey::{Belonging, Difference, Matrix, Survey, Tie, judge};
 
-/// The findings whose remedy makes a node like the majority, which may be the other cluster.
+/// The findings whose remedy changes a node to match the majority. If the majority belongs to
+/// another cluster, following such a remedy would merge the two clusters.
 const COMPARING: &[Code] = &[
     Code::NameForm,
     Code::GossipStrategyDiffers,
@@ -22,10 +28,11 @@ const COMPARING: &[Code] = &[
     Code::NotGossiping,
 ];
 
-/// Separates the condition from the remedy.
+/// The text between the warning "if this is another cluster …" and the original remedy.
 const OTHERWISE: &str = ". If not: ";
 
-/// Adds the condition to each remedy that joins nodes of which one may be of another cluster.
+/// Prefixes a remedy with "if this is another cluster …, keep the two apart" if following it would
+/// connect nodes, and one of them may belong to another cluster.
 pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
     let (judge, is_guest) = (judge(survey), survey.guests());
     let is_named_by_alias = |node: &NodeName| {
@@ -55,17 +62,21 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
                 (is_fault && sends_other_secret(survey, host))
                     .then(|| format!("no known node is at {host}"))
             }
-            // It is about this command, or about guests, which connect nobody to each other.
+            // Add no warning if the finding is about a host, such as that of this command, or only
+            // about guests. Its remedy does not connect members to each other.
             _ if about.iter().all(|node| is_guest(node)) => None,
             (Code::CookieMismatch, _) => {
                 of_any(&about).or_else(|| match cookies::odd_node(survey) {
                     Some((odd, refusing)) if about == [&odd.node] => of_any(&refusing),
-                    // All that have answered have our cookie, so one certain member vouches for it.
+                    // Add no warning if at least one node that has answered is certainly a member.
+                    // All of them have accepted our cookie, so it is the cookie of the right
+                    // cluster.
                     _ if of_answered.len() < answered.len() => None,
                     _ => of_answered.first().cloned(),
                 })
             }
-            // The remedy for a part that does not answer connects nothing.
+            // Warn about a partition only if a node of the separated part has answered. The remedy
+            // for a part that does not answer connects no nodes.
             (Code::Partitioned, _) if about.iter().any(|node| answered.contains(node)) => {
                 let parts = Matrix::working(&survey.nodes, &survey.services).parts();
                 of_any(&about).or_else(|| parts.first()?.iter().find_map(doubt))
@@ -96,7 +107,8 @@ pub(super) fn add_separation(survey: &Survey, found: &mut [Finding]) {
     }
 }
 
-/// Puts the condition of `effect` before the remedy of `cause`, unless that has one.
+/// Copies the warning "if this is another cluster …" from the remedy of `effect` to that of
+/// `cause`, unless `cause` has such a warning already.
 pub(crate) fn share_condition(effect: &Finding, cause: &mut Finding) {
     if let Some((condition, _)) = effect.remedy.split_once(OTHERWISE)
         && !cause.remedy.contains(OTHERWISE)
@@ -107,7 +119,7 @@ pub(crate) fn share_condition(effect: &Finding, cause: &mut Finding) {
     }
 }
 
-/// Returns whether heartbeats from `host` fit none of the secrets that we have.
+/// Returns whether `host` has sent heartbeats that none of our secrets decrypts.
 fn sends_other_secret(survey: &Survey, host: &str) -> bool {
     let mut rows = survey.heartbeats.unreadable().iter();
     rows.any(|row| row.reason == Reason::OtherSecret && host.parse() == Ok(row.source))

@@ -102,7 +102,8 @@ fn remedy(interfaces: &[Interface], to: Ipv4Addr) -> String {
     let networks = able.iter().flat_map(|interface| last_addresses(interface));
     let networks: Vec<String> = networks.map(|last| last.to_string()).collect();
     match (able.as_slice(), networks.is_empty()) {
-        // A tunnel, for example: no address makes it broadcast.
+        // No interface can broadcast, as with a tunnel. Another address would not help, so advise
+        // multicast or another interface.
         ([], _) => "use multicast on all nodes (EX_ESDB_GOSSIP_MULTICAST_ADDR=239.255.0.1), or another interface: this one \
             cannot broadcast"
             .to_owned(),

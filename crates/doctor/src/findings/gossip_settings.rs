@@ -8,11 +8,13 @@ use crate::finding::{Finding, Subject};
 use crate::heartbeats::{Key, Reason, Table};
 use crate::survey::{Environment, Examined, Facts, Origin, Strategy, Survey, untied};
 
-/// Heartbeats that cannot be read do not show whether their sender runs ExESDB.
+/// The ways to give this command a gossip secret. The text names the variables for both kinds of
+/// cluster, because heartbeats that cannot be decrypted do not show whether ExESDB sent them.
 const SECRET_SETTINGS: &str =
     "--secret-file, EX_ESDB_CLUSTER_SECRET for ExESDB, BEAMLINK_SECRET for other clusters";
 
-/// The end of these remedies, which a node that is connected does not need.
+/// The last sentence of several remedies for gossip settings. `findings` removes it if the node is
+/// already connected.
 const BY_HAND: &str = ". Until then, connect it by hand (Node.connect/1)";
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
@@ -62,7 +64,9 @@ fn other_secrets(survey: &Survey) -> Vec<Finding> {
                 "compare its secret for AuthenticatedGossip with ours (--secret-file, \
                  BEAMLINK_SECRET), or else the cookies, unless it is a stranger",
             );
-            // That strategy is made for networks with strangers.
+            // Report a fault only if every member that has answered runs AuthenticatedGossip and
+            // has no peer. That strategy is made for networks that are shared with unrelated nodes,
+            // so heartbeats with an unknown key are otherwise only a hint.
             let mut members = survey.answering_members();
             let is_hint =
                 members.any(|node| !node.is_alone() || survey.authenticated(node).is_none());
@@ -133,7 +137,8 @@ fn explained(survey: &Survey) -> impl Iterator<Item = &Examined> {
     asked.chain(survey.other_clusters.iter().map(|(node, _)| node))
 }
 
-/// Compares the nodes that run AuthenticatedGossip, or those that run Gossip.
+/// Finds the nodes whose gossip secret, address or port differs from that of the others. Compares
+/// the settings of AuthenticatedGossip if `is_authenticated` is set, and otherwise those of Gossip.
 fn differences(survey: &Survey, is_authenticated: bool) -> Vec<Finding> {
     let (all, untied) = (&survey.nodes, untied(survey));
     let of = |value: fn(&Strategy) -> Option<String>| {
@@ -145,7 +150,8 @@ fn differences(survey: &Survey, is_authenticated: bool) -> Vec<Finding> {
     };
     let shown = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
     let mut secrets = of(|strategy| strategy.secret.as_ref().map(ToString::to_string));
-    // Releases of ExESDB differ in what they use if the variable is not set.
+    // Leave out a node that only seems to have no secret because its environment sets none.
+    // Releases of ExESDB differ in which secret they use if the variable is not set.
     secrets.retain(|(node, secret)| secret.is_some() || has_setting(all, node, |_| false));
     let mut found = differing_from_members(
         secrets,

@@ -28,7 +28,9 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
             let is_right = if there.is_loopback() {
                 same_host
             } else {
-                // An address in a name is not resolved. If it is wrong, `leads_elsewhere` says so.
+                // Also accept the address if it is itself the host in the node's name, because
+                // nothing was resolved then. `leads_elsewhere` reports such an address if it is
+                // wrong.
                 other.is_at(there) || other.node.host().parse() == Ok(there)
             };
             if own.is_empty() || is_right || is_connected {
@@ -57,7 +59,8 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
     found
 }
 
-/// A node with loopback in its name is visible to nodes on other hosts.
+/// Returns the finding for a node that has a loopback host in its name, although nodes on other
+/// hosts list it.
 pub(super) fn only_for_its_host(node: &NodeName) -> Finding {
     let seen = format!(
         "on other hosts, {} is not the host of this node",
@@ -83,7 +86,9 @@ pub(super) fn unresolved(node: &NodeName, seen: String) -> Finding {
     Finding::new(Code::HostUnresolved, host, seen)
 }
 
-/// Adds the commands that cure hosts which have no address here, but whose heartbeats arrive.
+/// Adds commands to the findings about hosts that do not resolve here, but whose heartbeats arrive.
+/// One command adds the heartbeats' source addresses to `/etc/hosts`. For a Docker container, two
+/// more run beamlink in that container's network.
 pub(super) fn add_cures(survey: &Survey, found: &mut [Finding]) {
     let is_about = |finding: &Finding, node: &NodeName| {
         finding.code == Code::HostUnresolved
@@ -118,8 +123,9 @@ pub(super) fn add_cures(survey: &Survey, found: &mut [Finding]) {
     }
 }
 
-/// The node `from` has no address for the host of `to`, or none of the family that it uses.
-/// `uses_ipv6` is set in the second case.
+/// Returns the finding that the node `from` cannot resolve the host of `to`. `uses_ipv6` is `Some`
+/// if the host only has an address of the family that `from` does not use. It then says whether
+/// `from` uses IPv6.
 pub(super) fn unresolved_by(from: &NodeName, to: &NodeName, uses_ipv6: Option<bool>) -> Finding {
     let host = to.host();
     let seen = format!("{from} cannot resolve {host}, the host of {to}");
@@ -192,21 +198,24 @@ pub(super) fn number_for_host(node: &NodeName) -> Option<Finding> {
     )))
 }
 
-/// Finds a node that was not reached at the address of its name, while its peers are connected to it at another one, or
-/// while another node answers at that address.
+/// Finds a node whose host name resolves to a wrong address on this host. The doctor did not reach
+/// the node at that address, and either its peers are connected to it at another one, or a node of
+/// another host answers there.
 pub(super) fn resolves_elsewhere(node: &Examined, survey: &Survey) -> Option<Finding> {
     let (all, home) = (&survey.nodes, &survey.own_addresses);
     let here = node.reach.address?;
     let host = node.node.host();
     if host.parse() == Ok(here) {
-        // An address is not resolved.
+        // The host is an IP address, so name resolution cannot be at fault.
         return None;
     }
     let seen = |there: &str| format!("on this host, {host} resolves to {here}; {there}");
     let subject = Subject::Host(host.to_owned());
     let known = node.addresses_by_peers(all);
-    // On its own host, a node may have another address than for the others: 127.0.1.1, or the address inside a container. It
-    // is a fault if the name of another host leads here.
+    // Compare our address for the node with that of its peers, unless the node runs on this host.
+    // On its own host, a node may have another address than for the others, such as 127.0.1.1 or
+    // the address inside a container. If the name resolves to loopback, also require that the peers
+    // use one of our addresses: the name of another host must not lead here.
     let lives_here = !here.is_loopback() || known.iter().any(|(ip, _)| home.contains(ip));
     if !(lives_here && node.is_reached_at(home))
         && let Some((there, peers)) = known.first()
@@ -241,14 +250,16 @@ pub(super) fn resolves_elsewhere(node: &Examined, survey: &Survey) -> Option<Fin
     Some(finding.remedy(remedy).evidence("here", here))
 }
 
-/// Returns the end of each remedy for a name under which another node answers. The doctor cannot
-/// tell an alias from a wrong record.
+/// Returns the sentence that advises correcting the name resolution. It ends each remedy for a name
+/// under which another node answers, because the doctor cannot tell an intended alias from a wrong
+/// DNS record.
 pub(super) fn otherwise_dns() -> String {
     format!("Otherwise {}", Code::HostResolvesElsewhere.remedy())
 }
 
-/// Returns whether the user gave the name of `node`, and only that has led to the node that
-/// answered in its place. Nothing suggests then that the two names should lead to two hosts.
+/// Returns whether the name of `node` is probably the user's alias for the node that answered in
+/// its place. That is so if the user gave the name, and the doctor has found the answering node in
+/// no other way. Nothing suggests then that the two names belong to two hosts.
 fn is_alias(node: &Examined, survey: &Survey) -> bool {
     let is_known =
         |name: &NodeName| survey.named.contains(name) || survey.heartbeats.node(name).is_some();
@@ -262,8 +273,8 @@ fn is_alias(node: &Examined, survey: &Survey) -> bool {
     survey.named.contains(&node.node) && !node.real_name().is_some_and(is_known_otherwise)
 }
 
-/// Finds a node whose name has the address of another host, which does not forward to it. `outcome`
-/// is that of its attempt to reach itself.
+/// Finds a node whose name resolves to the address of another host, which does not forward
+/// connections to the node. `outcome` is the result of the node's attempt to dial its own name.
 pub(super) fn leads_elsewhere(node: &Examined, outcome: &ProbeOutcome) -> Option<Finding> {
     let (address, reason) = match outcome {
         ProbeOutcome::Epmd(address, reason) | ProbeOutcome::Port(address, reason) => {
@@ -293,7 +304,9 @@ pub(super) fn leads_elsewhere(node: &Examined, outcome: &ProbeOutcome) -> Option
         "give it a fixed port (-kernel inet_dist_listen_min PORT inet_dist_listen_max PORT), and \
          publish it at {ip} (docker run {ports})"
     );
-    // A machine refuses a port that it does not publish. A cloud drops what its rules do not allow.
+    // Put the likelier remedy first. A refused connection suggests a machine that does not publish
+    // the port, so advise publishing it. Otherwise advise renaming the node: a cloud drops the
+    // packets that its rules do not allow.
     let remedy = match reason {
         "econnrefused" => format!("{publish}. If the other nodes are on its network, {rename}"),
         _ => format!("{rename}. If the other nodes cannot reach that, {publish}"),

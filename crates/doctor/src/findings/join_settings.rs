@@ -15,7 +15,8 @@ use crate::survey::{Examined, Origin, Survey};
 /// Returns `None` if `join` would hear a member, because that one leads it to the others.
 pub(super) fn finding(survey: &Survey) -> Option<Finding> {
     let mut missing = Vec::from_iter(survey.nodes.iter().filter_map(|node| {
-        // A member may run both strategies.
+        // Check both Gossip and AuthenticatedGossip, because a member may run both. Keep the one
+        // for which the settings of `join` are easier to correct.
         let ways =
             [false, true].map(|is_authenticated| Missing::of(survey, node, is_authenticated));
         ways.into_iter().flatten().min()
@@ -45,7 +46,8 @@ pub(super) fn finding(survey: &Survey) -> Option<Finding> {
     Some(Finding::new(Code::JoinHearsNobody, here, seen).remedy(remedy))
 }
 
-/// Recognizes an ExESDB node that is booting, and gossips before its application has started.
+/// Returns whether the environment of `node` has a variable of ExESDB. This recognizes an ExESDB
+/// node that is still booting, and gossips before its application has started.
 fn has_exesdb_variable(node: &Examined) -> bool {
     let mut variables = node
         .facts
@@ -54,14 +56,16 @@ fn has_exesdb_variable(node: &Examined) -> bool {
     variables.any(|(name, _)| name.starts_with("EX_ESDB_"))
 }
 
-/// What keeps `join` from hearing a member. The least value is the easiest to correct.
+/// The differences in settings that keep `join` from receiving a member's heartbeats. The fields
+/// are ordered so that the smallest value is the easiest to correct.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Missing {
-    /// The milliseconds between its clock and ours, if they are too many.
+    /// The difference between the member's clock and ours in milliseconds, if it exceeds the limit.
     skew: Option<u64>,
-    /// The value that `--authenticated-gossip` needs, if it has the other one.
+    /// The value that `--authenticated-gossip` must have for this member, if ours differs.
     switch: Option<bool>,
-    /// Where the member sends its heartbeats, if `join` must be told that.
+    /// The address and port to which the member sends its heartbeats, if `join` needs them as
+    /// options.
     address: Option<Destination>,
     /// The secret of the member, if `join` would not know it.
     secret: Option<Secret>,
@@ -76,7 +80,9 @@ enum Secret {
 }
 
 impl Missing {
-    /// Compares our settings with the member's AuthenticatedGossip, or with its Gossip.
+    /// Compares our gossip settings with those of the member `node`: with its AuthenticatedGossip
+    /// if `is_authenticated` is set, and otherwise with its Gossip. Returns `None` if the member is
+    /// not known to send such heartbeats.
     fn of(survey: &Survey, node: &Examined, is_authenticated: bool) -> Option<Missing> {
         let (settings, member) = (
             survey.settings.as_ref()?,
@@ -89,7 +95,8 @@ impl Missing {
             IpAddr::V4(address) if is_running => vec![(address, member.port)],
             _ => Vec::new(),
         };
-        // A member may have a second topology with Gossip, which only its heartbeats show.
+        // Add the destinations at which the member's Gossip heartbeats have arrived. It may have a
+        // second Gossip topology, which its reported settings do not show.
         let classic =
             row.filter(|row| !is_authenticated && !survey.heartbeats.is_authenticated(row));
         all.extend(classic.iter().flat_map(|row| &row.to));
@@ -103,7 +110,9 @@ impl Missing {
             None if is_authenticated => settings.secret.as_ref().map(|_| Secret::None),
             None => settings.secrets().next().map(|_| Secret::None),
         };
-        // ExESDB's variable for the secret makes `join` use two groups, unless it has an address.
+        // If `join` needs another secret and the member broadcasts, advise the address too. Setting
+        // the secret with ExESDB's variable makes `join` listen on two multicast groups, and so
+        // miss broadcasts, unless it is given an address.
         let may_lose_broadcast = matches!(secret, Some(Secret::Other(_)))
             && !to.0.is_multicast()
             && to.0 != settings.multicast_addr;
@@ -120,7 +129,8 @@ impl Missing {
 
     /// Returns each reason, and for each what `join` must be started with.
     fn reasons_and_remedies(&self, is_exesdb: bool) -> (Vec<String>, Vec<String>) {
-        // ExESDB's variables also bring the warning about lone stores, which only its users need.
+        // Name ExESDB's variables only if the cluster runs ExESDB. Setting them also turns on the
+        // warning to save ExESDB's events, which would confuse the users of other clusters.
         let (address_variables, secret_variable) = match is_exesdb {
             true => (
                 "EX_ESDB_GOSSIP_MULTICAST_ADDR, EX_ESDB_CLUSTER_PORT",
@@ -168,8 +178,9 @@ impl Missing {
     }
 }
 
-/// Returns whether the sockets of `join` receive what is sent to this destination. A socket for all
-/// addresses of a host also receives broadcasts, but with several groups, each is bound to its own.
+/// Returns whether the sockets of `join` would receive heartbeats that are sent to this address and
+/// port. A single socket that is bound to all addresses also receives broadcasts. With further
+/// groups in `also_at`, each socket is bound to its own group, and receives none.
 fn hears(settings: &Gossip, also_at: &[Ipv4Addr], (address, port): Destination) -> bool {
     let is_broadcast = !address.is_multicast() && settings.if_addr.is_unspecified();
     let is_given = address == settings.multicast_addr || also_at.contains(&address);

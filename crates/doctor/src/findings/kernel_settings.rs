@@ -14,7 +14,7 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
         "net_ticktime",
         seconds,
     );
-    // Other kinds of nodes do not have these settings.
+    // Compare these settings only among BEAMs, because other kinds of nodes do not have them.
     let set = |value: fn(&Facts) -> &Option<String>, default: &'static str| {
         each(all, move |facts| {
             let value = value(facts).clone();
@@ -23,7 +23,8 @@ pub(super) fn findings(all: &[Examined]) -> Vec<Finding> {
                 .then(|| value.unwrap_or_else(|| default.to_owned()))
         })
     };
-    // On by default since OTP 25 (OTP-17934).
+    // If `prevent_overlapping_partitions` is not set, assume `true`, which is the default since OTP
+    // 25 (OTP-17934).
     let overlap = set(|facts| &facts.prevent_overlapping_partitions, "true");
     let connect_all = set(|facts| &facts.connect_all, "true");
     for (values, what) in [

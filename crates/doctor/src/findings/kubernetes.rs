@@ -26,7 +26,8 @@ pub(crate) fn findings(answers: &KubernetesAnswers) -> Vec<Finding> {
         unanswered(answers, error).means(means)
     };
     let mut found = Vec::from_iter(answers.refusal_of_endpoints.as_ref().map(for_libcluster));
-    // In the mode `pods` these objects are not services, and pods that are not ready count.
+    // Skip the checks of services in the mode `pods`. The objects are then pods, not services, and
+    // pods that are not ready are dialled too.
     let services = match answers.hosts.mode {
         KubernetesMode::Pods => BTreeMap::new(),
         _ => by_service(objects),
@@ -71,7 +72,8 @@ fn role(resource: Resource, namespace: &str, user: Option<&str>) -> (String, Str
     let (home, account) = user
         .and_then(|user| user.split_once(':'))
         .unwrap_or((namespace, "default"));
-    // libcluster lists endpoints, and beamlink prefers their slices.
+    // Outside of the mode `pods`, let the role list both resources: libcluster lists endpoints, and
+    // beamlink prefers endpoint slices.
     let (name, resources) = match resource {
         Resource::Pods => (format!("{account}-pods"), &[Resource::Pods][..]),
         _ => (
@@ -100,7 +102,8 @@ fn role(resource: Resource, namespace: &str, user: Option<&str>) -> (String, Str
 fn no_match(answers: &KubernetesAnswers) -> Finding {
     let seen = format!("nothing has the labels {}", answers.selector);
     let server = Subject::Host(answers.server.clone());
-    // Kubernetes sets labels of its own, which say nothing about the application.
+    // List the labels that exist, but omit those that Kubernetes sets itself, because they say
+    // nothing about the application.
     let labels = answers.others.iter().flat_map(|object| &object.labels);
     let labels =
         labels.filter(|(name, _)| !name.contains("kubernetes.io/") || name.starts_with("app."));

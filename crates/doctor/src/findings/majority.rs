@@ -73,7 +73,9 @@ pub(super) fn differing<T: Ord + Clone>(
     differing_from_members(values, &[], code, what, show)
 }
 
-/// Does the same, but the nodes in `untied` cannot outvote several members that agree.
+/// Returns the same findings as `differing`, except that the nodes in `untied`, which may belong to
+/// another cluster, cannot form the majority. If several other nodes agree on a value and are the
+/// majority among the rest, that value counts as right.
 pub(super) fn differing_from_members<T: Ord + Clone>(
     values: Vec<(NodeName, T)>,
     untied: &[NodeName],
@@ -123,7 +125,8 @@ pub(super) fn differing_from_members<T: Ord + Clone>(
                 values.len(),
                 different.len()
             );
-            // The likeliest cause of trouble.
+            // If the values have different codes, use the smallest. Codes are ordered with the
+            // likeliest cause first.
             let code = values.iter().map(|(_, value)| code(value)).min();
             let finding = code.map(|code| Finding::new(code, Subject::Nodes(nodes), seen));
             finding.map(evidence).into_iter().collect()

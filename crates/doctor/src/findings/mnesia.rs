@@ -54,7 +54,8 @@ fn split(parts: &[Vec<NodeName>], nodes: &[Examined]) -> Option<Finding> {
         return None;
     };
     let next = others.first()?;
-    // If two parts are equally large, neither is the smaller one.
+    // Name the nodes outside of the largest part as the subject. If the two largest parts are
+    // equally large, name all nodes, because neither part is the one that has split off.
     let apart = if next.len() == largest.len() {
         parts
     } else {

@@ -85,8 +85,9 @@ pub fn findings(survey: &Survey) -> Vec<Finding> {
     found
 }
 
-/// The same for some sections only, and without the precautions, which need the finished report. A
-/// finding is not left out because of one that nobody wants to see.
+/// Returns the findings of the sections that `is_wanted` accepts. A finding of an unwanted section
+/// never hides a wanted one as its consequence. Unlike `findings`, this does not add the advice on
+/// saving ExESDB's events, which needs the finished report.
 pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) -> Vec<Finding> {
     #[cfg(any(test, debug_assertions))]
     if cfg!(test) || option_env!("BEAMLINK_CHECK_VERDICTS").is_some() {
@@ -95,18 +96,19 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
     detect(survey, &is_wanted)
 }
 
-/// Runs the passes over the findings. Each may read and change those of the passes before it.
+/// Returns the findings of the wanted sections, which it builds in several passes. Each pass may
+/// read and change the findings of the passes before it.
 ///
 /// | pass | what it does | why it comes there |
 /// |---|---|---|
 /// | `all` | detects each fault by itself | it needs only the survey |
-/// | the sections | drops the unwanted findings | a dropped one must hide nothing |
+/// | the sections | drops the unwanted findings | they must not hide wanted ones |
 /// | `consequences` | turns a consequence into evidence | later passes see only causes |
 /// | `add_cures` | adds commands to unresolved hosts | only the remaining hosts need them |
 /// | `blame_odd_node` | turns many refusals into one finding | it counts the remaining ones |
-/// | `probes` | adds what the nodes have tried themselves | a partition must not swallow them |
+/// | `probes` | adds what the nodes have tried themselves | causes must not become evidence |
 /// | `strategies` | adds faults of discovery, drops their effects | other causes make them hints |
-/// | `doubt` | puts the condition before a remedy that merges | the remedies are complete |
+/// | `doubt` | warns if a remedy may merge two clusters | the remedies are complete |
 /// | `quorums` | says which part of a partition has a quorum | no partition is added after it |
 ///
 /// `round.rs` goes on with these passes. [`findings`] has only the last one.
@@ -122,7 +124,8 @@ pub(super) fn of_sections(survey: &Survey, is_wanted: impl Fn(Section) -> bool) 
 fn detect(survey: &Survey, is_wanted: &dyn Fn(Section) -> bool) -> Vec<Finding> {
     let mut found = all(survey);
     found.retain(|finding| is_wanted(finding.code.section()));
-    // These nodes have no other findings, so they must not vanish without a word.
+    // Mention the nodes of other clusters if either of these sections is wanted. They have no other
+    // findings, so the report would otherwise omit them without saying why.
     if is_wanted(Section::Discovery) || is_wanted(Section::Nodes) {
         found.extend(other_cluster::finding(&survey.other_clusters));
     }
@@ -132,7 +135,8 @@ fn detect(survey: &Survey, is_wanted: &dyn Fn(Section) -> bool) -> Vec<Finding> 
     let mut found = consequences::without_consequences(found);
     host_names::add_cures(survey, &mut found);
     cookies::blame_odd_node(survey, &mut found);
-    // A partition must not explain these: they are its cause.
+    // Add the failed attempts of nodes to reach each other only after `without_consequences`. That
+    // would turn them into evidence of a partition, although they are its cause.
     let of_probes = probes::findings(survey, &found).into_iter();
     found.extend(of_probes.filter(|finding| is_wanted(finding.code.section())));
     if is_wanted(Section::Whole) {

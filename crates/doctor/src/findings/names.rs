@@ -11,8 +11,9 @@ use crate::survey::{Examined, Survey};
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut found = names_twice_in_heartbeats(&survey.heartbeats, &survey.nodes);
-    // A name that only a strategy has made up says nothing about the form of the others. Neither
-    // does ours for a frozen node that has not told its own.
+    // Compare long and short names only among the names that nodes really have. Unless the doctor
+    // has connected under a name, leave it out if a node answered with another one, if a strategy
+    // may have made it up, or if the doctor has guessed it for a frozen node.
     let is_real = |it: &&Examined| {
         let is_wanted = |other: &Examined| other.wants(&it.node, &survey.services);
         let is_ours = it.is_frozen() && it.reach.passed.is_empty();
@@ -20,7 +21,8 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
             || it.real_name().is_none() && !is_ours && !survey.nodes.iter().any(is_wanted)
     };
     let real: Vec<Examined> = survey.nodes.iter().filter(is_real).cloned().collect();
-    // A guest has no vote on the form, and members accept one with the other form.
+    // Check guests separately, against the members. A guest must not count towards the majority for
+    // long or short names, and members accept its connection with either form.
     let (guests, real): (Vec<_>, Vec<_>) = real.into_iter().partition(Examined::is_guest);
     found.extend(forms(&real));
     found.extend(
@@ -32,7 +34,8 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     found
 }
 
-/// Returns the sentences that end a remedy which can change the form of a node's name.
+/// Returns the sentences to append to a remedy that may change a node's name from short to long
+/// (`is_long`), or from long to short.
 pub(super) fn new_form(is_long: bool) -> String {
     let (form, value) = if is_long {
         ("long", "name")
@@ -45,7 +48,8 @@ pub(super) fn new_form(is_long: bool) -> String {
     )
 }
 
-/// Returns those sentences if the name `old` has the other form, and otherwise nothing.
+/// Returns the sentences of `new_form` if the remedy changes the name `old` from short to long or
+/// from long to short, and otherwise an empty string.
 pub(super) fn if_new_form(old: &NodeName, is_long: bool) -> String {
     String::from_iter((old.is_long() != is_long).then(|| new_form(is_long)))
 }
@@ -69,16 +73,18 @@ fn forms(all: &[Examined]) -> Vec<Finding> {
         .map(|node| long_without_dot(&node.node, has_long))
         .collect();
     if let ([_], [alone]) = (all, &mut found[..]) {
-        // It works as long as it needs no other node.
+        // Give only a hint if this is the only node. A long name without a dot works as long as the
+        // node dials no other.
         alone.severity = Severity::Hint;
     }
-    // A node that did not answer may have the same fault, and then says nothing about the others.
+    // If some node has a long name without a dot, compare only the nodes that have answered. A node
+    // that did not answer may have the same fault, so that its name only looks short.
     let is_known = |node: &&Examined| dotless.is_empty() || node.facts.is_some();
     found.extend(mixed_forms(rest.into_iter().filter(is_known).collect()));
     found
 }
 
-/// Finds a guest whose name has another form than that of each member.
+/// Finds a guest that has a long name while all members have short ones, or the other way round.
 fn form_of_guest(guest: &Examined, members: &[Examined]) -> Option<Finding> {
     let is_long = guest.node.is_long();
     if members.is_empty() || members.iter().any(|node| node.node.is_long() == is_long) {
@@ -111,7 +117,8 @@ fn long_without_dot(node: &NodeName, has_long: bool) -> Finding {
     let seen = format!("it was started with a long name, but its host {host} has no dot");
     let long = format!("--name {name}@{host}.DOMAIN or {name}@ADDRESS");
     let remedy = if host == "localhost" {
-        // A short name would still lead every host to itself.
+        // Do not advise a short name for `localhost`, because every other host would still resolve
+        // it to itself.
         format!("name it by its address: --name {name}@ADDRESS, which is 127.0.0.1 for one host")
     } else if has_long {
         format!("give it a host name with a dot, like the other nodes: {long}")

@@ -1,5 +1,7 @@
 //! What keeps one node from reaching another, according to its own attempt. `certificates.rs` has
 //! the attempts that failed at TLS.
+//!
+//! A *probe* (`Probe`) is one such attempt. It is not the code that `inspect` sends to a node.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +15,8 @@ use crate::survey::{Examined, Facts, Matrix, Probe, ProbeOutcome, Survey, Wants}
 /// Returns one finding for each kind of failure. `known` are the other findings.
 pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
     let mut by_code: BTreeMap<Code, Vec<(&Probe, Finding)>> = BTreeMap::new();
-    // A node that dials a wrong address has its own finding.
+    // Skip an attempt that failed because the node resolves its target to a wrong address. `known`
+    // already has a finding about that.
     let misled = |probe: &Probe| known.iter().any(|it| host_names::misleads(it, probe));
     let matrix = Matrix::of_those(&survey.nodes, Facts::is_beam);
     let matrix = matrix.with_topology(&survey.nodes, &survey.services);
@@ -30,7 +33,9 @@ pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
     {
         if let Some(mut finding) = of_probe(probe, &survey.nodes) {
             if survey.via_errors.contains_key(&probe.to) {
-                // The texts of `reach.rs` are about a node that is known to run.
+                // `--via` has not reached the target either, so go back to the code's default
+                // meaning and remedy. The texts from `reach.rs` assume that the target is known to
+                // run.
                 if finding.subject == Subject::Node(probe.to.clone()) {
                     finding = Finding::new(finding.code, finding.subject, finding.seen);
                 }
@@ -49,8 +54,9 @@ pub(super) fn findings(survey: &Survey, known: &[Finding]) -> Vec<Finding> {
         .collect()
 }
 
-/// Returns whether a host name does not resolve for a node that dials that peer by its address.
-/// The peer must be renamed, and then nobody needs that host name.
+/// Returns whether `probe` failed because the target's host name does not resolve, although the
+/// node's strategy dials that target by its IP address. Such a failure needs no finding: the target
+/// must be renamed to its address, and then no node needs the host name.
 fn is_of_wrong_name(probe: &Probe, survey: &Survey) -> bool {
     let examined = |name: &NodeName| survey.nodes.iter().find(|node| node.node == *name);
     let is_peer = |name| examined(name).and_then(Examined::real_name).as_ref() == Some(&probe.to);
@@ -65,12 +71,13 @@ fn is_of_wrong_name(probe: &Probe, survey: &Survey) -> bool {
         })
 }
 
-/// Judges the attempt of a node to reach itself by its name.
+/// Returns a finding if a node has failed to reach itself by its own name.
 fn of_own_name(probe: &Probe, all: &[Examined]) -> Option<Finding> {
     let node = all.iter().find(|node| node.node == probe.to)?;
     let finding = host_names::leads_elsewhere(node, &probe.outcome).or(of_probe(probe, all))?;
-    // Many kinds of NAT let everybody through but the node itself. A node that refuses the cookie
-    // explains better why this one is alone.
+    // Report a fault only if the node has no peer and no node refuses our cookie. Many kinds of NAT
+    // let other hosts through but not the node itself, and a wrong cookie would explain better why
+    // the node is alone.
     Some(
         match node.is_alone() && !all.iter().any(Examined::refuses_cookie) {
             true => finding,
@@ -130,7 +137,8 @@ fn of_probe(probe: &Probe, all: &[Examined]) -> Option<Finding> {
 
 /// Merges failures of one kind into a finding about the nodes that most of them involve.
 fn merged(all: &[(&Probe, Finding)]) -> Option<Finding> {
-    // A failure between nodes that are not connected says most.
+    // Base the finding on a failure between nodes that are not connected, if there is one. A
+    // failure between connected nodes is only a hint.
     let (probe, first) = all.iter().min_by_key(|(probe, _)| probe.is_connected)?;
     let mut finding = first.clone();
     if all.len() > 1 {

@@ -26,25 +26,25 @@ enum Discovery {
     Broadcast,
 }
 
-/// What the second group of nodes has.
+/// The fault that the second group of nodes has in a scenario.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Fault {
     None,
-    /// It is not connected to the first, and nothing says why.
+    /// The second group is not connected to the first, for no visible reason.
     Apart,
     Cookie,
     Secret,
     NoSecret,
-    /// It gossips on another port, and was connected by hand.
+    /// The second group gossips on another port, and was connected by hand.
     Port,
     LongNames,
     Firewall,
     SilentHost,
     Frozen,
     Ticktime,
-    /// It runs a store of its own, and is connected to the first.
+    /// The second group runs a store of its own, and is connected to the first.
     SplitStore,
-    /// It runs a store of its own, and is not connected.
+    /// The second group runs a store of its own, and is not connected to the first.
     OtherStore,
 }
 
@@ -53,11 +53,11 @@ struct Scenario {
     discovery: Discovery,
     fault: Fault,
     sizes: [usize; 2],
-    /// The user names this many groups, each by all its nodes.
+    /// The number of groups whose nodes the user passes to the doctor: none, the first, or both.
     named_groups: usize,
 }
 
-/// What differs between two surveys of one scenario.
+/// The details in which two surveys of one scenario may differ without changing the verdict.
 #[derive(Debug, Clone, Copy, Default)]
 struct Variation {
     has_guest: bool,
@@ -85,7 +85,7 @@ fn scenarios() -> Vec<Scenario> {
             }
         }
     }
-    // The others would repeat a scenario, or cannot happen.
+    // Drop the combinations that would repeat another scenario, or that cannot happen.
     all.retain(|scenario| match (scenario.sizes[1], scenario.fault) {
         (0, fault) => fault == None,
         _ if scenario.discovery == Broadcast => false,
@@ -95,7 +95,8 @@ fn scenarios() -> Vec<Scenario> {
     all
 }
 
-/// These tests vary their scenarios themselves.
+/// Returns the findings without running the checks of `variations.rs`, because these tests vary
+/// their scenarios themselves.
 fn findings(survey: &Survey) -> Vec<Finding> {
     super::detect(survey, &|_| true)
 }
@@ -137,7 +138,8 @@ impl Scenario {
         matches!(self.fault, None | Port | Frozen | Ticktime | SplitStore)
     }
 
-    /// Returns whether only heartbeats, or the EPMD of a host, have revealed one of the groups.
+    /// Returns whether the doctor cannot be sure that the two groups are one cluster. That is so if
+    /// it knows one of them only from heartbeats or from the EPMD of a host.
     fn may_be_two_clusters(self) -> bool {
         let is_configured = matches!(self.discovery, Discovery::Epmd | Discovery::Dns);
         self.sizes[1] > 0 && !self.is_connected() && !is_configured && self.named_groups < 2
@@ -292,7 +294,8 @@ impl Scenario {
         })
     }
 
-    /// Returns its code and its remedy, without names.
+    /// Returns the code and the remedy of the first fault. Digits are removed from the remedy, so
+    /// that it does not depend on the nodes' names.
     fn verdict(self, variation: Variation) -> Option<(Code, String)> {
         let first = self.first_fault(variation)?;
         Some((first.code, first.remedy.replace(char::is_numeric, "")))
@@ -331,7 +334,7 @@ fn add_guest(survey: &mut Survey, member: &NodeName) {
     });
 }
 
-/// Checks that `problem` finds nothing in any scenario.
+/// Calls `problem` for each scenario, and panics with a list of all problems that it returns.
 #[track_caller]
 fn check(problem: impl Fn(Scenario) -> Option<String>) {
     let shown = |scenario| Some(format!("{scenario:?}: {}", problem(scenario)?));

@@ -20,7 +20,8 @@ use crate::tls::TlsError;
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let nodes = &survey.nodes;
-    // The attempt of a node says more than that of the far end.
+    // Do not report that `--via` failed to reach a node if an examined node has failed to reach it
+    // too. That node's attempt says more about the cause, and gets its own finding.
     let is_probed = |node: &Examined| {
         let mut probes = survey.probes.iter();
         probes.any(|it| it.to == node.node && it.outcome != ProbeOutcome::Passed)
@@ -43,12 +44,13 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     one_for_a_host(found)
 }
 
-/// Finds that a running node reaches no member, and that several of their hosts are silent. One
-/// fault on this side is likelier than one on each of them.
+/// Finds that the host of the running node which took the survey is cut off: no member answers it,
+/// and at least two other hosts are silent. One fault on this host is likelier than one on each of
+/// those.
 fn own_host_cut_off(survey: &Survey) -> Option<Finding> {
     let silent = &survey.on_silent_hosts;
     let hosts = BTreeSet::from_iter(silent.iter().map(NodeName::host)).len();
-    // The running node itself has no address here.
+    // Leave out the running node itself. Its own entry in the survey has no address.
     let mut peers = survey
         .nodes
         .iter()
@@ -106,7 +108,9 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                     "start the node if it is down. If it runs under another name, start it as \
                      {name} (RELEASE_NODE), or correct the name where it is configured"
                 );
-                // The form of its name is unknown, but that of a release is short by default.
+                // If long names are involved, warn that renaming the node may change its name from
+                // short to long, or back. Its present form is unknown, but a release has a short
+                // name by default.
                 if name.is_long() || survey.answering_members().any(|other| other.node.is_long()) {
                     finding.remedy += &names::new_form(name.is_long());
                 }
@@ -129,7 +133,9 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
                 (code, _) => Finding::new(code, subject, seen),
             }
         }
-        // The node that has answered in its place is healthy, and must keep its name.
+        // The name has a loopback host, but peers are connected to this node on another host, so
+        // blame that name. The local node that has answered in its place is healthy, and must not
+        // be told to change its own name.
         Obstacle::Handshake(HandshakeError::WrongName { .. })
             if is_loopback(name.host())
                 && (node.addresses_by_peers(&survey.nodes).iter())
@@ -193,7 +199,8 @@ fn of_visit(node: &Examined, survey: &Survey) -> Option<Finding> {
     Some(with_stages(finding, node))
 }
 
-/// The remedy if EPMD, which listens on both families, knows a node that refuses IPv6.
+/// The remedy for a node that refuses connections over IPv6, although its EPMD, which listens on
+/// IPv4 and IPv6, has returned its port.
 const LISTEN_ON_IPV6: &str = "start it with -proto_dist inet6_tcp (ERL_AFLAGS; inet6_tls for TLS), \
     because a node listens only on IPv4 by default. If it has that, check where it listens \
     (ss -ltnp), and the firewall";
@@ -205,8 +212,9 @@ pub(super) enum Port {
     Node,
 }
 
-/// Another node has failed to connect to `port`. `reason` is that of `gen_tcp:connect/4`.
-/// `has_same_flags` says that both are known to have the same `-proto_dist` and `-erl_epmd_port`.
+/// Returns the finding that an examined node has failed to connect to `port` of another node or of
+/// its EPMD. `reason` is the error of `gen_tcp:connect/4`. `has_same_flags` says that both nodes
+/// are known to have the same `-proto_dist` and `-erl_epmd_port`.
 pub(super) fn from_other_node(
     subject: Subject,
     seen: String,
@@ -275,7 +283,8 @@ fn needs_no_epmd(name: &NodeName, port: u16) -> Finding {
         .hint()
 }
 
-/// EPMD did not return the port of a node. `uses_epmd` says that other nodes use it.
+/// Returns the finding for a node whose port EPMD did not return. `uses_epmd` says that other nodes
+/// of the cluster use EPMD, so that the remedy need not cover clusters without it.
 fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: bool) -> Finding {
     let host = Subject::Host(name.host().to_owned());
     let error = match error {
@@ -299,11 +308,13 @@ fn of_lookup(name: &NodeName, error: &LookupError, home: &[IpAddr], uses_epmd: b
     match (finding.code, error) {
         (Code::EpmdDown, AskError::Unreachable { epmd, .. }) => {
             let start = "start it on that host: epmd -daemon (or beamlink epmd)";
-            // Of this host we know that nothing listens there.
+            // Advise starting EPMD only if the address belongs to this host. Only here is it
+            // certain that no EPMD is listening.
             if epmd.ip().is_loopback() || home.contains(&epmd.ip()) {
                 return finding.remedy(format!("{start}{without_epmd}"));
             }
-            // Each node starts an EPMD, so starting one by hand is hardly ever the cure.
+            // For another host, advise checking the node and its EPMD settings instead. Each node
+            // starts an EPMD itself, so starting one by hand hardly ever helps.
             let remedy = match epmd.port() {
                 4369 => {
                     "run `beamlink doctor` on that host, which tells whether the node runs, and \
@@ -383,7 +394,8 @@ fn of_epmd(error: &AskError) -> Code {
 fn of_tcp(kind: ErrorKind, given_port: bool) -> Code {
     match (kind, given_port) {
         (ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable, true) => Code::HostSilent,
-        // EPMD has just answered there, so this is the answer of a firewall.
+        // The port came from EPMD, which has just answered on that host. So the host is up, and a
+        // firewall has sent the "unreachable" error.
         (ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable, false) => Code::PortFiltered,
         (_, true) => Code::PortClosed,
         (_, false) => Code::StalePort,
@@ -419,7 +431,8 @@ fn of_refusal(refused: &Refused) -> Option<Finding> {
         return Some(with_age(finding, refused));
     }
     let seen = match (refused.refusal.kind, refused.refusal.address) {
-        // The detail repeats the name and the address, and guesses at the cause.
+        // Use a shorter text for this refusal. Its own text repeats the name and the address, and
+        // guesses at the cause.
         (RefusalKind::EpmdUnreachable, Some(epmd)) => {
             format!("no connection: no EPMD answers at {epmd}")
         }
@@ -442,7 +455,7 @@ fn of_refusal(refused: &Refused) -> Option<Finding> {
         RefusalKind::NotAllowed => Code::NotAllowed,
         RefusalKind::Garbage => Code::NotErlang,
         RefusalKind::Tls => tls::code_in(&refused.refusal.detail).unwrap_or(Code::HandshakeFailed),
-        // Not a fault: there is another connection.
+        // Report nothing if the dial failed only because the nodes have another connection.
         RefusalKind::AlreadyConnected => return None,
         _ => Code::HandshakeFailed,
     };

@@ -32,7 +32,8 @@ fn in_clear(node: &ReckonNode) -> Option<Finding> {
     let finding = Finding::new(Code::ReckonSecretInClear, subject, seen);
     let mut finding = finding.evidence("address", node.address);
     if !is_ours {
-        // One secret for all would merge two clusters.
+        // The node's secret is not known to be ours, so it may belong to another cluster. Say so
+        // before the remedy, because giving all nodes one secret would merge the two clusters.
         finding.remedy = format!(
             "if it is of another cluster, keep the secrets different. In its own cluster: {}",
             finding.remedy
@@ -71,7 +72,8 @@ type Clock = (Option<IpAddr>, i64);
 fn clocks(nodes: &[ReckonNode], here: &str) -> Vec<Finding> {
     let mut clocks: BTreeMap<Option<IpAddr>, i64> = BTreeMap::from([(None, 0)]);
     for node in nodes {
-        // Clusters with other secrets do not listen to ours.
+        // Leave out the clocks of nodes with another secret. They ignore the datagrams of our
+        // cluster whatever their clocks say.
         if let Says::Signed { fits, ahead } = node.says
             && fits != Some(false)
         {
@@ -82,7 +84,8 @@ fn clocks(nodes: &[ReckonNode], here: &str) -> Vec<Finding> {
     let right = median(&clocks);
     let wrong = clocks.iter().filter_map(|(host, ahead)| {
         let error = ahead.abs_diff(right);
-        // Of two clocks that are too far apart, the one that is farther from most others is wrong.
+        // Collect the clocks that are too far from this one, and at least as close to the median.
+        // Of two clocks that are too far apart, the one farther from the median gets the finding.
         let ignoring = clocks.iter().filter(|(_, other)| {
             ahead.abs_diff(*other) > RECKON_TOLERANCE.unsigned_abs()
                 && error >= other.abs_diff(right)

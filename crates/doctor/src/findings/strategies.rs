@@ -1,4 +1,8 @@
 //! Strategies for discovery that cannot do their work, and nodes that they leave alone.
+//!
+//! A *wish* (`Wish`) is one discovery strategy of a node, with the nodes that it wants to connect
+//! to: a libcluster topology, or the query of dns_cluster. A *namesake* of a node is another node
+//! with the same basename, which is the part before the `@`.
 
 use std::net::IpAddr;
 
@@ -15,7 +19,8 @@ use crate::finding::{Finding, Subject};
 use crate::severity::Severity;
 use crate::survey::{Belonging, Examined, ProbeOutcome, Stage, Survey, Wants, Wish, judge};
 
-/// Adds the findings about strategies to `found`, which has all others.
+/// Adds the findings about discovery strategies to `found`, which must already contain the other
+/// findings.
 pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     let belonging = judge(survey);
     let mut deferred = Deferred::default();
@@ -44,24 +49,29 @@ pub(super) fn add(survey: &Survey, found: &mut Vec<Finding>) {
     }
 }
 
-/// The findings that become hints if there is a likelier cause, so they wait for all others.
+/// The findings that become hints if another finding is a likelier cause. They are held back until
+/// the other findings are known.
 #[derive(Default)]
 struct Deferred {
-    /// A library is there, but nothing is configured for it.
+    /// The findings that a discovery library is present, but has nothing configured.
     unused: Vec<Finding>,
-    /// A topology is configured, but does not run.
+    /// The findings that a topology is configured, but does not run.
     idle: Vec<Finding>,
-    /// A wrong name is probably that of another application on the same host.
+    /// The findings that a strategy dials a wrong name, if that name probably belongs to another
+    /// application on the same host.
     of_neighbours: Vec<Finding>,
 }
 
 impl Deferred {
     fn add_to(self, found: &mut Vec<Finding>, survey: &Survey) {
-        // A strategy that does not run may be a leftover, so each other cause is likelier.
+        // If another finding explains why nodes are not connected, report a strategy that does not
+        // run only as a hint. It may be a leftover, so any other cause is likelier.
         let is_explained = found
             .iter()
             .any(|finding| explains_separation(finding, survey));
-        // Phoenix adds dns_cluster to each project, but somebody has written a topology.
+        // If a configured topology does not run, report an unconfigured library only as a hint.
+        // Phoenix adds dns_cluster to every project, whereas somebody wrote the topology on
+        // purpose.
         let is_idle = has_fault(&self.idle);
         for (findings, is_hint) in [
             (self.unused, is_explained || is_idle),
@@ -82,18 +92,21 @@ fn has_fault(found: &[Finding]) -> bool {
         .any(|finding| finding.severity == Severity::Fault)
 }
 
-/// Returns the strategies of `node`. `unexamined.rs` reports a node that did not name them.
+/// Returns the discovery strategies of `node` that need to be checked. Returns none if the node did
+/// not answer that question, which `unexamined.rs` reports.
 fn wishes_to_judge<'a>(node: &Examined, survey: &'a Survey, found: &[Finding]) -> Vec<&'a Wish> {
     let services = survey.services.get(&node.node);
     let wishes = services
         .into_iter()
         .flat_map(|services| services.wishes.iter().flatten());
-    // `not-gossiping` says the same, and knows the topology that the node lacks.
+    // If the node has the finding `not-gossiping`, skip a library that runs no strategy. That
+    // finding reports the same problem, and also says which strategy the node lacks.
     let is_known = lacks_gossip(found, &node.node);
     Vec::from_iter(wishes.filter(|wish| !is_known || wish.wants != Wants::Nobody))
 }
 
-/// Replaces the findings about the wrong names that `wish` dials by one about the strategy.
+/// Adds one finding if the strategy `wish` dials names that no node has, and removes the findings
+/// that these names could not be reached.
 fn add_wrong_name(
     node: &Examined,
     wish: &Wish,
@@ -115,13 +128,15 @@ fn add_wrong_name(
     }
 }
 
-/// Returns whether `finding` is about no node but those with these `names`.
+/// Returns whether `finding` is only about nodes that are in `names`.
 fn is_only_about(finding: &Finding, names: &[String], survey: &Survey) -> bool {
     let about = nodes(finding);
     if !about.is_empty() && about.iter().all(|name| names.contains(name)) {
         return true;
     }
-    // A finding can stand for several dials, of which it names only the first.
+    // Also accept a finding whose evidence has one of `names` as the dialled node. It may stand for
+    // several failed dials, and name only the first. So it must have no further evidence, or else
+    // be about a name that EPMD does not list while all such dials went to `names`.
     let are_all_among_them = survey.probes.iter().all(|probe| {
         !matches!(probe.outcome, ProbeOutcome::Unregistered(..))
             || names.contains(&probe.to.to_string())
@@ -132,7 +147,8 @@ fn is_only_about(finding: &Finding, names: &[String], survey: &Survey) -> bool {
     has_no_other && finding.evidence.iter().any(is_dialled)
 }
 
-/// Adds to `cause` the first node whose strategy dials one of its nodes in vain.
+/// Adds the evidence "wanted by" to `cause`. It names the first node whose strategy dials one of
+/// the nodes that `cause` is about, without being connected to it.
 fn name_who_wants(cause: &mut Finding, survey: &Survey) {
     let about = nodes(cause);
     let is_about = |name: &NodeName| about.contains(&name.to_string());
@@ -157,7 +173,9 @@ pub(super) const HEADLESS: &str = "if the DNS name is that of a Kubernetes servi
 const UNREADY: &str = "a headless service of Kubernetes omits the pods that are not ready \
     (kubectl get pods): set publishNotReadyAddresses: true in it";
 
-/// Returns whether DNS gives `node` a single address, which is not its own, and has no known node.
+/// Returns whether the DNS name of the strategy `wish` may be that of a Kubernetes service with a
+/// virtual address. That is so if it has a single address, which does not belong to `node`, and at
+/// which the doctor has reached no node.
 fn may_be_virtual(node: &Examined, wish: &Wish, survey: &Survey) -> bool {
     let [name] = wish.nodes() else {
         return false;
@@ -171,13 +189,15 @@ fn may_be_virtual(node: &Examined, wish: &Wish, survey: &Survey) -> bool {
         && unreached.any(|other| other.node == *name)
 }
 
-/// Returns whether `name` is less likely a peer of `node` than a namesake that `wish` lists, too. A
-/// strategy that takes all nodes of a host also finds other applications.
+/// Returns whether `name` probably belongs to another application than `node`. A strategy that
+/// dials all nodes in a host's EPMD also finds other applications. So `name` is suspect if its
+/// basename differs from that of `node`, while the strategy lists another node with the same one.
 fn is_other_application(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) -> bool {
     let own = &node.node;
     let is_likelier = |other: &Examined| {
         let real = other.real_name().unwrap_or_else(|| other.node.clone());
-        // For a host that does not answer, the name is only our guess, and the host may be retired.
+        // Do not count a node on another host whose EPMD has not confirmed it. Its name is only our
+        // guess, and the host may have been retired.
         let exists = other.stopped().is_none_or(|(stage, _)| stage > Stage::Epmd);
         real.name() == own.name() && real != *own && (exists || name.host() == own.host())
     };
@@ -190,15 +210,16 @@ fn is_cause(finding: &Finding) -> bool {
     finding.severity == Severity::Fault && finding.code < Code::StrategyNeverRetries
 }
 
-/// Returns the names that the strategy dials, and to which its node is not connected. A hidden node
-/// is connected without being listed.
+/// Returns the names that the strategy `wish` dials, and to which `node` is not connected. Besides
+/// `Node.list()`, it checks the node's connections, because that list omits hidden nodes.
 fn missing<'a>(node: &'a Examined, wish: &'a Wish) -> impl Iterator<Item = &'a NodeName> {
     let others = wish.nodes().iter().filter(|name| **name != node.node);
     let connected = || node.facts.iter().flat_map(|facts| &facts.connections);
     others.filter(move |name| !node.lists(name) && connected().all(|(peer, ..)| peer != *name))
 }
 
-/// Returns whether `node` is alone beside another member, and neither looks for the other.
+/// Returns whether `node` has no peer although another member exists, and no running strategy of
+/// either node dials the other.
 fn is_apart(
     node: &Examined,
     wish: &Wish,
@@ -215,7 +236,8 @@ fn is_apart(
     };
     let others = survey.nodes.iter();
     let mut others = others.filter(|other| other.node != node.node && other.node.is_of_member());
-    // Two applications on one host need not form a cluster, unless one has a topology.
+    // If the library has nothing configured, count only the nodes that are judged to be members.
+    // Two applications on one host need not form a cluster, unless one of them has a topology.
     let belongs = |node: &Examined| {
         wish.wants != Wants::Nobody || matches!(belonging(&node.node), Belonging::Member(_))
     };
@@ -226,21 +248,23 @@ fn is_apart(
         && others.any(|other| is_member(other) && !dials(node, other) && !dials(other, node))
 }
 
-/// Finds a strategy that dials nobody. That is only a hint if its node has peers all the same, or
-/// if it may be meant to be alone and no other member is known.
+/// Returns a finding if the strategy `wish` dials no node. The finding is only a hint if `node` has
+/// peers anyway, or if it may be meant to run alone and no other member is known.
 fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
     let new = |code, seen| Finding::new(code, Subject::Node(node.node.clone()), seen);
     let failed = |why| new(Code::StrategyListsNobody, format!("its {wish}: {why}"));
     let lacks_nodes = missing(node, wish).next().is_some();
     let lists_others = wish.nodes().iter().any(|name| *name != node.node);
-    // A strategy that was not started may be meant for another environment.
+    // Count a failed lookup as a fault only if the strategy runs, or if the node is separated from
+    // another member. A strategy that was not started may be meant for another environment.
     let is_needed = wish.runs || is_apart;
     let (finding, is_fault) = match &wish.wants {
         Wants::Malformed(why) => (
             new(Code::StrategyMalformed, format!("its {wish}: {why}")),
             true,
         ),
-        // A node with peers has no trouble that a strategy would explain.
+        // Do not report a missing strategy if the node has peers, because there is then no problem
+        // that it would explain.
         Wants::Unsearched | Wants::Nobody if !node.is_alone() => return None,
         Wants::Unsearched => {
             let seen = "it has too many processes to search them all for a strategy";
@@ -325,7 +349,8 @@ fn broken(node: &Examined, wish: &Wish, is_apart: bool) -> Option<Finding> {
     })
 }
 
-/// Finds out whether the strategy dials `name`, although no node can be reached by that name.
+/// Returns a finding if `name`, which the strategy `wish` dials, cannot be right: `node` cannot
+/// dial a name of that form or address family, or the node there has another name.
 fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) -> Option<Finding> {
     let target = survey.nodes.iter().find(|other| other.node == *name)?;
     let (own, facts) = (&node.node, node.facts.as_ref()?);
@@ -389,7 +414,8 @@ fn wrong_name(node: &Examined, wish: &Wish, name: &NodeName, survey: &Survey) ->
     Some(Finding::new(Code::StrategyWrongNames, Subject::Node(own.clone()), seen).remedy(remedy))
 }
 
-/// Finds the nodes that dial only when they start. That is a fault if it alone keeps two apart.
+/// Finds the nodes whose strategies dial only once, when the node starts. That is a fault if two
+/// running nodes are not connected and no other finding explains why (`has_cause`).
 fn never_retrying(survey: &Survey, has_cause: bool) -> Option<Finding> {
     let wishes = |node: &Examined| node.wishes(&survey.services).filter(|wish| wish.runs);
     let once = survey.nodes.iter().filter_map(|node| {
@@ -424,16 +450,18 @@ fn never_retrying(survey: &Survey, has_cause: bool) -> Option<Finding> {
             finding.remedy += ". Until the next start, connect the two by hand (Node.connect/1)";
             Some(finding)
         }
-        // LocalEpmd has no option for it, and no network that could fail.
+        // This is not the cause of a missing connection, so give only a hint. Omit even that for
+        // LocalEpmd, which has no option to retry, and uses no network that could fail.
         None => (!is_local).then(|| finding.hint()),
     }
 }
 
-/// Finds a node that wants others and has none, if nothing says why.
+/// Finds a member that has no peer, although it runs a strategy to find some. The caller uses this
+/// only if no other fault explains it.
 fn alone(node: &Examined, survey: &Survey) -> Option<Finding> {
     let is_member = node.node.is_of_member() && !node.facts.as_ref()?.hidden;
-    // A `single` store gossips only because ExESDB's gateway always does. A second node would run
-    // a second store of the same name.
+    // Do not report an ExESDB node whose `db_type` is `single`. It gossips only because ExESDB's
+    // gateway always does, and a second node would run a second store of the same name.
     let stores = &survey.services.get(&node.node)?.replicas.stores;
     let is_single = node.facts.as_ref()?.runs("ex_esdb")
         && stores

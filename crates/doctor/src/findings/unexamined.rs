@@ -8,14 +8,16 @@ use crate::code::Code;
 use crate::finding::Finding;
 use crate::survey::{Cause, Examined, Services, Topic};
 
-/// Returns one finding for each cause. `exesdb/stores.rs` has the one for stores and Swarm.
+/// Returns one finding for each cause that has left a question unanswered, with all nodes that it
+/// concerns. Questions about stores and Swarm are left to `exesdb/stores.rs`.
 pub(super) fn findings(all: &[Examined], services: &BTreeMap<NodeName, Services>) -> Vec<Finding> {
     let mut by_cause: BTreeMap<Cause, (BTreeSet<NodeName>, BTreeSet<String>)> = BTreeMap::new();
     for node in all {
         let Some(services) = services.get(&node.node) else {
             continue;
         };
-        // Mnesia asks its other members before it answers, and a silent one has its own finding.
+        // Ignore an unanswered question about Mnesia if one of the node's peers does not answer.
+        // Mnesia asks its other members before it replies, and the silent peer has its own finding.
         let mut listed = node.listed().unwrap_or_default().iter();
         let waits_for_peer = listed.any(|peer| services.misses(peer));
         for topic in &services.unknown() {

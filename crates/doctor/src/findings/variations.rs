@@ -13,13 +13,15 @@ use crate::finding::Finding;
 use crate::severity::Severity;
 use crate::survey::{Examined, Facts, Survey, Wants, Wish};
 
-/// Larger surveys are not checked, because their tests measure time.
+/// The highest number of nodes in a survey that is checked. The tests with larger surveys measure
+/// time, which the check would distort.
 const MOST_NODES: usize = 16;
 
-/// The findings about guests that can have a member's name as their subject.
+/// The codes of findings that are about guests, even if their subject is a member's name.
 const OF_GUESTS: [Code; 2] = [Code::ClusterMonitorCrashes, Code::SortsFirst];
 
-/// Panics if a variation of `survey` has another first fault, or another remedy for it.
+/// Panics if an irrelevant change to `survey`, such as an added guest or another order of the
+/// nodes, changes the first fault or its remedy.
 pub(super) fn check(survey: &Survey, is_wanted: &dyn Fn(Section) -> bool) {
     if survey.nodes.len() > MOST_NODES {
         return;
@@ -35,7 +37,8 @@ pub(super) fn check(survey: &Survey, is_wanted: &dyn Fn(Section) -> bool) {
     compare("a guest", &before, &faults_with(add_guest));
     compare("another order", &before, &faults_with(reverse));
     if !has_tied_sides(survey) {
-        // Both copies get new names, so a name inside a string or a certificate is stale in both.
+        // Compare two renamed copies with each other, and not with `before`. Names inside strings
+        // and certificates are not renamed, and this way they are equally outdated in both.
         let forwards = faults_with(|it| rename(it, |name| with_sort_key(name, 0)));
         let backwards = faults_with(|it| rename(it, |name| with_sort_key(name, 0x7f)));
         compare("other names", &forwards, &backwards);
@@ -54,7 +57,8 @@ fn is_about_guests(finding: &Finding, survey: &Survey) -> bool {
     OF_GUESTS.contains(&finding.code) || !nodes.is_empty() && nodes.iter().all(survey.guests())
 }
 
-/// Returns whether only the names decide by which side a store without a leader is judged.
+/// Returns whether a store has no leader and two largest sides of equal size. The order of the node
+/// names may then decide which side comes first, so renaming could change the findings.
 fn has_tied_sides(survey: &Survey) -> bool {
     let stores = super::judgements(&survey.nodes, &survey.services);
     stores.values().any(|store| match store.sides.as_slice() {
@@ -63,7 +67,8 @@ fn has_tied_sides(survey: &Survey) -> bool {
     })
 }
 
-/// Compares the first faults. Those with the same code are a tie, so any of them may come first.
+/// Panics unless `before` and `after` begin with the same fault and the same remedy. If `before`
+/// has several faults with that code, any of them may match, because their order means nothing.
 fn compare(variation: &str, before: &[Finding], after: &[Finding]) {
     let is_same = match (before.first(), after.first()) {
         (Some(old), Some(new)) if old.code == new.code => {
@@ -88,7 +93,8 @@ fn remedy_without_names(finding: &Finding) -> Vec<&str> {
         .collect()
 }
 
-/// Returns whether the doctor asks `node` for its strategies.
+/// Returns whether `node` is a BEAM that is neither hidden nor a guest. The doctor asks only such
+/// nodes for their strategies.
 fn is_visible_member(node: &Examined) -> bool {
     let facts = node.facts.as_ref();
     !node.is_guest() && facts.is_some_and(|facts| facts.is_beam() && !facts.hidden)
@@ -130,7 +136,7 @@ fn add_guest(survey: &mut Survey) {
     });
 }
 
-/// Reverses the order in which the nodes have answered and were heard.
+/// Reverses the order of the nodes, of their connection attempts, and of the heartbeats.
 fn reverse(survey: &mut Survey) {
     survey.nodes.reverse();
     survey.refused.reverse();
@@ -139,8 +145,8 @@ fn reverse(survey: &mut Survey) {
     survey.heartbeats.nodes_mut().reverse();
 }
 
-/// Gives dns_cluster with `query: :ignore` to each member that has no strategy. A node with a
-/// strategy does not report that library.
+/// Adds an unused dns_cluster (`query: :ignore`) to each member that has no strategy. Members with
+/// a strategy are skipped, because a real one would not report the unused library.
 fn add_unused_library(survey: &mut Survey) {
     for node in survey.nodes.iter().filter(|it| is_visible_member(it)) {
         let services = survey.services.get_mut(&node.node);
@@ -159,8 +165,9 @@ fn add_unused_library(survey: &mut Survey) {
     }
 }
 
-/// Puts the bytes of each part of `name` before that part, in hexadecimal. The mask 0x7f reverses
-/// the order of the names. Equal parts stay equal, and addresses and guests' basenames stay.
+/// Returns `name` with a sort key before its basename and before its host. The key is the bytes of
+/// that part in hexadecimal, XORed with `mask`: 0 keeps the order of the names, and 0x7f reverses
+/// it. Equal parts get equal keys. Addresses and the basenames of guests get no key.
 fn with_sort_key(name: &NodeName, mask: u8) -> NodeName {
     let part = |text: &str, stays: bool| {
         let bytes = text.bytes().filter(|_| !stays);
@@ -172,11 +179,12 @@ fn with_sort_key(name: &NodeName, mask: u8) -> NodeName {
         name.host(),
         is_number || name.host().parse::<IpAddr>().is_ok(),
     );
-    // The new name can be too long for an atom.
+    // Keep the old name if the new one is too long for an atom.
     NodeName::new(&format!("{basename}@{host}")).unwrap_or_else(|_| name.clone())
 }
 
-/// Replaces the node names that findings compare, and sorts the lists again.
+/// Replaces each node name in `survey` that the findings depend on by `new(name)`, and sorts the
+/// lists of names again.
 fn rename(survey: &mut Survey, new: impl Fn(&NodeName) -> NodeName) {
     let one = |name: &mut NodeName| *name = new(name);
     let all = |names: &mut Vec<NodeName>| {
@@ -238,8 +246,9 @@ fn rename(survey: &mut Survey, new: impl Fn(&NodeName) -> NodeName) {
     }
 }
 
-/// Returns a copy without the errors of listening, which cannot be cloned. It lists all fields, so
-/// that the compiler asks for a new one. If that has node names, add it to [`rename`], too.
+/// Returns a copy of `survey` without `not_listening`, whose errors cannot be cloned. The function
+/// names every field, so that it fails to compile when `Survey` gets a new one. If the new field
+/// contains node names, add it to [`rename`] too.
 fn copy(survey: &Survey) -> Survey {
     Survey {
         nodes: survey.nodes.clone(),
