@@ -6,7 +6,8 @@ use crate::findings::share_condition;
 use crate::severity::Severity;
 use crate::survey::{Matrix, Stage};
 
-/// Evidence that repeats what the finding says, or that is a counter.
+/// The names of the evidence that the short text omits, because it repeats what the finding says or
+/// is only a counter.
 const DETAILS: [&str; 7] = [
     "node",
     "address",
@@ -17,7 +18,8 @@ const DETAILS: [&str; 7] = [
     "peers",
 ];
 
-/// Evidence that is shown for only the first of several equal findings.
+/// The names of the evidence that may differ between findings that are merged into one. The merged
+/// finding shows only the values of the first of them.
 const OF_ONE_NODE: [&str; 2] = ["doubt", "wanted by"];
 
 /// Returns the findings without details. Those that differ only in their node become one, and a
@@ -25,7 +27,8 @@ const OF_ONE_NODE: [&str; 2] = ["doubt", "wanted by"];
 #[doc(hidden)]
 pub fn brief(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
     let mut kept: Vec<(Finding, Finding)> = Vec::new();
-    // Each finding that is no consequence, and the place in `kept` at which it is shown.
+    // `places` has each finding that is not a consequence of another one, with the index of the
+    // entry in `kept` that shows it.
     let mut places: Vec<(&Finding, usize)> = Vec::new();
     for finding in all {
         let cause = places
@@ -63,7 +66,8 @@ pub fn brief(all: &[Finding], matrix: &Matrix) -> Vec<Finding> {
     kept.into_iter().map(|(_, brief)| brief).collect()
 }
 
-/// Returns whether `effect` shows nothing but what follows from `cause`.
+/// Returns whether the finding `effect` is only a consequence of `cause`, so that it can be shown
+/// as a single line below `cause`.
 fn causes(cause: &Finding, effect: &Finding, matrix: &Matrix) -> bool {
     let members = || matrix.nodes.iter().filter(|node| node.is_of_member());
     let (about, apart) = (cause.subject.nodes(), effect.subject.nodes());
@@ -73,17 +77,21 @@ fn causes(cause: &Finding, effect: &Finding, matrix: &Matrix) -> bool {
         Code::TicktimeDiffers,
     ];
     let are_faults = cause.severity == Severity::Fault && effect.severity == Severity::Fault;
-    // The line below the cause has no remedy, so it would drop this precaution.
+    // Keep `effect` as a separate finding if its remedy says "restart no node". A consequence is
+    // shown without its remedy, so that warning would be lost.
     are_faults
         && !effect.remedy.contains("restart no node")
         && match effect.code {
-            // A part that does not answer has a remedy of its own, and may have another cause.
+            // Treat missing connections as a consequence only if all the separated nodes have
+            // answered. A part that does not answer has a remedy of its own, and may have another
+            // cause.
             Code::Partitioned | Code::OverlappingPartition | Code::MissingEdge => {
                 cause.code < Code::NodeAlone
                     && !is_harmless.contains(&cause.code)
                     && apart.iter().all(|node| matrix.nodes.contains(node))
                     && match (effect.code, members().count()) {
-                        // Either of two nodes may be called the one that is apart.
+                        // If the cluster has two members, accept a cause on either of them, because
+                        // the partition may have been reported for either one.
                         (Code::Partitioned, 2) => members().any(|node| about.contains(node)),
                         _ => about.iter().any(|node| apart.contains(node)),
                     }
@@ -99,7 +107,7 @@ fn causes(cause: &Finding, effect: &Finding, matrix: &Matrix) -> bool {
         }
 }
 
-/// Writes `NODE` for the name of the node that the finding is about.
+/// Returns `text` with `NODE` in place of the name of the node that `finding` is about.
 fn without_node(text: &str, finding: &Finding) -> String {
     let mut named = finding.evidence.iter().filter(|(name, _)| name == "node");
     let node = match (&finding.subject, named.next()) {

@@ -20,7 +20,7 @@ pub fn findings(table: &Table, errors: &[ListenError]) -> Vec<Finding> {
     of_datagrams(table, errors, &beamlink_wire::host::name())
 }
 
-/// An alias for [`GossipSockets`].
+/// The former name of [`GossipSockets`].
 pub type Ears = GossipSockets;
-/// An alias for [`ListenError`].
+/// The former name of [`ListenError`].
 pub type Deaf = ListenError;

@@ -88,7 +88,8 @@ impl Finding {
     /// Creates a finding with the default severity, meaning and remedy of `code`. `seen` describes
     /// what was observed.
     pub fn new(code: Code, subject: Subject, seen: impl Into<String>) -> Finding {
-        // A command that ends in NODE examines the subject.
+        // If a command in the default remedy ends in the placeholder `NODE`, fill in the first node
+        // that the finding is about.
         let remedy = match subject.nodes().first() {
             Some(node) => {
                 (code.remedy()).replace(" NODE`", &format!(" {}`", quoted(node.as_str())))

@@ -143,7 +143,8 @@ impl Doctor {
             if nobody_gossips(&report.nodes, &report.heard) {
                 findings.retain(|finding| !OF_GOSSIP.contains(&finding.code));
             }
-            // The settings may be those of a node on another host. Then the node answers at its own host.
+            // Drop `OwnNameElsewhere` if a node with the configured name has answered. The settings
+            // are then those of a node on another host, so its name need not resolve to this one.
             let answers = |name: &NodeName| {
                 let mut nodes = report.nodes.iter();
                 nodes.any(|node| node.node == *name && node.facts.is_some())
@@ -183,7 +184,8 @@ impl Doctor {
         let (mut report, answers) = tokio::join!(doctor.round_over(sources), examine);
         report.sources = answers.texts;
         report.findings = with_those_of_sources(report.findings, answers.findings, &report.nodes);
-        // The nodes of other clusters have no services, and no remedy changes them.
+        // Leave out the nodes of other clusters, because no remedy changes them. They are the nodes
+        // without an entry in `services`.
         let mut members = report.nodes.clone();
         members.retain(|node| report.services.contains_key(&node.node));
         let context = Context {

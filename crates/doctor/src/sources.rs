@@ -167,7 +167,8 @@ impl Sources {
 
     /// Returns the nodes that the strategies list.
     pub(super) async fn nodes(&self, access: &Access) -> BTreeSet<NodeName> {
-        // No node has this name, so none is left out.
+        // A strategy omits its own node from its list. Pass a name that no node has, so that no
+        // node is omitted.
         match NodeName::new("beamlink_doctor@doctor.invalid") {
             Ok(own) => first_lists(&self.strategies, &own, access.clone()).await,
             Err(_) => BTreeSet::new(),

@@ -15,7 +15,7 @@ pub fn troubleshooting() -> String {
         follow any remedy.\n\n"
         .to_owned();
     for code in Code::ALL {
-        // Writing to a string does not fail.
+        // Ignore the result, because writing to a `String` cannot fail.
         let _ = writeln!(text, "- [`{code}`](#{code}): {}", code.title());
     }
     for code in Code::ALL {
@@ -35,7 +35,9 @@ const WIDTH: usize = 100;
 /// Wraps a paragraph or a list item at `WIDTH`. The page has no code blocks or tables, and its
 /// headings are short.
 fn wrapped(paragraph: &str) -> String {
-    // A line may break only between these pieces: not in a code span, and not before a marker.
+    // First split the paragraph into pieces between which a line may break. A code span stays in
+    // one piece. A word that Markdown might read as the start of a block, such as `-`, stays with
+    // the word before it.
     let mut pieces: Vec<String> = Vec::new();
     for word in paragraph.split(' ') {
         match pieces.last_mut() {

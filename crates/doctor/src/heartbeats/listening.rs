@@ -78,7 +78,8 @@ impl Listening {
         let all = async {
             while !enough(&self.table) {
                 if self.next().await.is_none() {
-                    // Without an open socket, still wait for the whole time, because others use it to examine nodes.
+                    // No socket is open. Wait until the timeout anyway, because other tasks use
+                    // this time to examine nodes.
                     std::future::pending::<()>().await;
                 }
             }

@@ -93,7 +93,8 @@ impl Reach {
             connected: None,
         };
         if let Registered::Port(port) = reach.epmd {
-            // This must come before our own connection is in that list.
+            // Read this host's TCP connections before `knock` opens one. Otherwise our own
+            // connection could be taken for that of a local node.
             reach.connected = connected((source, port).into(), &own, epmd_port).await;
             reach.port = Some(knock((source, port).into()).await);
         }

@@ -105,7 +105,8 @@ impl Candidates {
         self
     }
 
-    /// Ignores the time, so that a node with a wrong clock is still listed.
+    /// Decodes a heartbeat of AuthenticatedGossip, trying each secret and then the cookie. It
+    /// ignores the heartbeat's timestamp, so that a node with a wrong clock is still listed.
     fn read_authenticated(&self, packet: &[u8]) -> Reading {
         let secrets = self.labels.iter().map(|candidate| &candidate.secret);
         let cookie = self.cookie.iter().zip([Key::Plain]);

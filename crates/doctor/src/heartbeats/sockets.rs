@@ -114,7 +114,8 @@ impl GossipSockets {
             errors: Vec::new(),
             _tasks: JoinSet::new(),
         };
-        // This must come before we join any group ourselves.
+        // Read which groups are joined on this host before opening any socket. Otherwise our own
+        // memberships would be taken for those of local nodes.
         let here = Groups::look(&ports);
         for port in &ports {
             for group in &groups {
@@ -145,7 +146,8 @@ impl GossipSockets {
                 self.open.push(to);
                 self._tasks.spawn(listener.run(socket));
             }
-            // Only an address of a group or of this host can be listened on. Nothing is lost here.
+            // Ignore this error for an address that is neither a multicast group nor one of this
+            // host. No socket here can listen on such an address, so no heartbeat is missed.
             Err(GossipError::NoSuchAddress(_)) if !group.is_multicast() => {}
             Err(error) => self.errors.push(ListenError { to, error }),
         }

@@ -99,12 +99,14 @@ pub struct Table {
     nodes: Vec<HeardNode>,
     unreadable: Vec<Unreadable>,
     unlisted: u64,
-    /// The senders of AuthenticatedGossip, with their names if those could be read.
+    /// The source addresses of AuthenticatedGossip heartbeats, each with the sender's node name, or
+    /// with `None` if the heartbeat could not be read.
     authenticated: BTreeSet<(IpAddr, Option<NodeName>)>,
 }
 
 impl Table {
-    /// Returns the id of the Docker network of each source that is a container of this host.
+    /// Returns the id of the Docker network for each heartbeat source address that belongs to a
+    /// container on this host.
     pub(crate) fn docker_networks(&self) -> BTreeMap<IpAddr, String> {
         let sources = self.nodes().iter().map(|row| row.source.ip());
         let networks = sources.filter_map(|source| Some((source, docker_network(source)?)));
@@ -126,7 +128,8 @@ impl Table {
             let (reason, length) = match &source.last {
                 Verdict::Heartbeat(_) | Verdict::OwnEcho => continue,
                 Verdict::PlainButSecret(node) => {
-                    // A node with several addresses is still one node.
+                    // Add only one row for each node, even if its heartbeats come from several
+                    // addresses.
                     if !table.hears(node) {
                         table.nodes.push(HeardNode {
                             source: (source.address, 0).into(),
@@ -143,7 +146,8 @@ impl Table {
                 Verdict::Malformed(fault) => {
                     let length = match fault {
                         Malformed::TooLong { length } | Malformed::NotGossip { length } => *length,
-                        // The length of the others is not remembered.
+                        // The node does not record the length for other faults, so use 0 for
+                        // "unknown".
                         _ => 0,
                     };
                     (Reason::Malformed(*fault), length)
@@ -182,7 +186,8 @@ impl Table {
             });
         }
         match reading {
-            // It only stands in for a guest, and is gone a moment later.
+            // Ignore the heartbeats of a guest's temporary hidden node, which is gone a moment
+            // later.
             Reading::Heartbeat(node, _) if beamlink_wire::is_hidden_node(&node) => None,
             Reading::Heartbeat(node, key) => self.record_heartbeat(from, to, node, key, now),
             Reading::Unreadable(reason) => {
@@ -256,7 +261,8 @@ impl Table {
         self.authenticated.contains(&(source, None))
     }
 
-    /// Returns the first entry with this name. Each address that sends the name has one.
+    /// Returns the first row for the node `name`. There are several if heartbeats with that name
+    /// come from several addresses.
     pub(crate) fn node(&self, name: &NodeName) -> Option<&HeardNode> {
         self.nodes.iter().find(|row| row.node == *name)
     }

@@ -70,7 +70,7 @@ pub(crate) async fn try_cookies_over(
             left -= 1;
             if accepts(node, &guesses[at].cookie, tls).await {
                 fitting.push((node.node.clone(), guesses[at].clone()));
-                // The next node probably has the same one.
+                // Move this guess to the front, because the next node probably has the same cookie.
                 guesses[..=at].rotate_right(1);
                 break;
             }
@@ -90,7 +90,7 @@ fn is_about(finding: &Finding, node: &NodeName, all: &[Finding]) -> bool {
             Subject::Node(subject) => {
                 subject == node || is_of_odd_node(finding) && !all.iter().any(names_it)
             }
-            // No node accepts it.
+            // A finding about a host says that no node accepts our cookie, so it includes `node`.
             Subject::Host(_) => true,
             Subject::Nodes(_) => false,
         }
@@ -130,7 +130,8 @@ fn explain(
         let is_odd = is_of_odd_node(finding);
         let mut remedy = None;
         match fitting.find(|(node, _)| is_about(finding, node, &all)) {
-            // The remedy of a guess would change the other nodes.
+            // If the finding is about the only node that has our cookie, keep its remedy. The
+            // remedy of the guess would change the other nodes instead.
             Some((node, guess)) if is_odd => finding.means = guess.means(node, place),
             None if is_odd => finding.means = format!("only this node has the cookie from {place}"),
             Some((node, guess)) => {
@@ -139,7 +140,8 @@ fn explain(
             }
             None => finding.means = unknown_means(place, is_ours),
         }
-        // What stands around the usual remedy still applies.
+        // Replace only the finding's own remedy, and keep the text around it, such as the advice to
+        // save ExESDB's events first.
         let usual = match finding.remedy.contains(finding.code.remedy()) {
             true => finding.code.remedy().to_owned(),
             false => without_precaution(&finding.remedy).to_owned(),

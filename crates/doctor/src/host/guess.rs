@@ -157,7 +157,8 @@ pub(super) fn unknown_means(place: &str, is_ours: bool) -> String {
     }
 }
 
-/// Returns whether `erl` ignores the cookie: `erl -setcookie -abc` reads `~/.erlang.cookie`.
+/// Returns whether the cookie begins with `-`. `erl` ignores such a cookie: with `-setcookie -abc`,
+/// it reads `~/.erlang.cookie` instead.
 pub(super) fn has_dash(own: &Cookie) -> bool {
     own.expose().starts_with(b"-")
 }
