@@ -196,9 +196,9 @@ struct Common {
     challenges: Challenges,
     /// The cookies for new handshakes.
     cookies: RwLock<Cookies>,
-    /// Signals each new cookie or certificate.
+    /// Notifies its receivers whenever a cookie or a certificate is replaced.
     credentials: watch::Sender<()>,
-    /// Until then, another host is taken to run a node with our name.
+    /// The time until which we assume that another host runs a node with our name (a namesake).
     namesake_until: Mutex<Option<Instant>>,
     /// The hosts of peers that are not at the host in their name.
     hosts: RwLock<HashMap<NodeName, String>>,
@@ -436,9 +436,11 @@ impl Runtime {
         let _ = self.0.admits.set(Box::new(admits));
     }
 
-    /// Returns whether a node with these flags may connect. Only visible BEAMs need permission:
-    /// they may have stores that a guest harms if it comes and goes. Each BEAM offers an atom
-    /// cache. So do some other nodes, such as those of Ergo, and they need permission, too.
+    /// Returns whether a node with these flags may connect. Only a visible BEAM needs permission,
+    /// because it may have ExESDB stores that a guest harms by joining and leaving.
+    ///
+    /// A BEAM is recognized by its offer of an atom cache. Some other nodes, such as Ergo's, offer
+    /// one too, and therefore also need permission.
     async fn admits(&self, peer: &NodeName, flags: Flags) -> bool {
         let is_visible_beam = flags.contains(Flags::PUBLISHED | Flags::DIST_HDR_ATOM_CACHE);
         match self.0.admits.get() {
@@ -466,7 +468,8 @@ impl Runtime {
         processes.len()
     }
 
-    /// Notes that the library has spawned `pid` for itself.
+    /// Marks `pid` as a process that the library has spawned for its own use, so that it does not
+    /// count as a process of the program.
     pub(crate) fn mark_as_internal(&self, pid: &Pid) {
         if let Some(entry) = self.entry(pid) {
             entry.lock().is_internal = true;
@@ -492,7 +495,7 @@ impl Runtime {
         let number = self.0.next_pid.fetch_add(1, Ordering::Relaxed);
         Pid {
             node: self.name().atom().clone(),
-            // The id has 28 bits, as in a BEAM: old tools do not support more.
+            // Put only 28 bits into the id, as a BEAM does, because old tools do not support more.
             id: (number & 0x0fff_ffff) as u32,
             serial: (number >> 28) as u32,
             creation: self.0.settings.creation,
@@ -505,7 +508,7 @@ impl Runtime {
         Reference::new(
             self.name().atom().clone(),
             self.0.settings.creation,
-            // The first word has 18 bits in every release.
+            // Put only 18 bits into the first word, because it has that size in every OTP release.
             [(number & 0x3_ffff) as u32, (number >> 18) as u32, 0],
         )
     }
@@ -556,7 +559,8 @@ impl Runtime {
     }
 
     fn report(&self, event: PeerEvent) {
-        // This fails while the node stops, because the receiver is dropped first.
+        // Ignore a failure to send. It happens while the node stops, because the receiver is
+        // dropped first.
         let _ = self.0.events.send(event);
     }
 }

@@ -1,4 +1,7 @@
-//! Gives a visit that outlives its connections the next one, when something is to be sent.
+//! Reconnects a lasting visit when it has something to send.
+//!
+//! A *lasting* visit is one that outlives its connection: it keeps its name, and can connect to its
+//! peer again.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,28 +15,32 @@ use crate::term::Atom;
 use crate::throttle::log_throttled;
 use crate::{NodeName, task};
 
-/// The pause between two attempts. A node logs each one with a wrong cookie.
+/// The shortest pause between two attempts to connect. It protects the peer's log, which gets an
+/// entry for each attempt with a wrong cookie.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The longest pause between two attempts for which no caller waits.
+/// The longest pause between two attempts of `stay_connected`, which reconnects in the background.
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 
-/// Finds the route to the node anew.
+/// A function that looks up the current route to the node. It is called before each attempt to
+/// connect.
 pub(crate) type FindRoute =
     Box<dyn Fn() -> BoxFuture<'static, Result<Route, ConnectError>> + Send + Sync>;
 
-/// Makes the connections of a lasting visit.
+/// Connects a lasting visit to its peer, at first and after each loss of the connection.
 pub(super) struct Reconnector {
     visited: Arc<Visited>,
     find_route: FindRoute,
-    /// Runs the attempts of a caller on a thread outside tokio.
+    /// The tokio runtime that runs an attempt if the caller is on a thread outside tokio.
     tokio: Handle,
-    /// Held during an attempt. Contains when the last one has failed, and why.
+    /// The time and the error of the last attempt, if it failed. The lock is held during an
+    /// attempt, so that only one runs at a time.
     failure: Arc<tokio::sync::Mutex<Option<(Instant, ConnectError)>>>,
 }
 
 impl Runtime {
-    /// Lets this [lasting visit](Runtime::start_lasting_visit) connect on demand.
+    /// Makes this [lasting visit](Runtime::start_lasting_visit) connect to its peer on demand, by
+    /// the route that `find_route` returns.
     pub(crate) fn reconnect_by(&self, visited: Arc<Visited>, find_route: FindRoute) {
         let reconnector = self.0.reconnector.get_or_init(|| {
             Arc::new(Reconnector {
@@ -46,8 +53,9 @@ impl Runtime {
         self.connect_by(reconnector.clone());
     }
 
-    /// Connects a visit that reconnects, unless it is connected or closed. Sets `peer` to the name
-    /// that its peer has now, and returns what is left of `limit`. Any other runtime does nothing.
+    /// Connects a lasting visit to its peer, unless it is already connected or was stopped. Sets
+    /// `peer` to the current name of that peer, and returns the unused part of `limit`. On any
+    /// other runtime, it does nothing and returns `limit`.
     pub(crate) async fn reconnect(
         &self,
         peer: &mut NodeName,
@@ -71,7 +79,8 @@ impl Runtime {
         Ok(limit)
     }
 
-    /// Does the same for a caller that needs no name, and that notices a failure by itself.
+    /// Calls `reconnect` with the setup time as its limit, and ignores the result. This is for a
+    /// caller that does not need the peer's name, and notices a missing connection by itself.
     pub(crate) async fn try_reconnect(&self) {
         let (mut peer, limit) = (self.name().clone(), self.settings().setup_time);
         let _ = self.reconnect(&mut peer, limit).await;
@@ -82,11 +91,11 @@ impl Runtime {
         self.0.reconnector.get().is_some()
     }
 
-    /// Returns the peer of a visit that reconnects, and the connection to it. It waits up to
-    /// `limit` for a new one. Any other runtime returns `None`.
+    /// Returns the peer of a lasting visit and the connection to it. If the connection is lost, it
+    /// first tries to reconnect for up to `limit`. Returns `None` on any other runtime.
     ///
     /// # Errors
-    /// Returns the peer if it is not connected then. The reason is logged.
+    /// Returns the name of the peer if it is still not connected. The reason is logged.
     pub(crate) async fn lasting_line(&self, limit: Duration) -> Result<Option<(Atom, Line)>, Atom> {
         let Some(reconnector) = self.0.reconnector.get() else {
             return Ok(None);
@@ -102,8 +111,9 @@ impl Runtime {
         }
     }
 
-    /// Reconnects a visit whenever its connection is lost, for a process that only receives. It
-    /// never returns, and does nothing for any other runtime.
+    /// Reconnects a lasting visit whenever its connection is lost. A process that only receives
+    /// needs this, because it sends nothing that would cause a reconnection. This function never
+    /// returns, and does nothing on any other runtime.
     pub(crate) async fn stay_connected(&self) {
         let Some(reconnector) = self.0.reconnector.get() else {
             return std::future::pending().await;
@@ -113,7 +123,8 @@ impl Runtime {
             self.try_reconnect().await;
             match self.connection(reconnector.visited.peer.get().atom()) {
                 Some(connection) => {
-                    // A node that closes each connection at once is not dialled without a pause.
+                    // Wait until the connection closes, but at least for `PAUSE`. Otherwise a node
+                    // that closes each connection at once would be dialled in a tight loop.
                     tokio::join!(connection.closed(), tokio::time::sleep(PAUSE));
                     pause = PAUSE;
                 }
@@ -141,7 +152,8 @@ impl Reconnector {
         !runtime.is_connected(self.visited.peer.get()) && !runtime.is_stopped()
     }
 
-    /// Makes one attempt for all callers. It runs in a task, because they may give up early.
+    /// Makes one attempt to connect, whose result concurrent callers share. The attempt runs in its
+    /// own task, so that it continues if a caller gives up early.
     fn attempt(self: Arc<Self>, runtime: Runtime) -> BoxFuture<'static, Result<(), ConnectError>> {
         Box::pin(async move {
             let mut failure = self.failure.clone().lock_owned().await;
@@ -160,15 +172,18 @@ impl Reconnector {
                     log_throttled!(warn, "cannot reconnect to {peer}: {error}");
                 })
             });
-            // The task has a result unless tokio shuts down.
+            // The task has no result if tokio shuts down. Report that as `Stopped`.
             attempt.await.unwrap_or(Err(stopped.into()))
         })
     }
 
-    /// Connects to the node that has taken the place of `old`.
+    /// Looks up the route again, and connects to the node that it leads to. `old` is the name of
+    /// the previous peer, which that node may have replaced.
     async fn dial(&self, runtime: &Runtime, old: &NodeName) -> Result<(), ConnectError> {
         let route = (self.find_route)().await?;
-        // `.` may stand for another application now.
+        // After the first connection, refuse a node whose name differs from the previous one before
+        // the `@`. The target `.` means the node that runs on this host, and that may be another
+        // application by now.
         if self.visited.connections() > 0 && route.node.name() != old.name() {
             let found = format!("{} under the name {}", old.host(), old.name());
             let found = format!("{found}: {} runs there", route.node);

@@ -101,7 +101,8 @@ impl<T: Shareable> Drop for Held<T> {
             *users -= 1;
             if *users == 0 {
                 self.value.close();
-                // The value itself is dropped later, because it may hold shared values.
+                // This does not drop the value, because `self.value` still refers to it. It must be
+                // dropped after the lock is released, because it may hold other shared values.
                 values.remove(&key);
             }
         }

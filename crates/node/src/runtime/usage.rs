@@ -63,7 +63,8 @@ impl Runtime {
     /// Returns the state of a process of this node. `None` if it has ended.
     pub fn process_info(&self, pid: &Pid) -> Option<ProcessInfo> {
         let entry = self.entry(pid)?;
-        // The names must be locked before the process, as when a name is registered.
+        // Look up `user` before locking the process. Registering a name locks the names first and
+        // the process second, and this function must use the same order.
         let user = self.whereis(&Atom::from_static("user"));
         let state = entry.alive()?;
         let ties = state.ties();

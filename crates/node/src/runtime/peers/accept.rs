@@ -21,8 +21,9 @@ use crate::tls::TlsError;
 
 /// How many handshakes run at once.
 const AT_ONCE: usize = 256;
-/// If that many run, a new connection aborts the oldest handshake once it has this age. Handshakes
-/// take milliseconds, and clients that connect and send nothing must not keep peers out.
+/// The age at which the oldest handshake is aborted to make room, if `AT_ONCE` handshakes are
+/// running. A real handshake takes milliseconds, and clients that connect and send nothing must not
+/// keep peers out.
 const ENOUGH: Duration = Duration::from_secs(1);
 /// How many connections the kernel keeps until we accept them.
 const BACKLOG: i32 = 1024;
@@ -53,7 +54,7 @@ impl Listener {
             Some(address) => SocketAddr::new(address, port),
             None => match open(everywhere) {
                 Ok(listener) => return Ok(listener),
-                // The host has no IPv6.
+                // Assume that the host has no IPv6, and listen on all IPv4 addresses instead.
                 Err(_) => SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port),
             },
         };
@@ -150,7 +151,8 @@ async fn welcome(
     let (tls, limit) = (runtime.tls(), runtime.settings().setup_time);
     match Stream::accepted(socket, tls.as_ref(), limit).await {
         Ok(stream) => handshake(runtime, stream, address).await,
-        // This is a health check, or a peer that has given up its attempt.
+        // Do not report a client that closes the socket before TLS is set up. It is a health check,
+        // or a peer that has given up its attempt.
         Err(HandshakeError::NoTls(TlsError::Closed)) => Ok(()),
         Err(error) => Err(HandshakeFailure {
             address,
@@ -171,12 +173,13 @@ async fn handshake(
     let local = runtime.local();
     let offered = local.flags;
     let mut machine = Acceptor::new(local, challenge.number());
-    // The client may connect to other nodes under this name, so it must be unique in the cluster.
+    // Prepare a name for a client that asks us to assign one. The name is random, because the
+    // client may connect to other nodes under it, so it must be unique in the cluster.
     let assigned = format!("remsh_{:016x}", rand::random::<u64>());
     machine.assign(assigned, rand::random_range(4..=u32::MAX));
     let mut attempt = None;
     let result = accept(runtime, offered, &mut wire, &mut machine, &mut attempt).await;
-    // An assigned name says nothing about the peer.
+    // Do not report a name that we have assigned, because it says nothing about who the peer is.
     let peer = machine.peer().filter(|_| !machine.is_nameless()).cloned();
     let error = match result {
         Ok(connected) => {
@@ -191,9 +194,11 @@ async fn handshake(
     };
     drop(attempt);
     let is_harmless = match (&peer, &error) {
-        // Both sides have dialled, and the peer has dropped its attempt in favour of the other one.
+        // A close is harmless if the peer is connected or we are dialling it. Both sides have then
+        // dialled, and the peer has dropped this attempt in favour of the other one.
         (Some(peer), HandshakeError::Closed(_)) => runtime.table().is_up_or_dialled(peer),
-        // This is a health check, a peer that has given up, or one that only asks for our name.
+        // A close is also harmless if the client has no name and has left no partial message. It is
+        // a health check, a peer that has given up, or one that only asks for our name.
         (None, HandshakeError::Closed(_)) => wire.is_empty(),
         _ => false,
     };
@@ -201,11 +206,12 @@ async fn handshake(
         return Ok(());
     }
     if let Some(farewell) = Acceptor::farewell(&error) {
-        // If this fails, the peer is refused all the same.
+        // Ignore a failure to tell the peer why it is refused. It is refused either way.
         let _ = wire.send(&farewell).await;
     }
     if error == HandshakeError::NotAllowed {
-        // This node is not visible yet. The peer will find it later.
+        // Do not report this refusal as a failure. This node is not visible yet, and the peer will
+        // find it later.
         return Ok(());
     }
     Err(HandshakeFailure {
@@ -249,8 +255,9 @@ async fn accept<'a>(
             }
             AcceptProgress::Send(reply) => vec![reply],
             AcceptProgress::Done(ack, connected) => {
-                // The peer has proven the cookie, and lists this node once it has the last message.
-                // This node may become hidden or visible while the peer waits for that.
+                // This is the last chance to refuse the peer: it has proven the cookie, and lists
+                // this node as soon as it gets `ack`. Refuse it if it is not admitted, or if this
+                // node has become hidden or visible since it offered its flags.
                 if !runtime.admits(&connected.peer, peer_flags).await || offered != runtime.flags()
                 {
                     return Err(HandshakeError::NotAllowed);

@@ -29,12 +29,13 @@ pub(crate) async fn ask_name(
     Ok((name, address))
 }
 
-/// Does the same for the node at the end of `route`. If it has the name in the route, its creation
-/// is returned too.
+/// Does the same as `ask_name` for the node that `route` leads to. Also returns the node's creation
+/// if its name is `route.node`.
 pub(crate) async fn ask_name_by(
     route: Route,
 ) -> Result<(NodeName, SocketAddr, Option<u32>), DialError> {
-    // The certificate is for the host in the true name. It is verified when that name is dialled.
+    // Do not verify the certificate here, because it is issued for the host in the node's true
+    // name, which we do not know yet. It is verified when that name is dialled.
     #[cfg(feature = "tls")]
     let route = Route {
         tls: route.tls.as_ref().map(Tls::unverified),
@@ -42,11 +43,13 @@ pub(crate) async fn ask_name_by(
     };
     let (guess, limit) = (&route.node, route.setup_time);
     let (stream, address) = route.open().await?;
-    // A BEAM reuses the names that it assigns, so this adds at most one atom there.
+    // Let the node assign us a name. A BEAM reuses the names that it assigns, so this adds at most
+    // one atom to its table.
     let (flags, cookie) = (Flags::OFFERED_HIDDEN, Cookie::new(""));
     let (mut machine, first) = Initiator::nameless("localhost", flags, cookie, guess.clone(), 0);
     let mut wire = Wire::new(stream, limit);
-    // `shake` answers no challenge that it takes for one of ours.
+    // Claim that every challenge is one of ours (`|_| true`). `shake` never answers such a
+    // challenge, so it stops with `OwnChallenge` once the node has said its name.
     let error = match shake(&mut machine, &first, &mut wire, || false, |_| true).await {
         Ok(_) | Err(HandshakeError::OwnChallenge) => {
             return Ok((guess.clone(), address, machine.peer_creation()));

@@ -38,7 +38,9 @@ impl Connection {
             let deadline = deadline.unwrap_or_else(|| after(limit));
             is_complete = match timeout_at(deadline, io::copy(&mut read, &mut io::sink())).await {
                 Ok(Ok(_)) => true,
-                // Over TLS, a peer may close without `close_notify`. A reset means unread data.
+                // Count `UnexpectedEof` as a normal close, because a TLS peer may close without
+                // `close_notify`. Any other error, such as a reset, means that the peer has not
+                // read everything.
                 Ok(Err(error)) => error.kind() == io::ErrorKind::UnexpectedEof,
                 Err(_) => false,
             };
@@ -69,7 +71,9 @@ impl Runtime {
 
     /// Lets the next flush fail if `connection`, which is down, has unconfirmed messages.
     pub(super) fn note_lost(&self, connection: &Connection) {
-        // This writes, so a sender whose message it misses sees that the connection is down.
+        // Read the counter with `fetch_add(0)`, because a write synchronizes with `note_sent` and a
+        // plain load does not. If this misses a message, its sender therefore sees that the
+        // connection is down, and calls this function itself.
         let sent = connection.drain.sent.fetch_add(0, Ordering::AcqRel);
         if sent > connection.drain.confirmed.load(Ordering::Acquire) {
             *self.0.unconfirmed.lock().unpoisoned() = Some(connection.info().name.clone());
@@ -129,7 +133,8 @@ impl Runtime {
             }
             return !connection.is_down();
         }
-        // Nobody can have this name, so the peer answers the monitor as soon as it has read it.
+        // Monitor the name `undefined`, which no process can have. The peer answers with `DOWN` as
+        // soon as it reads the monitor, which proves that it has read everything before it.
         let node = connection.info().name.atom().clone();
         let nobody = Item::Name(Atom::from_static("undefined"), node);
         match self.open_call(self, nobody, |_, _| Term::nil()).await {
@@ -143,7 +148,8 @@ impl Runtime {
     /// everything within `limit`.
     #[must_use = "false means that messages may not have arrived"]
     pub async fn close(&self, limit: Duration) -> bool {
-        // The end of the stream alone proves nothing: the peer may close for a reason of its own.
+        // Flush before closing. The end of the stream alone does not prove that the peer has read
+        // everything, because it may close for a reason of its own.
         let (begin, is_flushed) = (Instant::now(), self.flush(limit).await);
         self.drain(limit.saturating_sub(begin.elapsed())).await && is_flushed
     }
@@ -168,7 +174,8 @@ impl Runtime {
             let deadline = *connection.drain.deadline.get_or_init(|| after(limit));
             async move {
                 let is_complete = timeout_at(deadline, connection.drain.is_complete.wait()).await;
-                // A peer that has left at the same moment expects nothing more.
+                // Do not warn if the peer has closed the connection itself at the same moment,
+                // because it expects no more messages.
                 let has_left = matches!(connection.closing(), Some(DownReason::Closed(_)));
                 connection.warn_unless(is_complete == Ok(&true) || has_left)
             }

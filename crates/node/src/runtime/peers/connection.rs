@@ -116,7 +116,8 @@ pub(crate) struct Connection {
     /// Why the connection ends, once it does.
     closing: SetOnce<DownReason>,
     pub(super) drain: Drain,
-    /// The runtime of its reader and writer. A sender may be on a thread outside tokio.
+    /// The tokio runtime of the connection's reader and writer tasks. A sender uses it to spawn
+    /// tasks, because the sender may run on a thread outside tokio.
     pub(in crate::runtime) tokio: Handle,
     stream: Box<dyn WriteHalf>,
 }
@@ -202,7 +203,8 @@ impl Connection {
     /// would have to wait, too.
     pub(crate) async fn until_it_reads(&self) {
         if !self.outbox.has_room() {
-            // The future is large and rarely needed. If the connection ends, sending the result fails.
+            // Box the future, because it is large and rarely needed. Ignore its error: if the
+            // connection has ended, sending the function's result fails later.
             let _ = Box::pin(self.outbox.room()).await;
         }
     }
@@ -257,7 +259,8 @@ impl Connection {
     /// Waits until the connection is closed, and returns why.
     pub(crate) async fn closed(&self) -> DownReason {
         let reason = self.closing.wait().await;
-        // After a failed write, tokio may not have noticed yet what the peer sent before it closed.
+        // Yield once, so that the reader can still get what the peer sent before it closed. After a
+        // failed write, tokio may not have noticed those bytes yet.
         tokio::task::yield_now().await;
         reason.clone()
     }

@@ -1,4 +1,6 @@
 //! Connects to a peer by its name: finds its host and port, connects, and runs the handshake.
+//!
+//! A *namesake* is a node on another host that has the same name as this node.
 
 use std::io;
 use std::net::SocketAddr;
@@ -21,7 +23,8 @@ use crate::tls::Tls;
 
 /// How long our attempt waits while the peer dials us.
 const COURTESY: Duration = Duration::from_millis(250);
-/// How long a heartbeat under our name shows that its sender runs: four of its longest pauses.
+/// How long we assume that a namesake is running after its last gossip heartbeat. This is four
+/// times the longest pause between two heartbeats.
 const NAMESAKE: Duration = Duration::from_secs(20);
 
 /// How the port of a peer is found.
@@ -168,8 +171,9 @@ impl Runtime {
         Err(DialError::AlreadyConnected { peer })
     }
 
-    /// Returns whether the handshake of our attempt `id` may begin. Waits while `peer` dials us, as
-    /// `net_kernel` does, but only briefly: whoever dials under that name may not have the cookie.
+    /// Returns whether the handshake of our attempt `id` may begin. If `peer` is dialling us, it
+    /// first waits for that attempt, as `net_kernel` does. It waits only briefly, because the
+    /// client that uses the name of `peer` may not have the cookie.
     async fn may_shake_hands(&self, peer: &NodeName, id: AttemptId) -> bool {
         let begin = Instant::now();
         loop {
@@ -228,7 +232,7 @@ impl Runtime {
         timeout(limit, up).await.is_ok()
     }
 
-    /// Notes that another host has sent a heartbeat under our name.
+    /// Records that a gossip heartbeat with this node's name has arrived from another host.
     pub(crate) fn note_namesake(&self) {
         *self.0.common.namesake_until.lock().unpoisoned() = Some(Instant::now() + NAMESAKE);
     }
@@ -257,8 +261,10 @@ impl Runtime {
         .await
     }
 
-    /// Returns whether EPMD says that `peer` is no BEAM, as for a node in C or Java. It fails as a
-    /// dial would, so that a forged name costs its host no second look-up.
+    /// Returns whether EPMD says that `peer` is not a BEAM, as for a C or Java node.
+    ///
+    /// If the lookup fails, it returns the error that a dial would return, so the caller need not
+    /// dial. A forged node name then causes only one lookup on its host, not two.
     pub(crate) async fn is_foreign(
         &self,
         peer: &NodeName,
@@ -271,7 +277,8 @@ impl Runtime {
         let epmds = look_up(peer, &self.host_of(peer), PeerAddress::Port(port), limit).await?;
         let found = find_entry(&epmds, peer.name(), limit).await;
         let found = found.map_err(|failure| epmd_failed(peer, failure))?;
-        // Each BEAM registers as a visible node, even a hidden one.
+        // Only nodes that are not BEAMs register with EPMD as hidden. A BEAM registers as visible
+        // even if it is a hidden node.
         Ok(found.is_some_and(|(_, entry)| entry.node_type != epmd::NodeType::Visible))
     }
 
@@ -309,8 +316,9 @@ impl Runtime {
             ..self.local()
         };
         let (mut machine, first) = Initiator::new(local, peer.clone(), challenge.number());
-        // If the peer says that it is connected to us, it means a connection that we have lost. But
-        // if another node has our name, the connection may be that node's, and must stay.
+        // If the peer says that it is already connected to us, tell it that this connection is
+        // dead, unless we still have it. Do not say so while another node has our name: the
+        // connection may be that node's, and must stay.
         let may_replace = if_alive == IfAlive::Replace;
         let dead = || may_replace && !self.table().is_up(peer) && !self.has_namesake();
         let is_ours = |challenge| self.0.common.challenges.contains(challenge);
@@ -351,7 +359,8 @@ pub async fn reach(
     connect(peer, &addresses, limit, tls).await
 }
 
-/// Resolves `host`, and asks its EPMD for the port of `peer` unless `address` has that.
+/// Returns the socket addresses of `peer` at `host`. Asks the EPMD there for the port, unless
+/// `address` already gives the port.
 async fn look_up(
     peer: &NodeName,
     host: &str,
@@ -397,8 +406,9 @@ pub async fn ask_epmd(
     let Some((address, entry)) = find_entry(epmds, name, limit).await? else {
         return Ok(Vec::new());
     };
-    // EPMD does not tell whether the node listens on IPv4 or on IPv6. Other addresses of the same
-    // family may be those of other machines.
+    // Return the address of the EPMD that answered, and the addresses of the other IP family,
+    // because EPMD does not tell whether the node listens on IPv4 or IPv6. Leave out other
+    // addresses of the same family, because they may belong to other machines.
     let others = epmds
         .iter()
         .filter(|epmd| epmd.is_ipv6() != address.is_ipv6());
@@ -406,8 +416,8 @@ pub async fn ask_epmd(
     Ok(ips.map(|ip| SocketAddr::new(ip, entry.port)).collect())
 }
 
-/// Returns the first of these EPMDs that knows `name`, and its entry. The error is that of the
-/// first.
+/// Returns the first of these EPMDs that knows `name`, and its entry. If none does, returns the
+/// error of the first EPMD.
 async fn find_entry(
     epmds: &[SocketAddr],
     name: &str,
@@ -436,7 +446,8 @@ pub async fn resolve(
 async fn resolve_host(host: &str, port: u16, limit: Duration) -> Result<Vec<SocketAddr>, String> {
     let host = host.trim_matches(['[', ']']);
     if host == "localhost" {
-        // Every resolver returns these (RFC 6761, 6.3), and asking one takes a thread.
+        // Return the loopback addresses without a lookup. Every resolver would return them (RFC
+        // 6761, 6.3), and asking one takes a thread.
         return Ok(loopback(port));
     }
     let mut addresses = match timeout(limit, lookup_host(host, port)).await {
@@ -447,7 +458,7 @@ async fn resolve_host(host: &str, port: u16, limit: Duration) -> Result<Vec<Sock
     if addresses.is_empty() {
         return Err("it has no address".to_owned());
     }
-    // By default, a BEAM listens on IPv4.
+    // Put IPv4 addresses first, because a BEAM listens on IPv4 by default.
     addresses.sort_by_key(SocketAddr::is_ipv6);
     Ok(addresses)
 }
@@ -544,7 +555,8 @@ pub(super) async fn shake(
         match machine.receive(&message)? {
             InitiateProgress::Wait => {}
             InitiateProgress::Send(reply) => {
-                // A peer without the cookie could use our answer to pass our own challenge.
+                // Never answer a challenge that we have sent ourselves. A peer without the cookie
+                // could send it back to us, and use our answer to authenticate itself.
                 if machine.challenged().is_some_and(&is_ours) {
                     return Err(HandshakeError::OwnChallenge);
                 }

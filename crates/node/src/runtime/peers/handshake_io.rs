@@ -33,7 +33,8 @@ pub struct HandshakeFailure {
     pub error: HandshakeError,
 }
 
-/// Leaves out an address that only the far end of a command knows.
+/// Formats `address`. Shows only the port if the IP address is unspecified, which means that only
+/// the host that `--via` reaches knows it.
 fn place(address: &SocketAddr) -> String {
     match address.ip().is_unspecified() {
         true => format!("port {}", address.port()),

@@ -42,7 +42,7 @@ impl Leftovers {
         }
         let is_its = |known: &Pid| sender.is_none_or(|sender| sender == known);
         let mut senders = self.senders.subscribe();
-        // It cannot fail: the sender of this channel is here.
+        // `wait_for` cannot fail, because `self` owns the sending half of the channel.
         let _ = senders
             .wait_for(|senders| !senders.iter().any(is_its))
             .await;

@@ -83,7 +83,8 @@ impl Runtime {
             let limit = runtime.settings().setup_time;
             drop(runtime);
             connection.drain(&mut *read, limit).await;
-            // The writer may be waiting for a peer that no longer reads.
+            // Abort the writer task, because it may still be waiting for a peer that has stopped
+            // reading.
             writer.abort();
         });
         true
@@ -109,8 +110,8 @@ impl Runtime {
 
     /// Removes the connection, and all links and monitors over it. The caller holds the lock of [`Runtime::changes`].
     ///
-    /// This must happen before the peer is connected again: an EXIT to a pid of its earlier life makes a BEAM drop the new
-    /// connection (docs/PROTOCOL.md, 3.5).
+    /// This must happen before the peer is connected again: an EXIT to a pid of its earlier
+    /// incarnation makes a BEAM drop the new connection (docs/PROTOCOL.md, 3.5).
     fn peer_down(&self, connection: &Arc<Connection>, reason: DownReason) {
         if connection.take_down() {
             return;

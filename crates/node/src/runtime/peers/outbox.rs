@@ -46,7 +46,8 @@ pub(crate) struct Limits {
 impl Default for Limits {
     fn default() -> Limits {
         Limits {
-            // Four fragments: a small signal never waits behind more than this much of a large one.
+            // This is the size of four fragments. It limits how much of a large signal can be
+            // queued ahead of a small one.
             soft: 256 * 1024,
             hard: memory::share(8, 64 << 20),
         }
@@ -176,7 +177,8 @@ impl Outbox {
     }
 
     fn make_due(&self, mut queue: MutexGuard<'_, Queue>) {
-        // On an empty queue the flag would stay set for the next frame, whose sender would assume that another task writes it.
+        // Set `due` only if something is queued. Otherwise it would stay set for the next frame,
+        // whose sender would assume that another task writes it.
         queue.due |= queue.bytes > 0;
         drop(queue);
         self.filled.notify_one();
@@ -203,7 +205,8 @@ impl Outbox {
                     return Ok(());
                 }
                 queue.crowded = true;
-                // All of it may have been queued with `When::Later`.
+                // Make the writer task write the queue before we wait for room. All of it may have
+                // been queued with `When::Later`, and then no task is about to write it.
                 self.make_due(queue);
             }
             drained.await;
@@ -358,7 +361,8 @@ pub(super) async fn others_first() {
             return Poll::Ready(());
         }
         is_back = true;
-        // A task that wakes itself goes to the end of the queue.
+        // Wake this task and return `Pending`. tokio puts a task that wakes itself at the end of
+        // its run queue.
         context.waker().wake_by_ref();
         Poll::Pending
     })

@@ -92,7 +92,8 @@ impl Reader<'_> {
     async fn dispatch(&mut self) -> Result<usize, DownReason> {
         self.connection.begin_dispatch();
         let dispatched = self.dispatch_frames();
-        // A single process that was woken writes its reply itself. If there are several, one write carries all replies.
+        // If several processes were woken, let them run before `end_dispatch`, so that one write
+        // carries all their replies. A single process writes its reply itself.
         let woken = dispatched.as_ref().map_or(0, |(_, woken)| *woken);
         if woken > 1 || self.turn > TURN {
             self.turn = 0;
@@ -178,7 +179,9 @@ impl Reader<'_> {
     /// Only one reader of a runtime does so at a time, and all other tasks of its thread run before it looks again.
     async fn busy_wait(&mut self) -> Option<io::Result<usize>> {
         let _only = OnlyOne::of(&self.runtime.0.busy)?;
-        // After `yield_now`, no other thread could take the tasks that wait in this one, and one of them may compute for long.
+        // Let the other tasks of this thread run first, with `others_first` rather than
+        // `yield_now`. After `yield_now`, no other thread could take over those tasks, and one of
+        // them may compute for a long time.
         others_first().await;
         while self.last_write.is_recent(self.connection) {
             match read_arrived(&mut *self.stream, &mut self.buffer) {

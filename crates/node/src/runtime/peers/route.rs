@@ -121,8 +121,9 @@ impl Route {
         }
     }
 
-    /// Opens a stream to the node's port, and returns its address. Only the far end of `via` knows
-    /// the address of a host name, so it is then unspecified.
+    /// Opens a stream to the node's port, and returns it with its address. With `via`, the IP
+    /// address of a host name is unspecified, because only the remote end of the tunnel resolves
+    /// the name.
     pub(crate) async fn open(&self) -> Result<(Stream, SocketAddr), DialError> {
         let address = self.port.map_or(self.ports, PeerAddress::Port);
         let opened = self.open_at(self.host(), address).await;
@@ -135,12 +136,15 @@ impl Route {
         }
     }
 
-    /// Returns whether to look for the node at `second`, after `error` at the first host.
+    /// Returns whether to try the host `second`, after dialling the first host has failed with
+    /// `error`.
     async fn may_try(&self, second: &str, error: &DialError) -> bool {
         if peer::is_loopback(second) {
             return is_closed(error) || is_unreachable(error);
         }
-        // Loopback is left only for a node that listens on another address of this host.
+        // Go on from loopback to `second` only for a node that listens on another address of the
+        // same host. So the connection to its port must have failed, and all addresses of `second`
+        // must be local. With `via`, the addresses are not checked.
         let is_here = async {
             let addresses = host_addresses(second, 0, self.setup_time).await;
             addresses.is_ok_and(|all| all.iter().all(|it| is_own_address(it.ip())))
@@ -214,8 +218,9 @@ impl Route {
                 PeerAddress::Epmd(_) => via.connect_to_node(&name, &host, port)?,
                 _ => (via.connect(&host, port)?, port),
             };
-            // A Unix socket is read and written as a TCP socket is, so the connection needs no
-            // second kind of stream. It only lacks an address and TCP's options.
+            // Wrap the tunnel's Unix socket in a `TcpStream`, so that connections need no second
+            // kind of stream. It is read and written in the same way, and only lacks an address and
+            // TCP's options.
             let socket = std::net::TcpStream::from(OwnedFd::from(socket));
             let socket = socket
                 .set_nonblocking(true)

@@ -6,6 +6,10 @@
 //! The socket may not take all of an encrypted record. The rest stays in the state of TLS, and no more is encrypted before it is
 //! gone. The reader sends it, because it is always polled; a writer that waits for room does so too. tokio wakes only the task
 //! that was the last to wait for room in the socket, so a task that has sent the rest wakes the other one.
+//!
+//! The *wear* of a stream is how close its TLS 1.2 keys are to the number of records that they may
+//! encrypt. A stream *lends* its empty read buffer to the other streams of its thread, and
+//! *borrows* one when it reads.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -77,7 +81,8 @@ async fn establish(
     let (is_dial, begin) = (request.is_some(), std::time::Instant::now());
     let mut read = SecureRead::new(connection, request, socket, renegotiate_at);
     let agreed = timeout(limit, poll_fn(|context| read.poll_agree(context))).await;
-    // A node without TLS waits as long as we do, so either side may give up first.
+    // If the node that we dialled closes the socket after more than half of `limit`, report that as
+    // a timeout. A node without TLS waits as long as we do, so either side may give up first.
     let is_late = is_dial && begin.elapsed() > limit / 2;
     match agreed {
         Ok(Err(TlsError::Closed)) if is_late => return Err(TlsError::Silent(limit)),
@@ -177,14 +182,15 @@ impl State {
         let taken = self.tls.read_tls(&mut &arrived[..]);
         let taken = taken.map_err(|error| TlsError::Other(error.to_string()))?;
         if taken == 0 {
-            // The peer has ended TLS, and nothing that follows counts.
+            // The peer has closed the TLS session, so discard all bytes that follow.
             arrived.clear();
             return Ok(());
         }
         arrived.advance(taken);
         let processed = self.tls.process_new_packets();
         processed.map(drop).map_err(|error| {
-            // The peer learns the reason if the socket takes it at once.
+            // Try to send the TLS alert that tells the peer the reason. It is lost if the socket
+            // does not take it at once.
             let _ = self.flush(socket);
             match &self.request {
                 Some(request) => request.explain((&error).into()),
@@ -341,7 +347,8 @@ impl SecureRead {
     fn lend(&mut self) {
         if self.arrived.is_empty() {
             let mut spare = std::mem::take(&mut self.arrived);
-            // This allocates nothing: it takes back the room of the bytes that were decrypted.
+            // This `reserve` allocates nothing. It only reclaims the space of the bytes that were
+            // already decrypted.
             spare.reserve(READ_SIZE);
             SPARE.set(spare);
         }
@@ -359,7 +366,8 @@ impl AsyncRead for SecureRead {
             if this.take(buffer)? != Plain::None {
                 return Poll::Ready(Ok(()));
             }
-            // First, so that a writer that leaves a rest behind from now on wakes this task.
+            // Store the waker before flushing. A writer that cannot send all of a record after this
+            // point then wakes this task, which sends the rest.
             this.shared.state().reader = Some(context.waker().clone());
             if let Poll::Ready(Err(error)) = this.shared.poll_flush(context, false) {
                 return Poll::Ready(Err(error));
@@ -431,7 +439,8 @@ impl WriteHalf for SecureWrite {
         let Some(SupportedCipherSuite::Tls12(suite)) = state.tls.negotiated_cipher_suite() else {
             return Wear::None;
         };
-        // rustls closes the connection once we have sent so many records.
+        // Check the sent records against the cipher's limit too, because rustls closes the
+        // connection when it reaches that limit.
         let sent_at_most = suite.common.confidentiality_limit;
         wear(state.received, self.0.renegotiate_at).max(wear(state.sent, sent_at_most))
     }
@@ -452,7 +461,7 @@ impl Drop for Shared {
     fn drop(&mut self) {
         let state = self.state.get_mut().unpoisoned();
         state.tls.send_close_notify();
-        // The peer notices the end of the socket, too.
+        // Ignore a failure to send `close_notify`: the peer also notices that the socket closes.
         let _ = state.flush(&self.socket);
     }
 }

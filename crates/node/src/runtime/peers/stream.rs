@@ -93,11 +93,13 @@ impl Stream {
 
 /// Sets the options of a socket that carries distribution.
 pub(super) fn tune(socket: &TcpStream) {
-    // Otherwise each reply would wait for the peer's delayed acknowledgement (docs/PROTOCOL.md, 2.1).
+    // Set TCP_NODELAY, or each reply would wait for the peer's delayed acknowledgement
+    // (docs/PROTOCOL.md, 2.1).
     if let Err(error) = socket.set_nodelay(true) {
         log!(debug, %error, "TCP_NODELAY cannot be set");
     }
-    // Small signals cannot overtake what the kernel holds, which is up to 4 MiB unless this is set.
+    // Limit the unsent bytes in the kernel, because a small signal cannot overtake them. By
+    // default, the kernel holds up to 4 MiB.
     #[cfg(any(target_os = "linux", target_os = "android"))]
     if let Err(error) = SockRef::from(socket).set_tcp_notsent_lowat(UNSENT) {
         log!(debug, %error, "TCP_NOTSENT_LOWAT cannot be set");

@@ -117,7 +117,8 @@ pub(crate) enum UpVerdict {
     Up,
     /// It is the connection now. Close this one, which it replaces.
     Replaced(AttemptId),
-    /// Another attempt is the connection, and stays. Close this one.
+    /// Another attempt has become the connection, and remains so. The caller must close this
+    /// attempt.
     Lost,
 }
 
@@ -185,7 +186,8 @@ impl ConnectionTable {
         let (kind, verdict) = if entry.up.is_some() {
             (Kind::Replacing, AcceptVerdict::Alive(id))
         } else if !entry.has(&[Kind::Dialled]) {
-            // A peer that dials again has given up its earlier attempt, even if we have not noticed it yet.
+            // If the peer already has an attempt here, let the new one replace it. A peer that
+            // dials again has given up its earlier attempt, even if we have not noticed that yet.
             let again = entry.has(&[Kind::Accepted, Kind::Replacing]);
             let kind = if again {
                 Kind::Replacing

@@ -56,7 +56,8 @@ impl Runtime {
     /// Ends a connection whose keys are almost used up. The membership connects it again.
     fn renew(&self, renewals: &mut Renewals) {
         if self.is_visit() {
-            // The calls of a visit would fail, and most visits do not reconnect.
+            // Do not close the connection of a visit: its calls would fail, and most visits do not
+            // reconnect.
             return;
         }
         let connections = self.connections();
@@ -78,7 +79,8 @@ impl Runtime {
     fn tick(&self, silences: &mut Silences) {
         let now = self.uptime();
         let gap = self.since_tick();
-        // The readers were blocked, too, so the ticks of the peers may be unread.
+        // If this timer was blocked, do not close silent connections in this round. The readers
+        // were blocked too, so the ticks of the peers may still be unread.
         let was_blocked = gap > BLOCKED && self.0.has_watchdog.load(Ordering::Relaxed);
         let gap = u64::try_from(gap.as_micros()).unwrap_or(u64::MAX);
         let counters = self.counters();

@@ -20,7 +20,7 @@ use crate::dist::{Connected, Flags, HandshakeError, Initiator, Local};
 use crate::runtime::{PeerEvent, Runtime, RuntimeSettings};
 use crate::{Cookie, NodeName, NodeNameError};
 
-/// The time between two attempts under a name that the peer has refused for now.
+/// The pause before another attempt to connect, after the peer has temporarily refused our name.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The settings for [`Runtime::visit`], which connects to one peer as a hidden node.
@@ -124,8 +124,8 @@ impl Runtime {
         Ok((runtime, events))
     }
 
-    /// Starts a lasting visit to the node of `route`, without connecting to it. `host` is the host
-    /// in its name.
+    /// Starts the runtime of a lasting visit (one that reconnects) to the node of `route`, without
+    /// connecting yet. The visit is named `remsh{number}@{host}`.
     pub(crate) fn start_lasting_visit(
         route: &Route,
         host: &str,
@@ -135,8 +135,8 @@ impl Runtime {
         Ok(Runtime::start_visit(route, name, new_creation(), claim))
     }
 
-    /// Connects a lasting visit. Returns the name of the peer, and `route` with the cookie that the
-    /// peer has accepted.
+    /// Connects a lasting visit (one that reconnects) to the node of `route`. Returns the name of
+    /// that node, and `route` with the cookie that the node has accepted.
     pub(crate) async fn visit_again(
         &self,
         route: Route,
@@ -146,8 +146,9 @@ impl Runtime {
             let begin = Instant::now();
             loop {
                 match self.dial_visited(&route, if_alive).await {
-                    // The peer is dialling us, because one of its processes sends to one of ours.
-                    // That fails soon, because our name leads to the peer's own loopback.
+                    // Retry after a short pause. The peer answers `nok` while it is dialling us,
+                    // which it does when one of its processes sends to one of ours. Its dial fails
+                    // soon, because the host in our name is the peer's own loopback address.
                     Err(DialError::Handshake(failure))
                         if failure.error == HandshakeError::Nok
                             && begin.elapsed() < route.setup_time =>
@@ -174,7 +175,8 @@ impl Runtime {
         let shaken = visit.shake_hands_as(name, creation, wire, if_alive).await;
         let (connected, wire) = shaken.map_err(|error| visit.failed(error))?;
         let peer = connected.peer.clone();
-        // The program may have dialled the peer itself meanwhile.
+        // `adopt` fails if the program has dialled the peer itself meanwhile. Count that as success
+        // if the peer is connected.
         match self.adopt(connected, wire, address) || self.is_connected(&peer) {
             true => Ok(peer),
             false => Err(DialError::Stopped { peer }),
@@ -199,13 +201,15 @@ impl Runtime {
         if let Some(tls) = &route.tls {
             runtime.use_tls(tls.clone());
         }
-        // For a single answer, busy waiting costs more than it gains.
+        // Turn off busy waiting. A visit often waits for a single answer, and then it costs more
+        // than it gains.
         runtime.forbid_busy_wait();
         let _ = runtime.0.claim.set(claim);
         (runtime, events)
     }
 
-    /// Makes an authenticated stream the connection. Returns false if the runtime was stopped.
+    /// Turns an authenticated stream into the connection to its peer. Returns false if the runtime
+    /// was stopped, or if the peer is already connected or being dialled.
     fn adopt(&self, connected: Connected, wire: Wire, address: SocketAddr) -> bool {
         let DialVerdict::Go(id) = self.table().dial(&connected.peer) else {
             return false;
@@ -232,10 +236,12 @@ fn host_for(peer: &NodeName, host: &str, local: Option<IpAddr>) -> String {
     }
 }
 
-/// Returns the host for the name of a lasting visit, in the form of the name of `peer`.
+/// Returns the host part for the name of a lasting visit: the loopback host, in the same form
+/// (short, long or IPv6) as the host of `peer`.
 ///
-/// Between two connections, the peer dials that host whenever it has a message for us, and may
-/// refuse our own dial meanwhile. Behind NAT, a dial to its own host would fail only after 7 s.
+/// While the visit is disconnected, the peer dials that host whenever it has a message for us, and
+/// may refuse our own dial meanwhile. A dial to loopback fails quickly. Behind NAT, a dial to the
+/// peer's own host name would fail only after 7 s.
 pub(crate) fn lasting_host(peer: &NodeName) -> &'static str {
     match peer.host() {
         host if host.contains(':') => "::1",
@@ -252,9 +258,10 @@ fn new_creation() -> u32 {
 /// What to do if the peer has a connection under our name.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum IfAlive {
-    /// Leave that connection alone, because it may belong to another program.
+    /// Give up this name, because the connection may belong to another visit or guest.
     GiveUp,
-    /// It is taken for an earlier one of ours, whose end the peer has not noticed.
+    /// Replace the connection. It is assumed to be an earlier one of ours, whose loss the peer has
+    /// not noticed.
     Replace,
 }
 
@@ -279,7 +286,8 @@ impl Visit<'_> {
     async fn establish(&self, wire: Wire, port: u16) -> Result<Established, DialError> {
         let begin = Instant::now();
         let mut established = self.try_names(Some(wire), port).await;
-        // All names are taken, so wait until another visit has finished.
+        // While all names are taken, pause and try them again, because another visit may finish.
+        // Give up after the setup time.
         while begin.elapsed() < self.route.setup_time
             && let Err(DialError::Handshake(failure)) = &established
             && failure.error == HandshakeError::Alive
@@ -296,7 +304,8 @@ impl Visit<'_> {
         let mut was_closed = false;
         let mut numbers = visit_name::numbers(port);
         while let Some(number) = numbers.next() {
-            // The name is too long for an atom if the host has almost 255 characters.
+            // Skip a name that is invalid or is the peer's own. It is invalid if the host has
+            // almost 255 characters, which makes it too long for an atom.
             let name = NodeName::new(&format!("remsh{number}@{}", self.host));
             let Some(name) = name.ok().filter(|name| name != &self.route.node) else {
                 continue;
@@ -326,13 +335,14 @@ impl Visit<'_> {
                 Err(error) => error,
             };
             match refusal {
-                // Another visit has this name.
+                // Another visit has this name, so try the next one.
                 HandshakeError::Alive | HandshakeError::Nok => {}
                 // A BEAM closes the connection if the cookie is wrong, but also if another node
                 // shakes hands under the same name. One more attempt shows which of the two it was.
                 HandshakeError::Closed(_) | HandshakeError::CookieRefused if !was_closed => {
                     was_closed = true;
-                    // Visits that have collided must not choose the same name again.
+                    // Skip a random number of names, so that two visits that have collided do not
+                    // choose the same name again.
                     numbers.nth(rand::random_range(0..8));
                 }
                 _ => break,

@@ -16,7 +16,8 @@ const NAMES: u16 = 16;
 /// The numbers of the other names. Those in between belong to the hidden nodes of guests.
 const OTHERS: Range<u16> = 32..256;
 
-/// The least number of a visit that reconnects, and how many there are.
+/// The lowest number in the name of a visit that reconnects. Such numbers lie between `LASTING` and
+/// twice that value.
 const LASTING: u64 = 1_000_000_000_000;
 
 /// Returns the numbers of all names in the order in which a connection from the local port `port` tries them.
@@ -42,15 +43,18 @@ impl Claim {
     pub(super) fn take(peer: &NodeName, number: u16) -> Option<Claim> {
         match lock::take(hash(peer.as_str()), number) {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => None,
-            // Without a lock, the peer still refuses most names that are in use.
+            // If the lock fails for another reason, use the name without a lock. The peer still
+            // refuses most names that are in use.
             lock => Some(Claim { _lock: lock.ok() }),
         }
     }
 
-    /// Claims a number that no other visit has, unless its machine is a running clone of this one.
+    /// Claims a number for the name of a visit that reconnects. No other visit has this number,
+    /// unless it runs on a live clone of this machine.
     ///
     /// A program that restarts gets the same number again, so that a crash loop does not fill the
-    /// peer's atom table. Without a lock, only a random number is safe.
+    /// peer's atom table. If no lock is available, the number is random, because only that is safe
+    /// without a lock.
     pub(crate) fn lasting() -> (u64, Claim) {
         let is_taken = |error: &io::Error| error.kind() == io::ErrorKind::AddrInUse;
         let locked = lock::scope().and_then(|scope| {
@@ -63,7 +67,8 @@ impl Claim {
         })
     }
 
-    /// Returns a random number for a lasting visit. It needs no lock.
+    /// Returns a random number for the name of a visit that reconnects. Such a number needs no
+    /// lock.
     pub(crate) fn random() -> (u64, Claim) {
         let number = rand::random_range(LASTING..2 * LASTING);
         (number, Claim { _lock: None })
@@ -88,15 +93,16 @@ mod lock {
 
     pub(super) type Lock = UnixDatagram;
 
-    /// Returns a text that only the processes have which see the same locks: those of one network
-    /// namespace of one running kernel.
+    /// Returns a string that identifies this boot of the kernel and this network namespace. Two
+    /// processes get the same string only if they see the same locks.
     pub(super) fn scope() -> Option<String> {
         let kernel = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
         let namespace = fs::read_link("/proc/thread-self/ns/net").ok()?;
         Some(format!("{kernel}{}", namespace.display()))
     }
 
-    /// `key` is a hash, because an address has at most 107 bytes.
+    /// Takes the lock for `key` and `number`, or fails with `AddrInUse` if it is held. `key` is a
+    /// hash rather than a name, because a socket address has at most 107 bytes.
     pub(super) fn take(key: u64, number: u16) -> io::Result<Lock> {
         let address = format!("beamlink-visit-{key:x}-{number}");
         UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(address)?)

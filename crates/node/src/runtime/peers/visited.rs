@@ -10,19 +10,22 @@ use crate::lock::Lock;
 use crate::runtime::{PeerEvent, Runtime};
 use crate::{NodeName, log, stderr_log};
 
-/// The node at which a visit is.
+/// What a visit knows about the node that it visits. This outlives the single connections.
 pub(crate) struct Visited {
     pub(crate) peer: Newest<NodeName>,
     pub(crate) route: Newest<Route>,
     connections: AtomicUsize,
-    /// The run of the peer to which [`Visited::connected`] was last called.
+    /// The peer's creation at the last call of [`Visited::connected`]. If it changes, the peer has
+    /// restarted.
     creation: Mutex<Option<u32>>,
-    /// The events of the runtime, and the last reason among those that were read.
+    /// The runtime's connection events, and the reason of the last `Down` event that was read from
+    /// them.
     events: Mutex<(UnboundedReceiver<PeerEvent>, Option<DownReason>)>,
 }
 
 impl Visited {
-    /// Describes the peer of `runtime`, or the node of `route` if there is no connection yet.
+    /// Creates the record for the peer of `runtime`, or for the node of `route` if there is no
+    /// connection yet.
     pub(crate) fn new(
         runtime: &Runtime,
         events: UnboundedReceiver<PeerEvent>,
@@ -41,7 +44,8 @@ impl Visited {
     /// Notes that `runtime` has connected to `peer` by `route`.
     pub(crate) fn connected(&self, runtime: &Runtime, peer: NodeName, route: Route) {
         self.connections.fetch_add(1, Ordering::Relaxed);
-        // A program may dial other nodes of the cluster with this runtime.
+        // Give the runtime the route's cookie and certificates, because the program may use it to
+        // dial other nodes of the cluster.
         runtime.set_cookie(route.cookie.clone());
         #[cfg(feature = "tls")]
         if let Some(tls) = &route.tls {
@@ -58,7 +62,8 @@ impl Visited {
             self.peer.set(peer);
         }
         self.route.set(route);
-        // The events would pile up in a program that never asks for a reason.
+        // Empty the channel of events. They would otherwise pile up in a program that never calls
+        // `take_down_reason`.
         self.read_events();
     }
 
@@ -67,7 +72,7 @@ impl Visited {
         self.connections.load(Ordering::Relaxed)
     }
 
-    /// Takes the reason why the last connection that has ended did so.
+    /// Returns why the most recently closed connection ended, and clears that reason.
     pub(crate) fn take_down_reason(&self) -> Option<DownReason> {
         self.read_events();
         self.events.lock().unpoisoned().1.take()
@@ -83,7 +88,8 @@ impl Visited {
     }
 }
 
-/// A process that waits for the messages of a subscription would otherwise wait in silence.
+/// Warns that `peer` has restarted, if the program has processes of its own. The peer has forgotten
+/// their subscriptions, so they would otherwise wait for messages without any sign of a problem.
 fn warn_of_restart(runtime: &Runtime, peer: &NodeName) {
     let count = runtime.count_program_processes();
     if count == 0 {
@@ -99,8 +105,9 @@ fn warn_of_restart(runtime: &Runtime, peer: &NodeName) {
     }
 }
 
-/// A value that can be replaced while it is borrowed. Each value that was ever borrowed stays in
-/// a list, and the others are dropped.
+/// A value that can be replaced while references to earlier values exist. Each value that `get` has
+/// returned stays in a linked list until `Newest` is dropped. A value that `get` never returned is
+/// dropped when it is replaced.
 pub(crate) struct Newest<T> {
     first: Link<T>,
     unborrowed: Mutex<Option<T>>,
@@ -136,7 +143,8 @@ impl<T> Newest<T> {
 }
 
 impl<T> Drop for Newest<T> {
-    /// Drops the list in a loop, because a long one would overflow the stack.
+    /// Drops the list in a loop, because the default recursive drop would overflow the stack for a
+    /// long list.
     fn drop(&mut self) {
         let mut next = self.first.1.take();
         while let Some(mut link) = next {

@@ -53,7 +53,8 @@ fn watch(runtime: &WeakRuntime, tokio: &Handle) {
             checks = 0;
             continue;
         }
-        // If the blocked thread is the one that polls the sockets, this wakes an idle one.
+        // Spawn an empty task to wake an idle tokio thread. That thread then polls the sockets, in
+        // case the blocked thread was the one that did so.
         tokio.spawn(async {});
         for connection in runtime.connections() {
             connection.tick_now();

@@ -38,7 +38,7 @@ pub(crate) struct State {
     pub(crate) ended: bool,
     /// Whether it is a server or supervisor without a parent.
     pub(crate) is_root: bool,
-    /// Whether the library has spawned it for itself.
+    /// Whether the library has spawned this process for its own use.
     pub(crate) is_internal: bool,
     /// Whether it was spawned with a link or a monitor.
     pub(crate) was_awaited: bool,
@@ -180,7 +180,7 @@ impl Entry {
 
     /// Delivers a message that a link or monitor causes. It is never dropped.
     pub(crate) fn notify(&self, priority: Priority, size: usize, signal: Received) {
-        // Such a message is never returned.
+        // Ignore the result, because `put` never hands back a `Load::Signal`.
         self.put(priority, Load::Signal(size), signal);
     }
 
@@ -267,7 +267,8 @@ impl Entry {
             self.must_end(Term::atom("killed"));
         } else if trap {
             let from = from.clone();
-            // It is dropped if the mailbox is full, as any message.
+            // Deliver the signal as an ordinary message, so unlike the exit signal of a link it can
+            // be dropped if the mailbox is full.
             self.deliver(priority, size, Received::Exit { from, reason });
         } else if reason != Term::atom("normal") || *from == self.pid {
             self.must_end(reason);

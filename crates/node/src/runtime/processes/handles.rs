@@ -125,7 +125,8 @@ impl Handles {
     pub(crate) fn alias_for_message(&self, number: u64) -> Option<Alias> {
         let alias = self.alias(number)?;
         match alias.mode {
-            // If two messages arrive at the same time, only one of them is delivered.
+            // Return the alias only if this call is the one that removes it. If two messages arrive
+            // at the same time, only one of them is then delivered.
             AliasMode::Reply => self.remove(number).map(|_| alias),
             _ => Some(alias),
         }

@@ -54,7 +54,7 @@ impl Runtime {
     /// Waits until the phase is not [`Phase::Starting`].
     pub(crate) async fn started(&self) {
         let mut phase = self.0.lifecycle.phase.subscribe();
-        // This cannot fail, because `self` has the sender.
+        // `wait_for` cannot fail, because `self` owns the sending half of the channel.
         let _ = phase.wait_for(|phase| *phase != Phase::Starting).await;
     }
 
@@ -92,7 +92,7 @@ impl Runtime {
             if let Some(crash) = crash.borrow_and_update().clone() {
                 return crash;
             }
-            // This cannot fail, because `self` has the sender.
+            // `changed` cannot fail, because `self` owns the sending half of the channel.
             let _ = crash.changed().await;
         }
     }

@@ -154,7 +154,8 @@ impl Mailbox {
         let cost = size.max(LEAST_COST);
         let mut waiting = self.waiting();
         let bytes = self.bytes.load(Ordering::Relaxed);
-        // Calls leave some room, so that the next other message does not end the process.
+        // Refuse a call that would fill more than 7/8 of the mailbox. That leaves room for other
+        // messages, which would make the process exit if they did not fit.
         if self.limit.overflow == Overflow::End
             && bytes > 0
             && bytes.saturating_add(cost) > limit - limit / 8
@@ -163,7 +164,8 @@ impl Mailbox {
             self.dropped.fetch_add(1, Ordering::Relaxed);
             return Put::Refused(Box::new(message));
         }
-        // An empty mailbox accepts every message. The size of frames is limited already.
+        // Apply the limit only if the mailbox is not empty. An empty one can accept any message,
+        // because the connection already limits the size of a message.
         if bytes > 0 && bytes.saturating_add(cost) > limit {
             drop(waiting);
             self.dropped.fetch_add(1, Ordering::Relaxed);
@@ -202,7 +204,8 @@ impl Mailbox {
         seen: &mut usize,
         wanted: impl Fn(&Received) -> bool,
     ) -> Option<(usize, Received)> {
-        // This read needs no lock: the process was woken after the number had changed.
+        // Check the counter without taking the lock. That misses no message, because a sender
+        // increases the counter before it wakes the process.
         if self.urgent.load(Ordering::Relaxed) == 0 {
             return None;
         }
@@ -265,7 +268,9 @@ impl Mailbox {
 
     /// Waits for the next message that is `wanted`, and removes it. The others stay in their order.
     pub(crate) async fn take_where(&self, wanted: impl Fn(&Received) -> bool) -> Received {
-        // Only this process removes messages, so each is checked only once.
+        // `checked` and `seen` count the ordinary and the priority messages that `wanted` has
+        // rejected, so that each is checked only once. The counts stay valid, because only this
+        // process removes messages.
         let (mut checked, mut seen) = (0, 0);
         poll_fn(|context| {
             let mut taken = self.taken();
@@ -295,7 +300,8 @@ impl Mailbox {
         let waiting = mem::take(&mut *self.waiting());
         self.urgent.store(0, Ordering::Relaxed);
         self.bytes.store(0, Ordering::Relaxed);
-        // Dropping many messages takes long, so it happens without a lock.
+        // Drop the messages after both locks are released, because dropping many of them takes a
+        // long time.
         drop((taken, waiting));
     }
 

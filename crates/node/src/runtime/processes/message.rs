@@ -42,7 +42,8 @@ impl Body {
         }
     }
 
-    /// Converts the answer of a call. If it does not fit, the error keeps it.
+    /// Deserializes the reply to a call as `T`. If the reply does not match `T`, the error contains
+    /// the reply as a term.
     pub(crate) fn answer<T: DeserializeOwned>(self) -> Result<T, DeserializeError> {
         match self {
             Body::Term(term) => term.into_answer(),
@@ -58,7 +59,7 @@ impl Body {
     /// Returns the size that counts for the limit of a mailbox, in bytes.
     pub(crate) fn size(&self) -> usize {
         match self {
-            // Finding the size of a term would take long.
+            // Count a decoded term as one byte, because measuring it would take too long.
             Body::Term(_) => 1,
             Body::Encoded(payload) => payload.len().max(1),
         }

@@ -181,7 +181,8 @@ impl Process {
         let (runtime, from, to) = (self.runtime.clone(), self.pid().clone(), to.into());
         let task = tokio::spawn(async move {
             tokio::time::sleep(delay).await;
-            // As with any message, it is not known whether it arrives.
+            // Ignore a failure to send. As with any message, the sender does not learn whether it
+            // arrives.
             let _ = runtime.send(&from, &to, message).await;
         });
         Timer(task.abort_handle())
@@ -293,7 +294,9 @@ impl Process {
         let nodes = &mut state.tie().nodes;
         *nodes.entry(node.atom().clone()).or_default() += 1;
         drop(state);
-        // Either this call or the end of the connection removes the monitor first, and the one that does reports the loss.
+        // If the node is not connected, deliver `NodeDown` at once, but only if this call can still
+        // remove the monitor. Otherwise the code that handles the lost connection has removed it
+        // first, and delivers the message itself.
         if self.runtime.connection(node.atom()).is_none() && self.demonitor_node(node) {
             let (node, hidden) = (node.atom().clone(), false);
             let down = Received::NodeDown { node, hidden };
@@ -426,7 +429,7 @@ impl Runtime {
         future: impl Future<Output = E> + Send + 'static,
     ) -> JoinHandle<Term> {
         let runtime = self.clone();
-        // A future inside of an `async` block may take twice its size, so it is boxed.
+        // Box the future, because inside an `async` block it may take twice its size.
         let future = Box::pin(future.map(|end| end.into().0));
         tokio::spawn(async move {
             let reason = until_its_end(&entry, future).await;
@@ -472,7 +475,8 @@ impl ProcessHandle {
 
     /// Waits until the process has ended, and returns its exit reason.
     pub async fn ended(self) -> Exit {
-        // This fails only if the tokio runtime ends first.
+        // Fall back to `killed` if the task has no result. That happens only if the tokio runtime
+        // shuts down before the process exits.
         Exit(self.ended.await.unwrap_or_else(|_| Term::atom("killed")))
     }
 }
@@ -482,7 +486,7 @@ async fn until_its_end(entry: &Entry, future: Pin<Box<impl Future<Output = Term>
     let mut future = pin!(catch_panic(future));
     let mut is_known = false;
     poll_fn(|context| {
-        // The waker of a task never changes, so it is stored only once.
+        // Store the waker only at the first poll, because the waker of a task never changes.
         if !mem::replace(&mut is_known, true) {
             entry.lock().task = Some(context.waker().clone());
         }

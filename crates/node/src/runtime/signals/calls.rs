@@ -32,10 +32,12 @@ impl OpenCall {
     /// Waits until the reply arrives or the call fails. There is no timeout.
     pub async fn end(mut self) -> CallEnd {
         let end = (&mut self.end).await;
-        // The sender is dropped only if the whole runtime ends.
+        // Report a dropped sender as `NoConnection`. That happens only if the whole runtime shuts
+        // down.
         let end = end.unwrap_or(CallEnd::NoConnection);
         if !matches!(end, CallEnd::Answer(_)) {
-            // The monitor has fired, or has ended with the connection.
+            // Keep `drop` from removing the monitor. It has already fired, or has ended with the
+            // connection.
             self.monitored = None;
         }
         end
@@ -220,7 +222,7 @@ impl Runtime {
             return Err(end);
         };
         from.open_calls.fetch_sub(1, Ordering::Relaxed);
-        // This fails if the caller has just given up.
+        // Ignore a failure to send: the caller may just have stopped waiting.
         let _ = sender.send(end);
         Ok(())
     }
@@ -265,7 +267,9 @@ impl Runtime {
 
     /// Handles the signal for a `DOWN` message: it ends a call, or else is delivered to the process `to`.
     pub(in crate::runtime) fn down(&self, to: &Pid, reference: &Reference, reason: Body) {
-        // Without a monitor, the reason is the result of a call that was given up. It may be large, so it is not decoded.
+        // Deliver `DOWN` only if the process still has this monitor. Otherwise the reason is the
+        // result of a call whose caller has given up. It may be large, so drop it without decoding
+        // it.
         if let Err(CallEnd::Down(reason)) = self.end_call(reference, CallEnd::Down(reason))
             && let Some(entry) = self.entry(to)
             && entry.lock().ties().monitors.contains_key(reference)
@@ -276,7 +280,7 @@ impl Runtime {
 
     /// Ends a call for which the peer did not spawn a process.
     pub(super) fn call_not_spawned(&self, reference: &Reference, error: Atom) {
-        // This fails if the caller has given up.
+        // Ignore an error: it means that the caller has stopped waiting for this call.
         let _ = self.end_call(reference, CallEnd::NotSpawned(error));
     }
 
@@ -333,7 +337,7 @@ fn tagged(body: &Body) -> Option<(Reference, Body)> {
             }
             let (reference, answer) = match alias_or_reference(&mut fields) {
                 Some(reference) => (reference, bytes.slice(fields.position()..)),
-                // The tag has a rare form, so decode all of it.
+                // The tag is not in one of the common encodings, so read it with the full decoder.
                 None => {
                     let mut decoder = Decoder::new(bytes.slice(PAIR..));
                     let tag = decoder.term().ok()?;

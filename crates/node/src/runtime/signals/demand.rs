@@ -1,4 +1,8 @@
 //! Connects to a node when the first signal is sent to it, if this node does so (`dist_auto_connect`).
+//!
+//! To *seek* a node is to ask the `Connector` to connect to it, and to wait for the outcome. A
+//! *promised* signal is a queued broadcast whose sender was already told that it is on its way.
+//! `expected.rs` defines *listed*, *expected* and *overdue* nodes.
 
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -61,7 +65,8 @@ impl Runtime {
         }
     }
 
-    /// Returns whether [`Runtime::seek`] can make connections.
+    /// Returns whether this runtime has a connector, without which [`Runtime::seek`] connects to no
+    /// node.
     #[cfg(feature = "eventstore")]
     pub(crate) fn can_seek(&self) -> bool {
         self.0.demand.connector.get().is_some()
@@ -80,10 +85,11 @@ impl Runtime {
         let known = self.connection_to(node);
         if known.is_ok() || !self.connects_on_demand(node) {
             self.send_waiting_if_any(node);
-            // An expected node may have been connected between the two checks.
+            // If there was no connection, check once more. A node that this one was waiting for may
+            // have connected between the two checks above.
             return known.or_else(|_| self.connection_to(node));
         }
-        // The box keeps the futures of all calls small.
+        // Box this future, so that it does not enlarge the future of every call.
         Box::pin(self.connect_and_send_waiting(node)).await;
         self.connection_to(node)
     }
@@ -106,7 +112,8 @@ impl Runtime {
 
     pub(super) fn send_waiting(&self, node: &Atom) {
         let demand = &self.0.demand;
-        // The lock is held until they are sent, so that no message overtakes them.
+        // Hold the lock until the waiting signals are sent, so that no later message overtakes
+        // them.
         let mut waiting = demand.waiting.lock().unpoisoned();
         let is_unreachable = self.is_unreachable(node);
         for signal in waiting.remove(node).unwrap_or_default() {
@@ -138,7 +145,9 @@ impl Runtime {
     fn hold(&self, node: &Atom, signal: Signal) {
         let mut waiting = self.0.demand.waiting.lock().unpoisoned();
         let signals = waiting.entry(node.clone()).or_default();
-        // The task that waited for the node has left only promised signals behind.
+        // Start a task that waits for the connection if this is the first signal for the node. Also
+        // start one for a link or monitor that follows a queued broadcast (`is_promised`), because
+        // the earlier task may have finished and left only broadcasts behind.
         let is_first = signals
             .last()
             .is_none_or(|last| last.is_promised && !signal.is_promised);
@@ -151,8 +160,9 @@ impl Runtime {
         }
     }
 
-    /// Queues a message of `size` bytes for the process `name` on a listed node. Returns false
-    /// if the node is not listed, or its queue is full.
+    /// Queues a message of `size` bytes for the process `name` on `node`, until that node is
+    /// connected. Returns false if `node` is not in the parent's cluster, if connecting to it has
+    /// taken too long, or if its queue is full.
     pub(crate) fn queue_for(&self, name: &Atom, node: &Atom, size: usize, message: Term) -> bool {
         let fits = self.0.demand.listed.reserve(node, size);
         if fits {

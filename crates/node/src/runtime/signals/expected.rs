@@ -1,5 +1,9 @@
-//! The nodes that belong to the cluster of a supervised program. Such a node is expected from the
-//! moment when it is not connected: signals to it wait, as they do while a BEAM connects.
+//! The nodes that belong to the cluster of a supervised program.
+//!
+//! These nodes are *listed*: the program should be connected to each of them. A listed node is
+//! *expected* while it is not connected, and signals to it then wait, as they do while a BEAM
+//! connects. It becomes *overdue*, and is not expected any more, when connecting has taken too
+//! long.
 
 use foldhash::{HashMap, HashSet};
 use tokio::sync::watch;
@@ -40,8 +44,8 @@ impl Listed {
 }
 
 impl Runtime {
-    /// Replaces the nodes that should be connected. Call it also when one has connected, to wake
-    /// those who wait for it.
+    /// Replaces the list of nodes to which this program should be connected. Also call it when one
+    /// of them has connected, to wake the tasks that wait for that node.
     pub(crate) fn list(&self, nodes: impl Iterator<Item = (Atom, Expectation)>) {
         let mut before = HashMap::default();
         self.0.demand.listed.0.send_modify(|known| {
@@ -53,7 +57,8 @@ impl Runtime {
             let nodes = nodes.collect();
             before = std::mem::replace(known, nodes);
         });
-        // No task waits for an overdue node.
+        // Retry the queued signals of each node that was overdue, in case it has connected or left
+        // the list. No task does that, because tasks stop waiting for a node once it is overdue.
         for (node, _) in before.iter().filter(|(_, (state, _))| state.is_overdue) {
             self.send_waiting(node);
         }
@@ -78,18 +83,21 @@ impl Runtime {
         listed.filter(|_| self.connection(node).is_none())
     }
 
-    /// Returns whether signals to `node` wait.
+    /// Returns whether signals to `node` should wait for a connection: the node should be connected
+    /// but is not, and connecting has not yet taken too long.
     pub(super) fn is_expected(&self, node: &Atom) -> bool {
         self.expectation(node).is_some_and(|it| !it.is_overdue)
     }
 
-    /// Returns whether `node` is in the parent's cluster, and has not been reachable for long.
+    /// Returns whether `node` is in the parent's cluster, and connecting to it has taken so long
+    /// that it is overdue.
     pub(crate) fn is_unreachable(&self, node: &Atom) -> bool {
         self.expectation(node)
             .is_some_and(|it| it.is_member && it.is_overdue)
     }
 
-    /// Waits until `node` is connected, overdue, or no longer listed.
+    /// Waits until `node` is connected, connecting to it has taken too long, or it is removed from
+    /// the list of nodes that should be connected.
     pub(crate) async fn await_expected(&self, node: &Atom) {
         let mut changes = self.0.demand.listed.0.subscribe();
         while self.is_expected(node) && changes.changed().await.is_ok() {}

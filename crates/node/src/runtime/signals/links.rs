@@ -56,8 +56,10 @@ impl Runtime {
             return;
         }
         match self.connection(&other.node) {
-            // A BEAM would answer the same. But if `entry` ended before that, the exit signal of this link would make the BEAM
-            // drop the connection (docs/PROTOCOL.md, 3.5).
+            // `other` belongs to an earlier incarnation of the peer, so break the link with
+            // `noproc` and send nothing. A BEAM would answer `noproc` too. But if `entry` exited
+            // before that answer, the exit signal of this link would make the BEAM drop the
+            // connection (docs/PROTOCOL.md, 3.5).
             Some(connection) if connection.info().creation != other.creation => {
                 entry.link_broken(other, noproc());
             }
@@ -93,7 +95,8 @@ impl Runtime {
             return;
         };
         let id = self.0.next_unlink.fetch_add(1, Ordering::Relaxed);
-        // A peer that does not know these ids acknowledges nothing.
+        // Keep the link as `Unlinking` until the peer acknowledges the unlink, but only if the peer
+        // supports `UNLINK_ID`. Other peers send no acknowledgement.
         if connection.has(Flags::UNLINK_ID) {
             let ties = state.tie();
             ties.links.insert(other.clone(), Link::Unlinking(id));
@@ -298,7 +301,8 @@ impl Runtime {
         {
             return;
         }
-        // The process may have lost the name since.
+        // If the monitor was created by name, search all processes for it. The monitored process
+        // may have lost that name since.
         if let Item::Name(..) = item {
             for entry in self.entries() {
                 if entry.remove_monitored_by(reference) {
@@ -335,7 +339,8 @@ impl Runtime {
             monitors,
             names,
             aliases,
-            // Kept until every peer has its signals, because a result that the peer does not read takes memory, too.
+            // Keep the process's share of its peer's budget until all exit signals are queued,
+            // because a result that the peer does not read takes memory too.
             share: _share,
             call: _call,
             ..
@@ -345,7 +350,8 @@ impl Runtime {
             self.0.handles.remove(number);
         }
         self.forget(&entry.pid);
-        // Sending to peers may take long, so the memory is released before.
+        // Clear the mailbox first, so that its memory is released even if sending to the peers
+        // takes a long time.
         entry.mailbox.clear();
         for (reference, item) in monitors {
             self.end_monitor(&entry.pid, item, &reference);
@@ -364,7 +370,8 @@ impl Runtime {
             self.down(&owner, &reference, Body::Term(reason.clone()));
         }
         if !links.is_empty() || !monitored_by.is_empty() {
-            // Most processes have none. The box keeps their futures small.
+            // Box this future, so that it does not enlarge the future of every process. Most
+            // processes have no links or monitors on peers.
             Box::pin(self.notify_peers(&entry.pid, links, monitored_by, reason)).await;
         }
     }
@@ -427,7 +434,8 @@ impl Runtime {
             to: owner.clone(),
             reference: Box::new(reference.clone()),
         };
-        // A caller may be waiting for it: it carries the result of `erpc`.
+        // Write the signal at once. It carries the result of an `erpc` call, for which a caller may
+        // be waiting.
         self.signal_with_room(owner, &control, reason, When::Now)
             .await;
     }

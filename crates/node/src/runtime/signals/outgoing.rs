@@ -46,7 +46,7 @@ impl Connection {
 
     /// Sends a small signal together with the next one, or within a second.
     pub(super) fn signal_later(&self, control: &Control) {
-        // If the connection has ended, the signal is not needed.
+        // Ignore an error: if the connection has ended, the peer does not need the signal.
         let _ = self.with_frames(&[(control, None)], |frame| self.push(frame, When::Later));
     }
 
@@ -61,8 +61,8 @@ impl Connection {
         self.signals_with_room(&[(control, payload)], when).await
     }
 
-    /// Does the same, but waits no longer once the socket has taken nothing for `limit`. An error
-    /// means that no part of the signal was queued.
+    /// Sends a signal as `signal_with_room` does, but stops waiting once the socket has accepted no
+    /// data for `limit`. An error means that no part of the signal was queued.
     pub(super) async fn signal_unless_stalled(
         self: &Arc<Self>,
         control: &Control,
@@ -71,7 +71,8 @@ impl Connection {
     ) -> Result<(), SendError> {
         let signals = [(control, Some(payload))];
         let beginning = async {
-            // Without this, each large signal would be accepted, and they would pile up.
+            // Wait for room in the outbox first. `begin` accepts a large signal even if the outbox
+            // is full, so such signals would pile up.
             self.until_it_reads().await;
             self.begin(&signals, When::Soon).await
         };
@@ -87,8 +88,9 @@ impl Connection {
             return Ok(());
         };
         let sent = self.unless_stalled(limit, rest.send()).await;
-        // Fragments cannot be taken back, so another task sends the others. The caller goes on,
-        // and its next signal must not overtake them.
+        // If the socket has stalled, dropping `rest` lets another task send the remaining
+        // fragments, because the first ones cannot be taken back. Record the sender, so that its
+        // next signal does not overtake them.
         rest.sender = control.sender().cloned();
         if sent.is_none() {
             log_throttled!(
@@ -100,13 +102,15 @@ impl Connection {
         sent.unwrap_or(Ok(()))
     }
 
-    /// Runs `work`, unless the socket takes no byte for `limit`.
+    /// Runs `work` and returns its result. Gives up and returns `None` once the socket has accepted
+    /// no data for `limit`.
     async fn unless_stalled<T>(
         self: &Arc<Self>,
         limit: Duration,
         work: impl Future<Output = T>,
     ) -> Option<T> {
-        // Most signals need not wait, and then this is never polled, and starts no task.
+        // Start the timer task only when this future is polled. Most signals need not wait, so
+        // `work` finishes first and no task is started.
         let stalled = async { task::run_on(&self.tokio, self.clone().stall(limit)).await };
         tokio::select! {
             biased;
@@ -115,7 +119,7 @@ impl Connection {
         }
     }
 
-    /// Returns once the socket has taken no byte for `limit`.
+    /// Waits until the socket has accepted no data for `limit`.
     async fn stall(self: Arc<Self>, limit: Duration) {
         const LOOKS: u32 = 10;
         let (mut sent, mut looks) = (self.traffic().1, 0);
@@ -148,7 +152,8 @@ impl Connection {
         }
     }
 
-    /// Queues small signals as soon as there is room. Of a large one, returns the fragments.
+    /// Waits for room, queues `signals` and returns `None`. If the last signal is large, it does
+    /// not queue that one, but returns its fragments for the caller to send.
     async fn begin(
         self: &Arc<Self>,
         signals: &[Signal<'_>],
@@ -168,7 +173,8 @@ impl Connection {
         if let [before @ .., (control, payload)] = signals
             && !before.is_empty()
         {
-            // Only a single signal may be sent in fragments, so send the others before.
+            // Send the earlier signals separately, and start again with the last one, because only
+            // a single signal can be split into fragments.
             for (control, payload) in before {
                 self.signal(control, *payload);
             }
@@ -207,7 +213,8 @@ impl Connection {
     ) -> Result<Encoded<T>, SendError> {
         SCRATCH.with_borrow_mut(|scratch| {
             scratch.clear();
-            // This call resets the flag, which earlier signals may have set.
+            // Reset the thread's flag for native records, which an earlier signal may have set. The
+            // check below must see only these signals.
             has_written_record();
             for (control, payload) in signals {
                 let framing = self.framing();
@@ -227,7 +234,8 @@ impl Connection {
                 let peer = self.info().name.atom().clone();
                 return Err(SerializeError::Record(peer).into());
             }
-            // A signal with a shared binary counts as large, too, even if it needs no fragments.
+            // Treat the signal as large if it exceeds one fragment, or if a part of it is a shared
+            // binary that was not copied into the buffer. Such a signal may need no fragments.
             if scratch.len() > scratch.buffer().len().min(FRAGMENT_SIZE) {
                 return Ok(Encoded::Large(scratch.take()));
             }
@@ -296,7 +304,8 @@ impl Drop for Rest {
                 sender: None,
                 pieces: Some(pieces),
             };
-            // This fails only if the connection ends, and then they are not needed.
+            // Ignore an error: it means that the connection has ended, so the peer does not need
+            // the fragments.
             let _ = rest.send().await;
             if let Some(sender) = &sender {
                 connection.leftovers().ended(sender);

@@ -78,7 +78,7 @@ impl Process {
                     connection.signal(&control, Some(&reason));
                 }
             }
-            // As any signal, it is dropped if the node is not connected.
+            // Drop the signal if the node is not connected, as with any other signal.
             Err(_) => {}
         }
     }

@@ -150,8 +150,9 @@ impl Runtime {
     fn link_from(&self, connection: &Arc<Connection>, from: Pid, to: Pid) {
         let linked = self.entry(&to).is_some_and(|entry| {
             entry.alive().is_some_and(|mut state| {
-                // If `entry` has sent an unlink that is not acknowledged, the peer made this link before it read that. The
-                // unlink ends this link, too.
+                // Do not overwrite an `Unlinking` state. If our unlink is not acknowledged yet, the
+                // peer created this link before it read the unlink, which therefore removes this
+                // link too.
                 let links = &mut state.tie().links;
                 links.entry(from.clone()).or_insert(Link::Active);
                 true
@@ -167,11 +168,12 @@ impl Runtime {
         if let Some(entry) = self.entry(&to) {
             entry.lock().untie().and_then(|ties| ties.drop_link(&from));
         }
-        // UNLINK has no id, and is not acknowledged.
+        // The id 0 stands for the old signal UNLINK, which has no id and needs no acknowledgement.
         if id == 0 {
             return;
         }
-        // This is required even if there was no link (docs/PROTOCOL.md, 3.4).
+        // Acknowledge the unlink even if there was no link, as the protocol requires
+        // (docs/PROTOCOL.md, 3.4).
         connection.signal(
             &Control::UnlinkIdAck {
                 id,

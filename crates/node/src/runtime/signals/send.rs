@@ -65,8 +65,8 @@ impl Runtime {
         Ok(())
     }
 
-    /// Does the same for a caller that is not a process, but gives up once the socket has taken
-    /// nothing for `limit`.
+    /// Sends `message` as `send_encoded` does, for a caller that is not a process. Gives up once
+    /// the socket has accepted no data for `limit`.
     pub(crate) async fn send_unless_stalled(
         &self,
         to: &Destination,
@@ -118,7 +118,8 @@ impl Runtime {
         } else {
             When::Now
         };
-        // If its node is not connected any more, the caller does not wait any more.
+        // Do not connect on demand for a reply. If the caller's node has disconnected, the caller
+        // has stopped waiting.
         let connection = self.connection_to(self.node_of(to))?;
         self.send_over(connection.as_ref(), from, to, message, when)
             .await
@@ -217,7 +218,8 @@ impl Runtime {
         payload: &Term,
         when: When,
     ) {
-        // A signal to a pid of a peer's earlier life makes a BEAM drop the connection (docs/PROTOCOL.md, 3.5).
+        // Drop the signal if `to` belongs to an earlier incarnation of the peer, because a BEAM
+        // would close the connection on receiving it (docs/PROTOCOL.md, 3.5).
         let connection = self.connection(&to.node);
         let Some(connection) = connection.filter(|peer| peer.info().creation == to.creation) else {
             return;
@@ -228,7 +230,8 @@ impl Runtime {
         };
         log!(debug, %error, "a signal was not sent");
         if let SendError::Encode(_) = error {
-            // The receiver must get a signal even if the reason cannot be encoded.
+            // The reason cannot be encoded, so send `badarg` instead. The receiver must still get
+            // the signal.
             let reason = Term::atom("badarg");
             let sent = connection.signal_with_room(control, Some(&reason), when);
             if let Err(error) = sent.await {

@@ -119,7 +119,7 @@ impl Process {
                     link,
                     monitor.then_some((&reference, alias)),
                 );
-                // The receiver is below, so this cannot fail.
+                // Sending cannot fail, because this function still holds the receiver `answer`.
                 let _ = reply.send(Ok(pid.clone()));
             };
             let started = runtime.spawn_here(spawn, arguments, begun);
@@ -148,7 +148,8 @@ impl Process {
             SendError::Encode(error) => SpawnError::Arguments(error),
         })?;
         unsent.number = None;
-        // The connection may have ended before the handle was inserted. Then nobody else removes it.
+        // Remove the handle if the connection is down, so that the wait below fails. The connection
+        // may have ended before the handle was inserted, and then nothing else would remove it.
         if connection.is_down() {
             runtime.0.handles.take_spawning(number);
         }
@@ -221,14 +222,16 @@ impl Runtime {
     ) {
         let waiting = self.own_number(reference);
         let waiting = waiting.and_then(|number| self.0.handles.take_spawning(number));
-        // Ends the new process by its link, because no process here has the other end.
+        // This closure sends the new process the exit signal of its link. It is used if no process
+        // on this node holds the other end of that link.
         let end_by_link = |reason| {
             let (from, to) = (from.clone(), pid.clone());
             let control = Control::PayloadExit { from, to };
             connection.signal(&control, Some(&Term::atom(reason)));
         };
         let Some(waiting) = waiting else {
-            // A process that was spawned for a call has no link.
+            // No `spawn_opt` waits for this reply, so stop the new process if it is linked. A
+            // process that was spawned for a call has no link, and keeps running.
             if link {
                 end_by_link("noproc");
             }
@@ -246,7 +249,8 @@ impl Runtime {
             }
             return;
         }
-        // If the connection has just ended, its links and monitors were removed before these ones were added.
+        // If the connection has just ended, fire the new link and monitor here. The connection's
+        // other links and monitors were removed before these were added.
         if connection.is_down() {
             entry.link_broken(&pid, noconnection());
             self.monitor_fired(&entry, reference, noconnection());
@@ -268,7 +272,7 @@ impl Runtime {
     pub(super) fn not_spawned(&self, reference: &Reference, error: Atom) {
         let waiting = self.own_number(reference);
         match waiting.and_then(|number| self.0.handles.take_spawning(number)) {
-            // This fails if the caller has given up.
+            // Ignore a failure to send: the caller may have stopped waiting.
             Some(waiting) => drop(waiting.reply.send(Err(NotSpawned::Refused(error)))),
             None => self.call_not_spawned(reference, error),
         }

@@ -142,7 +142,8 @@ impl Runtime {
         };
         let arguments = Term::list(arguments);
         match self.connection_on_demand(peer.atom()).await? {
-            // As with a peer, it is not reported whether the process was spawned.
+            // Ignore a refusal on this node, because the caller does not learn of a peer's refusal
+            // either.
             None => drop(self.spawn_here(spawn, arguments, |_| ())),
             Some(connection) => {
                 let control = Control::SpawnRequest(Box::new(spawn));
