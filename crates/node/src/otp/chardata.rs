@@ -60,7 +60,8 @@ enum Part<'a> {
     Bytes(&'a [u8]),
 }
 
-/// Goes through the parts in order, without recursion: the depth is a stranger's choice.
+/// Calls `take` with each part of `chars`, in order. It uses no recursion, because the peer that
+/// sent the term chooses how deeply it is nested.
 fn each<'a>(chars: &'a Term, mut take: impl FnMut(Part<'a>) -> Option<()>) -> Option<()> {
     let mut open: Vec<std::slice::Iter<'a, Term>> = Vec::new();
     let mut next = Some(chars);
@@ -69,7 +70,8 @@ fn each<'a>(chars: &'a Term, mut take: impl FnMut(Part<'a>) -> Option<()>) -> Op
             Some(Term::Int(code)) => take(Part::Code(u32::try_from(*code).ok()?))?,
             Some(Term::Binary(bytes)) => take(Part::Bytes(bytes))?,
             Some(Term::List(list)) => open.push(list.iter()),
-            // The tail of such a list is a binary.
+            // Chardata may be an improper list with a binary as its tail. Treat the tail as one
+            // more element.
             Some(Term::Improper(list)) => open.push(list.as_slice().iter()),
             Some(_) => return None,
             None => {

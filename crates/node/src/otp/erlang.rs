@@ -47,7 +47,8 @@ pub(super) fn call(
         ("erlang", "memory", [item]) => return Some(memory_of(item)),
         ("erlang", "statistics", [item]) => return Some(statistics(runtime, item)),
         ("application", "which_applications", [] | [_]) => applications(),
-        // The doctor asks this.
+        // `beamlink doctor` calls this to learn whether the limit of guests has made this node
+        // hidden.
         ("application", "get_env", [application, key])
             if [application, key].map(Term::as_atom) == GUEST_LIMIT.map(Some) =>
         {
@@ -57,7 +58,8 @@ pub(super) fn call(
             }
         }
         ("code", "which", [Term::Atom(_)]) => Term::atom("non_existing"),
-        // There is no code of the BEAM's here, and none can be brought: what it comes as is nothing that runs here.
+        // Report every module as not loaded, and refuse to load one. This node has no BEAM code,
+        // and cannot run any that a peer sends.
         ("code", "is_loaded", [Term::Atom(_)]) => Term::from(false),
         ("code", "load_binary", [Term::Atom(_), _, Term::Binary(_)]) => {
             pair("error", Term::atom("badfile"))
@@ -249,7 +251,7 @@ fn process_info(runtime: &Runtime, pid: &Pid) -> Term {
         return Term::atom("undefined");
     };
     let items = PROCESS.into_iter().filter_map(|item| {
-        // As in a BEAM, what has no name has no such item here.
+        // Leave out the item `registered_name` if the process has no name, as a BEAM does.
         let nameless = item == "registered_name" && info.names.is_empty();
         process_item(&info, item)
             .filter(|_| !nameless)

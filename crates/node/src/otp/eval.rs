@@ -106,7 +106,8 @@ impl<'a> Eval<'a> {
         }
     }
 
-    /// Lets a visit [reconnect](Runtime::reconnect) first, and sends the code to its peer.
+    /// Makes `run` [reconnect](Runtime::reconnect) first if the runtime is a visit that has lost
+    /// its connection. The code then goes to the node that the visit has reached.
     pub(crate) fn reconnecting(mut self) -> Eval<'a> {
         self.reconnects = true;
         self
@@ -181,7 +182,7 @@ impl<'a> Eval<'a> {
         })
     }
 
-    /// Evaluates the code, and converts its value.
+    /// Evaluates the code, and deserializes its value as `T`.
     pub(crate) async fn value<T: DeserializeOwned>(self) -> Result<T, EvalError> {
         let evaluated = self.without_text().run().await?;
         Ok(evaluated.value.into_answer().map_err(RpcError::Answer)?)
@@ -196,7 +197,9 @@ impl Code<'_> {
             && is_brief(module, function)
         {
             match self.call(module, function, arguments.clone()).await {
-                // These functions call none that may be missing, so nothing has run: Elixir says what is wrong.
+                // The peer lacks this function. Evaluate the code below, so that Elixir reports the
+                // error. Nothing runs twice, because the functions that `is_brief` accepts call no
+                // other function that could be missing.
                 Err(RpcError::Undefined { .. }) => {}
                 Err(error) => return Err(error.into()),
                 Ok(value) => {
@@ -274,7 +277,8 @@ impl Code<'_> {
                 let arguments = vec![value.clone(), limits()];
                 match self.rpc("Elixir.Kernel", "inspect", arguments).await {
                     Ok(shown) => from_term(&shown).map_err(RpcError::Answer),
-                    // Functions of Erlang can be called without Elixir.
+                    // The peer has no Elixir, so format the value here. The code has still run,
+                    // because a simple call of an Erlang function needs no Elixir.
                     Err(RpcError::Undefined { .. }) => {
                         Ok(value.to_elixir().without_captures().to_string())
                     }
@@ -369,7 +373,8 @@ fn failed(kind: &Term, mut reason: Term, stack: Term, faults: &[String]) -> RpcE
     }
     let module = Atom::from_static("Elixir.Code");
     let mut error = RpcError::Error { reason, stack };
-    // The two functions that are called before the code runs: without Elixir there is neither.
+    // Turn an `undef` of these two functions into `RpcError::Undefined`. Our script calls them
+    // before the code runs, and they are missing if the peer has no Elixir.
     for (function, arity) in [("string_to_quoted", 1), ("eval_string", 3)] {
         if let RpcError::Error { reason, stack } = error {
             error = raised(

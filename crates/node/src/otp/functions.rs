@@ -58,7 +58,8 @@ impl Raised {
         let mut text = error.to_string();
         let sources = std::iter::successors(error.source(), |&error| error.source());
         for source in sources.take(MAX_SOURCES).map(ToString::to_string) {
-            // Many errors already quote their source.
+            // Append a source only if the text lacks it, because many errors already quote their
+            // source.
             if !text.contains(&source) {
                 text = format!("{text}: {source}");
             }
@@ -264,7 +265,8 @@ impl Functions {
             rpc.service = module.as_str(),
             rpc.method = function.as_str(),
             error.r#type = Empty,
-            // What it prints goes to where the call comes from.
+            // Take the caller's node from the group leader, because a function's output goes to the
+            // node that called it.
             client.address = process.group_leader().map(|leader| leader.node.as_str().to_owned()),
         );
         let outcome = self.find_and_run(process, module, function, arguments);
@@ -299,7 +301,8 @@ impl Functions {
             module => erlang::call(runtime, module, name, &arguments),
         };
         if answer.is_none() && !PROBED.contains(&module.as_str()) {
-            // A program that is starting may be about to export the function.
+            // Wait until the program is ready, and look for the function again. A program that is
+            // still starting may be about to export it.
             runtime.started().await;
             if let Some(exported) = self.find(&key) {
                 return exported.run(process, key, arguments).await;
@@ -325,14 +328,16 @@ impl Exported {
         if process.runtime().phase() == Phase::Stopping {
             return Outcome::Exit(Term::tuple(["shutdown", "not_started"].map(Term::atom)));
         }
-        // A function that does not wait runs, and may panic, when it is asked for its future.
+        // Call `body` inside the future, so that `catch_panic` covers the call too. A synchronous
+        // function runs, and may panic, before it returns its future.
         let running = async { (self.body)(process, arguments).await };
         let mut message = None;
         let raised = match catch_panic(running).await {
             Ok(Ok(value)) => return Outcome::Value(value),
             Ok(Err(Failure::Raised(raised))) => raised,
             Ok(Err(Failure::Argument(error))) => {
-                // The offset of the error would count the bytes of one argument.
+                // Leave the error's byte offset out of the message, because it would be relative to
+                // a single argument.
                 let text = Term::from(format!("{}, in {}", error.fault, error.path));
                 message = Some(Term::tuple([Term::atom("message"), text]));
                 Raised::bad_argument()

@@ -101,7 +101,7 @@ impl<T> Inbox<T> {
                     }
                     Some(Entry::Missed(count)) => return Some(Err(Missed(count))),
                     None if state.is_closed => return None,
-                    // A burst must not keep its memory.
+                    // The queue is empty, so release the memory that a burst of items has taken.
                     None => state.queue.shrink_to(LEAST_COST),
                 }
             }

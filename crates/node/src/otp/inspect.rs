@@ -34,7 +34,8 @@ impl Inspector {
         peer: &NodeName,
         terms: &[Term],
     ) -> Result<StructTexts, RpcError> {
-        // Nodes in C and Java have no Inspect.
+        // Do not ask a peer that cannot spawn processes. It is a C or Java node, which has no
+        // `Inspect`.
         if !runtime.peer_can(peer.atom(), Flags::SPAWN) {
             return Ok(StructTexts::default());
         }
@@ -50,7 +51,8 @@ impl Inspector {
             let asked = Term::list(modules.iter().cloned().map(Term::Atom));
             let job = job(include_bytes!("inspect/custom.etf")).bind("Modules", asked);
             let answers: Vec<bool> = match job.value(runtime, peer).await {
-                // Another beamlink evaluates no code.
+                // The peer evaluates no code, as is the case for another beamlink node. Assume that
+                // no module has its own `Inspect`.
                 Err(RpcError::Undefined { .. }) => vec![false; modules.len()],
                 answers => answers?,
             };

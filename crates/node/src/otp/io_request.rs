@@ -84,7 +84,8 @@ impl IoRequest<'_> {
     }
 }
 
-/// Returns the text of `chars`, if they are valid in `encoding`. All but `latin1` mean Unicode.
+/// Returns `chars` as a string, or `None` if they are not valid in `encoding`. Every encoding
+/// except `latin1` is treated as Unicode.
 pub(super) fn text(encoding: &Term, chars: &Term) -> Option<String> {
     match encoding.as_atom() {
         Some("latin1") => chardata::latin1(chars),

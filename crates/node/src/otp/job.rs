@@ -335,7 +335,8 @@ impl Reader {
         while let Some(received) = self.process.try_receive() {
             self.handle(received).await;
         }
-        // The guard of a killed worker is still cleaning up. A frozen one would never finish.
+        // Wait until the guard has exited: if the worker was killed, the guard is still cleaning
+        // up. Do not wait after a timeout, because the guard on a frozen peer would never finish.
         while self.guard.is_some() && !matches!(result, Err(RpcError::Timeout(_))) {
             let received = self.process.receive().await;
             self.handle(received).await;
@@ -348,7 +349,8 @@ impl Reader {
             Received::Message(body) => match body.term() {
                 Ok(message) => message,
                 Err(error) => {
-                    // The items cannot be counted or acknowledged, so the job cannot go on.
+                    // Report the error and stop the job. Items that cannot be decoded cannot be
+                    // counted or acknowledged either.
                     self.tell(Err(RpcError::Answer(error.into()))).await;
                     return self.stop();
                 }
@@ -358,7 +360,8 @@ impl Reader {
         };
         match parts(message).map_err(parts) {
             Ok([_items, Term::Int(dropped), size, Term::List(items)]) => {
-                // The guard reports the total, too, so it can arrive twice.
+                // `dropped` is a running total, so report only its increase. The same total can
+                // arrive twice, because both the worker and the guard send it.
                 let more = dropped.unsigned_abs().saturating_sub(self.dropped);
                 if more > 0 {
                     self.dropped += more;
@@ -376,7 +379,8 @@ impl Reader {
                 if let Some(start) = self.start.take() {
                     self.process.monitor((&guard).into());
                     self.guard = Some(guard.clone());
-                    // This fails if the caller has given up, and then this process is killed.
+                    // Ignore a failure to send. It means that the caller of `start` has given up,
+                    // which also kills this process.
                     let _ = start.send(Remote { guard, worker });
                 }
             }
@@ -392,7 +396,8 @@ impl Reader {
     }
 
     async fn tell(&mut self, report: Result<Report, RpcError>) {
-        // This fails if the job was dropped, and then this process is killed.
+        // Ignore a failure to send. It means that the `Job` was dropped, which also kills this
+        // process.
         let _ = self.report.send(report).await;
     }
 }

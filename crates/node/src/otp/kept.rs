@@ -62,9 +62,11 @@ async fn keep<F>(
         tokio::time::sleep(PAUSE).await;
         let process;
         (process, ended) = spawn(&runtime, overflow, &*body);
-        // Another process can have taken the name only if this one is needed no more, and `body` will notice that.
+        // Ignore a failure to register. Another process can have taken the name only if this
+        // process is not needed any more, and `body` notices that by itself.
         let _ = runtime.register(&name, process.pid());
-        // The node may have stopped before there was a process for it to end.
+        // Kill the new process if the node has stopped. The node may have stopped before the
+        // process existed, and then it has not killed it.
         if runtime.is_stopped() {
             process.exit(Term::atom("kill"));
         }
@@ -92,7 +94,8 @@ where
         let running = body(process);
         async move {
             running.await;
-            // Nobody waits for this if the name was taken.
+            // Ignore a failure to send: `start` has dropped the receiver if the name was already
+            // taken.
             let _ = done.send(());
         }
     });

@@ -12,19 +12,20 @@ pub(super) const MODULE: &str = "Elixir.Phoenix.LiveDashboard.SystemInfo";
 pub(super) fn call(runtime: &Runtime, function: &str, arguments: &[Term]) -> Option<Term> {
     Some(match (function, arguments) {
         ("capabilities_callback", [_]) => capabilities(),
-        // The second list names environment variables. Their values are never returned.
+        // The optional second argument lists environment variables. Ignore it: this node never
+        // reveals their values.
         ("info_callback", [_] | [_, _]) => info(runtime),
         ("usage_callback", []) => usage(runtime),
         ("processes_callback", [search, by, direction, limit, state @ ..]) => {
             let (rows, count) = processes(runtime, search, by, direction, limit);
             match state {
-                // Before its release 0.5.
+                // LiveDashboard before 0.5 passes no state, and expects none in the result.
                 [] => Term::tuple([rows, count]),
                 _ => Term::tuple([rows, count, map([])]),
             }
         }
         ("process_info_callback", [Term::Pid(pid)]) => process(runtime, pid),
-        // Rows, and how many there are.
+        // These tables are always empty here. The result is the list of rows and their number.
         (
             "applications_info_callback" | "ports_callback" | "ets_callback" | "sockets_callback",
             [_, _, _, _],
@@ -42,7 +43,8 @@ fn map<const N: usize>(pairs: [(&'static str, Term); N]) -> Term {
 /// Which of the applications, modules and processes that its pages need are here.
 fn capabilities() -> Term {
     map([
-        // The MD5 of the module: none that it sends is ever the one that is here.
+        // The dashboard expects the MD5 of its module here. Return an empty string, because this
+        // node never has a module that the dashboard sends.
         ("system_info", Term::from("")),
         ("dashboard_running?", Term::from(false)),
         ("applications", Term::nil()),
@@ -168,7 +170,8 @@ fn process(runtime: &Runtime, pid: &Pid) -> Term {
         let value = erlang::process_item(&info, item)?;
         Some(erlang::pair(item, value))
     });
-    // The process that started it, which is not known, and the processes that it monitors, without their kinds.
+    // Add the items that the dashboard also expects. `ancestors` is empty, because we do not know
+    // which process started this one. `monitors` has bare pids, without the tag `process`.
     let others = [
         erlang::pair("ancestors", Term::nil()),
         erlang::pair("monitors", erlang::pids(&info.monitors)),

@@ -25,7 +25,8 @@ pub(super) async fn run(mut process: Process, functions: Functions) {
             }
             Asked::Cast(request) => {
                 if let Some(applied) = applied(request, &["cast"], size) {
-                    // A cast has no sender. Its group leader is usually on the same node.
+                    // A cast names no sender, so charge it to the limits of its group leader's
+                    // node. That is usually the node of the sender.
                     let own = process.runtime().name().atom();
                     let node = applied.leader.as_ref().map_or(own, |leader| &leader.node);
                     let nobody = ReplyTo::Nobody(node.clone());
@@ -82,7 +83,7 @@ fn plain(process: &Process, functions: &Functions, message: Term, size: usize) {
             let reply = broadcast(process, name, message);
             process.runtime().answer(process.pid(), &from.into(), reply);
         }
-        // What C nodes, `erl_call` and `ei_rpc` send.
+        // C nodes, `erl_call` and `ei_rpc` call a function with this plain message.
         Some([head, ..]) if head.as_atom() == Some("call") => {
             if let Some(applied) = applied(request, &["call"], size) {
                 reply_by(process, functions, applied, ReplyTo::Rex(from));

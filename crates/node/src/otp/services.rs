@@ -98,7 +98,8 @@ impl Service {
     async fn keep(self, runtime: Runtime, mut ended: oneshot::Receiver<()>) {
         let mut restarts = VecDeque::new();
         loop {
-            // Nothing is ever sent: it resolves when the process has dropped the other end.
+            // Wait until the service exits. Nothing is ever sent on this channel: the wait ends
+            // when the process drops the sender.
             let _ = ended.await;
             if runtime.is_stopped() {
                 return;
@@ -114,7 +115,8 @@ impl Service {
             let pid;
             (pid, ended) = self.spawn(&runtime);
             runtime.take_name(&Atom::from_static(self.name), &pid, self.shown);
-            // The node may have stopped before there was a process for it to end.
+            // If the node has stopped, stop it once more, so that the new process exits too. The
+            // first stop may have happened before the process existed.
             if runtime.is_stopped() {
                 runtime.stop();
             }

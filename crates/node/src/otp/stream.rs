@@ -33,7 +33,8 @@ pub(crate) async fn send(
     };
     process.monitor((&call.caller).into());
     let mut items = pin!(items);
-    // An empty batch tells the consumer our pid. It answers at once, unless it has timed out.
+    // Send an empty batch to tell the consumer our pid, and wait for its first `next`. It sends
+    // that at once, unless its call has timed out, so give up soon after its deadline.
     send_batch(&process, &call, Vec::new()).await?;
     let mut is_wanted = tokio::select! {
         biased;
@@ -43,7 +44,8 @@ pub(crate) async fn send(
     while is_wanted {
         let first = tokio::select! {
             first = items.next() => first,
-            // The consumer has exited or halted: it sends no `next` before it has a batch.
+            // Stop at any message: it means that the consumer has exited or halted. The consumer
+            // sends no further `next` until it has received a batch.
             _ = process.receive() => break,
         };
         let (batch, end) = fill(first, items.as_mut());
@@ -84,7 +86,8 @@ fn fill(
             None => return (batch, Some(Ok(()))),
         }
         let has_room = batch.len() < BATCH && begin.elapsed() < BATCH_TIME;
-        // A panic ends the stream as an error does, so that the items before it are not lost.
+        // Catch a panic and treat it as an error of the stream, so that the items already in the
+        // batch are still sent.
         let ready = || catch_panic(items.next()).now_or_never();
         let raised = |panic| Some(Err(Raised::Error(panic)));
         next = has_room

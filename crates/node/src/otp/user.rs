@@ -122,12 +122,13 @@ impl Open {
 pub(super) struct Leader {
     runtime: Runtime,
     handle: ProcessHandle,
-    /// Is closed once the process can print no more.
+    /// A channel that is closed when the process has stopped serving requests, and so cannot print
+    /// any more.
     serving: oneshot::Receiver<()>,
 }
 
 impl Leader {
-    /// Starts the group leader for work that may take `limit`.
+    /// Starts a group leader for one call or evaluation, whose timeout is `limit`.
     pub(super) fn start(runtime: &Runtime, streams: Streams, limit: Duration) -> Leader {
         let open = Open {
             format_limit: FORMAT_LIMIT.min(limit),
@@ -164,7 +165,8 @@ impl Leader {
             let _ = gen_server::call(&self.runtime, server, &flush(), limit).await;
         }
         self.handle.exit(Term::atom("kill"));
-        // Its exit signals may wait much longer, for a peer that does not read.
+        // Wait only until the process has stopped serving requests, not for its complete exit.
+        // Sending its exit signals may take much longer if a peer does not read.
         let _ = (&mut self.serving).await;
     }
 }
@@ -181,7 +183,8 @@ pub(super) fn flush() -> Term {
 }
 
 async fn serve(mut process: Process, mut open: Open) {
-    // The request for input that is being answered, and those that wait for their turn.
+    // `reading` has the task that answers the current request for input. Further requests for input
+    // wait in `waiting` until that task has finished.
     let mut reading = JoinSet::new();
     let mut waiting = VecDeque::new();
     let (mut guard, mut answered) = (None, None::<Instant>);
@@ -234,7 +237,10 @@ async fn serve(mut process: Process, mut open: Open) {
         let (to, reply_as) = (from.clone(), reply_as.clone());
         let request = IoRequest::of(request);
         let IoRequest::Get(prompt, wanted) = request else {
-            // Single lines are not worth a process on the peer. That process sends integers.
+            // If requests follow each other within `BURST`, ask the guard on the peer to buffer the
+            // output of this process. Buffering takes an extra process there, which is not worth it
+            // for single lines. Skip a request whose `reply_as` is an integer, because it comes
+            // from that extra process.
             if let Some(guard) = &guard
                 && answered.is_some_and(|at| at.elapsed() < BURST)
                 && reply_as.as_int().is_none()
@@ -253,7 +259,7 @@ async fn serve(mut process: Process, mut open: Open) {
         match ask(prompt, &mut open).await {
             Ok(mut input) => {
                 let (runtime, own, binary) = (runtime.clone(), own.clone(), open.binary);
-                // Others are served meanwhile.
+                // Read the input in a separate task, so that other processes can print meanwhile.
                 reading.spawn(async move {
                     let reply = input.answer(&runtime, &to, wanted, binary).await;
                     io_reply(&runtime, &own, to, reply_as, reply);

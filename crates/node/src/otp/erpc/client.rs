@@ -44,7 +44,8 @@ impl<'a> Rpc<'a> {
         }
     }
 
-    /// Lets a visit [reconnect](Runtime::reconnect) first, and sends the call to its peer.
+    /// Makes the call [reconnect](Runtime::reconnect) first if the runtime is a visit that has lost
+    /// its connection. The call then goes to the node that the visit has reached.
     pub(crate) fn reconnecting(mut self) -> Rpc<'a> {
         self.reconnects = true;
         self
@@ -127,7 +128,7 @@ impl<'a> IntoFuture for Rpc<'a> {
     }
 }
 
-/// Calls [`Runtime::reconnect`], and returns its error as that of a call.
+/// Calls [`Runtime::reconnect`], and converts its error to `RpcError::NotSent`.
 pub(in crate::otp) async fn reconnect(
     runtime: &Runtime,
     peer: &mut NodeName,

@@ -70,7 +70,9 @@ pub(super) async fn call(caller: &impl Caller, request: Request) -> Result<Term,
     )
     .await
     {
-        // Nothing has run: what the function raises comes as a value.
+        // The peer cannot evaluate the guard's code, so call the function without a guard. It
+        // cannot have run yet: the worker catches what the function raises, and returns that as a
+        // value.
         Err(RpcError::Undefined { .. }) => execute_plainly(caller, request).await,
         Err(RpcError::Error { reason, stack }) => {
             let called = (&request.module, &request.function, request.arguments.len());
@@ -114,7 +116,8 @@ pub(in crate::otp) async fn run(
     let begin = Instant::now();
     let answer = match tokio::time::timeout(limit, execute_plainly(caller, request)).await {
         Ok(Ok(answer)) => answer,
-        // There is no room for the guard, or for the atoms of the code.
+        // Report that the function was not started if the peer has no room for the guard process,
+        // or for the atoms of our code.
         Ok(Err(RpcError::Error {
             reason: Term::Atom(reason),
             ..

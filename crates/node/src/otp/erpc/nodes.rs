@@ -7,7 +7,8 @@ use crate::NodeName;
 use crate::runtime::Runtime;
 use crate::term::Term;
 
-/// The nodes to which a BEAM is connected. The default equals no answer of a BEAM.
+/// The nodes to which a BEAM is connected. The default value differs from every real answer, so
+/// `changed` returns at once for it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Nodes(Vec<Term>);
 

@@ -86,7 +86,8 @@ fn advice(reason: &Atom) -> &'static str {
 }
 
 impl RpcError {
-    /// Lets a timeout name the caller's limit, of which a reconnection may have used a part.
+    /// Replaces the duration in a `Timeout` error with `limit`, the timeout that the caller has
+    /// set. The call itself had less time if reconnecting used a part of it.
     pub(in crate::otp) fn with_limit(self, limit: Duration) -> RpcError {
         match self {
             RpcError::Timeout(_) => RpcError::Timeout(limit),

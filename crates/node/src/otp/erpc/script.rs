@@ -20,10 +20,12 @@ use crate::dist::Flags;
 use crate::runtime::Runtime;
 use crate::term::{Term, decode};
 
-/// The most atoms that one of our compiled modules adds to those of the script that loads it.
+/// The maximum number of atoms that one of our compiled modules creates on a peer, in addition to
+/// the atoms of the script that loads it.
 const ATOMS_OF_MODULE: i64 = 100;
 
-/// A script with more bytes is not checked for its atoms, because the peer would hold it twice.
+/// The size in bytes of the largest script for which the peer checks that its atom table has room.
+/// Larger scripts skip the check, because it makes the peer hold the script in memory twice.
 const LARGEST_CHECKED: usize = 1 << 20;
 
 /// The files that `scripts/parse-erlang.escript` generates from a `callbacks.erl`.
@@ -40,7 +42,8 @@ pub struct Callbacks {
 impl Callbacks {
     /// Returns the script whose value is that of the file. It has only the build for `peer`.
     pub fn script(self, runtime: &Runtime, peer: &NodeName) -> Script {
-        // OTP 28 has introduced this flag, so the choice takes no round trip.
+        // Choose the build by the flag `ALTACT_SIG`, which OTP 28 introduced. Asking the peer for
+        // its release would take a round trip.
         let connection = runtime.connection(peer.atom());
         let is_new = connection.is_some_and(|connection| connection.has(Flags::ALTACT_SIG));
         let build = Script::new(if is_new { self.otp28 } else { self.otp25 });
@@ -65,7 +68,8 @@ impl Script {
 
     /// Reads a `.etf` file: one abstract expression in the External Term Format.
     pub fn new(parsed: &'static [u8]) -> Script {
-        // A test compares each of these files with its source.
+        // Decoding does not fail in practice, because a test compares each `.etf` file with its
+        // source.
         Script::of(decode(Bytes::from_static(parsed)).unwrap_or_else(|_| Term::nil()))
     }
 
@@ -92,7 +96,9 @@ impl Script {
             )
         };
         let [hd, once] = ["hd", "true"].map(|name| form("atom", &[Term::atom(name)]));
-        // A fun is a scope, too, but each fun inside it would carry the code of the whole file.
+        // Wrap `other` in `hd([Code || true])`, so that its variables stay private. A fun would
+        // keep them private too, but each fun inside it would then carry the code of the whole
+        // file.
         let scope = form("lc", &[other.code, Term::list([once])]);
         let value = form("call", &[hd, Term::list([scope])]);
         let binding = form("match", &[form("var", &[Term::atom(name)]), value]);
@@ -108,7 +114,8 @@ impl Script {
         self.leaving_atoms(ATOMS_OF_MODULE)
     }
 
-    /// Does the same, and leaves room for `reserve` further atoms.
+    /// Does the same as `checking_atoms`, but requires room for `reserve` atoms in addition to
+    /// those of the script.
     pub(crate) fn leaving_atoms(self, reserve: i64) -> Script {
         let arguments = Term::list(self.clone().arguments());
         let encoded = arguments.to_external().ok();
@@ -145,8 +152,10 @@ impl Script {
     }
 }
 
-/// Returns the names of the atoms in `term`, as an encoded list. Returns `None` if it has a native
-/// record, which must not pass for a binary: the connection refuses it for older peers.
+/// Returns the names of the atoms in `term`, as an encoded list.
+///
+/// Returns `None` if `term` contains a native record, so that the script is not packed into a
+/// binary. The connection must see the record in order to refuse it for older peers.
 fn atom_names(term: &Term) -> Option<Bytes> {
     let (mut rest, mut names) = (vec![term], BTreeSet::new());
     while let Some(term) = rest.pop() {

@@ -10,8 +10,9 @@ pub(crate) struct Erpc(pub(crate) Functions);
 
 impl SpawnService for Erpc {
     fn accepts(&self, module: &Atom, function: &Atom, arity: u8) -> Result<(), Atom> {
-        // `spawn(Node, Fun)`: its code is nowhere but at the peer. This makes the peer say so, where an exit of what it
-        // spawned would be heard by nobody.
+        // Refuse `spawn(Node, Fun)`, which arrives as `erlang:apply/2`, because the code of the fun
+        // exists only on the peer. The peer reports a refusal, whereas nobody would notice if the
+        // process was spawned and then failed.
         match (module.as_str(), function.as_str(), arity) {
             ("erlang", "apply", 2) => Err(Atom::from_static("notsup")),
             _ => Ok(()),

@@ -30,7 +30,8 @@ pub(super) fn by(value: &Term) -> By {
     let mut size = 0;
     let mut is_plain = true;
     let mut open = vec![(value, 0)];
-    // Without recursion: the peer chooses the depth.
+    // Walk the value with a stack instead of recursion, because the peer chooses how deeply it is
+    // nested.
     while let Some((term, depth)) = open.pop() {
         size += 1;
         let inner: &[Term] = match term {
@@ -43,7 +44,8 @@ pub(super) fn by(value: &Term) -> By {
             }
             Term::Tuple(tuple) => tuple,
             Term::List(list) => {
-                // The peer may take it for a text.
+                // Let the peer format a list that begins with an integer, because it may print such
+                // a list as a charlist.
                 is_plain &= !matches!(list.first(), Some(Term::Int(_)));
                 list
             }

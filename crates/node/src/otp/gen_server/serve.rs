@@ -82,12 +82,13 @@ async fn run<S: GenServer>(
     };
     let ended = catch_panic(serving.serve()).await;
     let exit = ended.unwrap_or_else(Exit::with);
-    // A panic in its last words changes nothing.
+    // Ignore a panic in `terminate`: the server exits with the same reason.
     let _ = catch_panic(serving.server.terminate(exit.reason())).await;
     exit
 }
 
-/// It does not serve: who starts it hears why, and need not hear of its end, too.
+/// Reports to the caller of `start` that the server did not start, and returns `exit`. It unlinks
+/// the parent first, which gets the reason as a return value and needs no exit signal as well.
 fn never_was(
     process: &Process,
     options: &ServerOptions,
@@ -98,10 +99,11 @@ fn never_was(
     if let Some(parent) = &options.parent {
         process.unlink(parent);
     }
-    // Free the name first, so that the caller can start it again at once.
+    // Unregister the name before reporting the error, so that the caller can start the server again
+    // at once.
     let runtime = process.runtime();
     runtime.drop_names(options.name.as_slice(), process.pid());
-    // The process that started it may have ended.
+    // Ignore a failure to send: the process that started the server may have exited.
     let _ = started.send(Err(refused));
     exit
 }

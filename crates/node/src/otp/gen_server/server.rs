@@ -240,7 +240,7 @@ impl<R: Serialize + Sync> ReplyTo<R> {
         }
     }
 
-    /// Replies with an error, whatever the type of other replies is.
+    /// Replies with `{error, Reason}`, regardless of the server's reply type `R`.
     pub(super) async fn refuse(self, reason: Term) {
         let reply = Term::tuple([Term::atom("error"), reason]);
         sent(self.call.reply(&self.runtime, &self.server, &reply).await);

@@ -52,7 +52,8 @@ fn asked(process: &Process, body: Body) -> Option<Result<Asked, DecodeError>> {
         Message::System(call, request) => (call, request.term().ok()?),
     };
     let undefined = Term::atom("undefined");
-    // It can be looked at, but not suspended, traced or ended from outside.
+    // Answer only the requests that inspect the service. Refuse all others, so that no tool can
+    // suspend, trace or terminate it.
     match request.as_atom() {
         Some("get_state") => tell_state(process, call, undefined),
         Some("get_status") => {

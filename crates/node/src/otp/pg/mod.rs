@@ -77,7 +77,8 @@ pub struct Groups(Arc<Held<Handle>>);
 struct Handle {
     core: Arc<Core>,
     scope: Atom,
-    /// The connection by which a visitor that reconnects has last exchanged the members.
+    /// The connection over which this scope last exchanged its members with the peer. Only a
+    /// visitor that reconnects sets it.
     exchanged: Mutex<Option<Line>>,
 }
 
@@ -183,7 +184,8 @@ impl Groups {
             nodes.entry(pid.node.clone()).or_default().push(pid);
         }
         let runtime = &self.0.core.runtime;
-        // A node that does not read must not delay the others.
+        // Send to all nodes concurrently, so that a node that does not read cannot delay the
+        // others.
         let message = Typed(message);
         let sending = nodes.into_values().map(async |members| {
             let mut count = 0;
@@ -192,7 +194,8 @@ impl Groups {
                 let sent = runtime.send_encoded(runtime.pid(), &to, &message, When::Soon);
                 match sent.await {
                     Ok(()) => count += 1,
-                    // Its members are about to be removed.
+                    // Skip a member whose node has disconnected. The scope is about to remove the
+                    // members of that node.
                     Err(SendError::NotConnected(_)) => {}
                     Err(error) => return Err(error),
                 }

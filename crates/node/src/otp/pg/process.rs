@@ -43,7 +43,8 @@ pub(super) struct State {
 
 impl Core {
     pub(super) fn start(runtime: &Runtime, name: &Atom) -> Result<Arc<Core>, NameError> {
-        // This pid stands for the process, which does not exist yet.
+        // Use a placeholder as the pid of the scope, because its process does not exist yet. The
+        // real pid replaces it below.
         let none = runtime.new_pid();
         let scope = Scope::new(none.clone(), runtime.is_visit());
         let core = Arc::new(Core {
@@ -59,7 +60,8 @@ impl Core {
             changed: Notify::new(),
         });
         let running = core.clone();
-        // A scope that has lost a message must begin again.
+        // With `Overflow::End`, a full mailbox makes the process exit, and `kept` restarts it. A
+        // scope that has lost a message must start over.
         let pid = kept::start(runtime, name, Overflow::End, move |process| {
             run(process, Ending(running.clone()))
         })?;
@@ -84,7 +86,8 @@ impl Core {
     pub(super) fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.lock();
         let result = change(&mut state);
-        // All of this happens under the lock, so that messages and events keep their order. Nothing of it waits.
+        // Handle all outputs while holding the lock, so that messages and events keep their order.
+        // None of these steps blocks.
         for output in state.scope.outputs() {
             match output {
                 Output::Ask(node, message) => {
@@ -124,7 +127,8 @@ impl Core {
             state.is_closed = true;
             state.watchers.close();
         });
-        // Another scope of this name can be started before the process has ended.
+        // Unregister the name here, so that another scope of this name can be started before the
+        // process has exited.
         let own = self.read(|scope| scope.own().clone());
         self.runtime
             .drop_names(std::slice::from_ref(&self.name), &own);
@@ -148,7 +152,8 @@ async fn run(mut process: Process, ending: Ending) {
         return;
     }
     process.monitor_nodes(Some(NodeKinds::All));
-    // `pg` does not ask hidden nodes. They ask. To a hidden node all others are hidden.
+    // Send `discover` only to visible nodes, as `pg` does: a hidden node must ask first. If this
+    // node is hidden, all its peers count as hidden, so it asks all of them.
     let asks = |hidden: bool| !hidden || core.runtime.is_hidden();
     core.update(|state| {
         state.monitors.clear();

@@ -33,7 +33,9 @@ impl Groups {
         let members = expected.filter(|(_, state)| state.is_member);
         let mut nodes: Vec<Atom> = members.map(|(node, _)| node).collect();
         for peer in peers {
-            // A C node has no scope, and no monitors that would say so.
+            // Skip hidden peers, unless this node is hidden itself. Also skip peers without
+            // `SPAWN`, such as C nodes: they have no scope, and no monitors that would report its
+            // absence.
             let is_asked = !peer.hidden || runtime.is_hidden();
             if is_asked && peer.flags.contains(Flags::SPAWN) {
                 nodes.push(peer.name.atom().clone());
@@ -42,9 +44,11 @@ impl Groups {
         let answers = join_all(nodes.iter().map(|node| self.exchange(node))).await;
         answers.into_iter().collect::<Result<(), Atom>>()?;
         match lasting {
-            // Other nodes may leave meanwhile, but a visitor has only this one.
+            // Fail if a visitor has lost its connection during the exchange, because it has no
+            // other peer. For any other node, it is not an error if a peer leaves.
             Some((node, line)) if !line.is_up() => return Err(node),
-            // A node that boots may start its scope later, so the next broadcast must ask again.
+            // Record the exchange only if the peer's scope has answered. A node that is booting may
+            // start its scope later, so otherwise the next broadcast must ask again.
             Some((node, line)) if self.0.core.lock().scope.knows_scope_of(&node) => {
                 *self.0.exchanged.lock().unpoisoned() = Some(line);
             }
@@ -53,7 +57,8 @@ impl Groups {
         Ok(())
     }
 
-    /// Lets a visitor that reconnects learn the members by its present connection, unless it has.
+    /// Exchanges the members with the peer again if this is a visitor that reconnects, unless it
+    /// has already done so over its current connection. Does nothing on any other node.
     pub(super) async fn restore(&self) -> Result<(), Atom> {
         let is_current = self
             .0
@@ -75,11 +80,14 @@ impl Groups {
             return Err(node.clone());
         }
         if runtime.is_hidden() {
-            // A scope that starts later does not ask a hidden node, and our next question may be
-            // many seconds away.
+            // Send `discover` at once if the peer's scope has not answered yet. A scope that
+            // started after our last attempt does not contact a hidden node, and our next regular
+            // attempt may be many seconds away.
             self.0.core.update(|state| state.scope.ask_if_unknown(node));
         }
-        // We send `discover`, the peer answers and asks back, we answer, and the peer reads that.
+        // Wait for each of the four steps of the exchange, by letting the two scopes handle their
+        // mailboxes in turn: we send `discover`, the peer answers and sends its own `discover`, we
+        // answer, and the peer reads our answer.
         let own = runtime.name().atom();
         for side in [own, node, own, node] {
             await_turn(runtime, self.scope(), side).await?;

@@ -11,8 +11,9 @@ use crate::term::{Atom, Pid, Term};
 /// A node whose scope has not answered is asked again after this time, and then after twice as long each time.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
-/// A visitor has this longest pause while its node may still be booting. A scope that starts does
-/// not ask hidden nodes, so the visitor's members miss all messages until its next question.
+/// The longest pause between two `discover` messages of a visitor while its peer may still be
+/// booting. It is short because a scope that starts does not contact hidden nodes. The visitor's
+/// members therefore miss all messages until it sends `discover` again.
 const VISITOR_PAUSE: Duration = Duration::from_millis(800);
 const BOOT_TIME: Duration = Duration::from_secs(300);
 /// A node whose scope has answered is asked once more after this time. When a connection was lost and made again at once, a busy
@@ -170,7 +171,8 @@ impl Scope {
         }
         if let Some(peer) = self.peers.remove(pid) {
             self.forget(peer);
-            // The new scope sends `discover` to visible nodes. A hidden one must ask.
+            // Start sending `discover` to that node again, in case its scope restarts. The new
+            // scope contacts only visible nodes, so it would not find us if we are hidden.
             if let Some(asking) = self.nodes.get_mut(&pid.node) {
                 *asking = Asking::again_from(now);
             }
@@ -228,7 +230,8 @@ impl Scope {
                 asking.due = (!has_answered).then(|| now + asking.pause);
             }
             self.ask(&node);
-            // A scope that has forgotten us knows our members again before it hears that one of them leaves.
+            // Send our members again after each `discover`. If the other scope has forgotten them,
+            // it must learn them again before it gets a `leave` for one of them.
             let peers = self.peers.iter();
             let peers = peers.filter(|(scope, peer)| scope.node == node && peer.has_members);
             for (scope, peer) in peers {
@@ -238,7 +241,8 @@ impl Scope {
         }
     }
 
-    /// Asks a connected node now if its scope has not answered, because it may have started since.
+    /// Sends `discover` to a connected node whose scope has not answered yet. The scope may have
+    /// started since the last attempt.
     pub(super) fn ask_if_unknown(&mut self, node: &Atom) {
         if self.nodes.contains_key(node) && !self.knows_scope_of(node) {
             self.ask(node);
@@ -292,7 +296,8 @@ impl Scope {
             let discover = wire::discover(&self.own, version);
             self.outputs.push(Output::Send(scope.clone(), discover));
         }
-        // Last, because a scope that gets our question may forget our members.
+        // Send our members after the `discover`, because a scope that gets our `discover` may
+        // forget the members that it had from us.
         let members = wire::members(&self.own, version, &self.local);
         self.outputs.push(Output::Send(scope.clone(), members));
     }

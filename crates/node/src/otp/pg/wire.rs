@@ -30,7 +30,8 @@ impl Message {
     pub(super) fn of(term: &Term) -> Option<Message> {
         Some(match term.as_tuple()? {
             [head, inner] if head.as_atom() == Some("$gen_cast") => {
-                // A cast in a cast is none, so this does not go deeper.
+                // Unwrap the cast only if it contains `sync` or `local_data`. That rules out a cast
+                // inside a cast, so the recursion is only one level deep.
                 let head = inner.as_tuple()?.first()?;
                 return match head.as_atom()? {
                     "sync" | "local_data" => Message::of(inner),

@@ -63,7 +63,8 @@ async fn ask(runtime: &Runtime, node: &NodeName) -> Option<&'static str> {
     match call("code", "ensure_loaded", vec![module.clone()]).await {
         Ok(loaded) if loaded == Term::tuple([Term::atom("module"), module.clone()]) => {}
         Ok(_) => return Some(PLAIN),
-        // It has gone, or it is not a BEAM and ignores the dispatcher.
+        // If the call fails, any dispatcher will do. Either the node has disconnected, or it is not
+        // a BEAM and ignores the dispatcher.
         Err(_) => return Some(CHANNELS),
     }
     let dispatch = vec![module, Term::atom("dispatch"), Term::from(3)];

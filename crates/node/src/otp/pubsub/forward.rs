@@ -25,7 +25,8 @@ pub(super) enum Content {
 
 impl Content {
     pub(super) fn of(message: &(impl Serialize + Sync)) -> Result<Content, SerializeError> {
-        // This call resets the flag, which earlier messages may have set.
+        // Reset the thread's flag for native records, which an earlier message may have set. The
+        // check below must see only this message.
         has_written_record();
         let payload = Payload::of(&Typed(message))?;
         if has_written_record()
@@ -67,7 +68,7 @@ fn has_socket_struct(bytes: &[u8]) -> Option<bool> {
     let (count, mut rest) = rest.split_first_chunk::<4>()?;
     for _ in 0..u32::from_be_bytes(*count) {
         if let Some(value) = rest.strip_prefix(KEY) {
-            // Tag and length of the atom.
+            // Skip the atom's tag and length, one byte each, to get to the name of the struct.
             return Some(value.get(2..)?.starts_with(SOCKET.as_bytes()));
         }
         for _key_and_value in 0..2 {
@@ -89,7 +90,8 @@ impl Encode for Forward<'_> {
         const BINARY: u8 = 109;
         Part::write(&[Part::Tuple(4), Part::Word("forward_to_local")], out)?;
         out.put_u8(BINARY);
-        // A topic of 4 GiB does not get here: the message would be longer than a frame.
+        // The fallback value is never sent: a message with a topic of 4 GiB would be longer than a
+        // frame can be.
         out.put_u32(u32::try_from(self.topic.len()).unwrap_or(u32::MAX));
         append(out, self.topic.as_bytes());
         match self.message {

@@ -162,7 +162,8 @@ pub(super) async fn ready(runtime: &Runtime, group: &Atom) -> Result<(), Atom> {
     let Some(listener) = runtime.shared::<Listener>(group) else {
         return Ok(());
     };
-    // The first round tells us how large the pools of the peers are.
+    // Synchronize twice. The first exchange tells us which groups the pools of the peers have. The
+    // listener then joins those groups, and the second exchange tells the peers.
     let learned = listener.groups().synchronize().await;
     kept::await_turn(runtime, group, runtime.name().atom()).await?;
     learned?;
@@ -217,7 +218,7 @@ async fn run(mut process: Process, ending: Ending) {
                         }
                     }
                     Some(GroupEvent::Left { .. }) => {}
-                    // The node stops.
+                    // The stream of events has ended because this node is stopping.
                     None => return,
                 }
                 continue;
@@ -235,7 +236,8 @@ async fn run(mut process: Process, ending: Ending) {
         if is_broadcast.is_none()
             && let Message::System(call, request) = Message::of(body)
         {
-            // `ready` relies on this: the events of these groups may still be unread.
+            // Join the groups of all known workers before answering, because their events may still
+            // be unread. `ready` takes the answer as proof that this process has joined them.
             for group in core.groups.which_groups() {
                 pool.see(&group, &process, core);
             }
@@ -265,9 +267,12 @@ impl Pool {
                 1 => Ok(core.group.clone()),
                 number => Atom::new(&format!("{}_{number}", core.group.as_str())),
             };
-            // Another node has this group, or one with a longer name.
+            // The name always fits into an atom, because another node already has this group or one
+            // with a longer name.
             let Ok(group) = group else { return };
-            // `direct_broadcast` of another node sends to the name. `kept` registers the first one.
+            // Register the process under the group's name too, because `direct_broadcast` on
+            // another node sends to that name. `kept::start` has already registered the name of the
+            // first group.
             if self.size > 1 && process.register(&group).is_ok() {
                 core.process().names.push(group.clone());
             }

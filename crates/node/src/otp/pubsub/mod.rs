@@ -203,7 +203,8 @@ impl PubSub {
     /// [`PubSubError::Taken`].
     pub fn subscribe<T>(&self, topic: &str) -> Result<Subscription<T>, PubSubError> {
         let groups = scope(&self.runtime).map_err(PubSubError::Taken)?;
-        // `start` must not drop the last handle of a shared value.
+        // Give the listener a clone of `groups`, so that `start` cannot drop the last handle of the
+        // scope. `share` forbids that, because it holds its lock while `start` runs.
         let start = || Listener::start(&self.runtime, &self.group, groups.clone());
         let listener = self.runtime.share(&self.group, start);
         let listener = listener.map_err(PubSubError::Taken)?;
@@ -338,7 +339,8 @@ impl PubSub {
         dispatcher: &'static str,
         except: Option<&Arc<Waiting>>,
     ) -> Result<(), PubSubError> {
-        // This comes first, because its error says that nobody has got the message.
+        // Let a visitor reconnect before delivering to the local subscribers. If that fails, the
+        // error tells the caller that nobody has received the message.
         let lasting = self.runtime.lasting_line(TURN_LIMIT).await;
         let lasting = lasting.map_err(SendError::NotConnected)?;
         self.to_own(topic, message, except)?;
@@ -347,7 +349,8 @@ impl PubSub {
             message,
             dispatcher,
         };
-        // One look at the connections, so that no node that comes or goes meanwhile is missed.
+        // Use one snapshot of the connections for both the connected and the expected nodes.
+        // Otherwise a node that connects or disconnects in between could be missed.
         let peers = self.runtime.peers();
         let mut receivers = self.receivers(&peers);
         let mut unreachable = None;
@@ -367,16 +370,18 @@ impl PubSub {
                 forward.dispatcher = found.ok_or_else(|| PubSubError::Dispatcher(node.clone()))?;
             }
             match self.send(to, &forward).await {
-                // Its queue was full, and it has not been connected in time.
+                // Report a node of the parent's cluster that stays unreachable. Its queue was full,
+                // so this broadcast waited for a connection, and none was made in time.
                 Err(SendError::NotConnected(node)) if self.runtime.is_unreachable(&node) => {
                     Err(PubSubError::Unreachable(node))
                 }
-                // A node that has gone needs no broadcast.
+                // Ignore any other node that has disconnected: it does not need the broadcast.
                 Err(SendError::NotConnected(_)) => Ok(()),
                 sent => Ok(sent?),
             }
         });
-        // A node that does not read must not delay the others.
+        // Send to all nodes concurrently, so that a node that does not read cannot delay the
+        // others.
         let sent = join_all(sending).await;
         sent.into_iter().collect::<Result<(), _>>()?;
         let lost = lasting.filter(|(_, line)| !line.is_up());
@@ -407,7 +412,8 @@ impl PubSub {
     async fn send(&self, to: &Destination, forward: &Forward<'_>) -> Result<(), SendError> {
         let runtime = &self.runtime;
         let from = runtime.pid();
-        // At once, because somebody may wait for an answer. Broadcasts of other tasks meanwhile go out together.
+        // Write the broadcast at once, because a process may be waiting for an answer to it.
+        // Broadcasts that other tasks send during this write still go out together.
         runtime.send_encoded(from, to, forward, When::Now).await
     }
 
@@ -418,7 +424,9 @@ impl PubSub {
         let mut receivers = Vec::with_capacity(peers.len());
         for peer in peers {
             let node = peer.name.atom().clone();
-            // To a hidden node all others are hidden.
+            // A hidden peer gets the broadcast only if it has joined the group (see below). If this
+            // node is hidden itself, all its peers count as hidden, so treat them like visible
+            // ones.
             if peer.hidden && !self.runtime.is_hidden() {
                 hidden.push(node);
             } else {

@@ -95,7 +95,8 @@ impl Keeper {
         if let Ok(Some((member, pid))) = registry.holder(registry.members(), &self.name).await
             && pid == self.pid
         {
-            // If this fails, the member is lost, and has forgotten the name.
+            // Ignore a failure to unregister. It means that the connection to the member is lost,
+            // and then the member forgets the name anyway.
             let name = vec![self.name.clone()];
             let _ = registry.ask(&member, "unregister_name", name).await;
         }
@@ -106,13 +107,14 @@ impl Keeper {
         match received {
             Received::NodeUp { node, .. } => self.node_up(&node),
             Received::NodeDown { node, .. } => self.node_down(&node),
-            // The process has exited.
+            // The process that holds the name has exited, so stop keeping the name.
             Received::Down { .. } => return false,
             Received::Message(body) => match Message::of(body.clone()) {
                 Message::System(call, request) => {
                     kept::answer_system(&self.process, call, request);
                 }
-                // The name was given up.
+                // The message `unregister` says that the program has given up the name, so stop
+                // keeping it. Ignore all other messages.
                 _ => return body.term().ok() != Some(Term::atom("unregister")),
             },
             _ => {}
@@ -151,13 +153,15 @@ impl Keeper {
     /// Returns false if the name belongs to another process, or if somebody has unregistered it.
     async fn check(&mut self) -> bool {
         let registry = self.process.global();
-        // A member that was connected all the time knows what has become of the name.
+        // Ask only the members that have stayed connected who holds the name. Unlike members that
+        // have just connected, they know what has become of it.
         let mut witnesses = registry.members();
         witnesses.retain(|node| self.members.contains(node) && !self.joined.contains(node));
         match registry.holder(witnesses, &self.name).await {
             Ok(Some((_, pid))) if pid == self.pid => {}
             Ok(Some((member, _))) if self.has_lost_member() => return self.lose(&member),
-            // It was unregistered or re-registered on purpose. OTP kills nobody then.
+            // Somebody has unregistered or re-registered the name on purpose. Stop keeping it, but
+            // do not kill the process, because OTP does not do so either.
             Ok(_) => return false,
             Err(RegistryError::NoMember) => {}
             Err(_) => return true,
@@ -184,14 +188,16 @@ impl Keeper {
             let runtime = self.process.runtime();
             for node in &self.lost {
                 let (runtime, node) = (runtime.clone(), node.clone());
-                // A dial may take seconds, and must not delay the next check.
+                // Dial in a separate task, because a dial may take seconds and must not delay the
+                // next check.
                 task::spawn(async move { runtime.seek(&node).await });
             }
         }
         true
     }
 
-    /// Returns whether a member has forgotten the name, also if its `nodedown` is still unread.
+    /// Returns whether the connection to a member was lost, which makes that member forget the
+    /// name. This includes a loss whose `nodedown` message is still in the mailbox.
     fn has_lost_member(&self) -> bool {
         let runtime = self.process.runtime();
         !self.lost.is_empty() || self.members.iter().any(|node| !runtime.is_connected(node))

@@ -89,7 +89,8 @@ impl Registry<'_> {
             // A member that has lost the name would do nothing, so find one that knows it.
             None => {
                 let holder = self.holder(self.members(), &name).await;
-                // While the members are only slow, the name stays, and must still be kept.
+                // Stop the keeper unless the members have failed to answer. In that case the name
+                // stays registered, so the keeper is still needed.
                 if matches!(holder, Ok(_) | Err(RegistryError::NoMember)) {
                     self.dismiss_keeper(&name);
                 }
@@ -123,7 +124,9 @@ impl Registry<'_> {
         let (module, function) = (Atom::from_static("erlang"), Atom::from_static("nodes"));
         let mut cluster = HashSet::new();
         for member in self.members() {
-            // A guest would answer `nodes`, but may know only a part of the cluster.
+            // Skip a node that is already listed, and one that does not answer
+            // `global:whereis_name/1`, such as a guest. A guest would answer `erlang:nodes/0`, but
+            // may know only a part of the cluster.
             if cluster.contains(&member) || self.at(&member, &Term::nil()).await.is_err() {
                 continue;
             }
@@ -143,7 +146,8 @@ impl Registry<'_> {
         if known == Ok(None) {
             known = match self.add(member, name, pid).await {
                 Ok(true) => return Known::Settled,
-                // Another process may have been quicker.
+                // The member has refused the name, so ask it who holds it. Another process may have
+                // registered it first.
                 Ok(false) => self.at(member, name).await,
                 Err(error) => Err(error),
             };
@@ -159,7 +163,7 @@ impl Registry<'_> {
                 );
                 Known::Settled
             }
-            // It is a guest, or was lost again.
+            // The node is a guest, or has disconnected again, so there is nothing to tell it.
             Err(error) if is_no_member(&error) => Known::Settled,
             Err(_) => Known::NoAnswer,
         }

@@ -118,7 +118,8 @@ impl Supervisor {
         let handle = runtime.spawn_handle(options, |process| self.run(process, started));
         match starting.await {
             Ok(orders) => Ok((handle, orders?)),
-            // It was killed while it started.
+            // The supervisor was killed before it could report its start, so return its exit
+            // reason.
             Err(_) => Err(ChildError {
                 child: Atom::from_static("supervisor"),
                 reason: handle.ended().await.reason().clone(),
@@ -142,14 +143,16 @@ impl Supervisor {
                     let name = name.as_ref().map_or("Supervisor", Atom::as_str);
                     running.process().become_root(name);
                 }
-                // The process that started it may have ended.
+                // Ignore a failure to send: the process that started the supervisor may have
+                // exited.
                 let _ = started.send(Ok(running.orders()));
                 return running.run().await;
             }
             Err(error) => error,
         };
         let exit = Exit::with(error.reason.clone());
-        // Free the name first, so that the caller can start it again at once.
+        // Unregister the name before reporting the error, so that the caller can start the
+        // supervisor again at once.
         runtime.drop_names(name.as_slice(), &pid);
         let _ = started.send(Err(error));
         exit
@@ -166,7 +169,8 @@ impl Supervisor {
         let mut children = Children::new(self.strategy, self.auto_shutdown, intensity);
         for spec in self.children {
             let child = spec.id.clone();
-            // OTP refuses this. Release 0.1.0 did not, so such programs must still start.
+            // Only warn of a duplicate id, although OTP refuses it. beamlink 0.1.0 accepted
+            // duplicates, and programs that have them must still start.
             if children.get(&(&child).into()).is_ok() {
                 log!(
                     warn,

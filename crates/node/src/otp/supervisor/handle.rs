@@ -103,11 +103,12 @@ impl SupervisorHandle {
         let (done, result) = oneshot::channel();
         self.orders.give(|running| {
             Box::pin(async {
-                // The program may have stopped waiting.
+                // Ignore a failure to send: the caller may have stopped waiting for the result.
                 let _ = done.send(order(running).await);
             })
         });
-        // The order is dropped with the supervisor.
+        // If the supervisor exits before it has run `order`, the sender `done` is dropped. Report
+        // that as `NoProcess`.
         result.await.map_err(|_| SupervisorError::NoProcess)
     }
 
@@ -116,7 +117,7 @@ impl SupervisorHandle {
     /// Returns the supervisor's exit reason, which is `reason` unless it had already exited.
     pub async fn stop(&self, reason: Term) -> Exit {
         let stop = self.ask(|running| Box::pin(async { running.stop(reason) }));
-        // If this fails, the supervisor has ended already.
+        // Ignore an error: it means that the supervisor has already exited.
         let _ = stop.await;
         self.ended().await
     }
@@ -125,7 +126,8 @@ impl SupervisorHandle {
     pub async fn ended(&self) -> Exit {
         let mut ended = self.ended.clone();
         let exit = ended.wait_for(Option::is_some).await;
-        // This fails only if the tokio runtime ends first.
+        // Fall back to `killed` if there is no exit reason. That happens only if the tokio runtime
+        // shuts down before the supervisor exits.
         let exit = exit.ok().and_then(|exit| exit.clone());
         exit.unwrap_or_else(|| Exit::with(Term::atom("killed")))
     }

@@ -99,7 +99,8 @@ impl Running {
 
     /// Runs until the supervisor gives up or is ended, and then ends the children.
     pub(super) async fn run(&mut self) -> Exit {
-        // An exit signal of this pid comes from the handle of the supervisor.
+        // Stop at an exit signal from the parent or from the runtime's own pid. The supervisor's
+        // `ProcessHandle` sends its exit signals under that pid.
         let node = self.process.runtime().pid().clone();
         let parent = self.parent.clone();
         let ended_by = [parent.as_ref(), Some(&node)];
@@ -123,7 +124,7 @@ impl Running {
 
     async fn end_children(&mut self) {
         self.children.end_all();
-        // There is no step that could fail.
+        // This cannot fail: only starting a child can, and these steps only stop children.
         let _ = self.carry_out().await;
     }
 
@@ -136,7 +137,8 @@ impl Running {
                         continue;
                     };
                     let (runtime, own) = (self.process.runtime(), self.process.pid());
-                    // The child links itself to the supervisor before it does anything else.
+                    // The supervisor need not create a link here. The child links itself to the
+                    // supervisor before it does anything else.
                     let starting = async { spec.start(runtime.clone(), own.clone()).await };
                     match catch_panic(starting).await {
                         Ok(Ok(pid)) => self.children.started(key, pid),
@@ -157,7 +159,8 @@ impl Running {
 
     async fn exited(&mut self, pid: &Pid, reason: &Term) {
         let Some(spec) = self.children.child(pid) else {
-            // The supervisor has ended this child itself, or the process never was one.
+            // Ignore this exit. Either the supervisor has stopped the child itself, or the process
+            // was never its child.
             return log!(debug, ?pid, "a process that is not a child exited");
         };
         let child = spec.id.clone();
@@ -178,7 +181,8 @@ impl Running {
                 child = child.as_str(),
                 "the supervisor gives up: {limit}"
             );
-            // Its exit reason `shutdown` would look like an orderly exit.
+            // If this supervisor is a root, report a crash to the runtime explicitly. Its exit
+            // reason `shutdown` alone would look like an orderly exit.
             let why = Term::atom("reached_max_restart_intensity");
             let reason = Term::tuple([Term::atom("shutdown"), why]);
             let runtime = self.process.runtime();
@@ -196,7 +200,8 @@ impl Running {
             log_throttled!(warn, child, reason = %shown, "a child failed to restart");
         }
         self.children.not_started(key);
-        // The messages that wait come first: one of them may end this child, or the supervisor.
+        // Queue the retry behind the messages in the mailbox, because one of them may stop this
+        // child or the supervisor.
         self.orders.give(move |running| running.try_again(key));
     }
 
@@ -312,7 +317,7 @@ impl Running {
 
     pub(super) async fn terminate_child(&mut self, child: ChildRef) -> Result<(), SupervisorError> {
         self.children.terminate(&child)?;
-        // There is no step that could fail.
+        // This cannot fail: only starting a child can, and this step only stops one.
         let _ = self.carry_out().await;
         Ok(())
     }

@@ -49,7 +49,8 @@ impl Input {
         }
     }
 
-    /// Reads what the process `from` wants, as a binary or as a list of characters.
+    /// Reads the input that the process `from` has requested, and returns the reply. Text is
+    /// returned as a binary if `binary` is set, and otherwise as a list of characters.
     pub(super) async fn answer(
         &mut self,
         runtime: &Runtime,
@@ -116,7 +117,8 @@ impl Input {
             match answer.as_tuple() {
                 Some([head, next]) if head.as_atom() == Some("more") => continuation = next.clone(),
                 Some([head, result, rest]) if head.as_atom() == Some("done") => {
-                    // `eof` when nothing is left.
+                    // Keep the characters that the function did not consume for the next request.
+                    // `rest` may be the atom `eof`, which means that there are none.
                     self.rest = chardata::unicode(rest).unwrap_or_default();
                     return result.clone();
                 }
