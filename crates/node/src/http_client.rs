@@ -59,7 +59,7 @@ pub struct Response {
 }
 
 /// Sends `request`, and returns the response.
-// Stream and future are boxed, so that hyper's client is compiled only once.
+// The stream and the future are boxed, so that hyper's client is compiled only once.
 pub fn send(
     stream: Box<dyn Stream>,
     request: Request<Vec<u8>>,
@@ -71,7 +71,8 @@ pub fn send(
             has_written: false,
         });
         let (mut sender, connection) = http1::Builder::new()
-            // Health endpoints are often written by hand.
+            // Tolerate invalid and numerous headers, because health endpoints are often written by
+            // hand.
             .ignore_invalid_headers_in_responses(true)
             .max_headers(1000)
             .handshake(stream)
@@ -90,7 +91,8 @@ pub fn send(
         tokio::select! {
             biased;
             response = &mut response => response,
-            // The connection has passed on the response or its error.
+            // If the connection finishes first, it has already passed the response or its error to
+            // `response`. Take the result from there.
             _ = connection => response.await,
         }
     })
@@ -122,7 +124,8 @@ impl AsyncRead for WriteFirst {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         if !self.has_written {
-            // The first write wakes the task, which both reads and writes.
+            // No waker needs to be stored here. The same task reads and writes, and `poll_write`
+            // wakes it at the first write.
             return Poll::Pending;
         }
         Pin::new(&mut self.stream).poll_read(context, buffer)

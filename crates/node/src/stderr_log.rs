@@ -19,7 +19,7 @@ pub(crate) fn is_needed() -> bool {
 /// Writes the events from `INFO` up to stderr from now on, unless there is a subscriber.
 pub(crate) fn install() {
     if is_needed() {
-        // Another thread may just have installed one.
+        // Ignore an error: it means that another thread has just installed a subscriber.
         let _ = tracing::subscriber::set_global_default(Stderr);
     }
 }
@@ -56,7 +56,7 @@ impl Subscriber for Stderr {
         write(&text);
     }
 
-    // No span is enabled.
+    // The methods for spans do nothing, because `enabled` accepts only events.
     fn new_span(&self, _: &Attributes<'_>) -> Id {
         Id::from_u64(1)
     }

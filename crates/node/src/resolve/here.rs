@@ -6,7 +6,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 /// Whether `address` is one of this host.
 pub fn is_here(address: IpAddr) -> bool {
     let bound = UdpSocket::bind((address, 0));
-    // Other errors, such as too many open files, say nothing of the address.
+    // Only `AddrNotAvailable` shows that the address is not local. Other errors, such as too many
+    // open files, say nothing about it, so they count as local.
     !bound.is_err_and(|error| error.kind() == io::ErrorKind::AddrNotAvailable)
 }
 
@@ -17,7 +18,7 @@ pub(crate) fn own_address(peer: IpAddr) -> Option<IpAddr> {
         IpAddr::V6(_) => IpAddr::from(Ipv6Addr::UNSPECIFIED),
     };
     let socket = UdpSocket::bind((any, 0)).ok()?;
-    // This only chooses a route, so any port will do.
+    // Connecting a UDP socket sends nothing and only chooses a route, so any port will do.
     socket.connect((peer, 9)).ok()?;
     Some(socket.local_addr().ok()?.ip())
 }

@@ -81,7 +81,8 @@ async fn without_nss(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let own = beamlink_wire::host::name();
     let dns = async || by_dns(host, &sources).await;
     let mut addresses = in_order(host, &hosts, &own, &sources, dns).await?;
-    // Some callers try the first address only. By default, a BEAM listens on IPv4.
+    // Put the addresses to which there is a route first, because some callers try only the first
+    // address. Among those, prefer IPv4, on which a BEAM listens by default.
     addresses.sort_by_cached_key(|address| (own_address(*address).is_none(), address.is_ipv6()));
     let addresses = addresses.into_iter();
     Ok(addresses.map(|ip| SocketAddr::new(ip, port)).collect())
@@ -100,11 +101,14 @@ async fn in_order(
         return Ok(listed);
     }
     let name = host.strip_suffix('.').unwrap_or(host).to_ascii_lowercase();
-    // Name servers are not asked for these (RFC 6761, 6.3).
+    // Resolve `localhost` and its subdomains to loopback without asking a name server (RFC 6761,
+    // 6.3).
     if name == "localhost" || name.ends_with(".localhost") {
         return Ok(LOOPBACK.to_vec());
     }
-    // Without such a module the BEAMs of this host cannot resolve it, and the doctor must see that.
+    // Resolve this host's name to its own interfaces only if `nsswitch.conf` lists a module that
+    // does so. Without such a module, the BEAMs on this host cannot resolve the name, and the
+    // doctor must see the same failure.
     let is_own = name.eq_ignore_ascii_case(own) && sources.knows_own_name();
     if is_own && sources.knows_own_name_before_dns() {
         return Ok(own_addresses());
@@ -112,7 +116,8 @@ async fn in_order(
     match dns().await {
         Ok(found) if !found.is_empty() => Ok(found),
         _ if is_own => Ok(own_addresses()),
-        // The words of `getaddrinfo`, so that messages do not depend on how a program is linked.
+        // Use the error text of `getaddrinfo`, so that messages do not depend on how the program is
+        // linked.
         Ok(_) => Err(io::Error::other(
             "failed to lookup address information: Name or service not known",
         )),
@@ -155,7 +160,8 @@ fn interface_index(name: &str) -> Option<u32> {
     if let Some(interface) = interfaces.find(|interface| interface.name == name) {
         return interface.index;
     }
-    // That list lacks interfaces that have only a link-local address.
+    // Fall back to the kernel's table, because `get_if_addrs` leaves out interfaces that have only
+    // a link-local address.
     let table = fs::read_to_string("/proc/net/if_inet6").ok()?;
     let mut rows = table.lines().map(str::split_whitespace);
     let mut row = rows.find(|row| row.clone().next_back() == Some(name))?;

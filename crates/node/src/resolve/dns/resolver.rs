@@ -52,7 +52,8 @@ impl Settings {
     /// Parses the file only if it has changed, because hickory logs its mistakes each time.
     fn current() -> Result<Arc<Settings>, ResolveError> {
         static LAST: Mutex<Option<Arc<Settings>>> = Mutex::new(None);
-        // On macOS hickory asks the System Configuration. The file is a copy that may be absent.
+        // On macOS, it is not an error if the file cannot be read. There hickory gets the settings
+        // from System Configuration, and the file is only a copy that may be absent.
         let text = match fs::read(CONFIG) {
             Err(_) if cfg!(target_vendor = "apple") => None,
             text => Some(text.map_err(wrong)?),
@@ -95,7 +96,8 @@ pub(crate) async fn host_addresses(host: &str) -> Result<Vec<IpAddr>, ResolveErr
     let settings = match Settings::current() {
         Ok(settings) => settings,
         Err(error) => {
-            // glibc then asks this host. Over TCP, the absence of a server shows at once.
+            // Without usable settings, ask a name server on this host, as glibc does. Use TCP,
+            // because it fails at once if there is no such server.
             let server = NameServerConfig::tcp(Ipv4Addr::LOCALHOST.into());
             let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
             return ask(config, ResolverOpts::default()).await.or(Err(error));
@@ -129,7 +131,8 @@ pub(crate) async fn host_addresses(host: &str) -> Result<Vec<IpAddr>, ResolveErr
 /// Completes if ICMP says that no server is at this address. glibc then asks the next one at once.
 /// hickory would wait for its timeout, because its sockets are not connected.
 async fn rejection(server: SocketAddr) -> io::Result<()> {
-    // Most servers have answered by then, and never get the empty datagram.
+    // Wait before probing the server with an empty datagram. Most servers answer the real query
+    // within this time, and then the probe is never sent.
     sleep(Duration::from_millis(100)).await;
     let any: IpAddr = match server {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
@@ -198,7 +201,7 @@ impl Ready {
         let provider = TokioRuntimeProvider::default();
         let mut builder = TokioResolver::builder_with_config(config.clone(), provider);
         *builder.options_mut() = options;
-        // BEAMs that poll do not read the file either.
+        // Ignore the hosts file, because BEAMs that poll DNS do not read it either.
         builder.options_mut().use_hosts_file = ResolveHosts::Never;
         let resolver = builder.build().map_err(wrong)?;
         Ok(Ready { config, resolver })
@@ -207,7 +210,8 @@ impl Ready {
     /// Asks for records of these types, for one name of the search list after the other, until one has any.
     async fn search(&self, query: &Name, types: &[RecordType]) -> Result<Search, ResolveError> {
         let Ready { config, resolver } = self;
-        // Each round asks again, whatever the lifetime of a record.
+        // Clear the cache, so that each search asks the name servers again regardless of a record's
+        // TTL.
         resolver.clear_cache();
         let mut search = Search::default();
         let servers: Vec<IpAddr> = config
@@ -225,7 +229,8 @@ impl Ready {
                     name: without_dot(&name),
                     answers: join_all(answers).await,
                 };
-                // The next name would not be answered either.
+                // Stop at the first name that has records. Also stop if the servers did not answer,
+                // because they would not answer for the next name either.
                 let is_silent = matches!(tried.failure(), Some(ResolveError::Silent { .. }));
                 let is_last = tried.has_records() || is_silent;
                 search.0.push(tried);
@@ -253,7 +258,8 @@ async fn ask(
     match resolver.lookup(name.clone(), kind).await {
         Ok(lookup) => {
             let records = lookup.answers().iter().map(|record| record.data.clone());
-            // A name may be the alias of one that has no such records.
+            // Keep only records of the requested type. The answer may have nothing but a CNAME, if
+            // the name is an alias of one that has no such records.
             Ok(records.filter(|data| data.record_type() == kind).collect())
         }
         Err(error) => failure(error, name, servers),

@@ -68,7 +68,8 @@ impl Tried {
             RData::SRV(record) => Some(without_dot(&record.target)),
             _ => None,
         });
-        // The root means that the service is not there (RFC 2782).
+        // Leave out the target `.`, which is empty here. It means that the service is not available
+        // (RFC 2782).
         targets.filter(|target| !target.is_empty()).collect()
     }
 }
@@ -94,7 +95,8 @@ pub(crate) fn full_names(query: &Name, config: &ResolverConfig, ndots: usize) ->
     if query.is_fqdn() {
         return vec![raw];
     }
-    // The domain comes from the name of this host if the file has no search list.
+    // If `resolv.conf` has no search list, use the domain instead, which comes from the name of
+    // this host.
     let search = match config.search() {
         [] => config.domain().into_iter().collect::<Vec<_>>(),
         search => search.iter().take(LONGEST).collect(),
