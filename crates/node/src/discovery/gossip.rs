@@ -28,17 +28,19 @@ pub(super) const REFRESH: Duration = Duration::from_secs(3);
 /// The most datagrams that are read in one turn, so that a flood cannot delay our own heartbeats.
 const AT_ONCE: usize = 64;
 
-/// The pause after a socket error. An error such as "too many open files" would return at once.
+/// The pause after a socket error. Without it the loop would spin, because an error such as "too
+/// many open files" occurs again at once.
 pub(super) const REST: Duration = Duration::from_millis(100);
 
-/// The pause between two heartbeats that name the hidden node, while no BEAM is heard. A libcluster
-/// node that cannot reach this host spends 7 s on each of them, and sends no heartbeat meanwhile.
+/// The minimum pause between two heartbeats that announce our temporary hidden node, while no BEAM
+/// is heard. A libcluster node that cannot reach this host spends 7 s on dialling after each such
+/// heartbeat, and sends no heartbeat of its own meanwhile.
 const LONGER_THAN_A_DIAL: Duration = Duration::from_secs(8);
 
 /// What is wrong if another host gossips under our name.
 pub(super) const OUR_NAME: &str = "another node gossips under our name; rename one of the two";
 
-/// Why an empty secret is refused.
+/// The error message for an empty secret with AuthenticatedGossip.
 pub(crate) const EMPTY_SECRET: &str = "AuthenticatedGossip allows no empty secret: give that of \
     the cluster, or none (--no-secret) to use the cookie";
 
@@ -89,7 +91,8 @@ impl Traffic {
     }
 }
 
-/// The strategy. It gets an open socket, so that a port in use fails the start of the node.
+/// The gossip strategy. It is given a socket that is already open, so that the start of the node
+/// fails if the port is in use.
 #[derive(Debug)]
 pub(crate) struct Heartbeats {
     pub(crate) socket: GossipSocket,
@@ -98,7 +101,7 @@ pub(crate) struct Heartbeats {
     pub(crate) also_at: Vec<Ipv4Addr>,
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) is_authenticated: bool,
-    /// Has the current cookie.
+    /// The node's runtime, from which the current cookie is read.
     pub(crate) runtime: Runtime,
     /// Where the cookie and the secret came from.
     pub(crate) origins: [String; 2],
@@ -145,7 +148,8 @@ struct Exchange {
     rejected: Tally<Rejection>,
     presence: Presence,
     reporter: Reporter,
-    /// When a heartbeat last named the hidden node, unless a member has been heard since.
+    /// When we last sent a heartbeat that announced our temporary hidden node. It is reset to
+    /// `None` when a heartbeat of a cluster member arrives.
     hidden_node_named_at: Option<Instant>,
 }
 
@@ -160,9 +164,10 @@ impl Exchange {
                 received = next(&self.socket) => self.received(received).await,
                 () = until(self.heartbeat_due()) => self.send(),
                 () = until(counted) => self.report_counted().await,
-                // An interface that comes up after our start must join the multicast group, too.
+                // Check the interfaces regularly, so that the multicast group is also joined on
+                // those that come up after our start.
                 _ = refresh.tick() => self.refresh_interfaces(),
-                // The driver says which name we may announce, and when.
+                // The cluster's driver has changed which name we may announce, or from when on.
                 Ok(()) = presence.changed() => {
                     let presence = presence.borrow_and_update().clone();
                     self.appear(presence);
@@ -184,7 +189,8 @@ impl Exchange {
         Some(due.max(self.presence.silent_until?))
     }
 
-    /// Sends a heartbeat at once if the node may now be announced under its own name.
+    /// Stores the new `presence`. Schedules a heartbeat at once if it newly allows us to announce
+    /// the node under its own name.
     fn appear(&mut self, presence: Presence) {
         let is_shown =
             |presence: &Presence| presence.name.as_ref() == Some(self.reporter.own_name());
@@ -194,7 +200,9 @@ impl Exchange {
         self.presence = presence;
     }
 
-    /// Chooses the name that BEAMs shall dial now.
+    /// Returns the name to announce in the next heartbeat, which BEAMs will dial. Returns `None` if
+    /// there is no name to announce, or if it is that of the temporary hidden node and was
+    /// announced too recently.
     fn choose_name(&mut self) -> Option<NodeName> {
         let name = self.presence.name.clone()?;
         if name != *self.reporter.own_name() {
@@ -269,7 +277,8 @@ impl Exchange {
                 }
                 self.reporter.heard(node, from).await;
             }
-            // The network returns our own heartbeats. From another host, they mean a name clash.
+            // Ignore our own name if it comes from this host, because the network returns our own
+            // heartbeats. If it comes from another host, report that two nodes have the same name.
             Verdict::OwnEcho if is_here(from.ip()) => {}
             Verdict::OwnEcho => {
                 self.runtime.note_namesake();
@@ -295,7 +304,8 @@ impl Exchange {
         format!("its AuthenticatedGossip has another key: ours comes from the {ours}")
     }
 
-    /// Reports the first bad datagram at once, and counts further ones: anybody can send a flood.
+    /// Reports the first bad datagram of a sender and reason at once. Further ones are only
+    /// counted, because anybody can send a flood.
     async fn reject(
         &mut self,
         from: IpAddr,

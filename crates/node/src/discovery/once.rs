@@ -31,7 +31,7 @@ pub async fn first_lists(
         access,
         runtime: None,
     });
-    // They end with this function.
+    // Dropping the `JoinSet` aborts the strategies when this function returns.
     let mut tasks = JoinSet::new();
     for (number, strategy) in strategies.iter().enumerate() {
         let reporter = Reporter::new(
@@ -57,7 +57,7 @@ pub async fn first_lists(
             awaited.remove(&number);
         }
     };
-    // What has arrived until then is enough.
+    // A timeout is not an error: return the nodes that were listed until then.
     let _ = timeout(LIMIT, collect).await;
     nodes.remove(own);
     nodes

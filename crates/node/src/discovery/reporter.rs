@@ -64,7 +64,7 @@ pub(crate) enum Rejection {
     OurName,
 }
 
-/// Why a heartbeat of libcluster is rejected, if no verdict says it.
+/// The reasons to reject a libcluster heartbeat for which `VerdictKind` has no variant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 pub(crate) enum Mismatch {
     #[error(
@@ -86,7 +86,8 @@ pub(crate) enum Mismatch {
 }
 
 impl Mismatch {
-    /// The kind under which it is counted, because that released enum cannot grow.
+    /// The `VerdictKind` under which every mismatch is counted. That enum is public and exhaustive,
+    /// so it cannot get a new variant.
     pub(crate) const KIND: VerdictKind = VerdictKind::Malformed;
 }
 
@@ -162,7 +163,8 @@ impl Reporter {
     }
 
     pub(crate) async fn report(&self, report: Report) {
-        // A node that has ended needs no report, and drops the strategy.
+        // Sending fails only if the node has stopped. Ignore that: the node needs no more reports,
+        // and drops the strategy.
         let _ = self.reports.send((self.strategy, report)).await;
     }
 }

@@ -9,14 +9,15 @@ use crate::gossip::authenticated::{self, Accepted, MAX_CLOCK_SKEW, secret_or_coo
 use crate::gossip::{Codec, Gossip, Verdict};
 use crate::{Cookie, GossipSecret, NodeName};
 
-/// What a received datagram is.
+/// The result of decoding a received datagram.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Decoded {
     Verdict(Verdict),
     OtherStrategy(Mismatch),
-    /// Its time is this many seconds from ours.
+    /// The heartbeat's timestamp is too far from our clock, by this many seconds.
     Stale(u64),
-    /// It is a copy, or names a temporary hidden node, which may be our own.
+    /// The heartbeat repeats an earlier one, or announces a temporary hidden node, which may be our
+    /// own.
     Ignored,
 }
 
@@ -24,7 +25,7 @@ pub(crate) enum Decoded {
 pub(crate) struct Format {
     own: NodeName,
     codec: Codec,
-    /// The secret and the old one.
+    /// The current secret, and the previous one while the cluster changes its secret.
     pub(super) secrets: [Option<GossipSecret>; 2],
     pub(super) is_authenticated: bool,
     accepted: Accepted,
@@ -51,14 +52,16 @@ impl Format {
         true
     }
 
-    /// Returns the datagrams that make BEAMs dial `name`, or no node.
+    /// Returns the datagrams of one heartbeat. They make BEAMs dial `name`, or no node if it is
+    /// `None`.
     pub(super) fn encode(
         &mut self,
         name: Option<&NodeName>,
         cookie: &Cookie,
         now: SystemTime,
     ) -> Vec<Vec<u8>> {
-        // rand's generator for a thread is a secure one (ChaCha, seeded by the system).
+        // Nonces and IVs must be unpredictable. `rand::random` is good enough for them, because its
+        // generator is cryptographically secure (ChaCha, seeded by the system).
         if self.is_authenticated {
             let time = unix_millis(now);
             let encode = |key| Some(authenticated::encode(&key, name?, time, rand::random()));
@@ -69,7 +72,9 @@ impl Format {
             self.codec.announce(name);
             packets = self.codec.encode_all(rand::random);
         }
-        // libcluster 3.6.1 drops a heartbeat with a second key, so other guests get their own.
+        // While we do not announce our own name, send it in a separate heartbeat that only other
+        // beamlink nodes read. One heartbeat cannot carry both names, because libcluster 3.6.1
+        // drops a map with a second key.
         if name != Some(&self.own) {
             self.codec.hide(None);
             packets.extend(self.codec.encode_all(rand::random));
@@ -103,7 +108,8 @@ impl Format {
             Some((_, time)) if time.abs_diff(now) > MAX_CLOCK_SKEW => {
                 return Decoded::Stale(time.abs_diff(now).div_ceil(1000));
             }
-            // This comes first, because a replay of our own heartbeat would look like a namesake.
+            // Drop replays before the name is compared with ours. Otherwise a replay of our own
+            // heartbeat would look like another node with our name.
             Some((Ok(node), time)) if !self.accepted.insert(&node, time, now) => {
                 return Decoded::Ignored;
             }

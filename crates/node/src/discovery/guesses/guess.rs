@@ -82,7 +82,8 @@ pub(super) async fn on_host(
         }
         (None, None) => {
             let (address, mut names) = access.names_at(host).await?;
-            // Our own node may be known there under another host.
+            // Recognize our own node by the name before the `@` and by the address, so that it is
+            // left out. `host` may differ from the host in our name.
             let is_own = |name: &str| name == own.name() && is_here(address);
             names.retain(|name| !is_tool(name) && !is_own(name));
             names
@@ -111,7 +112,8 @@ async fn confirm(guess: Guess, known: Option<Guess>, surroundings: &Surroundings
         Ok((name, address)) if name.name() == guess.name.name() => {
             Guess::answered(usable(name, guess.name.host(), address).await, true)
         }
-        // Another node has the port. The dial reports that, unless it is a guest.
+        // A node with another name answers at this port. Keep the guessed name as a member, so that
+        // its dial reports the mismatch, unless that node is a guest or a remote shell.
         Ok((name, _)) => Guess::answered(guess.name, !is_tool(name.name())),
         Err(DialError::Handshake(_)) => {
             let pause = known.reached.map_or(FIRST_PAUSE, |(_, pause)| pause * 4);

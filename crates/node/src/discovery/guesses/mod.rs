@@ -76,6 +76,8 @@ impl Guesses {
     fn replace(&mut self, hosts: impl IntoIterator<Item = String>, own_host: &str) -> bool {
         let hosts: BTreeSet<String> = hosts.into_iter().take(MOST_HOSTS).collect();
         let left = self.hosts.extract_if(.., |host, _| !hosts.contains(host));
+        // Use `fold`, because `any` would stop early, and `extract_if` would then leave the
+        // remaining hosts in the map.
         let has_lost = left.fold(false, |has_lost, (_, it)| has_lost || !it.nodes.is_empty());
         for host in hosts {
             self.hosts.entry(host).or_insert_with_key(|host| Host {
@@ -130,9 +132,12 @@ impl Guesses {
         let families: BTreeSet<bool> = reached.filter_map(|(name, _)| is_ipv6(name)).collect();
         let mut nodes = BTreeSet::new();
         for (name, host) in &self.hosts {
-            // Most nodes listen on one family of addresses, although their hosts have both.
+            // Note if no node was reached over this host's address family (IPv4 or IPv6). Most
+            // nodes listen on only one family, although their hosts have addresses of both.
             let is_unused = is_ipv6(name).is_some_and(|it| !families.contains(&it));
-            // Our own host may well be behind the same name, without a node besides us.
+            // On a doubtful host, list only nodes that were reached. A host is doubtful if only the
+            // other family works, or if it is our own and the name is guessed: the source may list
+            // our host although no other node runs here.
             let is_doubtful =
                 is_unused && !families.is_empty() || host.is_own && self.basename.is_some();
             let members = host.nodes.iter().filter(|node| node.is_member);
@@ -150,7 +155,8 @@ impl Guesses {
     /// Asks `hosts` for their nodes, and reports these.
     pub(super) async fn follow(&mut self, hosts: Vec<String>, reporter: &Reporter) {
         if self.replace(hosts, reporter.own_name().host()) {
-            // Those that are gone must not be dialled while we wait for others.
+            // Report the shorter list at once, so that the nodes of removed hosts are not dialled
+            // while we wait for the other hosts to answer.
             reporter.listed(self.nodes()).await;
         }
         let (begin, basename) = (Instant::now(), self.basename.clone());
@@ -163,6 +169,8 @@ impl Guesses {
             })
             .buffer_unordered(AT_ONCE);
         let (mut answers, mut interim) = (pin!(answers), pin!(sleep(INTERIM)));
+        // With a basename, the names of the nodes can be guessed, so the round reports a list even
+        // if no host answers.
         let mut has_answer = self.hosts.is_empty() || basename.is_some();
         let (mut is_reported, mut failures) = (false, BTreeSet::new());
         loop {
@@ -187,7 +195,8 @@ impl Guesses {
         if has_answer {
             return self.report(reporter).await;
         }
-        // It may well be our own network that fails, so the last list stays.
+        // No host has answered. Report a failure, which keeps the last list, because the fault may
+        // well be in our own network.
         let count = self.hosts.len();
         let problem = match (reporter.surroundings().access.peer_port, failures.first()) {
             (Some(port), Some(first)) => {

@@ -81,7 +81,7 @@ fn read(path: &Path) -> io::Result<String> {
 /// Returns the hosts in the file, or the first line that is wrong, counted from 1. The file has one host on each line.
 fn parse(text: &str) -> Result<Vec<String>, (usize, LineError)> {
     let mut hosts = Vec::new();
-    // Editors on Windows put a byte-order mark at the begin.
+    // Skip the byte-order mark that editors on Windows put at the start of a file.
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     for (at, line) in text.lines().enumerate() {
         let line = line.trim();
@@ -107,7 +107,7 @@ fn otp_root() -> Option<PathBuf> {
     }
     let path = env::var_os("PATH")?;
     let erl = env::split_paths(&path).find_map(|folder| folder.join("erl").canonicalize().ok())?;
-    // ROOT/bin/erl
+    // `erl` is at `ROOT/bin/erl`, so the root is two levels above it.
     Some(erl.parent()?.parent()?.to_owned())
 }
 

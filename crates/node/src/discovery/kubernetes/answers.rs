@@ -127,7 +127,8 @@ fn or_default<'de, T: Deserialize<'de> + Default, D: Deserializer<'de>>(
 struct List<T> {
     #[serde(default)]
     metadata: ListMeta,
-    // It must be there: any other JSON would pass for an empty list, and all nodes would have left.
+    // This field has no default on purpose. Otherwise any JSON object would be read as an empty
+    // list, as if all nodes had left.
     #[serde(deserialize_with = "or_default", bound = "T: Deserialize<'de>")]
     items: Vec<T>,
 }
@@ -189,7 +190,8 @@ impl From<Slice> for Object {
         let service = metadata.labels.get("kubernetes.io/service-name");
         let endpoints = slice.endpoints.into_iter().flat_map(|endpoint| {
             let state = match endpoint.conditions {
-                // With `publishNotReadyAddresses` it is called ready at the same time.
+                // Check `terminating` first. With `publishNotReadyAddresses`, Kubernetes reports a
+                // terminating pod as ready, too.
                 Conditions {
                     terminating: Some(true),
                     ..
@@ -199,7 +201,9 @@ impl From<Slice> for Object {
                 } => State::NotReady,
                 _ => State::Ready,
             };
-            // All are those of one pod. Slices of the type FQDN have names, which lead to no pod.
+            // Take the first IP address, because all addresses of an endpoint belong to one pod.
+            // Slices of the type FQDN are skipped: they have host names, which do not identify a
+            // pod.
             let address = endpoint
                 .addresses
                 .iter()
@@ -331,7 +335,7 @@ impl From<Pod> for Object {
         } else {
             State::NotReady
         };
-        // A pod that waits for its host has no address yet.
+        // A pod that is not scheduled yet has no address, and so yields no endpoint.
         let address = status.pod_ip.and_then(|address| address.parse().ok());
         let endpoint = address.map(|address| Endpoint {
             address,

@@ -198,7 +198,7 @@ impl Api {
         let file = self.account.join(name);
         let read = || -> io::Result<Vec<u8>> {
             let mut content = Vec::new();
-            // It lies in memory, so that reading it takes no time.
+            // A blocking read is harmless here, because Kubernetes keeps these files in memory.
             File::open(&file)?
                 .take(MAX_FILE)
                 .read_to_end(&mut content)?;

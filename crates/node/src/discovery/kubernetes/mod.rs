@@ -182,7 +182,8 @@ impl Strategy for Kubernetes {
                     let hosts = endpoints.iter().filter_map(|endpoint| hosts.host(endpoint));
                     guesses.follow(hosts.collect(), &reporter).await;
                 }
-                // The last list stays valid, also if the role was taken away.
+                // Report the failure, which keeps the last list of nodes. That holds even if the
+                // service account has lost its permission.
                 Err(error) => reporter.failed(error).await,
             }
             sleep(self.every).await;

@@ -97,14 +97,16 @@ impl Hosts {
 pub fn usable(objects: Vec<Object>, mode: KubernetesMode) -> Vec<Endpoint> {
     let is_up = |endpoint: &Endpoint| match endpoint.state {
         State::Ready => true,
-        // Nodes of a cluster may need each other to become ready. libcluster takes such pods, too.
+        // In the mode `Pods`, include pods that are not ready, as libcluster does. The nodes of a
+        // cluster may need each other to become ready.
         State::NotReady => mode == KubernetesMode::Pods,
         State::Terminating => false,
     };
     let endpoints = objects.into_iter().flat_map(|object| object.endpoints);
     let mut found: BTreeMap<IpAddr, Endpoint> = BTreeMap::new();
     for endpoint in endpoints.filter(is_up) {
-        // A pod may be behind several services. Only that of its StatefulSet has its host name.
+        // If an address is listed twice, prefer the entry with a host name. A pod may belong to
+        // several services, and only the service of its StatefulSet gives its host name.
         let known = found.get(&endpoint.address);
         if known.is_none_or(|known| known.hostname.is_none()) {
             found.insert(endpoint.address, endpoint);

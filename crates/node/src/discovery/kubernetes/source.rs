@@ -27,7 +27,8 @@ impl Source {
             Err(closed) if is_closed(&closed) => {
                 let answer = self.list(Resource::Endpoints).await;
                 match &answer {
-                    // Only one of the two rights is missing: that for the newer kind.
+                    // If neither kind can be listed, report the missing permission for
+                    // EndpointSlices, the newer kind. The user needs to grant only one of the two.
                     Err(error) if is_closed(error) && is_forbidden(&closed) => Err(closed),
                     Err(_) => answer,
                     Ok(_) => {

@@ -82,7 +82,7 @@ impl Signed {
 
     /// Whether it was signed with this secret.
     pub fn fits(&self, secret: &GossipSecret) -> bool {
-        // This compares in constant time.
+        // `verify_slice` compares the signatures in constant time.
         let verified = hmac(&self.node, self.time, secret).verify_slice(&self.mac);
         verified.is_ok()
     }

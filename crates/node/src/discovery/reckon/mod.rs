@@ -105,7 +105,8 @@ impl Reckon {
             .port(self.port)
             .multicast_addr(self.multicast_addr);
         if self.multicast_addr.is_multicast() {
-            // The socket then receives this group alone, and no datagram that is meant for the other sockets of the port.
+            // Bind to the group's address. The socket then receives only this group, and no
+            // datagram that is meant for the other sockets on the same port.
             group.if_addr = self.multicast_addr;
         }
         group.multicast_if = self.multicast_if;
@@ -137,7 +138,8 @@ impl Reckon {
             match GossipSocket::open(&self.group()) {
                 Ok(socket) => {
                     if has_failed {
-                        // An empty list clears the problem. What was heard stays valid.
+                        // Report an empty list to clear the failure that was reported before. It
+                        // does not remove the nodes that were reported as heard.
                         reporter.listed([]).await;
                     }
                     return socket;
