@@ -174,7 +174,9 @@ impl Append<'_> {
         while !left.is_empty() {
             let (events, rest) = left.split_at(fitting(left));
             let was_sent = self.plan.pending().is_some();
-            // The store remembers it, too, because this future may be dropped while it waits.
+            // Record a sent request in the shared `turns` as well as in the plan. This future may
+            // be dropped while it waits for the answer, and a retry must then know about the
+            // request.
             let note_sent = |is_sent| {
                 self.plan.set_sent(was_sent || is_sent);
                 let turns = &self.store.shared.turns;

@@ -138,7 +138,8 @@ fn loss(length: u64, position: u64) -> String {
 
 impl StoreError {
     pub(super) fn failed(node: &NodeName, reason: impl ToString) -> StoreError {
-        // The exit reason of a process can contain all events of a request.
+        // Truncate the reason, because the exit reason of a process can contain all events of a
+        // request.
         let reason = reason.to_string().chars().take(300).collect();
         let node = node.clone();
         StoreError::Failed { node, reason }

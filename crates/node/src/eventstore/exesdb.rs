@@ -23,9 +23,11 @@ use crate::term::{Atom, Pid, Term, from_term};
 /// The time limit for an answer that a healthy node gives at once.
 pub(super) const AT_ONCE: Duration = Duration::from_secs(2);
 
-/// How many atoms the scripts after the first add to a node with ExESDB.
+/// The number of atoms that the client's other scripts add to a node with ExESDB. The first script,
+/// `stores.erl`, checks that the node's atom table has room for them.
 const ATOMS_OF_LATER_SCRIPTS: i64 = 70;
-/// How many of these belong to reads and writes. They do not check for room, which takes time.
+/// How many of those atoms the scripts for reads and writes add. These scripts do not check for
+/// room in the atom table themselves, because the check takes time.
 const ATOMS_OF_REQUESTS: i64 = 25;
 
 /// A node that seems to run a store.
@@ -44,7 +46,7 @@ pub(super) async fn stores(link: &Link, peer: &NodeName) -> Result<Vec<Host>, St
     let script = script.import("StoreIds", Replicas::store_ids());
     let script = script.leaving_atoms(ATOMS_OF_LATER_SCRIPTS);
     match script.run(link.runtime(), peer, AT_ONCE).await {
-        // The peer is not a BEAM.
+        // A peer that cannot evaluate the script is not a BEAM, so it has no stores.
         Err(RpcError::Undefined { .. } | RpcError::Error { .. }) => Ok(Vec::new()),
         hosts => hosts.map_err(|error| StoreError::failed(peer, error)),
     }
@@ -54,7 +56,7 @@ pub(super) async fn stores(link: &Link, peer: &NodeName) -> Result<Vec<Host>, St
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Appended {
-    /// What khepri has answered, and the server of ra afterwards.
+    /// The result of khepri's write, and the pid of the store's ra server after it.
     Written(Term, Term),
     Refused(Term),
 }
@@ -67,7 +69,8 @@ pub(super) struct Replica {
     pub(super) node: NodeName,
     /// The time limit for a read or a write.
     pub(super) limit: Duration,
-    /// The server of ra whose store is meant. Without one, a script asks about the node as it is.
+    /// The pid of the ra server that must still run the store, or else a request fails. With
+    /// `None`, a request accepts whichever server runs on the node.
     pub(super) server: Option<Term>,
 }
 
@@ -92,7 +95,8 @@ impl Replica {
         self.run(&self.route().await?, script).await
     }
 
-    /// Does the same for a script that may be the first on its node, unless its atoms do not fit.
+    /// Runs a script like `evaluate`, on a node where it may be our first. It fails if the node's
+    /// atom table lacks room for the atoms of this script and of later reads and writes.
     pub(super) async fn evaluate_first<T: DeserializeOwned>(
         &self,
         script: Script,
@@ -136,8 +140,8 @@ impl Replica {
         StoreError::failed(&self.node, "its replica was stopped or replaced meanwhile")
     }
 
-    /// Returns a clone whose answers may come from another server. That saves a tenth of the time
-    /// of a small request.
+    /// Returns a clone that does not check whether the node still runs the same ra server. That
+    /// saves a tenth of the time of a small request.
     pub(super) fn unchecked(&self) -> Replica {
         Replica {
             server: None,

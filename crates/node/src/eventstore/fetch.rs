@@ -79,7 +79,8 @@ impl Replica {
         }
         let invalid = || StoreError::failed(&self.node, "it answered with an invalid page");
         let parts = answer.as_list().unwrap_or_default();
-        // Each term takes at least one byte, so most pages need no counting.
+        // Count the terms only if the page has more bytes than the limit allows terms. Each term
+        // takes at least one byte, so a smaller page cannot exceed that limit.
         let bytes = parts.iter().filter_map(Term::as_binary).map(|it| it.len());
         let must_count = bytes.sum::<usize>() > limit.terms;
         let (mut answers, mut terms) = (Vec::new(), 0);
@@ -130,8 +131,9 @@ impl Replica {
         if versions.is_empty() {
             return Ok(Vec::new());
         }
-        // The store does not keep ids unique, and Elixir code may leave them out. So the id alone
-        // could make an event of another writer pass for ours.
+        // Compare the type and the data as well as the id. The store does not keep ids unique, and
+        // Elixir code may leave them out, so by its id alone another writer's event could pass for
+        // ours.
         let expected = versions.zip(events).map(|(version, event)| {
             let fields = map([
                 ("event_id", event.id_term()),

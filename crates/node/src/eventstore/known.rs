@@ -1,4 +1,7 @@
 //! What the client knows about a store, and which node it takes for the leader. It does no I/O.
+//!
+//! A *survey* asks each node that may run the store for its own view of it. A *suspect* is a
+//! visible node of the cluster that has not ruled out that it runs the store.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +21,7 @@ pub(super) struct Leader {
     pub(super) members: usize,
 }
 
-/// What the nodes said in one survey.
+/// What the nodes answered in one survey of the store.
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     pub(super) views: BTreeMap<NodeName, View>,
@@ -26,7 +29,8 @@ pub(super) struct Survey {
     pub(super) servers: BTreeMap<NodeName, Term>,
     /// The nodes that seemed to run the store, and were asked for their views.
     pub(super) asked: BTreeSet<NodeName>,
-    /// The listed nodes that did not say that they have nothing to do with the store.
+    /// The visible nodes of the cluster, except guests and those that answered that they do not run
+    /// the store.
     pub(super) suspects: BTreeSet<NodeName>,
 }
 
@@ -34,9 +38,10 @@ pub(super) struct Survey {
 pub(super) struct Known {
     /// The members when the store last had a leader, and those that were seen since.
     pub(super) members: BTreeSet<NodeName>,
-    /// The servers that ran the store when it last had a leader.
+    /// The pids of the ra servers that ran the store when it last had a leader.
     trusted: Vec<Term>,
-    /// Whether the store had only one member then, and no larger one has been seen since.
+    /// Whether the store had only one member when it last had a leader, and no survey has found
+    /// more members since.
     had_one_member: bool,
     last: Survey,
 }
@@ -69,13 +74,18 @@ impl Known {
         let is_member = |node: &NodeName| health.members.iter().any(|it| it.node == *node);
         let silent = (suspects.iter()).filter(|node| !views.contains_key(node) && !is_member(node));
         health.silent = silent.cloned().collect();
-        // A store that has shrunk to one member keeps its server. Any other store of one member
-        // may be the empty one of a node that has restarted, and cannot reach the real store. But
-        // a frozen application node must not stop a store that has events.
+        // Refuse a leader that is the only member of its store while other nodes may have the real
+        // store. It may have restarted with an empty store, and be unable to reach them. A store
+        // that has merely shrunk to one member is accepted, because it still has a trusted server.
+        //
+        // A suspect that did not answer counts as such another node only if no replica has events.
+        // Otherwise a frozen application node would block a working store.
         let is_empty = !views.values().any(|view| view.has_events);
         let suspects = (suspects.iter()).filter(|node| is_empty || views.contains_key(node));
-        // The only node of a store is replaced when its container is. Its successor is trusted once
-        // it has events, because a member that restarts behind a partition has none.
+        // Stop counting a former member that is no longer listed, if it was the only one and the
+        // present store has events. Replacing the container of a single node replaces that node. A
+        // member that restarts behind a partition is not mistaken for that, because it has no
+        // events.
         let is_replaced = self.had_one_member && !is_empty;
         let is_missed = |node: &&NodeName| !is_replaced || self.last.suspects.contains(node);
         let others = BTreeSet::from_iter(suspects.chain(self.members.iter().filter(is_missed)));

@@ -50,8 +50,8 @@ impl Link {
         *self.relays.lock().unpoisoned() = relays;
     }
 
-    /// Begins to connect to `node`, within the limits that protect the cluster. A visitor connects
-    /// only to its own peer.
+    /// Starts connecting to `node` in the background, subject to the node's rules for dialling. A
+    /// `Visitor` connects only to the peer that it visits.
     pub(super) fn seek(&self, node: &NodeName) {
         let (runtime, node) = (self.runtime.clone(), node.clone());
         tokio::spawn(async move { runtime.seek(&node).await });
@@ -75,7 +75,8 @@ impl Link {
     ) -> Result<Route<'_>, StoreError> {
         let relay = self.relay(node);
         let is_connected = match &relay {
-            // A call must not make the relay dial a node.
+            // Check first that the relay is connected to `node`. Otherwise a call through the relay
+            // would make it dial that node.
             Some(relay) => {
                 let nodes = Request::of(relay, ("erlang", "nodes"), vec![]).timeout(limit);
                 let nodes = erpc::call(&self.runtime, nodes).await;

@@ -1,4 +1,7 @@
 //! Finds the members of a store and its leader, and remembers them.
+//!
+//! A *survey* asks each node that may run the store for its own view of it. A *stranger* is a
+//! visible node of the cluster that has answered that it does not run the store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -22,8 +25,8 @@ use crate::term::Atom;
 /// The pause before a failed request is repeated, and the shortest time between two searches for the leader.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 
-/// How long after a confirmation an append or a further page may go to the leader without another
-/// one.
+/// How long a confirmation of the leader stays valid. Within this time, an append or the read of a
+/// further page needs no new confirmation.
 const RECENT: Duration = Duration::from_millis(100);
 
 /// How long a survey waits for nodes that nobody names as members, if it has found a store of
@@ -69,7 +72,8 @@ pub(super) struct Locator {
     pub(super) link: Link,
     pub(super) store: Atom,
     state: Mutex<State>,
-    /// When the last search for the leader ended. Tasks that need one at the same time share it.
+    /// When the last search for the leader ended. The lock is held during a search, so that tasks
+    /// which need the leader at the same time share one search.
     search: tokio::sync::Mutex<Option<Instant>>,
 }
 
@@ -78,7 +82,7 @@ struct State {
     known: Known,
     /// What the nodes said in the last survey.
     answers: Answers,
-    /// It is `None` from a failed confirmation until the next survey.
+    /// The current leader, if one is known. A failed confirmation clears it until the next survey.
     leader: Option<Leader>,
     /// The leader that was confirmed last, and when.
     confirmed: Option<(Leader, Instant)>,
@@ -137,7 +141,8 @@ impl Locator {
         state.answers = answers;
         drop(state);
         for member in &health.members {
-            // If no member answers, the connections to all of them may have ended.
+            // Connect to the members that run the store. If none does, connect to all members,
+            // because our connections to all of them may have been lost.
             if member.running || health.sides.is_empty() {
                 self.link.seek(&member.node);
             }
@@ -150,16 +155,19 @@ impl Locator {
         health
     }
 
-    /// Asks the known members, the nodes that Swarm names, the members that these name, and all
-    /// nodes that they list. A node that boots, or is split off, names neither workers nor members.
+    /// Asks every node that may run the store: the known members, the nodes that Swarm names, the
+    /// members that those name, and all their visible nodes. The last group is needed because a
+    /// node that is booting or split off may be named neither as a worker nor as a member.
     async fn ask_all(&self, patience: Duration) -> (Survey, Answers) {
         let store = self.store.as_str();
         let mut asked = self.state.lock().unpoisoned().known.members.clone();
-        // Members that do not answer delay both questions, so the known ones are asked meanwhile.
+        // Look for the store and ask the known members at the same time. A member that does not
+        // answer delays both, and the delays would otherwise add up.
         let (stores, mut answers) = tokio::join!(discover(&self.link), self.ask(&asked));
         let sighting = stores.unwrap_or_default().remove(&self.store);
         let sighting = sighting.unwrap_or_default();
-        // A peer that has forgotten the store for a moment can still pass requests on.
+        // Keep the old relays if no peer knows the store at the moment. They can still pass
+        // requests on to the members.
         if !sighting.peers.is_empty() {
             self.link.set_relays(sighting.peers.into_iter().collect());
         }
@@ -209,7 +217,8 @@ impl Locator {
         self.state.lock().unpoisoned().known.health()
     }
 
-    /// Surveys the store, and also checks the leader as an append does, and the visible guests.
+    /// Surveys the store. It also confirms the leader as an append does, and checks whether too
+    /// many guests are visible.
     pub(super) async fn health(&self) -> Health {
         let mut health = self.survey_within(AT_ONCE).await;
         if let Some(leader) = &health.leader {
@@ -219,7 +228,8 @@ impl Locator {
         let answers = self.state.lock().unpoisoned().answers.clone();
         let guests = answers.iter().map(|(node, answer)| async move {
             let guests = answer.guests();
-            // A node that does not say counts as one with the defect.
+            // Two or more guests are safe only if the node confirms that it lacks the defect. A
+            // node that does not answer counts as having it.
             let is_safe =
                 guests.len() < 2 || self.node(node, AT_ONCE).has_defect().await == Ok(false);
             if is_safe { Vec::new() } else { guests }
@@ -263,7 +273,8 @@ impl Locator {
         let replica = self.replica_of(&leader, limit);
         let members = replica.confirm_leader().await;
         let mut state = self.state.lock().unpoisoned();
-        // If the members have changed, the next request begins with a survey.
+        // Forget the leader if the confirmation failed or the number of members has changed, so
+        // that the next request begins with a survey.
         if members != Ok(leader.members) {
             state.leader.take_if(|known| *known == leader);
         }

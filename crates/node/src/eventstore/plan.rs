@@ -118,7 +118,8 @@ impl<'a> Plan<'a> {
             return Step::WrongVersion;
         }
         let first = Some(length - stored as u64);
-        // A request for an earlier place cannot write any more.
+        // Forget a sent request if the events move to a later version. That request named the old
+        // version, which another event has taken, so it can no longer write anything.
         self.is_sent &= self.first == first;
         self.first = first;
         Step::Send {

@@ -161,8 +161,8 @@ impl PartialEq for Position {
 
 impl Eq for Position {}
 
-// A format that does not describe itself can load a position of an earlier release only if the type
-// stays a map of integers. So the digests are further entries of that map.
+// Serialize the digests as further entries of the same map of integers. With any other type, a
+// format that is not self-describing could not load a position that an earlier release saved.
 impl Serialize for Position {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let next = self.next.iter().map(|(stream, next)| {

@@ -107,8 +107,9 @@ impl Pages {
             };
             Ok((leader.events(stream, &window.page(&left)).await?, left))
         };
-        // A confirmed leader has given the length, so the events of later pages are committed. A
-        // node that has lost the lead since then either has the same events, or fails.
+        // Only the first page needs a freshly confirmed leader. That leader gave the stream's
+        // length, so the events of later pages are committed. A node that has lost the leadership
+        // since then either has the same events, or fails.
         let (events, left) = match left {
             None => store.on_leader(read).await?,
             Some(_) => store.on_recent_leader(read).await?,

@@ -95,7 +95,8 @@ impl Snapshots<'_> {
     /// # Errors
     /// Fails if no leader answers in time.
     pub async fn latest(self) -> Result<Option<(u64, Payload)>, StoreError> {
-        // Another client may delete snapshots meanwhile.
+        // Fall back to the next older version if a snapshot is gone. Another client may have
+        // deleted it since the versions were listed.
         for version in self.versions().await?.into_iter().rev() {
             if let Some(state) = self.load(version).await? {
                 return Ok(Some((version, state)));

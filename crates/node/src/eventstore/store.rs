@@ -120,7 +120,8 @@ impl Store {
             appends: Semaphore::new(CONCURRENT_APPENDS),
             appended: watch::Sender::new(()),
         });
-        // The only peer may be gone by the first request, so learn of the other members now.
+        // Find the store's members right away, because our only peer may be gone by the time of the
+        // first request.
         shared.locator.survey().await;
         shared.locator.check_opening()?;
         Ok(Store {

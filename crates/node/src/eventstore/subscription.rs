@@ -163,7 +163,8 @@ impl Subscription {
                 None => self.scan().await,
             };
             if let Err(error) = step {
-                // The next call looks again, but a caller that repeats it at once must not spin.
+                // Make the next call scan again, but only after a pause, so that a caller who
+                // retries at once does not spin.
                 (self.is_due, self.rest_until) = (true, Instant::now() + PAUSE);
                 self.has_scanned = false;
                 return Err(error);
@@ -180,7 +181,8 @@ impl Subscription {
             PAGE
         };
         let versions: Vec<u64> = (position..position.saturating_add(size).min(length)).collect();
-        // The id before the position shows whether this is still the same stream.
+        // Also read the id of the event just before the position, if the position knows which id to
+        // expect. A different id shows that the stream was reset or overwritten.
         let knows_last = self.position.knows_last(&stream);
         let last = knows_last.then(|| (stream.as_str(), position - 1));
         let (name, versions, last) = (&stream, &versions, last.as_slice());
@@ -192,7 +194,7 @@ impl Subscription {
             });
             read.await
         };
-        // After an error, the next scan finds the stream again.
+        // Remove the stream from the queue even if the read failed. The next scan finds it again.
         self.behind.pop_front();
         let (last_id, page) = read?;
         let is_known = |id: &String| self.position.follows(&stream, id);
@@ -226,7 +228,8 @@ impl Subscription {
         }
         sleep_until(self.rest_until).await;
         self.appended.mark_unchanged();
-        // Listen first, so that an event that the scan misses ends the next wait.
+        // Listen for the store's notification before the scan, so that an event which the scan just
+        // misses still ends the next wait.
         self.listen();
         let stream = self.selection.stream.as_deref();
         let scanned = self.store.on_leader(|leader| async move {
@@ -234,7 +237,8 @@ impl Subscription {
             Ok((leader.lengths(stream).await?, begin.elapsed()))
         });
         let (mut lengths, taken) = scanned.await?;
-        // The leader writes nothing while it lists streams, so scans should take only a twentieth of its time.
+        // Pause for twenty times as long as the scan took, because the leader writes nothing while
+        // it lists streams. Scans then use about a twentieth of its time.
         self.rest_until = Instant::now() + (taken * 20).clamp(REST.0, REST.1);
         (self.is_due, self.has_scanned) = (false, true);
         for seen in self.position.streams() {

@@ -84,7 +84,8 @@ impl Admission for ExEsdb {
         Box::pin(async move {
             let nodes = cluster(over, peer).await?;
             let gateways = Gateways::find(over, peer, nodes.clone()).await?;
-            // A node that has not answered in full may run ExESDB, but is no proof of it.
+            // Count a node that has answered only in part (`suspected`) neither as free of ExESDB
+            // nor as proof of it. It may run ExESDB, or its code server may just be busy.
             let (mut answered, mut proven) = (nodes.clone(), gateways.nodes.clone());
             answered.retain(|node| !gateways.silent.contains(node));
             answered.retain(|node| !gateways.suspected.contains(node));
@@ -97,9 +98,12 @@ impl Admission for ExEsdb {
                 };
             }
             visibility.restrict(node, &proven);
-            // A busy code server can stall the boot of a node, so that time does not count.
+            // Start the clock of `is_steady` only here, once a node is known to run ExESDB. Before
+            // that, a busy code server may have stalled the boot of a node, so that time must not
+            // count.
             let (is_alone, is_steady) = (nodes.len() == 1, self.is_steady(&nodes));
-            // A BEAM may have dialled the guest while nobody could be asked. Then it cannot hide.
+            // Admit the guest at once if one of these nodes already lists it as visible. A BEAM may
+            // have dialled the guest while no node could be asked, and then it is too late to hide.
             if visibility.is_listed(node, &gateways.nodes).await {
                 return Ok(Admitted(nodes));
             }
@@ -124,7 +128,8 @@ impl Admission for ExEsdb {
     }
 
     fn meet<'a>(&'a self, node: &'a Runtime, peer: &'a PeerInfo) -> BoxFuture<'a, Option<Event>> {
-        // A node that has started after us does not know yet that this guest is visible.
+        // Unless the connection is hidden, take the place of the visible guest on the peer. A node
+        // that has started after us does not know yet that this guest is visible.
         let action = match peer.hidden {
             true => Action::Look,
             false => Action::TakePlace(node.name()),
@@ -146,7 +151,8 @@ impl Admission for ExEsdb {
     ) -> BoxFuture<'a, Option<&'static str>> {
         let had_defect = self.seen.lock().unpoisoned().had_defect;
         let peer = peers.choose(&mut rand::rng()).filter(|_| had_defect);
-        // A question also fails if a node goes down at that moment.
+        // Stay unless the peer confirms that the cluster is quiet. A failed question is a reason to
+        // stay too, because it may have failed when a node went down just now.
         Box::pin(async move { (self.is_quiet(node, peer?).await != Ok(true)).then_some(STAYING) })
     }
 }
@@ -157,7 +163,8 @@ impl ExEsdb {
         ExEsdb { at_limit, seen }
     }
 
-    /// Takes the turn for `guest` if the `gateways` allow that, and then returns `Enter`.
+    /// Decides whether `guest` may become visible. Before it returns `Enter`, it takes the turn for
+    /// `guest` on all `gateways` that have the defect.
     async fn take_turn(
         &self,
         gateways: &Gateways<'_>,
@@ -165,27 +172,29 @@ impl ExEsdb {
         is_alone: bool,
         is_steady: bool,
     ) -> Result<Decision, RpcError> {
-        // The budget of a node with the defect says how many more arrivals and departures it
-        // survives.
+        // Ask the nodes for their budgets and their replicas. Only nodes with the defect have a
+        // budget, which says whether they can survive another arrival or departure.
         let (budgets, replicas) = tokio::try_join!(
             gateways.ask(&gateways.nodes, Action::Look),
             gateways.replicas(),
         )?;
         self.seen.lock().unpoisoned().had_defect |= !budgets.is_empty();
-        // A node that has just started is about to meet the others, and a guest that they list.
+        // The guest must wait if the peer has just started and is still alone. Such a node is about
+        // to meet the other nodes, and with them any guest that they already list.
         let is_new =
             is_alone && !is_steady && replicas.iter().any(|(_, node)| node.uptime < SETTLED);
         let mut silent = gateways.silent.iter();
         let is_incomplete = silent.any(|node| !budgets.is_empty() || !is_of_guest(node.name()));
         let mut result = match decide(&budgets, is_steady, guest, self.at_limit) {
             _ if is_new && !budgets.is_empty() => Decision::Wait,
-            // A frozen node handles all events that it has missed within a moment, and it may be
-            // one side of a split store.
+            // Do not enter while a node is silent. If it is frozen, it will handle all the events
+            // that it has missed within a moment, and it may be one side of a split store.
             Decision::Enter if is_incomplete => split(&replicas).unwrap_or(Decision::Wait),
             Decision::Enter => split(&replicas).unwrap_or(Decision::Enter),
             decision => decision,
         };
-        // All guests ask the same node first, so that only one of them goes on to the others.
+        // Take the turn on the first node alone, and only then on the rest. All guests ask the same
+        // node first, so only one of them goes on to the others.
         let defective: Vec<NodeName> = budgets.into_iter().map(|(node, _)| node).collect();
         let (first, rest) = defective.split_at(defective.len().min(1));
         for nodes in [first, rest] {
@@ -219,7 +228,8 @@ impl ExEsdb {
 
 /// Returns `peer` and the nodes that it lists, sorted.
 async fn cluster(runtime: &Runtime, peer: &NodeName) -> Result<Vec<NodeName>, RpcError> {
-    // A name that is not valid for us must not keep the other nodes from being asked.
+    // `all_in` skips names that are not valid for us, so that one such name does not keep us from
+    // asking the other nodes.
     let mut nodes = NodeName::all_in(&call(runtime, peer, ("erlang", "nodes"), vec![]).await?);
     nodes.push(peer.clone());
     nodes.sort();

@@ -9,27 +9,30 @@ use super::{Budget, LocalReplica, Place, Replicas};
 use crate::NodeName;
 use crate::cluster::config::AtGuestLimit;
 
-/// What the budgets allow.
+/// Whether a guest may become visible, according to the restart budgets of the nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Decision {
     /// The guest may become visible, once it has taken the turn on all nodes with the defect.
     Enter,
-    /// A node came or went a moment ago.
+    /// The guest must ask again later, for example because a node joined or left a moment ago.
     Wait,
-    /// This other guest is visible.
+    /// The guest must stay hidden, because the named guest is already visible.
     Full(NodeName),
-    /// This node would delete its side of a split store at our arrival.
+    /// The guest must stay hidden, because the named node would delete its side of a split store
+    /// when a visible node arrives.
     Split(NodeName),
 }
 
-/// Returns an objection if a node is the only member of a store that another node runs, too. A node
-/// that has just started is about to join the others by itself.
+/// Checks for a node that is the only member of a store that another node runs, too. Returns
+/// `Split` for such a node, or `Wait` if all such nodes have just started, because they are about
+/// to join the others by themselves. Returns `None` if there is no such node.
 pub(super) fn split(replicas: &[(NodeName, Replicas)]) -> Option<Decision> {
     let is_shared = |own: &LocalReplica| {
         let hosts = replicas.iter().filter_map(|it| it.1.get(own.id.as_str()));
         hosts.count() > 1
     };
-    // A node that follows another one is a member, and is still copying the store.
+    // A node that names only itself as a member is not alone if it follows another leader. It has
+    // joined that leader's store, and is still copying it.
     let is_alone = |(node, own): &(&NodeName, &LocalReplica)| {
         let follows = own.leader.as_ref().is_some_and(|leader| leader != *node);
         own.members.iter().eq([*node]) && !follows && is_shared(own)
@@ -43,14 +46,14 @@ pub(super) fn split(replicas: &[(NodeName, Replicas)]) -> Option<Decision> {
     }
 }
 
-/// Returns whether no node has had an event for 6 s. `is_steady` says whether the guest itself has
-/// seen the same nodes for that long, which decides for a node that cannot tell.
+/// Returns whether no node has seen another node join or leave for 6 s. For a node that cannot
+/// tell, it uses `is_steady`: whether the guest itself has seen the same nodes for that long.
 pub(super) fn is_quiet(budgets: &[(NodeName, Budget)], is_steady: bool) -> bool {
     let mut budgets = budgets.iter();
     budgets.all(|(_, budget)| budget.is_quiet.unwrap_or(is_steady))
 }
 
-/// Decides for the guest `own`. `is_steady` is as for [`is_quiet`].
+/// Decides whether the guest `own` may become visible. `is_steady` is as for [`is_quiet`].
 pub(super) fn decide(
     budgets: &[(NodeName, Budget)],
     is_steady: bool,
@@ -65,7 +68,8 @@ pub(super) fn decide(
         let must_wait = match &budget.place {
             Place::Free => false,
             Place::Reserved => true,
-            // The node has not noticed yet that our last connection is gone.
+            // Wait if the node lists this guest itself as visible. The node has not noticed yet
+            // that our previous connection is gone.
             Place::Visible(guest) if guest == own => true,
             Place::Visible(_) if at_limit == AtGuestLimit::StayVisible => false,
             Place::Visible(guest) => return Decision::Full(guest.clone()),

@@ -5,7 +5,8 @@ use std::fmt;
 use super::{FIX, fix_command};
 use crate::cluster::Event;
 
-/// Returns the warning about ExESDB's defect, which ends with the way to fix the running nodes.
+/// Returns the warning about ExESDB's defect. It ends with `way`, which tells the user how to fix
+/// the running nodes.
 pub(in crate::cluster) fn defect_warning(way: &str) -> String {
     format!(
         "set {FIX} in the environment of every ExESDB node and gateway: without it, four nodes \

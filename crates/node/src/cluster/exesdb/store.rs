@@ -219,7 +219,8 @@ impl<'a> Views<'a> {
     fn sides(self) -> Vec<Side> {
         let names = |one, other| {
             let members = self.members(one);
-            // A list without the node itself is from the time before it joined.
+            // Ignore a member list that lacks the node itself, because it is from the time before
+            // the node joined. An empty list is not known yet, so it counts as naming every node.
             members.is_some_and(|it| it.is_empty() || it.contains(one) && it.contains(other))
         };
         let mut groups: Vec<BTreeSet<&NodeName>> = Vec::new();
@@ -252,9 +253,9 @@ impl<'a> Views<'a> {
         }
     }
 
-    /// A node begins without a store, then leads an empty one until it joins the others, and then
-    /// copies theirs. If its own store has events, joining deletes them, so it counts as a side of
-    /// a split.
+    /// Returns the nodes that are still on their way into the store. A node begins without a store,
+    /// then leads an empty one until it joins the others, and then copies theirs. If it leads a
+    /// store that has events, joining would delete them, so it counts as a side of a split instead.
     fn starting(self, sides: &[Side]) -> Vec<NodeName> {
         let is_pending = |node: &NodeName, view: &View| match &view.replica {
             Replica::Running { members, leader } => {
@@ -268,7 +269,8 @@ impl<'a> Views<'a> {
             Replica::Unknown => false,
         };
         let starting = self.0.iter().filter(|(node, view)| {
-            // The only node with the store may not have met the others yet.
+            // A new node that is the only one with the store counts as starting, too, because it
+            // may not have met the other nodes yet.
             sides.len() == 1 && view.may_join && view.is_starting != Some(false)
                 || view.is_new() && is_pending(node, view)
                 || sides.iter().any(|side| self.is_copying(node, side))
@@ -276,9 +278,10 @@ impl<'a> Views<'a> {
         starting.map(|(node, _)| node.clone()).collect()
     }
 
-    /// Returns whether `node` is a new member of `side`. It learns of the other members only with
-    /// the data, and of the leader with the first of it. A member that starts after a crash has the
-    /// leader remove it, and then add it again.
+    /// Returns whether `node` has joined `side`, and is still copying its store. Such a node does
+    /// not look like a part of `side` yet: it learns of the leader with the first data, and of the
+    /// other members only as it copies the rest. A member that starts after a crash is in the same
+    /// state, because it has the leader remove it and add it again.
     fn is_copying(self, node: &NodeName, side: &Side) -> bool {
         let (Some(members), Some(view)) = (self.members(node), self.0.get(node)) else {
             return false;
@@ -304,7 +307,8 @@ impl<'a> Views<'a> {
         let absent: Vec<NodeName> = side.members.iter().filter(is_absent).cloned().collect();
         let members = side.members.len();
         if absent.len() * 2 >= members {
-            // This explains why the nodes know no leader, or different ones.
+            // Report only the missing quorum. It is the cause if the nodes know no leader, or
+            // different ones.
             return vec![StoreFault::NoQuorum { absent, members }];
         }
         let absence = |member: NodeName| match self.0.get(&member) {
@@ -312,7 +316,8 @@ impl<'a> Views<'a> {
             Some(view) if view.replica == Replica::Stopped && view.has_worker != Some(true) => {
                 Some(StoreFault::Stopped(member))
             }
-            // It has a worker, or belongs to another side. Both are faults of their own.
+            // Report nothing here for a member that has a worker without a store, or belongs to
+            // another side. The caller reports both as separate faults.
             Some(_) => None,
         };
         let mut faults: Vec<StoreFault> = absent.into_iter().filter_map(absence).collect();
@@ -330,7 +335,8 @@ impl<'a> Views<'a> {
                     (known(node).zip(known(leader))).is_some_and(|(own, led)| own != led)
                 });
             }
-            // The majority may be on its way.
+            // Do not report the missing leader while a member is starting. That member may soon
+            // complete the majority.
             None if side.members.iter().any(|node| starting.contains(node)) => {}
             None => add(StoreFault::NoLeader, &|_| true),
         }

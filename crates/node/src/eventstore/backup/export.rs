@@ -33,7 +33,9 @@ pub(super) async fn export<W: Write + Send + 'static>(
         for (key, value) in page.drain(..values.len()).zip(values) {
             let record = match value {
                 Some(value) => Record { key, value },
-                // Applications delete snapshots. The check of `first` tells that from a reset.
+                // Skip a snapshot that has disappeared since the listing, because applications
+                // delete snapshots. If the cause was a reset of the store, the check of `first`
+                // below fails.
                 None if key.source.is_some() && first.is_some() => continue,
                 None => return Err(BackupError::Reset(key.to_string())),
             };

@@ -128,7 +128,8 @@ impl Record {
     }
 
     fn from_term(term: &Term) -> Option<Record> {
-        // khepri would take another term in a path for a condition, which can match any entry.
+        // Accept only atoms and binaries as names. khepri would treat any other term in a path as a
+        // condition, which can match any entry.
         let name = |term: &Term| matches!(term, Term::Atom(_) | Term::Binary(_));
         let (tag, rest) = term.as_tuple()?.split_first()?;
         let (source, [stream, version, value]) = rest.split_last_chunk()?;
@@ -241,7 +242,8 @@ impl<R: Read> Reader<R> {
         let mut head = reader.up_to(SIGNATURE.len() as u32)?;
         if !SIGNATURE.starts_with(&head) {
             head.extend(reader.up_to(32)?);
-            // UTF-16 has a zero beside each letter.
+            // Remove zero bytes, so that the signature is also found if the export was converted to
+            // UTF-16, which has a zero beside each letter.
             head.retain(|byte| *byte != 0);
             if String::from_utf8_lossy(&head).contains("beamlink events") {
                 return Err(FormatError::Converted);
@@ -263,7 +265,8 @@ impl<R: Read> Reader<R> {
         if size > LARGEST {
             return Err(damaged("the record is larger than 256 MiB"));
         }
-        // A record that is too large is read in pieces, because its size may be the damaged part.
+        // Read a record that exceeds the limit piece by piece, and check its checksum before
+        // reporting its size. The size field itself may be what is damaged.
         let piece = u32::try_from(self.limit.bytes).unwrap_or(u32::MAX).max(1);
         let mut body = Vec::new();
         for start in (0..size).step_by(piece as usize) {
@@ -309,7 +312,8 @@ impl<R: Read> Reader<R> {
 
     /// Reads `size` bytes, or fewer at the end of the input.
     fn up_to(&mut self, size: u32) -> io::Result<Vec<u8>> {
-        // A damaged size must not allocate more than the input has.
+        // Reserve at most 64 KiB in advance, so that a damaged size field cannot allocate much more
+        // memory than the input has.
         let mut bytes = Vec::with_capacity(size.min(1 << 16) as usize);
         let mut limited = self.input.by_ref().take(size.into());
         self.offset += limited.read_to_end(&mut bytes)? as u64;

@@ -72,7 +72,8 @@ pub(super) async fn import(
         progress(done.fetch_add(records as u64, Ordering::Relaxed) + records as u64);
     };
     let (mut imported, mut conflicts) = (Imported::default(), Conflicts::default());
-    // The first record that the store is known to have.
+    // The first record that the store is known to have. It is read again at the end, to detect a
+    // reset of the store during the import.
     let mut first = None;
     while let Some(batch) = batches.recv().await {
         let mut runs = Vec::new();
@@ -194,7 +195,7 @@ fn read_batches(
             || reader.terms - start.1 > limit.terms as u64;
         if is_full || reader.counts.snapshots == 1 {
             if batches.blocking_send(std::mem::take(&mut batch)).is_err() {
-                // The import has stopped, and does not use the result.
+                // The receiver is gone because the import has stopped, so this result is not used.
                 return Ok(reader.counts);
             }
             start = before;

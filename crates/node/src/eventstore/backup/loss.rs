@@ -31,7 +31,8 @@ fn missing(old: &Path, new: &Path, limit: Limit) -> Result<Option<String>, Forma
         if record.key.source.is_some() {
             continue;
         }
-        // Both files are sorted by key.
+        // Advance in the new export up to this key. One pass is enough, because both files are
+        // sorted by key.
         while other.as_ref().is_some_and(|other| other.key < record.key) {
             other = new.next()?;
         }

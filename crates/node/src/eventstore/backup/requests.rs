@@ -20,11 +20,11 @@ pub(super) struct Listing {
     pub(super) snapshots: Vec<Key>,
 }
 
-/// What happens to a record that the store lacks.
+/// What an import does with a record that the store lacks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Missing {
     Create,
-    /// It counts as created, and nothing is written.
+    /// Count the record as created, but write nothing.
     Count,
 }
 

@@ -38,7 +38,8 @@ pub(super) struct Target {
 impl Target {
     /// Creates a temporary file beside `path`, which only its owner can read.
     pub(super) fn create(path: &Path, replace: bool) -> Result<(Target, File), BackupError> {
-        // A symbolic link stays, and the file that it points to is replaced.
+        // Resolve symbolic links, so that the export replaces the file that a link points to, and
+        // keeps the link.
         let real = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         match fs::symlink_metadata(&real) {
             Ok(found) if !found.is_file() => {
@@ -77,7 +78,8 @@ impl Target {
             if old.is_some() && !self.replace {
                 return Err(BackupError::Exists(self.path.clone()));
             }
-            // No new file can get the inode of a file that is open.
+            // Keep the old file open, so that no new file can reuse its inode. The second call of
+            // `identity` below relies on that.
             let _open = File::open(&self.path);
             let (path, new) = (self.path.clone(), self.temporary.clone());
             let reason = spawn_blocking(move || old.and_then(|_| loss(&path, &new, limit))).await;
@@ -85,14 +87,16 @@ impl Target {
             if let Ok(directory) = &directory {
                 lock(directory).await;
             }
-            // Another export may have published its file during the comparison.
+            // Go on only if the path still has the file that was compared. Otherwise another export
+            // has published its file meanwhile, and the loop compares with that one.
             if identity(&self.path) == old {
                 break self.take_place(old.is_some(), reason, fail_on_loss)?;
             }
             let _ = directory.as_ref().map(File::unlock);
         };
         drop(self);
-        // The export is complete even if its directory cannot be opened or synchronized.
+        // Ignore errors: the export is complete even if its directory cannot be opened or
+        // synchronized.
         let _ = directory.and_then(|directory| directory.unlock().and(directory.sync_all()));
         Ok(kept)
     }
