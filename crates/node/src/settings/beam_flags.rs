@@ -2,6 +2,9 @@
 //!
 //! `erl` reads them from `ERL_AFLAGS`, the command line, `ERL_FLAGS` and `ERL_ZFLAGS`. The command
 //! line is that of an Elixir release, with its `vm.args`, or of RabbitMQ.
+//!
+//! The *model* is the running node from which settings that the user has not given are copied. A
+//! *foreign* BEAM belongs to a user whom we do not trust.
 
 use std::path::{Path, PathBuf};
 
@@ -15,7 +18,7 @@ use super::origin::Origin;
 use super::source::{Sources, Surroundings};
 use beamlink_wire::encoding::in_utf8;
 
-/// A file of flags may name itself, so the nesting has a limit.
+/// The maximum nesting of `-args_file`. It needs a limit because a file may include itself.
 const DEEPEST_ARGS_FILE: usize = 4;
 
 pub(super) type BeamTls = flags::BeamTls<Origin>;
@@ -72,7 +75,7 @@ impl BeamFlags {
         }
     }
 
-    /// Returns `None` if it does not use TLS.
+    /// Returns the TLS flags of this BEAM, or `None` if it does not use TLS.
     pub(super) fn tls(&self, warnings: &mut Vec<String>) -> Option<BeamTls> {
         self.flags.tls().unwrap_or_else(|[first, second]| {
             warnings.push(format!(
@@ -183,7 +186,7 @@ fn vm_args(sources: &Sources<'_>, surroundings: &Surroundings) -> Option<(PathBu
     let version = match surroundings.var("RELEASE_VSN") {
         Some(version) => version.to_str()?.to_owned(),
         None => {
-            // The version of ERTS, and that of the release.
+            // `start_erl.data` has two words: the version of ERTS, and then that of the release.
             let versions = file::read(&releases.join("start_erl.data")).ok()?.bytes;
             let versions = str::from_utf8(&versions).ok()?;
             versions.split_whitespace().nth(1)?.to_owned()
@@ -193,7 +196,8 @@ fn vm_args(sources: &Sources<'_>, surroundings: &Surroundings) -> Option<(PathBu
     path.is_file().then_some((path, root.origin))
 }
 
-/// Cuts a command line as `erl` does. Within quotes a backslash is itself. Only files have comments.
+/// Splits a command line into words as `erl` does. Inside quotes, a backslash is an ordinary
+/// character. A `#` begins a comment only if `is_file` is true.
 fn words(text: &str, is_file: bool) -> Vec<Zeroizing<String>> {
     let mut words = Vec::new();
     let mut word: Option<Zeroizing<String>> = None;

@@ -24,7 +24,8 @@ impl Resolver<'_> {
     pub fn peer_port(&mut self) -> Result<Option<u16>, SettingsError> {
         let mut port = self.optional(&table::PEER_PORT, resolve::port)?;
         self.with_default(&table::EPMD_PORT, resolve::port)?;
-        // `--epmd-port` asks for EPMD.
+        // Fall back to the fixed port in the BEAM's flags, unless the flag `--epmd-port` (rank 0)
+        // was given. That flag shows that the user wants EPMD.
         if port.is_none()
             && self.origin(&table::EPMD_PORT).rank() > 0
             && let Some((found, origin)) = self.configured_beam().flags.peer_port()
@@ -36,7 +37,8 @@ impl Resolver<'_> {
     }
 }
 
-/// Without the feature, a cluster with TLS must not be dialled in plain text.
+/// Without the feature `tls`, any setting that asks for TLS is an error, so that a cluster with TLS
+/// is never dialled in plain text.
 #[cfg(not(feature = "tls"))]
 impl Resolver<'_> {
     pub fn tls(

@@ -1,6 +1,7 @@
 //! The ways to look for nodes: `--discover`, and the variables by which Elixir applications say the same.
 
-// Each option serves a strategy of some feature.
+// Some options are used only by the DNS or Kubernetes strategies, so they are unused in a build
+// without those features.
 #![cfg_attr(not(all(feature = "dns", feature = "kubernetes")), allow(unused))]
 
 use std::fmt;
@@ -19,13 +20,13 @@ use super::source::Found;
 use super::table::{self, Setting};
 use crate::NodeName;
 
-/// The variable that `dns_cluster` uses, as in each new Phoenix application.
+/// The variable from which a newly generated Phoenix application configures `dns_cluster`.
 const DNS_CLUSTER_QUERY: &str = "DNS_CLUSTER_QUERY";
 
 /// A way to look for nodes, besides gossip.
 #[derive(Debug, Clone)]
 pub struct Discover {
-    /// As it would be written after `--discover`.
+    /// The strategy as the user would write it after `--discover`.
     text: String,
     pub way: Way,
 }
@@ -86,7 +87,7 @@ impl Discover {
     }
 }
 
-/// The name of the release on this host.
+/// The variable `RELEASE_NODE`, which has the node name of the Elixir release on this host.
 static RELEASE_NODE: Setting = Setting {
     key: "",
     flag: "",
@@ -137,7 +138,8 @@ impl Resolver<'_> {
                     .map(|name| parse(&format!("dns={name}"), basename))
                     .collect();
             }
-            // There may be blanks in a selector: `tier in (web, api)`.
+            // Split only at `;`, because a Kubernetes selector may contain spaces and commas, as in
+            // `tier in (web, api)`.
             let words = texts.flat_map(|text| text.split(';')).map(str::trim);
             let words = words.filter(|word| !word.is_empty());
             words.map(|word| parse(word, basename)).collect()
@@ -231,7 +233,7 @@ fn bad(text: &str) -> Problem {
     resolve::bad_text(&table::DISCOVER, text)
 }
 
-/// What stands after the kind.
+/// The comma-separated values and options after `KIND=` in an argument of `--discover`.
 #[derive(Default)]
 struct Options<'a> {
     /// Everything that is not an option.
@@ -246,9 +248,10 @@ struct Options<'a> {
 }
 
 impl<'a> Options<'a> {
-    /// In a selector, what is not an option is a label: `app=web,tier=backend`. With `==`, which
-    /// Kubernetes takes for `=`, it is always a label. So is `service`, unless `mode=hostname`
-    /// needs it.
+    /// Parses the comma-separated words of `text`. In a Kubernetes selector (`is_selector`), a word
+    /// that is not a known option is a label, as in `app=web,tier=backend`. A word with `==`, which
+    /// Kubernetes reads as `=`, is always a label. `service=…` is a label too, unless
+    /// `mode=hostname` is given, which needs that option.
     fn read(text: &'a str, is_selector: bool) -> Result<Options<'a>, Problem> {
         let mut options = Options::default();
         let words = text.split(',').filter(|word| !word.is_empty());
@@ -289,7 +292,8 @@ impl<'a> Options<'a> {
             }
             options.names.push(name);
         }
-        // A selector cannot be empty.
+        // If `service=…` was taken as an option and no label is left, use it as the label instead,
+        // because a selector cannot be empty.
         if is_selector && options.values.is_empty() && options.service.take().is_some() {
             let label = text.split(',').filter(|word| word.starts_with("service="));
             options.values.extend(label);

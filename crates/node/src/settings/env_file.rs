@@ -46,7 +46,8 @@ pub struct Entries {
 }
 
 pub fn parse(text: &str) -> Entries {
-    // Some editors end each line with a carriage return alone.
+    // Treat carriage returns as line ends if the file has no line feed, because some editors save
+    // files that way.
     if text.contains('\r') && !text.contains('\n') {
         return parse(&Zeroizing::new(text.replace('\r', "\n")));
     }
@@ -59,7 +60,8 @@ pub fn parse(text: &str) -> Entries {
         let line = rest.line;
         let name = match rest.name() {
             Ok(Some(name)) => name,
-            // A name alone means the variable of the environment, which is used anyway.
+            // Skip a line that has only a name. It tells docker compose to take the variable from
+            // the environment, where we look anyway.
             Ok(None) => continue,
             Err(fault) => {
                 entries.faults.push((line, fault));
@@ -78,7 +80,7 @@ pub fn parse(text: &str) -> Entries {
     entries
 }
 
-/// The rest of the text, and the number of the line.
+/// The position of the parser: the unread text, and the current line number.
 struct Cursor<'t> {
     rest: &'t str,
     line: usize,
@@ -173,7 +175,9 @@ impl<'t> Cursor<'t> {
         Some((text, dollar))
     }
 
-    /// Returns the character that a backslash and the next character mean. In single quotes, only `\'` has a meaning.
+    /// Reads the escape sequence after a backslash, and appends its character to `text`. An unknown
+    /// sequence is appended unchanged. In single quotes, only `\'` is known. Returns `None` at the
+    /// end of the file.
     fn escaped(&mut self, quote: char, text: &mut String) -> Option<()> {
         let next = self.next()?;
         let meant = match next {
@@ -197,7 +201,7 @@ impl<'t> Cursor<'t> {
         Some(())
     }
 
-    /// Reads three digits as the code of a character.
+    /// Reads three octal digits, and returns the character with that code.
     fn octal(&mut self) -> Option<char> {
         let digits = self.rest.get(..3)?;
         let digits = Some(digits).filter(|digits| digits.bytes().all(|b| b.is_ascii_digit()))?;

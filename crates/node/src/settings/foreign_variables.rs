@@ -3,9 +3,10 @@
 use super::error::Problem;
 use super::source::Found;
 
-/// Returns whether another program may need the value as it is. Variables of beamlink, ExESDB and ReckonDB describe the cluster: if
-/// a mistyped value were ignored, beamlink might join another cluster. But Kubernetes sets even these, for example for a
-/// service `ex-esdb-cluster`.
+/// Returns whether the value is in a variable that may be meant for another program, so that an
+/// invalid value is skipped and is not an error. That does not apply to the variables of beamlink,
+/// ExESDB and ReckonDB: if a mistyped value were ignored, beamlink might join another cluster. The
+/// exception is a value that Kubernetes has set, for example for a service named `ex-esdb-cluster`.
 pub(super) fn is_for_others(found: &Found) -> bool {
     let variable = found.origin.variable();
     let is_of_cluster = |name: &str| {
@@ -16,8 +17,8 @@ pub(super) fn is_for_others(found: &Found) -> bool {
     variable.is_some_and(|name| !is_of_cluster(name) || is_service(found.text()))
 }
 
-/// Returns whether Kubernetes has set the value. It has variables for each service around a pod:
-/// `EX_ESDB_CLUSTER_PORT=tcp://10.96.0.12:45892`.
+/// Returns whether the value looks like one that Kubernetes has set. It gives a pod variables for
+/// each service, such as `EX_ESDB_CLUSTER_PORT=tcp://10.96.0.12:45892`.
 pub(super) fn is_service(value: &str) -> bool {
     let protocols = ["tcp://", "udp://", "sctp://"];
     protocols.iter().any(|protocol| value.starts_with(protocol))

@@ -66,7 +66,8 @@ fn builder(env_file: Option<PathBuf>) -> Result<NodeBuilder, StartError> {
     Ok(builder)
 }
 
-/// Returns our host in the form of the cluster that `builder` leads to.
+/// Returns the host part for our node name, in the form (short, long or an address) that the nodes
+/// of `builder`'s cluster use. Returns `None` if that form cannot be found out.
 async fn find_host(variables: NodeSettings, builder: NodeBuilder) -> Option<String> {
     if let Some((peer, _)) = builder.peers.get(variables.peers.len()) {
         return own_name::host_like(variables.own_hosts.as_ref()?, peer).await;
@@ -81,12 +82,13 @@ async fn find_host(variables: NodeSettings, builder: NodeBuilder) -> Option<Stri
         tls: builder.tls,
         ..variables
     };
-    // A program waits for a heartbeat, because its servers cannot move to another node later.
+    // Unlike the command, a program waits for a heartbeat if no list shows the form. Its node
+    // cannot be restarted under another name later, because the program's servers run on it.
     let by_heartbeats = own_name::by_heartbeats(&settings);
     own_name::by_lists(&builder.strategies, &settings, by_heartbeats).await
 }
 
-/// Returns the settings, and why they have no cookie.
+/// Reads the settings. A missing cookie does not fail the call: its error is the second value.
 fn read(env_file: Option<PathBuf>) -> Result<(NodeSettings, Option<SettingsError>), SettingsError> {
     let flags = Flags {
         env_file,

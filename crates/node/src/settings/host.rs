@@ -54,7 +54,8 @@ fn canonical(hostname: &str, hosts: &str) -> Option<String> {
     let mut lines = entries(hosts).map(|(_, names)| names);
     let found = lines.find_map(|mut names| {
         names.clone().find(|name| *name == hostname)?;
-        // Some systems list the hostname as an alias of `localhost.localdomain`.
+        // Skip names that begin with `localhost`, because some systems list the hostname as an
+        // alias of `localhost.localdomain`.
         names.find(|name| name.contains('.') && !name.starts_with("localhost"))
     });
     found.map(str::to_owned)

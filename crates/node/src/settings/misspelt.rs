@@ -3,7 +3,7 @@
 use super::source::Sources;
 use super::table;
 
-/// A name with more mistakes than these is another name.
+/// The most typing mistakes for which a variable still counts as a misspelt setting.
 const MISTAKES: usize = 2;
 
 /// Returns a warning for each variable whose name is almost that of a setting.
@@ -36,8 +36,9 @@ fn nearest(name: &str) -> Option<&'static str> {
         .filter(|known| *known != name)
 }
 
-/// Returns whether adding, removing, replacing or swapping characters `mistakes` times can turn
-/// one name into the other. A crate for this would have to be built by every client.
+/// Returns whether at most `mistakes` edits turn one name into the other. An edit adds, removes or
+/// replaces a character, or swaps two. This uses no crate, because every user of the library would
+/// have to build it.
 fn is_near(one: &[u8], other: &[u8], mistakes: usize) -> bool {
     let same = one.iter().zip(other).take_while(|(a, b)| a == b).count();
     let (one, other) = (&one[same..], &other[same..]);

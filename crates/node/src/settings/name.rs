@@ -11,7 +11,8 @@ use super::peer::Peer;
 use super::resolve::{Resolver, switch};
 use super::{host, table};
 
-/// It sorts after the names that real clusters use, and Swarm ignores `.+_maint_.+` (docs/EXESDB.md, 2).
+/// The default name before the `@`. It sorts after the names that real clusters use, and Swarm
+/// ignores nodes that match `.+_maint_.+` (docs/EXESDB.md, 2).
 const DEFAULT_NAME: &str = "zz_maint_beamlink";
 
 /// The names of this host, for the name of our node.
@@ -56,19 +57,22 @@ impl Resolver<'_> {
             long: host::long(hostname, etc),
         };
         let is_guess = wanted_long.is_none() && !text.contains('@');
-        // An address is a long name, too.
+        // If a long name is needed and this host has no domain, fall back to its IP address, which
+        // counts as a long name, too.
         let any_address = || is_guess.then(|| (self.surroundings.own_address)(None))?;
         let host = match (own_address, long) {
             (Some(address), _) => Some(address.to_string()),
             (None, true) => (own.long.clone()).or_else(|| Some(any_address()?.to_string())),
             (None, false) => Some(own.short.clone()),
         };
-        // A given peer shows the form, unless this host has no name of that form yet.
+        // Let discovery choose the host later if there is no peer whose name shows the form, or if
+        // this host has no name of that form yet.
         let is_open = is_guess && (peers.is_empty() || host.is_none());
         let text = match host {
             _ if text.contains('@') => text,
             Some(host) => format!("{text}@{host}"),
-            // The network may come up later. Until then, any name will do.
+            // This host has neither a long name nor an address. Use the short name for the time
+            // being, because the network may come up later.
             None if is_guess => format!("{text}@{}", own.short),
             None => return Err(SettingsError::NoDomain(hostname.clone())),
         };

@@ -23,7 +23,7 @@ use crate::resolve::lookup_host;
 use crate::runtime::{PeerAddress, Route};
 use crate::{Node, NodeName};
 
-/// Every node sends a heartbeat in this time.
+/// How long to listen for heartbeats. Every node sends at least one in this time.
 const ROUND: Duration = Duration::from_millis(5_200);
 /// The most nodes that are asked whether they have our cookie.
 const MOST_VISITS: usize = 32;
@@ -56,9 +56,10 @@ pub async fn corrected(node: &Node, settings: &NodeSettings) -> String {
     std::future::pending().await
 }
 
-/// Returns our host in the form of the nodes that the strategies list: short, long, or an address
-/// of their family. If no listed node proves that form, `otherwise` may know it. Returns `None` if
-/// the host was given, or if nothing is known about the form.
+/// Returns the host part for our name, in the form that the nodes listed by `strategies` use:
+/// short, long, or an address of their family. If no listed node proves its form, the result of
+/// `otherwise` is used. Returns `None` if the user has given the host, or if nothing is known about
+/// the form.
 pub(super) async fn by_lists(
     strategies: &[Wanted],
     settings: &NodeSettings,
@@ -75,7 +76,8 @@ pub(super) async fn by_lists(
     let has_our_form = |node: &NodeName| node.is_long() == settings.name.is_long();
     let host = match listed.first() {
         None => by_dns.map(|address| address.to_string()),
-        // The form stays, so no node has to prove anything.
+        // If all listed nodes have the form that our name already has, follow them without checking
+        // that they have our cookie.
         Some(node) if listed.iter().all(has_our_form) => host_like(own, node).await,
         Some(_) => {
             let visit = async |node| timeout(LIMIT, proven(node, settings)).await.ok()?;
@@ -87,15 +89,15 @@ pub(super) async fn by_lists(
         return host;
     }
     match otherwise.await {
-        // The nodes may be slow, or may accept our cookie only under our own name. A name of their
-        // form is still the better guess.
+        // No node has proven its form. If no listed node has ours, take the form of the first one
+        // anyway. The nodes may just be slow, or may accept our cookie only under our own name.
         None if !listed.iter().any(has_our_form) => host_like(own, listed.first()?).await,
         host => host,
     }
 }
 
-/// Returns our host in the form of the first BEAM whose heartbeat arrives in one round, and which
-/// has our cookie.
+/// Listens for heartbeats for up to `ROUND`, until it finds a BEAM that has our cookie. Returns the
+/// host part for our name, in the form of that BEAM's name.
 pub(super) async fn by_heartbeats(settings: &NodeSettings) -> Option<String> {
     let gossip = settings.gossip.as_ref()?;
     let socket = GossipSocket::open_with(gossip, &settings.gossip_also_at).ok()?;
@@ -126,7 +128,7 @@ pub(super) async fn by_heartbeats(settings: &NodeSettings) -> Option<String> {
     host_for(&[timeout(ROUND, first).await.ok()??], settings).await
 }
 
-/// Returns `peer` if it is a BEAM, and proves that it has our cookie.
+/// Connects to `peer`, and returns its name if it is a BEAM and has our cookie.
 async fn proven(peer: NodeName, settings: &NodeSettings) -> Option<NodeName> {
     let mut route = Route::new(peer, settings.cookie.clone());
     let epmd = PeerAddress::Epmd(settings.epmd_port);
@@ -138,7 +140,8 @@ async fn proven(peer: NodeName, settings: &NodeSettings) -> Option<NodeName> {
     is_beam.ok()?.then_some(route.node)
 }
 
-/// Returns the host that the proven `beams` ask for, unless it should stay as it is.
+/// Returns the host part for our name that suits `beams`, the nodes that have proven the cookie.
+/// Returns `None` if there are none, or if this host has no name of their form.
 async fn host_for(beams: &[NodeName], settings: &NodeSettings) -> Option<String> {
     match NameForm::decide(&settings.name, true, beams)? {
         NameForm::Fits(beam) | NameForm::Rename(beam) => {
@@ -148,7 +151,7 @@ async fn host_for(beams: &[NodeName], settings: &NodeSettings) -> Option<String>
     }
 }
 
-/// Returns our host in the form of that of `peer`.
+/// Returns the host part for our name, short or long as in the name of `peer`.
 pub(super) async fn host_like(own: &OwnHosts, peer: &NodeName) -> Option<String> {
     match peer.is_long() {
         true => long_host(own, peer.host()).await,
@@ -181,7 +184,8 @@ async fn addresses(host: &str) -> Vec<IpAddr> {
     found
 }
 
-/// Returns our address towards the hosts behind a DNS name, whose nodes may not run yet.
+/// Returns the address from which we reach the hosts of a `dns=NAME` strategy. This works even if
+/// their nodes do not run yet.
 async fn address_by_dns(discover: &[Discover]) -> Option<IpAddr> {
     #[cfg(not(feature = "dns"))]
     let _ = discover;

@@ -93,7 +93,8 @@ impl<'a> Resolver<'a> {
             Err(_) if is_file(text) => Err(Problem::File(text.into())),
             peer => Ok(peer?),
         });
-        // The list was split at blanks and commas, which a path may contain.
+        // After an error, check whether a whole argument is the path of a file, and report that
+        // instead. `list` has split it at spaces and commas, which a path may contain.
         if peers.is_err()
             && let Some(Found { texts, origin, .. }) = self.find(&table::PEER)?
             && let Some(path) = texts.iter().flatten().find(|text| is_file(text))
@@ -167,8 +168,9 @@ impl<'a> Resolver<'a> {
         })
     }
 
-    /// Without an address, ExESDB gossips on a group of its own. If ExESDB is configured, we use both groups: its application may
-    /// start libcluster itself, with the default group.
+    /// Returns the multicast address for gossip. If none is given and ExESDB is configured, it
+    /// returns ExESDB's own group, and puts libcluster's default group into `gossip_also_at`. Both
+    /// are needed, because the application may also start libcluster itself.
     fn multicast_addr(&mut self) -> Result<Ipv4Addr, SettingsError> {
         let setting = &table::MULTICAST_ADDR;
         let default = self.with_default(setting, parsed)?;
@@ -228,7 +230,7 @@ impl<'a> Resolver<'a> {
                 return Err(SettingsError::Value { origin, problem });
             }
             let warning = foreign_variables::passed_over(&found, &problem);
-            // Two settings may read the same variable.
+            // Warn only once, although two settings may read the same variable.
             if !self.warnings.contains(&warning) {
                 self.warnings.push(warning);
             }

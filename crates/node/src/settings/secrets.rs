@@ -64,7 +64,8 @@ impl Resolver<'_> {
         }
         let (secret, origin) = match self.secret_or_file(&table::SECRET, &table::SECRET_FILE)? {
             Some(given) => self.secret_of_gossip(given)?,
-            // libcluster takes the empty text for a secret.
+            // If ExESDB's variable is set but empty, use the empty string as the secret, because
+            // libcluster encrypts with it.
             None => match self.sources.empty_variable(exesdb::SECRET) {
                 Some(origin) => (GossipSecret::new(""), origin),
                 None => {
@@ -153,7 +154,8 @@ impl Resolver<'_> {
         let in_file = self
             .optional(file, parsed::<PathBuf>)?
             .map(|path| (path, self.origin(file)));
-        // The environment overrides an env file, as it does for two values of one variable.
+        // Among sources of the same rank, prefer the environment to the env file, as for two values
+        // of one variable. A lower value wins.
         let rank = |origin: &Origin| (origin.rank(), matches!(origin, Origin::EnvFile { .. }));
         match (given, in_file) {
             (Some(found), Some((_, second))) if rank(&found.origin) == rank(&second) => {
@@ -240,7 +242,7 @@ enum Given {
     File(PathBuf, Origin),
 }
 
-/// Returns what looks like a slip in the value of a variable.
+/// Returns a warning if a cookie seems to include quotes, a carriage return or a space by mistake.
 fn slip(cookie: &[u8]) -> Option<&'static str> {
     match cookie {
         [b'"', .., b'"'] | [b'\'', .., b'\''] => Some(

@@ -113,7 +113,8 @@ impl<'a> Sources<'a> {
         let mut sources = Sources::without_files(flags, surroundings);
         if let Some(path) = surroundings.path(&flags.env_file, "BEAMLINK_ENV_FILE") {
             let bytes = in_utf8(file::read(&path)?.bytes);
-            // Invalid UTF-8 makes one value unusable, not the whole file.
+            // Convert lossily, so that invalid UTF-8 makes only one value unusable, and not the
+            // whole file.
             let text = Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned());
             sources.env_file = Some((path, env_file::parse(&text)));
         }

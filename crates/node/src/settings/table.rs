@@ -572,7 +572,7 @@ pub const QUIET_LOG: Setting = Setting {
 /// The settings of a command, in the order of its help. Commands have some groups in common.
 pub type Groups = &'static [&'static [&'static Setting]];
 
-/// Where a node is, and its cookie.
+/// The settings that say how to reach a node, and which cookie to use.
 const FINDING: &[&Setting] = &[
     &VIA,
     &SETTINGS_OF,
@@ -582,7 +582,7 @@ const FINDING: &[&Setting] = &[
     &PEER_PORT,
 ];
 
-/// How to speak TLS.
+/// The settings for distribution over TLS.
 const CERTIFICATES: &[&Setting] = &[
     &TLS_OPTFILE,
     &TLS_CERT,
@@ -593,7 +593,7 @@ const CERTIFICATES: &[&Setting] = &[
     &TLS_PIN,
 ];
 
-/// How to send and hear libcluster's heartbeats.
+/// The settings for sending and receiving libcluster's heartbeats.
 const HEARTBEATS: &[&Setting] = &[
     &AUTHENTICATED_GOSSIP,
     &GOSSIP_PORT,
@@ -607,7 +607,7 @@ const HEARTBEATS: &[&Setting] = &[
     &NO_SECRET,
 ];
 
-/// The same for ReckonDB.
+/// The settings for receiving ReckonDB's gossip.
 const RECKON_GOSSIP: &[&Setting] = &[
     &RECKON_SECRET,
     &RECKON_SECRET_FILE,

@@ -29,12 +29,15 @@ impl Own {
         self.ca.is_some() || !self.pins.is_empty()
     }
 
-    /// Returns whether the flags of a running node may decide whom we trust.
+    /// Returns whether we may use the TLS options of the running node `beam`. We may not if it
+    /// belongs to an untrusted user while our own settings say how to verify certificates.
     fn may_follow(&self, beam: &BeamFlags) -> bool {
         !beam.is_foreign || !self.verifies() && self.verify.is_none()
     }
 
-    /// Keeps the files of a running node, which the user has not named, from widening a pin.
+    /// Restricts the options `found` at a running node, so that only pinned certificates are
+    /// trusted if there is a pin and no `--tls-ca`. Otherwise that node's CA file, which the user
+    /// has not named, would add to what the pin allows.
     fn narrow(&self, found: TlsOptions) -> TlsOptions {
         match self.ca {
             Some(_) => found,
@@ -148,11 +151,13 @@ impl Resolver<'_> {
         };
         let [ca, pin, verify] = [&table::TLS_CA, &table::TLS_PIN, &table::TLS_VERIFY]
             .map(|setting| self.origin(setting).rank());
-        // A variable must not switch off the verification that a flag asks for.
+        // Ignore `verify=none` if a CA file or a pin comes from a source of higher priority (a
+        // lower rank). A variable must not switch off the verification that a flag asks for.
         if own.verify == Some(Verify::None) && ca.min(pin) < verify {
             own.verify = None;
         }
-        // The reverse holds, too. If both come from the same kind of source, the pin wins.
+        // Conversely, ignore the pins if `verify=none` comes from a source of higher priority. If
+        // both have the same rank, the pins stay in force.
         if own.verify == Some(Verify::None) && verify < pin {
             own.pins.clear();
         }
@@ -168,7 +173,8 @@ impl Resolver<'_> {
     ) -> Result<Option<(TlsOptions, Origin)>, SettingsError> {
         let optfile = self.optional(&table::TLS_OPTFILE, parsed::<PathBuf>)?;
         let configured_tls = self.configured_beam().tls(&mut Vec::new());
-        // Another user's directory must not supply the CA file for options that we were given.
+        // If we were given options, do not use a node of an untrusted user. Relative paths would be
+        // looked up in its directory, so that user could supply the CA file.
         let has_options = optfile.is_some() || configured_tls.is_some();
         let is_usable =
             |beam: &BeamFlags| own.may_follow(beam) && !(has_options && beam.is_foreign);
@@ -176,7 +182,8 @@ impl Resolver<'_> {
             .and(self.beams.plan.as_ref())
             .and_then(Plan::model_beam);
         let of_node = model.map(BeamFlags::of).filter(is_usable).and_then(running);
-        // OTP resolves relative paths in the working directory of the node.
+        // Look for relative paths in our working directory, then in that of the node, where OTP
+        // resolves them, and then in the root of the release.
         let release = self.sources.variable("RELEASE_ROOT");
         let mut directories = vec![PathBuf::new()];
         let via = self.beams.via.clone();
@@ -208,7 +215,8 @@ impl Resolver<'_> {
         match read {
             Ok(options) if is_found => Ok(Some((own.narrow(options), tls.origin))),
             Ok(options) => Ok(Some((options, tls.origin))),
-            // Our own settings say everything that is needed.
+            // Only warn if the BEAM's options cannot be read but are not needed, because our own
+            // settings give a certificate and say how to verify.
             Err(error) if own.cert.is_some() && (own.verifies() || own.verify.is_some()) => {
                 self.warnings
                     .push(format!("{} is ignored: {error}", tls.origin));
@@ -303,7 +311,7 @@ fn locate(path: &Path, directories: &[PathBuf]) -> PathBuf {
         .unwrap_or_else(|| path.to_owned())
 }
 
-/// Names the setting or the variable that led to the files.
+/// Returns a function that adds `origin`, the setting that led to the TLS files, to an error.
 fn at(origin: &Origin) -> impl Fn(TlsFileError) -> SettingsError {
     move |error| SettingsError::Tls {
         origin: origin.clone(),
