@@ -63,7 +63,8 @@ impl NodeName {
         if name.is_empty() || host.is_empty() {
             return Err(NodeNameError::Empty(text.into()));
         }
-        // `is_node_name` of erts/emulator/beam/dist.c, which leaves the host to the resolver.
+        // Apply the rule of `is_node_name` in erts/emulator/beam/dist.c, which restricts only the
+        // characters before the `@`. It leaves the host to the resolver.
         let is_name = name
             .bytes()
             .all(|c| c.is_ascii_alphanumeric() || c == b'_' || c == b'-');
@@ -159,7 +160,7 @@ impl fmt::Display for NodeName {
     }
 }
 
-/// Writes an atom as a term, and a string in other formats.
+/// Serializes the name as an atom in an Erlang term, and as a string in other formats.
 impl Serialize for NodeName {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.atom().serialize(serializer)

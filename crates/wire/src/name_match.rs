@@ -41,7 +41,8 @@ impl NameMatch {
     }
 }
 
-/// Returns whether two hosts or domains differ at most in how they are spelled.
+/// Returns whether two hosts or domains are the same. It ignores case, a trailing dot, and the
+/// notation of an IP address.
 pub(crate) fn is_same(one: &str, other: &str) -> bool {
     match (address(one), address(other)) {
         (Some(one), Some(other)) => one == other,

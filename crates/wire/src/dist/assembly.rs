@@ -35,15 +35,16 @@ struct Unfinished {
 
 impl Unfinished {
     /// Makes room for a fragment of `length` bytes. The buffer doubles, but not beyond the expected
-    /// end of the signal. glibc reuses no block of 32 MiB or more, and the page faults of a new one
-    /// make the reader slower than a BEAM that sends.
+    /// end of the signal. That keeps it below 32 MiB where possible: glibc does not reuse blocks of
+    /// that size, and the page faults of a new block make the reader slower than a BEAM that sends.
     fn reserve(&mut self, length: usize) {
         if self.bytes.capacity() - self.bytes.len() >= length {
             return;
         }
         let fragments = usize::try_from(self.next).unwrap_or(usize::MAX);
         let expected = fragments.saturating_mul(length.max(FRAGMENT_SIZE));
-        // Only a `Vec` grows by an exact amount. These conversions copy nothing.
+        // Convert to a `Vec` and back, because `BytesMut` has no `reserve_exact`. The conversions
+        // copy nothing.
         let mut bytes = Vec::from(std::mem::take(&mut self.bytes));
         bytes.reserve_exact(expected.min(bytes.len()));
         self.bytes = Bytes::from(bytes).into();

@@ -276,7 +276,7 @@ impl Control {
 
 /// Writes a tuple of these elements.
 fn write(elements: &[Part<'_>], out: &mut BytesMut) -> Result<(), EncodeError> {
-    // No control message has ten elements.
+    // The cast to `u8` is safe, because every control message has fewer than ten elements.
     Part::write(&[Part::Tuple(elements.len() as u8)], out)?;
     Part::write(elements, out)
 }

@@ -99,7 +99,8 @@ impl Payload {
     /// Returns the encoded term, without the version byte.
     pub fn bytes(&self) -> Bytes {
         if self.versioned {
-            // A payload in this form begins with it. Anything else is not a term.
+            // Skip the first byte without checking it. It is the version byte, or else the payload
+            // is not a valid term anyway.
             self.bytes.slice(1.min(self.bytes.len())..)
         } else {
             self.bytes.clone()

@@ -255,7 +255,8 @@ async fn connect(epmd: SocketAddr) -> Result<TcpStream, ErrorKind> {
     let stream = TcpStream::connect(epmd)
         .await
         .map_err(|error| error.kind())?;
-    // On a free port out of the ephemeral range, Linux may connect us to ourselves.
+    // Treat a connection to our own socket as refused. If nobody listens on a local port in the
+    // ephemeral range, Linux may choose it as our source port and connect us to ourselves.
     if stream.local_addr().is_ok_and(|own| own == epmd) {
         return Err(ErrorKind::ConnectionRefused);
     }

@@ -205,7 +205,8 @@ impl ActiveRegistration {
         }
     }
 
-    /// Returns when the registration of `own` is lost. With our own server that never happens.
+    /// Holds the registration of `own`, and returns the reason once it is lost. With the embedded
+    /// EPMD, it runs that server and never returns.
     async fn hold(self, own: &NodeName, is_restarting: &AtomicBool) -> AskError {
         match self {
             ActiveRegistration::Client(mut registration) => {
@@ -216,7 +217,8 @@ impl ActiveRegistration {
             ActiveRegistration::Server { server, .. } => {
                 let names = server.names();
                 let serving = std::pin::pin!(server.run());
-                // It is dropped before `serving`, while the other nodes are still registered.
+                // Declare the warning after `serving`, so that it is dropped first. It must list
+                // the other nodes while they are still registered.
                 let _warning = ExitWarning {
                     own,
                     names,
@@ -331,7 +333,8 @@ impl EpmdKeeper {
     pub async fn stop(mut self) {
         if let Some(task) = self.task.take() {
             task.abort();
-            // The only outcome is that it was cancelled.
+            // Wait until the task is dropped. Ignore its result, which only says that it was
+            // cancelled.
             let _ = task.await;
         }
     }
@@ -390,7 +393,8 @@ async fn regain(settings: &EpmdSettings, states: &watch::Sender<EpmdState>) -> A
 /// Tells once why we are not registered, and again when the reason changes.
 fn report(states: &watch::Sender<EpmdState>, error: EpmdError) {
     states.send_if_modified(|state| {
-        // That nobody listens only follows from the loss of EPMD.
+        // Do not warn again if the loss is already reported and the new error only says that nobody
+        // listens. That follows from the loss of EPMD.
         let is_told = matches!(state, EpmdState::Lost(_)) && nobody_listens(&error);
         let news = EpmdState::Lost(error);
         let changed = *state != news;

@@ -5,7 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use super::codec::NodeEntry;
 use super::reply::NamesReply;
 
-/// How many past names are remembered, so that their next life gets another creation
+/// How many past names are remembered, so that their next registration gets another creation
 /// (`MAX_UNREG_COUNT` in `epmd_int.h`).
 const MAX_PAST: usize = 1000;
 
@@ -127,7 +127,8 @@ impl Registry {
         slots
     }
 
-    /// The creation that `name` had in its last life, which is then no longer remembered as past.
+    /// The creation that `name` had in its last registration, which is then no longer remembered as
+    /// past.
     fn take_past(&mut self, name: &str) -> Option<u32> {
         let at = self.past.iter().position(|slot| slot.entry.name == name)?;
         self.past.remove(at).map(|slot| slot.creation)

@@ -319,7 +319,8 @@ async fn serve(
     } else {
         shared.idle_limit.min(REMOTE_LIMIT)
     };
-    // Boxed: a registration that idles for months keeps neither a buffer nor the room of the exchange's future.
+    // Box the exchange, so that its future and its buffer are freed once it is done. This task
+    // lives as long as the registration, which may be months.
     let exchange = Box::pin(converse(&mut stream, asker, &shared, &slot));
     match timeout(limit, exchange).await {
         Ok(Ok(Some(held))) => {
@@ -397,7 +398,8 @@ async fn converse(
         Answer::Taken { reply, name } => {
             log!(debug, name, "EPMD refused a name that is taken");
             stream.write_all(&reply).await?;
-            // OTP's epmd lets a refused client close the connection. Wait for that, within limits.
+            // Wait for the refused client to close the connection, as OTP's epmd does. The caller's
+            // timeout limits the wait.
             sends_more(stream).await;
             Ok(None)
         }
@@ -471,7 +473,8 @@ fn places(addresses: &[IpAddr]) -> Vec<Place> {
         add(Ipv4Addr::UNSPECIFIED.into(), true);
         add(Ipv6Addr::UNSPECIFIED.into(), false);
     }
-    // Wildcards first: beside one, its own loopback cannot be bound any more.
+    // Add wildcard addresses first, so that `add` skips the loopback address that a wildcard
+    // covers. The two cannot both be bound.
     for address in addresses.iter().filter(|address| address.is_unspecified()) {
         add(*address, true);
     }

@@ -38,7 +38,8 @@ impl Slots {
         if self.taken.len() < most {
             return Room::Free;
         }
-        // From now on it cannot register any more.
+        // Find the oldest connection without a registration. `decide` also marks it, so that it
+        // cannot register before it is aborted.
         let Some(idle) = self.taken.iter().position(|(slot, _)| slot.decide()) else {
             return Room::None;
         };

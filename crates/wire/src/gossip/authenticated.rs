@@ -15,9 +15,10 @@ use crate::{Cookie, GossipSecret, NodeName};
 pub const MAX_CLOCK_SKEW: u64 = 30_000;
 
 const HEADER: &[u8] = b"LCAG\x01";
-/// The lengths of the datagrams for `a@b`, and for a name of 255 characters of four bytes.
+/// The possible lengths of a datagram: from that for the name `a@b` to that for a name of 255
+/// four-byte characters.
 const LENGTHS: std::ops::RangeInclusive<usize> = 44..=1061;
-/// The most names whose last time is remembered.
+/// The most node names for which the time of the last heartbeat is remembered.
 const MAX_NAMES: usize = 16_384;
 
 /// Returns whether `packet` has the header and a length of this format.
@@ -40,7 +41,7 @@ pub fn secret_or_cookie(secret: Option<&GossipSecret>, cookie: &Cookie) -> Gossi
 /// Returns a heartbeat of `node`. `nonce` must be new, and come from a secure random source.
 pub fn encode(secret: &GossipSecret, node: &NodeName, time: u64, nonce: [u8; 12]) -> Vec<u8> {
     let msg = &[&time.to_be_bytes(), node.as_str().as_bytes()].concat();
-    // This fails only for messages of many gigabytes.
+    // Encryption fails only for messages of many gigabytes, so the default below is never used.
     let encrypted = cipher(secret).encrypt(&nonce.into(), Payload { msg, aad: HEADER });
     [HEADER, &nonce, &encrypted.unwrap_or_default()].concat()
 }
@@ -71,7 +72,8 @@ impl Accepted {
     /// Records a heartbeat whose `time` is within [`MAX_CLOCK_SKEW`] of `now`. Returns `false` if
     /// it is not newer than the last one of `node`, or if there is no room for another name.
     pub fn insert(&mut self, node: &NodeName, time: u64, now: u64) -> bool {
-        // A flood must not cause a pass over all names for each datagram.
+        // Remove expired names at most once a second, so that a flood does not cause a pass over
+        // all names for each datagram.
         if now.abs_diff(self.swept_at) >= 1000 {
             self.swept_at = now;
             (self.times).retain(|_, last| last.abs_diff(now) <= MAX_CLOCK_SKEW);

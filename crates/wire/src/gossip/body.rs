@@ -17,8 +17,8 @@ const SMALL_ATOM_EXT: u8 = 115;
 pub(super) const BINARY_EXT: u8 = 109;
 const COMPRESSED: u8 = 80;
 
-/// The key with the name of a guest that sends a heartbeat under another name, or without one.
-/// libcluster 3.5.0 ignores the key, and 3.6.1 the whole heartbeat.
+/// The map key under which a guest sends its own name, while its heartbeat announces another node
+/// or none. libcluster 3.5.0 ignores this key, and 3.6.1 ignores the whole heartbeat.
 pub(super) const GUEST: &str = "guest";
 
 /// The name of a BEAM that does not take part in distribution.

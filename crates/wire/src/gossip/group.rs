@@ -55,13 +55,15 @@ impl GroupSocket {
     /// Opens the socket, and joins the group as `reach` says.
     pub(super) fn open(settings: &Gossip, reach: Reach) -> Result<GroupSocket, GossipError> {
         let (receiver, joining, port) = match reach {
-            // It receives this group only. A socket for all addresses would receive all groups that others have joined.
+            // Bind the receiver to the group's address, so that it receives only this group. A
+            // socket bound to all addresses would receive every group that others have joined.
             Reach::Careful(now) if settings.multicast_addr.is_multicast() => {
                 let receiver = bind(
                     SocketAddrV4::new(settings.multicast_addr, settings.port),
                     true,
                 )?;
-                // The sender has a port of its own: on that of the group, other guests of this host would take it for a BEAM.
+                // Send from a free port (0). If the sender used the group's port, other guests on
+                // this host would mistake it for the socket of a BEAM.
                 (Some(receiver), now, 0)
             }
             _ => (None, Joining::Free, settings.port),
@@ -266,7 +268,8 @@ impl GroupSocket {
     fn join_new(&self, interfaces: &Interfaces, known: &mut Known) -> Vec<Notice> {
         let confined_to = self.confined_to();
         let routed_by = source_towards(self.to).ok();
-        // Without a route the nodes of this host still hear each other.
+        // Without a configured interface, join on loopback as well as on the interface of the
+        // route. The nodes of this host then hear each other even if there is no route.
         let is_wanted = |ip: Ipv4Addr| match confined_to {
             Some(only) => ip == only,
             None => self.reach == Reach::Everywhere || ip.is_loopback() || routed_by == Some(ip),
@@ -328,7 +331,8 @@ fn for_membership(index: u32, address: Ipv4Addr) -> InterfaceIndexOrAddress {
 fn hear_all_joined(socket: &SockRef<'_>, all: bool) {
     #[cfg(any(target_os = "android", target_os = "linux"))]
     let _ = socket.set_multicast_all_v4(all);
-    // Other systems deliver only the groups that the socket has joined itself.
+    // Other systems need no such option: they deliver only the groups that the socket has joined
+    // itself.
     #[cfg(not(any(target_os = "android", target_os = "linux")))]
     let _ = (socket, all);
 }
@@ -371,7 +375,8 @@ fn one_address(settings: &Gossip) -> Option<Ipv4Addr> {
 fn bind(at: SocketAddrV4, shares: bool) -> Result<UdpSocket, GossipError> {
     let bound = || -> io::Result<UdpSocket> {
         let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))?;
-        // What libcluster sets, and what shares the port with it on Linux; elsewhere it sets the other one too.
+        // Set the same options as libcluster, so that we can share the port with it. That is
+        // `SO_REUSEADDR` on Linux, and also `SO_REUSEPORT` on macOS and the BSDs.
         socket.set_reuse_address(shares)?;
         #[cfg(any(
             target_os = "macos",

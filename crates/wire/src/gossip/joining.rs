@@ -61,7 +61,7 @@ fn hearing_all(ports: &[u16]) -> impl Iterator<Item = SocketLine> {
 /// Looks at [`Groups`] again and again for a guest that is bound to all addresses itself.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
-    /// The sockets that the last look found, by their inodes.
+    /// The inodes of the sockets that the last call of `look` found.
     sockets: Vec<u64>,
     is_shared: bool,
 }
@@ -72,7 +72,8 @@ impl Watch {
     pub(super) fn look(&mut self, port: u16) -> Groups {
         let mut sockets: Vec<u64> = hearing_all(&[port]).map(|line| line.inode).collect();
         sockets.sort_unstable();
-        // To find out whose they are takes a look at all processes.
+        // Find out who owns the sockets only if they have changed, because that needs a scan of all
+        // processes.
         if sockets != self.sockets {
             self.is_shared = !sockets.iter().copied().all(is_of_guest);
             self.sockets = sockets;

@@ -345,7 +345,8 @@ impl fmt::Debug for Codec {
 }
 
 impl EitherForm {
-    /// Remembers that a peer uses this form, if it is one. A hidden node may be our own.
+    /// Records that a peer uses `form`, if `verdict` is a peer's heartbeat, and returns `verdict`.
+    /// The heartbeat of a temporary hidden node does not count, because that node may be our own.
     fn note(&self, form: u8, verdict: Verdict) -> Verdict {
         if matches!(&verdict, Verdict::Heartbeat(node) if !is_hidden_node(node)) {
             self.heard.fetch_or(form, Relaxed);
@@ -377,7 +378,7 @@ fn guest_heartbeat(guest: &NodeName, substitute: Option<&NodeName>) -> Vec<u8> {
     put_key(&mut packet, GUEST);
     let name = guest.as_str().as_bytes();
     packet.push(BINARY_EXT);
-    // At most 255 characters of four bytes.
+    // The length fits into a `u32`, because a name has at most 255 characters of four bytes.
     packet.extend((name.len() as u32).to_be_bytes());
     packet.extend(name);
     packet
@@ -399,7 +400,8 @@ fn put_node(packet: &mut Vec<u8>, node: &NodeName) {
     let name = node.as_str().as_bytes();
     match u8::try_from(name.len()) {
         Ok(length) => packet.extend([SMALL_ATOM_UTF8_EXT, length]),
-        // At most 255 characters of four bytes, so that two bytes hold the length.
+        // A longer name needs the tag with a two-byte length. That is enough, because a name has at
+        // most 255 characters of four bytes.
         Err(_) => {
             let [.., high, low] = name.len().to_be_bytes();
             packet.extend([ATOM_UTF8_EXT, high, low]);
@@ -408,10 +410,11 @@ fn put_node(packet: &mut Vec<u8>, node: &NodeName) {
     packet.extend(name);
 }
 
-/// Decrypts into `space` and takes the padding off; `None` when the secret is another or the padding is bad.
+/// Decrypts `packet` into `space`, and removes the padding. Returns `None` if it was encrypted with
+/// another secret, or if the padding is invalid.
 ///
-/// Two quirks are libcluster 3.5.0's: a last byte of 0 stands for no padding, and bytes behind the
-/// last whole block are left out, as `crypto:crypto_one_time/5` does without complaint.
+/// This copies two quirks of libcluster 3.5.0. A last byte of 0 means that there is no padding.
+/// Bytes after the last whole block are ignored, as `crypto:crypto_one_time/5` ignores them.
 fn decrypt<'a>(
     cipher: &Aes256,
     packet: &[u8],

@@ -121,7 +121,8 @@ impl GossipSocket {
     /// # Panics
     /// Panics if called outside a Tokio runtime that has I/O and time enabled.
     pub async fn receive(&self, buffer: &mut [u8]) -> io::Result<(usize, SocketAddr)> {
-        // A flood must not keep the calling task from its other work.
+        // Yield to the runtime from time to time, so that a flood of datagrams does not keep the
+        // calling task from its other work.
         tokio::task::coop::consume_budget().await;
         loop {
             if let Some(done) = self.try_receive(buffer) {

@@ -13,7 +13,8 @@ use super::secret_file::{self, Access};
 use crate::via::{FarBeam, Via};
 use crate::{Cookie, proc_net};
 
-/// The descriptors of a process are not searched if it has so many. `far_end.sh` does the same.
+/// The limit on the file descriptors that are searched for a process's sockets. If a process has
+/// this many, its descriptors are not used. `far_end.sh` has the same limit.
 const MOST_DESCRIPTORS: usize = 1000;
 
 /// A running BEAM.
@@ -25,10 +26,10 @@ pub struct Beam {
     pub flags: Flags<()>,
     /// Whether its user is not one that we trust. Anybody can choose the flags.
     pub is_foreign: bool,
-    /// The id of its user.
+    /// The id of the user who runs the process, if it is known.
     pub(super) owner: Option<u32>,
-    /// The name of its user, or `#` and the id, if we may not take its cookie. We may if it has our
-    /// user, or if we are root.
+    /// The user who runs the process, if we may not use its cookie: a name, or `#` and the id. It
+    /// is `None` if we are that user or root.
     pub(super) other_user: Option<String>,
     /// Whether it is a remote shell, or a relay of ours.
     pub(super) is_shell: bool,
@@ -38,8 +39,8 @@ pub struct Beam {
 pub struct Ports {
     /// Their numbers.
     pub numbers: BTreeSet<u16>,
-    /// Whether its descriptors were searched. Otherwise these are the ports of all processes of its
-    /// user.
+    /// Whether the ports were found among the BEAM's own file descriptors. Otherwise they are the
+    /// ports of all processes of its user.
     pub(super) are_certain: bool,
 }
 
@@ -48,7 +49,8 @@ impl Beam {
     pub fn running(proc: &Path) -> Vec<Beam> {
         let own = rustix::process::geteuid().as_raw();
         let beam = |(pid, words): (u32, Vec<String>)| {
-            // `erl` gives each BEAM this flag.
+            // Skip processes without `-bindir`. They are not BEAMs, because `erl` gives this flag
+            // to each BEAM.
             words.iter().find(|word| *word == "-bindir")?;
             let process = proc.join(pid.to_string());
             let owner = process.metadata().ok()?.uid();
@@ -75,7 +77,8 @@ impl Beam {
             }
         };
         let beams = via.far_end().beams.iter().map(beam);
-        // A process that is exiting has no command line.
+        // Skip processes without `-bindir`, such as one that is exiting and has lost its command
+        // line.
         beams
             .filter(|it| it.flags.value("bindir").is_some())
             .collect()
@@ -99,8 +102,8 @@ impl Beam {
         self.process.file_name().unwrap_or_default().display()
     }
 
-    /// Returns the cookie with which it was started, by the rules of OTP's `auth`. A release passes
-    /// it as a flag.
+    /// Returns the cookie with which this BEAM was started. As in OTP's `auth`, that is the value
+    /// of `-setcookie`, which a release passes, or else the content of `.erlang.cookie`.
     pub(super) fn cookie(&self, via: Option<&Via>) -> Option<Cookie> {
         if let Some(text) = self.flags.cookie() {
             return match text.is_ascii() || self.reads_utf8(via) {
@@ -114,7 +117,9 @@ impl Beam {
                 Some(via) => Some(Cookie::new(secret_file::without_line_ends(
                     &via.read(&path).ok()?,
                 ))),
-                // Anybody can choose `-home`, which must not lead root to another user's cookie.
+                // Refuse a file that belongs to another user than the BEAM, unless the BEAM is
+                // root's. Anybody can choose `-home`, and could otherwise make root read another
+                // user's cookie.
                 None if ![Some(0), Some(path.metadata().ok()?.uid())].contains(&self.owner) => None,
                 None => Some(secret_file::cookie(&path, Access::OwnerOnly).ok()?.0),
             }
@@ -128,17 +133,20 @@ impl Beam {
         })
     }
 
-    /// Returns whether it decodes its arguments as UTF-8, which depends on its locale.
+    /// Returns whether this BEAM decodes its arguments as UTF-8. That depends on its locale, unless
+    /// a flag decides it.
     fn reads_utf8(&self, via: Option<&Via>) -> bool {
         let [all, kind, language, path] =
             self.variables(["LC_ALL", "LC_CTYPE", "LANG", "PATH"], via);
         let locale = all.or(kind).or(language).unwrap_or_default().to_lowercase();
-        // `erl` always sets `PATH`, so without it the environment could not be read.
+        // Assume UTF-8 if the environment could not be read. A missing `PATH` shows that, because
+        // `erl` always sets it.
         let by_locale = path.is_none() || locale.contains("utf-8") || locale.contains("utf8");
         self.flags.chooses_utf8().unwrap_or(by_locale)
     }
 
-    /// Returns those of these environment variables that are not empty.
+    /// Returns the values of these variables in the BEAM's environment, with `None` for one that is
+    /// unset or empty.
     fn variables<const N: usize>(
         &self,
         names: [&str; N],
@@ -190,13 +198,14 @@ impl Beam {
         })
     }
 
-    /// Returns whether the process is gone or exiting. It loses its command line before its
-    /// descriptors.
+    /// Returns whether the process is gone or exiting. It checks the command line, because an
+    /// exiting process loses that before its file descriptors.
     fn has_exited(&self, via: Option<&Via>) -> bool {
         self.read("cmdline", via).is_empty()
     }
 
-    /// Returns a file of its directory in `/proc`, which is empty if it cannot be read.
+    /// Reads the file `name` in the process's directory in `/proc`. Returns no bytes if it cannot
+    /// be read.
     fn read(&self, name: &str, via: Option<&Via>) -> Zeroizing<Vec<u8>> {
         let path = self.process.join(name);
         let content = match via {
@@ -232,7 +241,8 @@ fn user_name(uid: u32) -> Option<String> {
     Some(line.split(':').next()?.to_owned()).filter(|name| is_user_name(name))
 }
 
-/// Returns whether `name` can stand in a printed command. `stat` prints `UNKNOWN` if there is none.
+/// Returns whether `name` is a user name that is safe to print in a shell command. `UNKNOWN` is not
+/// one: `stat` prints it for a user without a name.
 fn is_user_name(name: &str) -> bool {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-@".contains(letter);
     !["", "UNKNOWN"].contains(&name) && name.chars().all(is_plain)

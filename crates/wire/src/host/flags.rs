@@ -60,7 +60,7 @@ impl<O: Clone> Flags<O> {
         let mut takes_values = false;
         for word in words {
             match word.strip_prefix('-') {
-                // Everything behind it is for the application.
+                // Stop at `-extra`, because all words after it are arguments for the application.
                 Some("extra") => break,
                 Some("-") => takes_values = false,
                 Some(name) => {
@@ -107,13 +107,14 @@ impl<O: Clone> Flags<O> {
         self.sole_value("sname").is_some()
     }
 
-    /// Returns whether other nodes can dial it, once it has a name.
+    /// Returns whether the BEAM accepts connections from other nodes once it has a name.
     pub(super) fn listens(&self) -> bool {
         self.value("dist_listen") != Some("false")
     }
 
-    /// Returns its cookie, or `None` if OTP's `auth` reads a file. With two values, `-setcookie`
-    /// sets the cookie for one other node. If it is repeated otherwise, it does not count.
+    /// Returns the cookie that the flags set, or `None` if OTP's `auth` would read it from a file.
+    /// `-setcookie` with two values is ignored, because it sets the cookie for one other node. If
+    /// it occurs more than once with a single value, OTP ignores it, and so does this function.
     pub(super) fn cookie(&self) -> Option<&str> {
         let mut own = self.named("setcookie").filter(|it| it.values.len() < 2);
         match (own.next().and_then(|it| it.values.first()), own.next()) {
@@ -122,14 +123,16 @@ impl<O: Clone> Flags<O> {
         }
     }
 
-    /// Returns the directory in which `auth` looks for the cookie first. `erl` turns `HOME` into
-    /// this flag, and a second one makes it invalid.
+    /// Returns the value of `-home`, the directory in which OTP's `auth` looks for the cookie
+    /// first. `erl` sets this flag from `HOME`. Returns `None` if the flag is repeated, which makes
+    /// it invalid.
     pub(super) fn home(&self) -> Option<&str> {
         self.sole_value("home")
             .filter(|_| self.named("home").count() == 1)
     }
 
-    /// Returns whether `+fnu` or `+fnl` has chosen UTF-8 for file names and arguments.
+    /// Returns the encoding that the flags choose for file names and arguments: `Some(true)` for
+    /// UTF-8 (`+fnu`), `Some(false)` for Latin-1 (`+fnl`), and `None` if the locale decides.
     pub(super) fn chooses_utf8(&self) -> Option<bool> {
         let mut names = self.0.iter().rev().map(|flag| flag.name.as_str());
         let last =
@@ -137,7 +140,7 @@ impl<O: Clone> Flags<O> {
         (!last.starts_with("fna")).then(|| last.starts_with("fnu"))
     }
 
-    /// Returns the value of the first flag of this name, unless it has several.
+    /// Returns the value of the first flag called `name`, if that flag has exactly one value.
     fn sole_value(&self, name: &'static str) -> Option<&str> {
         match self.named(name).next()?.values.as_slice() {
             [value] => Some(value),
@@ -175,7 +178,8 @@ impl<O: Clone> Flags<O> {
         let old = self
             .named("erl_epmd_port")
             .map(|flag| (flag, flag.values.first()));
-        // The name since OTP 27.
+        // Since OTP 27, the same setting is called `-kernel erl_epmd_node_listen_port`. It takes
+        // precedence.
         let new = self.named("kernel").map(|flag| {
             let mut values = flag.values.iter();
             values.find(|value| value.as_str() == "erl_epmd_node_listen_port");
@@ -207,7 +211,8 @@ impl<O: Clone> Flags<O> {
         let is_tls = match self.value("proto_dist").unwrap_or("inet_tcp") {
             "inet_tcp" | "inet6_tcp" => false,
             "inet_tls" | "inet6_tls" => true,
-            // A wrapper, such as EMQX's `ekka` or CouchDB's `couch`.
+            // Any other module is a wrapper, such as EMQX's `ekka` or CouchDB's `couch`. Assume
+            // that it uses TLS if the BEAM has TLS options.
             _ => tls.optfile.is_some() || !tls.arguments.is_empty(),
         };
         Ok(is_tls.then_some(tls))

@@ -1,4 +1,16 @@
 //! I/O: finds the nodes that run on a host, and their cookies. The command and `connect` share it.
+//!
+//! This module and its submodules use these words:
+//!
+//! - The *far end* is the host or container that the command of `--via` reaches.
+//! - The *written* host or name is the one that the user gave for the node to reach.
+//! - A *namesake* is a running node with the same name before the `@` as the written one.
+//! - The *model* is the running node from which the settings that the user has not given are
+//!   copied: ports, certificates and perhaps the cookie. It *lends* them.
+//! - The *lender* is a model that the user has chosen with `--settings-of`.
+//! - The *entrance* is the node at the far end that serves as the model if no namesake does.
+//! - A *clone* is another machine with a node of the same full name, such as a copied VM.
+//! - A *foreign* BEAM belongs to a user whom we do not trust.
 
 mod beam;
 pub mod file;
@@ -75,11 +87,13 @@ pub struct Answer {
     pub address: SocketAddr,
 }
 
-/// Returns whether the name of a local node leads to another machine, as on a cloned VM, and not
-/// nowhere. Returns `None` if it leads to a node that may be the same one, as through NAT.
+/// Checks where the name of a local node leads. Returns `Some(true)` if it leads to another
+/// machine, as on a cloned VM, and `Some(false)` if it leads to no other node. Returns `None` if
+/// the node that answers there may be the local one, reached through NAT.
 fn has_clone<N: Network>(mut plan: Plan) -> Option<bool> {
     let Some(written) = N::ask(&plan, None) else {
-        // The ports of a frozen node still accept connections.
+        // No node has answered. Still count the host as another machine if the node's port or that
+        // of EPMD accepts a connection there, as the ports of a frozen node do.
         let ports = [plan.peer.port.or(plan.peer_port), Some(plan.epmd_port)];
         let is_open = |address: IpAddr| {
             let open = |port| TcpStream::connect_timeout(&(address, port).into(), epmd::TIME_LIMIT);
@@ -91,8 +105,10 @@ fn has_clone<N: Network>(mut plan: Plan) -> Option<bool> {
     is_clone(&written, N::ask(&plan, None).as_ref())
 }
 
-/// Compares the answer at the written host, or else on loopback, with that of the local node.
-/// Nodes that start in the same second have the same creation, and may have the same port.
+/// Compares `written`, the answer to the name that the user wrote, with the answer of the `local`
+/// node. Returns `Some(true)` if they are different nodes. Equal answers prove the same node only
+/// if `written` came from loopback, and otherwise the result is `None`: nodes that start in the
+/// same second have the same creation, and may have the same port.
 fn is_clone(written: &Answer, local: Option<&Answer>) -> Option<bool> {
     let identity = |node: &Answer| (node.name.clone(), node.creation, node.address.port());
     match local.map(identity) == Some(identity(written)) {
@@ -159,8 +175,9 @@ impl Host {
         survey.resolve(given)
     }
 
-    /// Returns whether the written host is known to be another machine. An address does not tell,
-    /// because it may lead back through NAT. So the node that answers must be none of this host.
+    /// Returns whether the host that the user wrote is known to be another machine. That needs an
+    /// answer from a node there whose name no node of this host has. A remote address alone proves
+    /// nothing, because it may lead back here through NAT.
     fn leads_to_other_machine<N: Network>(&self, plan: &Plan) -> bool {
         if self.via.is_none()
             && (N::addresses(plan.peer.node.host()).into_iter()).any(is_own_address)
@@ -188,7 +205,8 @@ impl Host {
     fn lead<N: Network>(&self, peer: &peer::Peer, given: &Given<'_>) -> Lead {
         let (name, host) = (peer.node.name(), peer.node.host());
         let has_namesake = self.survey.at(None).any(|it| it.alive_name() == name);
-        // The user has given a cookie for whatever is forwarded to loopback.
+        // If the user has given a cookie and a loopback host, do not assume that the local node is
+        // meant. The cookie may be for another node, whose port is forwarded to loopback.
         let may_be_forwarded = given.has_cookie && peer::is_loopback(host);
         let is_open = self.via.is_none() && peer.host.is_none() && !self.survey.is_own_host(host);
         if !has_namesake || !is_open || may_be_forwarded {
@@ -201,7 +219,8 @@ impl Host {
         }
     }
 
-    /// Asks EPMD for the nodes without a name on their command line, unless all `peers` are known.
+    /// Adds the nodes that have no name on their command line, by asking EPMD. Does nothing if all
+    /// `peers` are already known.
     fn add_late_nodes(&mut self, peers: &[Option<peer::Peer>], epmd_port: Option<u16>) {
         let usual = epmd_port.unwrap_or(epmd::DEFAULT_PORT);
         let is_known = |peer: &peer::Peer| {
@@ -257,8 +276,8 @@ impl Host {
         }
     }
 
-    /// Adds the nodes that only EPMD knows. RabbitMQ becomes a node after its start, and macOS has
-    /// no `/proc`.
+    /// Adds the nodes whose names only the EPMD at `epmd_port` knows. The command lines do not show
+    /// all names: RabbitMQ becomes a node after its start, and macOS has no `/proc`.
     fn add_registered(&mut self, epmd_port: u16) {
         let mut nameless = self.survey.nameless.clone();
         nameless.retain(|beam| beam.flags.epmd_port() == epmd_port);
@@ -285,7 +304,8 @@ impl Host {
             certain.retain(|(_, it)| it.as_ref().is_some_and(|it| it.are_certain));
             let beam = match (&certain[..], &possible[..]) {
                 ([(beam, _)], _) | (_, [(beam, _)]) => Some((*beam).clone()),
-                // The node is not a BEAM of this host.
+                // Skip the name if none of the unnamed BEAMs listens on its port. The node is then
+                // not a BEAM of this host.
                 (_, []) if !nameless.is_empty() => continue,
                 _ => None,
             };
@@ -294,7 +314,8 @@ impl Host {
         }
     }
 
-    /// Asks the nodes that may be `peer` for the host in their names, if that matters.
+    /// Finds out the full names of the local nodes that may be `peer`, by connecting to them. It
+    /// asks only nodes whose host is unknown and could change the choice of the node.
     fn ask_names<N: Network>(&mut self, peer: &peer::Peer, given: &Given<'_>) {
         if peer.host.is_some() || peer.port.is_none() && self.survey.is_own_host(peer.node.host()) {
             return;
@@ -307,7 +328,8 @@ impl Host {
             if !counts || !is_open || !self.may_be(node, peer, given) {
                 continue;
             }
-            // A port that the user has given may be forwarded to another node.
+            // Use a port that the user has given only if this BEAM listens on it. Any other port
+            // may be forwarded to another node.
             let ports = || node.beam.as_ref()?.ports(via);
             let is_own = |port: &u16| ports().is_some_and(|ports| ports.numbers.contains(port));
             let plan = self.survey.resolve(&Given {
@@ -322,21 +344,25 @@ impl Host {
         }
     }
 
-    /// Returns whether only `node` itself can say if it is `peer`. Asking costs a connection.
+    /// Returns whether `node` must be asked for its full name to tell if it is `peer`. This avoids
+    /// asking where possible, because that costs a connection.
     fn may_be(&self, node: &Running, peer: &peer::Peer, given: &Given<'_>) -> bool {
         let Some(beam) = &node.beam else { return false };
         let (host, lead) = (peer.node.host(), self.survey.lead);
-        // A name that was set at run time can have any host, and `-name app` adds a domain.
+        // Ask if the command line does not show the host in the node's name. A name that was set at
+        // run time can have any host, and `-name app` adds a domain to this host's name.
         let is_near = lead == Lead::Here || self.survey.is_own_host(first_label(host));
         if beam.flags.name().is_none() || is_near && (!node.has_short_name() || peer.port.is_some())
         {
             return true;
         }
-        // `erl` adds our host name, unless the node is in a container or the host was renamed.
+        // Otherwise `erl` has normally added this host's name. But in a container, or after the
+        // host was renamed, the node may have any host name of the same form (short or long).
         address(host).is_none()
             && node.has_short_name() != host.contains('.')
             && match &self.via {
-                // The far end's only node lends its settings to any node that can be reached.
+                // Do not ask if the far end has only one node and can reach the EPMD of the written
+                // host. That node's settings are then used, whatever its name is.
                 Some(via) => {
                     self.survey.only(given).is_err() || via.names(host, node.epmd_port).is_err()
                 }

@@ -37,8 +37,9 @@ impl Peer {
         }
     }
 
-    /// Returns which nodes may answer for this peer. Its host only says where it is, unless another
-    /// host follows the `=`.
+    /// Returns how closely the name of the answering node must match. In `name@host`, the host is
+    /// only the address to dial, so the node may have any host in its name. In `name@host=address`,
+    /// the host must match apart from its domain, unless it is loopback.
     pub fn name_match(&self) -> NameMatch {
         match self.host.is_some() && !is_loopback(self.node.host()) {
             true => NameMatch::Fitting,

@@ -13,15 +13,17 @@ pub fn command_lines(proc: &Path) -> Vec<(u32, Vec<String>)> {
     let is_root = rustix::process::geteuid().is_root();
     let is_here = |process: &Path| match (&own, network(process)) {
         (Ok(own), Ok(other)) => *own == other,
-        // The namespace of another user's process is hidden, but each network has its own files.
+        // We may not read the network namespace of another user's process. Compare the inodes of
+        // `net/dev` instead, because each namespace has its own.
         (Ok(_), Err(_)) if !is_root => devices(process) == devices(&proc.join("thread-self")),
         _ => true,
     };
     let command = |process: std::fs::DirEntry| {
         let number = process.file_name().to_str()?.parse().ok()?;
         let process = process.path();
-        // Each command scans all processes, and one `stat` rules out most: a BEAM has several
-        // threads, and this directory has two links more than the process has threads.
+        // Skip processes with only one thread, because a BEAM has several. The link count of `task`
+        // is the number of threads plus two. This one `stat` rules out most processes, which
+        // matters because every beamlink command scans them all.
         let threads = process.join("task").metadata();
         if threads.is_ok_and(|threads| threads.nlink() == 3) {
             return None;

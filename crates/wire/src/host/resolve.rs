@@ -65,9 +65,11 @@ pub struct Plan {
     pub takes_cookie: bool,
     /// What runs on the host, if that may explain a failure.
     pub hint: Option<String>,
-    /// Whether the port is that of a namesake, which must not answer in place of the node.
+    /// Whether the port is copied from a running node that has the same name before the `@`, but is
+    /// not the node that is meant. That node must then be refused if it answers.
     pub(super) has_borrowed_port: bool,
-    /// A node of the host that has the same name before the `@`, but is not the one that is meant.
+    /// The name of a node of the host that has the same name before the `@`, but is not the node
+    /// that is meant.
     pub(super) other_namesake: Option<String>,
 }
 
@@ -95,7 +97,8 @@ impl Plan {
 
     /// Returns which nodes may answer.
     pub fn name_match(&self) -> NameMatch {
-        // A port may be forwarded to a namesake, which must not be taken for the node of this host.
+        // Require the host in the name to match if the port may lead to another node with the same
+        // name before the `@`: a given port may be forwarded, and a copied one is another node's.
         match self.local.is_some() && self.peer.port.is_some() || self.has_borrowed_port {
             true => NameMatch::Fitting,
             false if self.text.contains('@') => self.peer.name_match(),
@@ -115,7 +118,7 @@ impl Plan {
     }
 }
 
-/// The EPMD whose nodes count in a search.
+/// Which EPMD's nodes a search considers: those of only one port, or those of any.
 #[derive(Clone, Copy)]
 enum Epmd {
     Only(u16),
@@ -128,19 +131,23 @@ impl Survey {
     /// # Errors
     /// See [`LocateError`].
     pub fn resolve(&self, given: &Given<'_>) -> Result<Plan, LocateError> {
-        // What the user wrote. `.` and `--settings-of` each stand for a node of this host.
+        // First, parse what the user wrote. `.` and `--settings-of` each select a running node of
+        // this host, here called `dot` and `lender`.
         let dot = (given.node == ".").then(|| self.only(given)).transpose()?;
         let text = dot.map_or(given.node, |node| &node.name);
         let peer = peer::parse(text, &self.name)?;
         let lender = given.settings_of.map(|name| self.chosen(name, given));
         let lender = lender.transpose()?;
 
-        // The machine, and the node if it runs here.
+        // Second, decide which machine is meant, and find the node if it runs on this host.
         let searched_port = (given.epmd_port)
             .or(lender.or(dot).map(|node| node.epmd_port))
             .or(self.unusual_port(&peer, given))
             .unwrap_or(DEFAULT_PORT);
-        // One EPMD has one node of a name, but a host can have several that use none.
+        // For a node without EPMD, the name before the `@` is not enough: a host can run both
+        // `shop@blue` and `shop@green`, whereas one EPMD has only one `shop`. So if the user gave
+        // no port, treat such a node as a different one when its host differs from the written
+        // host.
         let is_another = |node: &Running| {
             let needs_port = peer.port.or(given.peer_port).is_none() && !given.asks_epmd;
             let is_namesake = node.fixed_port().is_some() && node.alive_name() == peer.node.name();
@@ -160,7 +167,8 @@ impl Survey {
             (machine, _) => (machine, local),
         };
 
-        // The settings that the user has not given come from a running node, the model.
+        // Third, choose the model: the running node that supplies the settings which the user has
+        // not given.
         let model = lender.or_else(|| self.model(namesake, &peer, searched_port, given));
         let epmd_port = given.epmd_port.or(model.map(|it| it.epmd_port));
         let fixed_port = model.and_then(Running::fixed_port);
@@ -190,13 +198,18 @@ impl Survey {
         })
     }
 
-    /// The written host decides. A `local` node of that name only adds the manual's exception.
+    /// Decides on which machine to look for `peer`. That is normally the host that the user wrote.
+    /// If `local`, a node of this host, has that name, this host is the fallback for a name that
+    /// leads nowhere (the first exception in docs/CONNECTING.md).
     fn machine(&self, peer: &Peer, local: Option<&Running>, given: &Given<'_>) -> Machine {
-        // Printed commands have the node's full name, which on a clone leads to the original.
+        // Stay on this host if `--settings-of` names this same local node without a host. The
+        // commands that beamlink prints have the node's full name, which on a cloned VM leads to
+        // the original machine.
         let is_own_lender = given.settings_of.is_some_and(|name| {
             !name.contains(['@', '=']) && local.is_some() && self.chosen(name, given).ok() == local
         });
-        // `db@localhost=9000` is a tunnel, at exactly that address.
+        // Treat a name such as `db@localhost=9000` as a tunnel if it is not a local node, and dial
+        // exactly the address that was written.
         let is_tunnel = peer.port.is_some() && local.is_none() && given.node.contains('@');
         match &peer.host {
             Some(host) => Machine::At(host.clone()),
@@ -207,7 +220,9 @@ impl Survey {
         }
     }
 
-    /// Returns the namesake, or the entrance at a far end if the namesake's files cannot be read.
+    /// Returns the running node from which missing settings are copied. That is `namesake`, the
+    /// node with the requested name, if we can read its files. Otherwise, with `--via`, it is the
+    /// node that `entrance` chooses on the remote host. If there is none, it is `namesake` anyway.
     fn model<'a>(
         &'a self,
         namesake: Option<&'a Running>,
@@ -221,7 +236,9 @@ impl Survey {
         }
     }
 
-    /// Returns the port of another EPMD that takes the place of the usual one, which does not run.
+    /// Returns the EPMD port of the running node that `peer` most likely means, for use instead of
+    /// the default port. Returns `None` if an EPMD answers on the default port, or if a node with
+    /// that name uses it.
     fn unusual_port(&self, peer: &Peer, given: &Given<'_>) -> Option<u16> {
         let is_meant = |node: &&Running| node.alive_name() == peer.node.name();
         if self.has_usual_epmd || self.at(Some(DEFAULT_PORT)).any(|node| is_meant(&node)) {
@@ -238,7 +255,7 @@ impl Survey {
         Some(node?.epmd_port)
     }
 
-    /// Returns the node of the host that has the name in `peer`.
+    /// Returns the running node of the host that has the name of `peer`, if there is one.
     fn namesake(
         &self,
         peer: &Peer,
@@ -249,15 +266,17 @@ impl Survey {
         match peer.port.or(given.peer_port) {
             None if peer.host.is_some() => Ok(None),
             None => self.best(peer, leads_here, Epmd::Only(epmd_port)),
-            // A port makes EPMD irrelevant, and decides between several nodes.
+            // With a given port, EPMD is not asked, so consider the nodes of every EPMD. Several
+            // matches are not an error, because the port decides which node is reached.
             Some(_) => Ok(self
                 .best(peer, leads_here, Epmd::Any { preferred })
                 .unwrap_or(None)),
         }
     }
 
-    /// Returns the node that lends its settings because the user has chosen its host as the way
-    /// into the cluster.
+    /// Returns the node at the far end of `--via` whose settings are used to reach `peer`: the only
+    /// node there, or else the one with the name of `peer`. The user has chosen that host as the
+    /// way into the cluster. Returns `None` without `--via`.
     fn entrance(&self, peer: &Peer, epmd_port: u16, given: &Given<'_>) -> Option<&Running> {
         if !self.is_far_end {
             return None;
@@ -269,7 +288,7 @@ impl Survey {
         only.or_else(namesake)
     }
 
-    /// Returns the node of `--settings-of`.
+    /// Returns the running node that `text`, the argument of `--settings-of`, names.
     fn chosen(&self, text: &str, given: &Given<'_>) -> Result<&Running, LocateError> {
         if text == "." {
             return self.only(given);
@@ -284,8 +303,9 @@ impl Survey {
         node.ok_or_else(|| LocateError::NotRunning(self.describe(given.epmd_port), text.to_owned()))
     }
 
-    /// Returns the node that fits `peer` best. Unless its host `leads_here`, only the exact name
-    /// fits. Of several, the exact one goes first, then that of the preferred EPMD, then our own.
+    /// Returns the running node that matches `peer` best. If `leads_here` is false, the written
+    /// host is not this one, and only a node with exactly that name matches. Among several matches,
+    /// it prefers the exact name, then the preferred EPMD, then a node whose files we can read.
     fn best(
         &self,
         peer: &Peer,
@@ -315,7 +335,8 @@ impl Survey {
         self.one_of(nodes, required)
     }
 
-    /// Returns the only node whose cookie is given or can be read. Our own nodes go first.
+    /// Returns the only node of the host, for which `.` stands. Nodes whose cookie we cannot read
+    /// count only if there are no others and the user has given a cookie.
     pub(super) fn only(&self, given: &Given<'_>) -> Result<&Running, LocateError> {
         let nodes = self.at(given.epmd_port).filter(|node| node.is_listed);
         let (own, others): (Vec<_>, _) = nodes.partition(|node| node.is_readable());
@@ -341,7 +362,8 @@ impl Survey {
         let lender = short.then_some(given.node).or(given.settings_of);
         let lender = lender.map(str::to_owned);
         let lender = lender.or(is_needed.then(|| self.exact_name(model)));
-        // While the model is down, the command must not take its namesake at another EPMD.
+        // Add `--epmd-port` also for the default port if another EPMD has a node with the model's
+        // name. Otherwise the printed command would use that node while the model is down.
         let mut others = self.at(None).filter(|it| it.epmd_port != plan.epmd_port);
         let has_namesake = others.any(|it| it.alive_name() == model.alive_name());
         let is_open = given.epmd_port.is_none() && plan.peer_port.is_none();
@@ -353,8 +375,9 @@ impl Survey {
     }
 }
 
-/// Returns whether `peer` leads to this namesake. After an `=`, it can lead to another node: at
-/// another host, or through a forwarded port for whose node the user has given a cookie.
+/// Returns whether dialling `peer` reaches `namesake`, the local node of that name. It may reach
+/// another node if `peer` has a host after the `=`. The same holds for a port after the `=`, which
+/// may be forwarded, if the user has given a cookie and not the local node's exact name.
 fn is_dialled(namesake: &Running, peer: &Peer, given: &Given<'_>) -> bool {
     let is_exact = given.node.contains('@') && namesake.is_called(&peer.node);
     let may_be_forwarded = peer.port.is_some() && given.has_cookie && !is_exact;

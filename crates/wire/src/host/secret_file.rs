@@ -55,7 +55,8 @@ pub fn chmod(path: &Path) -> String {
 }
 
 impl SecretFileError {
-    /// Returns the message. `hint` says why a running node has not supplied a cookie.
+    /// Returns the error message, with `hint` added. The hint says why no cookie could be taken
+    /// from a running node.
     pub(super) fn with_hint(&self, hint: Option<String>) -> String {
         match (self, hint) {
             (SecretFileError::NoCookie(..), None) => format!(
@@ -147,7 +148,9 @@ pub fn gossip_secret(path: &Path) -> Result<(GossipSecret, bool), SecretFileErro
 
 fn secret(path: &Path, access: Access) -> Result<(Zeroizing<Vec<u8>>, bool), SecretFileError> {
     let Content { bytes, mode, owner } = file::read(path)?;
-    // Kubernetes passes a secret to a pod by the group of a file that belongs to root.
+    // Accept access by the group if the user has named a file that belongs to somebody else.
+    // Kubernetes gives a secret to a pod that way: root owns the file, and the pod's group may read
+    // it.
     let by_group = access == Access::Any && owner != rustix::process::geteuid().as_raw();
     let open = mode & if by_group { 0o007 } else { 0o077 } != 0;
     if access == Access::OwnerOnly {

@@ -37,31 +37,36 @@ pub struct Survey {
     /// The host name up to its first dot.
     pub(super) name: String,
     pub(super) is_far_end: bool,
-    /// The command that leads there, or `None` if it may contain a secret.
+    /// The command of `--via`, for use in messages. It is empty for this host, and `None` if it may
+    /// contain a secret.
     pub(super) command: Option<String>,
     pub(super) nodes: Vec<Running>,
     /// The BEAMs that are not known to have a name.
     pub(super) nameless: Vec<Beam>,
-    /// Why the EPMD at the far end could not be asked for their names.
+    /// The error, if the EPMD at the far end could not be asked for the names of the `nameless`
+    /// BEAMs.
     pub(super) via_error: Option<ViaError>,
-    /// Whether an EPMD answers at the usual port. It is asked only if a node has another one.
+    /// Whether an EPMD answers on the default port. This is checked only if some node uses another
+    /// EPMD port.
     pub(super) has_usual_epmd: bool,
-    /// Where the written host leads. It is resolved only if a node here has the written name.
+    /// Where the host that the user wrote leads. It is resolved only if a node of this host has the
+    /// same name before the `@`.
     pub(super) lead: Lead,
-    /// Whether the written name, which is that of a node here, leads to another machine. It is
-    /// asked only if that node's cookie would be used, and stays `None` if that cannot be told.
+    /// Whether the name that the user wrote, although a local node has it, leads to another
+    /// machine. This is checked only if the local node's cookie would be used. It is `None` if it
+    /// was not checked, or cannot be told.
     pub(super) has_clone: Option<bool>,
-    /// Whether the written host is known to be another machine. It is asked only if a node here
-    /// would lend its port to a name that does not mean it.
+    /// Whether the host that the user wrote is known to be another machine. This is checked only if
+    /// the port would be copied from a local node that is not the one meant.
     pub(super) is_other_machine: bool,
 }
 
-/// Where a host name leads.
+/// What a host name resolves to: this host, nothing, or another machine.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Lead {
     Here,
     Nowhere,
-    /// To an address of another machine, or only the far end knows.
+    /// The name resolves to another machine, or it was not resolved here, as with `--via`.
     #[default]
     Elsewhere,
 }
@@ -76,7 +81,8 @@ pub struct Running {
     /// Its process, if that is known.
     pub beam: Option<Beam>,
     pub(super) epmd_port: u16,
-    /// Whether `.` may stand for it. Remote shells and beamlink's own nodes do not count.
+    /// Whether the argument `.`, which means the only node of the host, may select this node. It is
+    /// false for remote shells and for beamlink's own nodes.
     pub(super) is_listed: bool,
 }
 
@@ -111,7 +117,8 @@ impl Running {
         own.is_some_and(|own| own.name() == name.name() && is_same(own.host(), name.host()))
     }
 
-    /// Returns false if its host and `host` may have different domains.
+    /// Returns whether the domain of `host` agrees with that in this node's name. It does if either
+    /// of them is known to have no domain.
     pub(super) fn has_domain_of(&self, host: &str) -> bool {
         match (domain(host), &self.host) {
             (Some(written), Some(own)) => domain(own).is_none_or(|own| is_same(own, written)),
@@ -136,7 +143,9 @@ impl Running {
         Some(flags.peer_port().filter(|_| !flags.starts_epmd())?.0)
     }
 
-    /// Returns the arguments that name it, for a user who has given `epmd_port`.
+    /// Returns the command-line arguments that select this node. They include `--epmd-port` if the
+    /// node's EPMD port differs from `epmd_port`, the one that the user has given, or else from the
+    /// default.
     pub(super) fn arguments(&self, epmd_port: Option<u16>) -> String {
         match self.epmd_port {
             port if port == epmd_port.unwrap_or(DEFAULT_PORT) => self.name.clone(),
@@ -146,14 +155,15 @@ impl Running {
 }
 
 impl Survey {
-    /// Returns whether `host` says no more than that a node runs on this host.
+    /// Returns whether `host` is `localhost` or the short name of this host.
     pub(super) fn is_own_host(&self, host: &str) -> bool {
         host.eq_ignore_ascii_case(&self.name) || host.eq_ignore_ascii_case("localhost")
     }
 
-    /// Returns whether `written` and the host in the name of `node` stand for two nodes, although
-    /// they may lead to one machine. `shop@blue` is not `shop@green`, but an alias or an address
-    /// can mean `shop@web1` or `shop@10.0.0.7`. Further loopback addresses are used like `blue`.
+    /// Returns whether the host that the user has `written` means another node than `node`, even if
+    /// both hosts lead to one machine. `shop@blue` is not `shop@green`, and two different loopback
+    /// addresses mean two nodes in the same way. But an alias or an address may well mean
+    /// `shop@web1` on the host `web1`, or `shop@10.0.0.7`.
     pub(super) fn names_another(&self, written: &str, node: &Running) -> bool {
         let Some(own) = node.host.as_deref() else {
             return false;
@@ -176,7 +186,8 @@ impl Survey {
         self.lead == Lead::Here || self.is_own_host(peer.node.host())
     }
 
-    /// Returns the name of `node`. If its host is not known, it gets the one that `-sname` adds.
+    /// Returns the full name of `node`. If its host is unknown, it uses this host's short name, as
+    /// `-sname` does.
     pub(super) fn exact_name(&self, node: &Running) -> String {
         format!(
             "{}@{}",
@@ -185,13 +196,14 @@ impl Survey {
         )
     }
 
-    /// Returns the nodes of one EPMD, or all.
+    /// Returns the nodes that use the EPMD at `epmd_port`, or all nodes if that is `None`.
     pub(super) fn at(&self, epmd_port: Option<u16>) -> impl Iterator<Item = &Running> {
         let nodes = self.nodes.iter();
         nodes.filter(move |node| epmd_port.is_none_or(|port| port == node.epmd_port))
     }
 
-    /// Returns the node in `nodes`, or lists them. A node that was started twice counts once.
+    /// Returns the only node in `nodes`, or `None` if it is empty. Fails with a list of their names
+    /// if there are several. Nodes with the same name and EPMD count as one.
     pub(super) fn one_of<'a>(
         &self,
         nodes: Vec<&'a Running>,
@@ -206,7 +218,7 @@ impl Survey {
         }
     }
 
-    /// Returns the name of the host, and what runs there.
+    /// Returns the name of the host and a description of what runs there, for an error message.
     pub(super) fn describe(&self, epmd_port: Option<u16>) -> String {
         let usual = "name a node, or run as its user or as root; an application is a node only if \
                      it was started with --sname or --name";
@@ -214,7 +226,8 @@ impl Survey {
         format!("{}: {}", self.name, all.as_deref().unwrap_or(usual))
     }
 
-    /// Describes the nodes that the user may have meant, if `local` is not one that we can read.
+    /// Returns a hint for an error message, which describes the nodes that the user may have meant.
+    /// There is none if `local`, the node that was found, is one whose files we can read.
     pub(super) fn hint(
         &self,
         peer: &Peer,
@@ -228,7 +241,9 @@ impl Survey {
             None if self.is_own_host(peer.node.host()) => {
                 self.everything(epmd_port, peer.node.name())
             }
-            // Such a node has another domain or another EPMD, or has not told its name.
+            // The user wrote another host. Mention a local node that may be meant nevertheless: it
+            // may have been missed because it has another domain or EPMD, or has not told us its
+            // full name.
             None => {
                 let is_near =
                     self.lead != Lead::Elsewhere || self.is_own_host(first_label(peer.node.host()));
@@ -269,7 +284,8 @@ impl Survey {
         let Some(user) = node.beam.as_ref().and_then(|beam| beam.other_user.as_ref()) else {
             return format!("{} has the node {}", self.name, node.arguments(epmd_port));
         };
-        // A shell would take a word that begins with `#` for a comment.
+        // Write a numeric user without a space, as in `-u#1000`. A shell would read a separate word
+        // that begins with `#` as a comment.
         let space = if user.starts_with('#') { "" } else { " " };
         let sudo = format!("sudo -n -u{space}{user}");
         let remedy = match &self.command {

@@ -30,7 +30,8 @@ use webpki::ring as of_ring;
 pub(super) fn provider() -> CryptoProvider {
     let mut provider = ring::default_provider();
     provider.signature_verification_algorithms = SIGNATURES;
-    // With TLS 1.2, a node uses a certificate only if its peer names the curve of the key here.
+    // Offer P-521 for key exchange, too. With TLS 1.2, a node can use a certificate with a P-521
+    // key only if its peer lists that curve here.
     provider.kx_groups.push(&P521Group);
     provider
 }
@@ -58,7 +59,8 @@ pub(super) static SIGNATURES: WebPkiSupportedAlgorithms = WebPkiSupportedAlgorit
         of_ring::RSA_PKCS1_2048_8192_SHA384_ABSENT_PARAMS,
         of_ring::RSA_PKCS1_2048_8192_SHA512_ABSENT_PARAMS,
     ],
-    // With TLS 1.3 only the first of each list counts. With 1.2 a scheme does not fix the curve.
+    // Each scheme lists its own curve first, because TLS 1.3 uses only the first algorithm. The
+    // others are for TLS 1.2, where a scheme fixes the hash but not the curve.
     mapping: &[
         (
             Scheme::ECDSA_NISTP384_SHA384,
@@ -113,7 +115,7 @@ pub(super) static SIGNATURES: WebPkiSupportedAlgorithms = WebPkiSupportedAlgorit
 /// OTP shows its certificate only if the scheme with which that was signed is among them. The last
 /// ones are there for certificates that are pinned. No signature of theirs is ever accepted.
 pub(super) fn offered_schemes() -> Vec<Scheme> {
-    // `rsa_pss_pss_sha256` to `rsa_pss_pss_sha512`
+    // These are the codes of the schemes `rsa_pss_pss_sha256` to `rsa_pss_pss_sha512`.
     let pss = (0x0809..=0x080b_u16).map(Scheme::from);
     let others = [
         Scheme::ED448,

@@ -267,7 +267,8 @@ impl Reader {
         while let Some(option) = words.next() {
             let value = words.next();
             let is_option = option.starts_with("server_") || option.starts_with("client_");
-            // Without quotes, it may be a part of a password.
+            // Show the word in an error only if it looks like an option. Otherwise it may be part
+            // of a password that was written without quotes.
             let shown = if is_option { option } else { "the last word" };
             let value = value.ok_or_else(|| OptionFault::NoValue(shown.to_owned()))?;
             let place = "-ssl_dist_opt";
@@ -297,13 +298,16 @@ impl Reader {
             };
             for option in elements(options, '[', ']').ok_or(OptionFault::Form)? {
                 let Some(parts) = elements(option, '{', '}') else {
-                    // An atom alone, such as `inet6`, is about the socket.
+                    // Skip an option that is not a tuple. A single atom such as `inet6` only
+                    // configures the socket.
                     continue;
                 };
                 let Some(name) = parts.first() else {
                     return Err(OptionFault::Form);
                 };
-                // A function may contain commas.
+                // Take everything after the name as the value, instead of the second element of
+                // `parts`. The value may be a function whose commas have split it into several
+                // parts.
                 let value = option.trim().strip_prefix('{').unwrap_or_default();
                 let value = value.trim_start().strip_prefix(name).unwrap_or_default();
                 let value = value.trim_start().strip_prefix(',').unwrap_or_default();

@@ -63,7 +63,8 @@ pub fn client_fault(certificate: &[u8], at: SystemTime) -> Option<CertificateFau
 /// Parses `bytes` as each kind of file that TLS reads, and returns the certificates. For fuzzing.
 pub fn parse_file(bytes: &[u8]) -> Vec<Vec<u8>> {
     let file = || Zeroizing::new(bytes.to_vec());
-    // PKCS #8 lets the file choose how long the derivation of its key takes.
+    // Give a password only for the old PEM encryption (`Proc-Type`). A PKCS #8 file chooses how
+    // long its key derivation takes, so it could stall the fuzzer.
     let password = Some("secret").filter(|_| bytes.windows(9).any(|it| it == b"Proc-Type"));
     let _ = pem::private_key(file(), password).map(|key| signing_key(&key));
     let _ = Reader::new().file(&String::from_utf8_lossy(bytes), "");

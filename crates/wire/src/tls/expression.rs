@@ -87,7 +87,8 @@ pub(super) fn text(value: &str) -> Option<Zeroizing<String>> {
     let quoted = binary.map_or(value, |it| it.trim().trim_end_matches("/utf8"));
     let inner = quoted.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
     if let Some(inner) = inner.filter(|inner| !inner.contains(['"', '\\'])) {
-        // Passwords take this way, which leaves no copy in memory.
+        // Return a string without escapes directly, without the parser below. Passwords usually
+        // take this path, which leaves no unwiped copy of them in memory.
         return Some(Zeroizing::new(inner.to_owned()));
     }
     let term = Term::parse_erlang(value).ok()?;

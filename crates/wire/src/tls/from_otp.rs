@@ -80,7 +80,8 @@ impl TlsOptions {
         if let Some(path) = optfile {
             let (content, _) = files::read(path, via)?;
             let content = in_utf8(content);
-            // OTP takes a file without `coding: utf-8` for latin-1.
+            // Fall back to Latin-1 if the file is not valid UTF-8, because OTP reads a file without
+            // `coding: utf-8` as Latin-1.
             let text = match str::from_utf8(&content) {
                 Ok(text) => Zeroizing::new(text.to_owned()),
                 Err(_) => Zeroizing::new(content.iter().map(|byte| char::from(*byte)).collect()),

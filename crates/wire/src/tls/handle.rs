@@ -103,7 +103,8 @@ impl Tls {
             ServerName::HostOfNode | ServerName::Disabled => host,
         };
         let host = host.trim_matches(['[', ']']).to_owned();
-        // Any address will do for a name that no certificate can carry: it is not sent, and no certificate is for it.
+        // If rustls does not accept the host as a server name, use 0.0.0.0 as a placeholder. An
+        // address is not sent to the peer, and no certificate matches this one.
         let name = Name::try_from(host)
             .unwrap_or(Name::IpAddress(IpAddr::V4(Ipv4Addr::from([0, 0, 0, 0]))));
         let connection = ClientConnection::new(Arc::new(config), name);
@@ -154,7 +155,8 @@ impl ResolvesClientCert for CertificateRequest {
     }
 
     fn has_certs(&self) -> bool {
-        // Otherwise rustls does not ask.
+        // Always return true, so that rustls keeps the handshake messages that it must sign if the
+        // node requests our certificate. `resolve` decides whether we have one.
         true
     }
 }

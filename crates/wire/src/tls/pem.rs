@@ -106,12 +106,14 @@ impl Section {
 
     /// Returns the bytes as rustls decodes them, if the section had this label.
     fn decode<T: PemObject>(&self, label: &str) -> Result<T, PemFault> {
-        // Without blanks, because some programs indent the lines, or make one of them.
+        // Rebuild the section without any whitespace in its body, because some programs indent the
+        // lines or join them into one.
         let (begin, end) = (
             format!("-----BEGIN {label}-----\n"),
             format!("\n-----END {label}-----\n"),
         );
-        // It never grows, because its old memory would not be wiped.
+        // Allocate the full length at once. If the string grew, its old buffer would be freed
+        // without being wiped, and it may contain a key.
         let length = begin.len() + self.body.len() + end.len();
         let mut text = Zeroizing::new(String::with_capacity(length));
         text.push_str(&begin);
@@ -132,7 +134,7 @@ pub(super) fn certificates(
     }
     let sections = sections(file)?;
     let certificates = sections.iter().filter(|section| {
-        // The second one is what OpenSSL wrote 20 years ago.
+        // Also accept the label `X509 CERTIFICATE`, which very old versions of OpenSSL wrote.
         ["CERTIFICATE", "X509 CERTIFICATE"].contains(&section.label.as_str())
     });
     let certificates: Result<Vec<CertificateDer<'static>>, PemFault> = certificates
@@ -184,7 +186,8 @@ pub(super) fn private_key(
 /// Decrypts a key in the format PKCS #8.
 fn decrypt(encrypted: &[u8], password: Option<&str>) -> Result<Key, PemFault> {
     let Ok(encrypted) = EncryptedPrivateKeyInfoRef::try_from(encrypted) else {
-        // One of the schemes of PKCS #12, which OTP does not read either.
+        // Assume that a key which cannot be parsed uses an encryption scheme of PKCS #12. OTP does
+        // not read those either.
         return Err(PemFault::OldEncryption);
     };
     let password = password.ok_or(PemFault::NeedsPassword);

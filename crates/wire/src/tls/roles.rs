@@ -50,7 +50,7 @@ pub(super) fn load(options: TlsOptions) -> Result<Loaded, TlsFileError> {
             "the key in {path} is not used: give its certificate (--tls-cert, certfile)"
         ));
     }
-    // Both roles often have the same files.
+    // Remove duplicate warnings, because the client and the server often use the same files.
     let mut known = std::collections::HashSet::new();
     warnings.retain(|warning| known.insert(warning.clone()));
     Ok(Loaded {
@@ -85,7 +85,8 @@ fn client(options: &TlsOptions, warnings: &mut Vec<String>) -> Result<ClientConf
             let trust = trust(options, role, warnings)?;
             let any_host = role.verify == Verify::Chain
                 || role.server_name == ServerName::Disabled
-                // All nodes share one key, so its certificate cannot tell them apart.
+                // Skip the host check if our own certificate is the only trusted one. All nodes
+                // then share one key, so the certificate cannot tell them apart.
                 || role.verifies_by_default && trust.is_only_own();
             Arc::new(Servers { trust, any_host })
         }
@@ -129,7 +130,7 @@ fn server(
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
-    // Our order of ciphers counts: see `provider`.
+    // Choose the cipher by our order, not the client's. `provider` explains why the order matters.
     config.ignore_client_order = true;
     Ok(Some(config))
 }
@@ -165,7 +166,8 @@ fn is_same(cipher: &str, name: &str) -> bool {
         text.chars().filter(char::is_ascii_alphanumeric).collect()
     };
     let (cipher, name) = (plain(cipher), plain(name));
-    // OpenSSL leaves the hash of ChaCha20 out.
+    // Also accept the name without `SHA256` at its end, because OpenSSL's names for ChaCha20 omit
+    // the hash.
     cipher == name || name.strip_suffix("SHA256") == Some(&cipher)
 }
 
@@ -204,7 +206,8 @@ fn identity(
         fault: PemFault::KeyType,
     })?;
     if let Some(public) = key.public_key() {
-        // Some files begin with the authority.
+        // Move the certificate that matches our key to the front, because some files begin with
+        // that of the authority.
         let own = chain.iter().position(|certificate| {
             outline(certificate).is_some_and(|outline| outline.key == &public[..])
         });
@@ -224,7 +227,8 @@ fn missing_issuers(
     chain: &[CertificateDer<'static>],
     role: &RoleOptions,
 ) -> Vec<CertificateDer<'static>> {
-    // If certificates are verified, `trust` reports a file that cannot be read.
+    // Ignore a CA file that cannot be read. `trust` reports that error if certificates are
+    // verified.
     let authorities = role
         .cacertfile
         .as_deref()
@@ -252,7 +256,8 @@ fn trust(
         .as_deref()
         .map(|path| files::certificates(path, role.via.as_ref()));
     let authorities = authorities.transpose()?.unwrap_or_default();
-    // `identity` reports the errors of the roles that are used.
+    // Ignore our own certificate files here if they cannot be read. `identity` reports that error
+    // for each role that is used.
     let own = [&options.server, &options.client].into_iter();
     let own =
         own.filter_map(|role| files::certificates(role.certfile.as_ref()?, role.via.as_ref()).ok());

@@ -140,7 +140,8 @@ impl Trust {
             Role::Server => KeyUsage::server_auth(),
         };
         let limits = |path: &VerifiedPath<'_>| {
-            // A renewed authority has the same name and key, so equality would not do.
+            // Find the anchor by its address in memory. `==` could find the wrong one, because a
+            // renewed authority has the same name and key as the old one.
             let mut all = self.anchors.iter().zip(&self.limits);
             Some(
                 all.find(|(anchor, _)| std::ptr::eq(*anchor, path.anchor()))?
@@ -217,7 +218,8 @@ fn unverifiable(error: &Error, leaf: &Outline<'_>) -> Option<String> {
         | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
             "it is signed with an algorithm that beamlink does not support, such as SHA-1"
         }
-        // It is refused as expired.
+        // The caller checks the dates next, and so refuses this certificate as expired or not yet
+        // valid.
         Error::InvalidCertValidity => "it expires before it becomes valid",
         Error::BadDer
         | Error::TrailingData(_)
@@ -238,7 +240,8 @@ fn refusal(error: &Error, role: Role) -> CertificateError {
         Error::CertNotValidYet { time, not_before } => {
             CertificateError::NotValidYetContext { time, not_before }
         }
-        // Two authorities often have the same name.
+        // Report a wrong signature as an unknown issuer, too. Two authorities often have the same
+        // name, so the issuer may be another one than the one that we trust.
         Error::UnknownIssuer | Error::InvalidSignatureForPublicKey => {
             CertificateError::UnknownIssuer
         }
@@ -261,7 +264,9 @@ fn check_host(
     is_constrained: bool,
 ) -> Result<(), CertificateError> {
     let presented = match leaf.alternative_names() {
-        // Constraints on addresses do not apply to an address that is written as a host name.
+        // Under name constraints, match an IP address only against the certificate's address
+        // entries. An address that is written as a DNS name would escape the constraints on
+        // addresses.
         Some(_) if is_constrained && matches!(host, ServerName::IpAddress(_)) => {
             leaf.alternative_addresses().unwrap_or_default()
         }

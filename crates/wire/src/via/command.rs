@@ -26,12 +26,14 @@ static TERMINAL: Mutex<()> = Mutex::new(());
 /// A command whose far end has not answered yet. It is stopped if this is dropped, or if our
 /// process is killed.
 pub(super) struct Starting {
-    /// Leads the group, and stops it after our process has exited.
+    /// The shell that runs `watchdog.sh`. It leads the process group, and stops the group after our
+    /// process has exited.
     watchdog: Option<Child>,
     group: Pid,
     command: Option<Child>,
     is_detached: bool,
-    /// The terminal, while the command has it, and its modes before that.
+    /// While the command has the terminal: the terminal, the modes that it had before, and the lock
+    /// on `TERMINAL`.
     terminal: Option<(File, Termios, MutexGuard<'static, ()>)>,
 }
 
@@ -39,7 +41,7 @@ impl Starting {
     /// Runs `command` with the further word `sh`, which survives any number of shells. `socket`
     /// becomes its stdin and stdout.
     pub(super) fn spawn(command: &str, socket: UnixStream) -> io::Result<Starting> {
-        // `ps` shows the script, so its comments are left out.
+        // Remove the script's comments, because it is passed as an argument, which `ps` shows.
         let lines = include_str!("watchdog.sh").split_inclusive('\n');
         let script: String = lines.filter(|line| !line.starts_with('#')).collect();
         let watchdog = shell(&script)
@@ -79,7 +81,8 @@ impl Starting {
             let turn = TERMINAL.lock().unpoisoned();
             self.lend(File::open("/dev/tty")?, turn)?;
         }
-        // ssh catches the signal, and stops itself a moment later than the watchdog.
+        // Resume the group on every call, not just once. ssh catches the stop signal, and stops
+        // itself a moment later than the watchdog.
         if self.terminal.is_some() {
             self.resume();
         }
@@ -98,45 +101,53 @@ impl Starting {
         self.command.as_mut()?.try_wait().ok()?
     }
 
-    /// Lets the command run on until its input ends, but at most two seconds longer than our
-    /// process. Otherwise it would keep the stderr of our caller open.
+    /// Lets the command keep running until its input ends. The watchdog stops it at most two
+    /// seconds after our process has exited, because it would otherwise keep our caller's stderr
+    /// open.
     pub(super) fn detach(mut self) {
         self.is_detached = true;
         let input = self.watchdog.as_mut().and_then(|it| it.stdin.as_mut());
         if let Some((input, command)) = input.zip(self.command.as_ref()) {
-            // This fails only if somebody has killed the watchdog.
+            // Tell the watchdog the command's pid. Ignore an error, which occurs only if somebody
+            // has killed the watchdog.
             let _ = writeln!(input, "{}", command.id());
         }
     }
 
     fn resume(&self) {
-        // This fails if all have exited.
+        // Ignore the error, which means that all processes of the group have exited.
         let _ = kill_process_group(self.group, Signal::CONT);
     }
 }
 
 impl Drop for Starting {
     fn drop(&mut self) {
-        // Nothing can be done here about an error.
+        // All errors in this function are ignored, because a destructor can do nothing about them.
         if !self.is_detached {
             let _ = kill_process_group(self.group, Signal::TERM);
         }
-        // SIGTTOU would stop us, because we are in the background.
+        // Take the terminal back. Block SIGTTOU meanwhile: we are in the background, so that signal
+        // would stop us when we change the terminal.
         if let Some((terminal, modes, _)) = &self.terminal
             && let Ok(mask) = SigSet::from(signal::SIGTTOU).thread_swap_mask(SigmaskHow::SIG_BLOCK)
         {
             let _ = tcsetpgrp(terminal, getpgrp());
-            // If it was lent from the start, a pager may have set its modes meanwhile. Unlike sudo,
-            // a pager leaves Ctrl+C on. So does a prompt, but none is open once we detach.
+            // Restore the terminal's modes, unless a pager may have set them. That is possible if
+            // the command had the terminal from its start, and Ctrl+C is still on: sudo turns it
+            // off, and a pager does not. A password prompt leaves it on too, but none is open once
+            // we detach.
             let has_ctrl_c = |now: Termios| now.local_modes.contains(LocalModes::ISIG);
             if !(self.is_detached && ignores_ttin() && tcgetattr(terminal).is_ok_and(has_ctrl_c)) {
                 let _ = tcsetattr(terminal, OptionalActions::Now, modes);
             }
             let _ = mask.thread_set_mask();
         }
-        // sudo makes the terminal raw if it is resumed while it still has that.
+        // Resume the group only after we have taken the terminal back. sudo switches the terminal
+        // to raw mode if it is resumed while it still has it.
         self.resume();
-        // Ctrl+C reaches only the group that has the terminal, but is meant for us, too.
+        // Stop the watchdog, unless the command is detached. If Ctrl+C has killed the watchdog,
+        // send SIGINT to ourselves: it reached only the group that had the terminal, but was meant
+        // for us, too.
         let watchdog = self.watchdog.take_if(|_| !self.is_detached);
         let ended = watchdog.and_then(if self.terminal.is_some() {
             dismiss
@@ -155,10 +166,11 @@ impl Drop for Starting {
     }
 }
 
-/// Asks the watchdog to exit, and returns its status. A shell catches SIGINT before it dies of it,
-/// so killing it at once could hide a Ctrl+C.
+/// Asks the watchdog to exit, waits for that, and returns its status. Killing it at once could hide
+/// a Ctrl+C, because a shell first catches SIGINT and only then dies of it.
 fn dismiss(mut watchdog: Child) -> Option<ExitStatus> {
-    // Both fail only if it has exited.
+    // An empty line makes the watchdog exit. The write and the wait fail only if it has already
+    // exited, so their errors are ignored.
     let _ = writeln!(watchdog.stdin.as_mut()?);
     let options = WaitIdOptions::EXITED | WaitIdOptions::STOPPED | WaitIdOptions::NOWAIT;
     let _ = waitid(WaitId::Pid(Pid::from_child(&watchdog)), options);
@@ -179,8 +191,9 @@ fn ignores_ttin() -> bool {
     mask.is_some_and(|mask| mask >> (Signal::TTIN.as_raw() - 1) & 1 == 1)
 }
 
-/// Returns the word that is appended to `command`. `fly ssh console -C` opens a terminal for
-/// exactly `sh` and `/bin/sh`, so it gets another spelling.
+/// Returns the word that is appended to `command` to start a shell, normally `sh`. For
+/// `fly ssh console -C` it is `/bin//sh`, because fly opens a terminal for exactly `sh` and
+/// `/bin/sh`.
 fn shell_word(command: &str) -> &'static str {
     let words: Vec<_> = command.split_whitespace().collect();
     match words[..] {

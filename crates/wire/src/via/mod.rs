@@ -1,4 +1,7 @@
 //! I/O: reaches another host through the stdin and stdout of a command such as `ssh`.
+//!
+//! The *far end* is the host or container that the command reaches. A *relay* is the program there
+//! that copies bytes between the command and a TCP connection: `bash`, `nc` or a small Erlang VM.
 
 pub mod answers;
 mod command;
@@ -58,7 +61,7 @@ impl Via {
     /// # Errors
     /// Fails if the command is empty, fails, does not pass its stdin on, or opens a terminal.
     pub fn open(command: &str, limit: Option<Duration>) -> Result<Via, ViaError> {
-        // The appended word alone would start a shell on this host.
+        // Refuse an empty command. With `sh` appended, it would start a shell on this host.
         if command.trim().is_empty() {
             return Err(ViaError::Empty);
         }
@@ -157,8 +160,9 @@ impl Via {
         self.request("read", path)
     }
 
-    /// Returns the lines of `/proc/net/tcp` for the sockets that listen, and those of `ls -l` for
-    /// the descriptors of a process. `process` is its directory in `/proc`.
+    /// Returns the far end's listening sockets as lines of `/proc/net/tcp`, and the file
+    /// descriptors of a process as lines of `ls -l`. `process` is that process's directory in
+    /// `/proc`.
     pub(crate) fn sockets(&self, process: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
         self.request("sockets", process)
     }

@@ -34,7 +34,7 @@ pub(crate) struct FarEnd {
 pub(crate) struct FarBeam {
     pub(crate) pid: u32,
     pub(crate) command: Zeroizing<Vec<u8>>,
-    /// Whether the shell runs as its user or as root.
+    /// Whether we may read its files, because the remote shell runs as its user or as root.
     pub(crate) is_readable: bool,
     /// The id and the name of its user, if the far end has `stat`.
     pub(crate) owner: Option<u32>,
@@ -71,14 +71,16 @@ impl Shell {
 
     /// Sends the script, and skips a banner.
     fn greet(&mut self, command: &mut Starting, limit: Duration) -> Result<(), ViaError> {
-        // In a terminal, the shell would write the script to its history file.
+        // The first line makes the shell exit if its input is a terminal. An interactive shell
+        // would write the whole script to its history file.
         let first_line = format!(" mark={}; [ ! -t 0 ] || exec true", self.mark);
         self.send(format!("{first_line}\n{}", include_str!("far_end.sh")).as_bytes());
         let (begin, mut prompt_since) = (Instant::now(), None);
         while begin.elapsed() < limit {
             let answer = self.next(POLL);
             let said = String::from_utf8_lossy(&self.answers.rest);
-            // BusyBox asks the terminal for the position of its cursor.
+            // Remove the escape sequence with which BusyBox asks for the cursor position, so that
+            // the prompt before it is recognized.
             let end = said.trim_end_matches("\x1b[6n");
             let is_prompt = end.ends_with("$ ") || end.ends_with("# ");
             prompt_since = is_prompt.then(|| prompt_since.unwrap_or_else(Instant::now));
@@ -123,7 +125,7 @@ impl Shell {
         Err(failed(format!("it lists more than {MOST_BEAMS} BEAMs")))
     }
 
-    /// Returns what the request `verb` prints for a path.
+    /// Sends the request `verb` for `path` to `far_end.sh`, and returns its output.
     pub(super) fn read(
         &mut self,
         verb: &str,
@@ -179,7 +181,8 @@ impl Shell {
             address: format!("{host}:{port}"),
             reason,
         };
-        // The host may come from a peer, and becomes an argument of the relay.
+        // Accept only a plain host name or address. The host may come from a peer, and it becomes
+        // an argument of a program at the far end.
         let host = host.trim_matches(['[', ']']);
         let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.:%".contains(letter);
         if host.is_empty() || host.starts_with('-') || !host.chars().all(is_plain) {
@@ -203,12 +206,13 @@ impl Shell {
 
     fn request(&mut self, verb: &str, argument: &str) {
         self.is_idle = false;
-        // The first newline ends whatever a relay has left unread.
+        // Begin with a newline, so that the request starts on a line of its own even if an earlier
+        // relay has left bytes unread.
         self.send(format!("\n{} {verb} {argument}\n", self.mark).as_bytes());
     }
 
     fn send(&mut self, bytes: &[u8]) {
-        // If the command has exited, the next read says so.
+        // Ignore a failed write. It means that the command has exited, which the next read reports.
         let _ = self.socket.write_all(bytes);
     }
 
@@ -227,7 +231,8 @@ impl Shell {
             if left.is_zero() {
                 return Err(ViaError::Silent(limit));
             }
-            // macOS refuses this once the other end is closed, and then the read does not wait.
+            // Ignore an error. macOS refuses to set the timeout once the other end is closed, but
+            // then the read returns at once anyway.
             let _ = self.socket.set_read_timeout(Some(left));
             match self.socket.read(&mut *buffer).map_err(|error| error.kind()) {
                 Err(ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
@@ -242,13 +247,14 @@ impl Shell {
 fn exited(status: ExitStatus, output: &[u8]) -> ViaError {
     let what = format!("{status}: {}", last_line(output));
     let what = what.trim_end_matches(": ");
-    // ssh exits with 255 if it cannot log in.
+    // Give no advice about the remote shell if the command was killed, or exited with 255, as ssh
+    // does if it cannot log in.
     if matches!(status.code(), None | Some(255)) {
         return failed(what);
     }
     let without_shell = "if the far end has no shell, forward the node's port instead";
     failed(match status.code() {
-        // A shell and a container's runtime exit so if they cannot run a program.
+        // Shells and container runtimes exit with 126 or 127 if they cannot run a program.
         Some(126 | 127) => format!("{what}; it did not find a program: {without_shell}"),
         _ => format!(
             "{what}; with the further word `sh`, it must run a shell without a terminal (-t); \

@@ -17,7 +17,8 @@ pub(super) fn read(tuple: &[Term]) -> Option<Control> {
     let [_, flags, from, to, rest @ ..] = tuple else {
         return None;
     };
-    // Flags may be of any size. Those that we know are in the low bits.
+    // The flags may be an integer of any size. Of a big integer, take only the low 64 bits, which
+    // contain all flags that we know.
     let flags = match flags {
         Term::Int(flags) => *flags,
         Term::Big(flags) => flags.iter_u64_digits().next()?.cast_signed(),

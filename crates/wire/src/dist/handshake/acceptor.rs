@@ -124,7 +124,8 @@ impl Acceptor {
                 let mut named = reader.name()?;
                 if named.flags.contains(Flags::NAME_ME) {
                     let (name, creation) = self.assigned.take().ok_or(HandshakeError::Nameless)?;
-                    // It has sent only its host.
+                    // An initiator that asks for a name has sent only its host, so put the assigned
+                    // name before it.
                     (named.name, named.creation) = (format!("{name}@{}", named.name), creation);
                     self.local.flags = self.local.flags | Flags::NAME_ME;
                 }

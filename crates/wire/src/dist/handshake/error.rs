@@ -152,7 +152,8 @@ fn wrong_name(wanted: &NodeName, got: &str) -> String {
 impl HandshakeError {
     /// Creates the error for bytes that arrived instead of a handshake message.
     pub fn garbage(first_bytes: &[u8]) -> HandshakeError {
-        // A TLS record: handshake (22) or alert (21), version 3.x.
+        // Recognize the start of a TLS record: the type handshake (22) or alert (21), and then the
+        // major version 3.
         match first_bytes {
             [21 | 22, 3, ..] => HandshakeError::Tls,
             bytes => HandshakeError::Garbage(String::from_utf8_lossy(bytes).into_owned()),

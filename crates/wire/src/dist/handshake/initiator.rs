@@ -184,8 +184,9 @@ impl Initiator {
             State::Ack {
                 creation, flags, ..
             } => {
-                // Another beamlink node sends `nok` this late if its own attempt has won meanwhile.
-                // A BEAM would just close the connection.
+                // Accept the status `nok` in place of the ack. Another beamlink node sends it this
+                // late if its own dial to us has succeeded meanwhile. A BEAM would just close the
+                // connection.
                 if message == b"snok" {
                     return Err(HandshakeError::Nok);
                 }
@@ -242,7 +243,8 @@ impl Initiator {
     /// Returns the error to report if the acceptor closes the connection at the current stage.
     pub fn closed(&self) -> HandshakeError {
         match self.stage() {
-            // A BEAM answers a wrong digest only by closing the connection.
+            // Report a close after our digest as a wrong cookie, because a BEAM answers a wrong
+            // digest only by closing the connection.
             Stage::ChallengeAck => HandshakeError::CookieRefused,
             stage => HandshakeError::Closed(stage),
         }

@@ -43,7 +43,7 @@ pub(super) fn send_challenge(name: &str, flags: Flags, challenge: u32, creation:
 }
 
 fn put_name(name: &str, message: &mut Vec<u8>) {
-    // A node name has at most 255 characters.
+    // The length fits into a `u16`, because a node name has at most 255 characters.
     message.extend((name.len() as u16).to_be_bytes());
     message.extend(name.as_bytes());
 }
@@ -146,7 +146,7 @@ impl<'a> Reader<'a> {
             0
         };
         let creation = u32::from_be_bytes(self.array()?);
-        // What stands behind the name is for later versions.
+        // Ignore any bytes after the name. They are reserved for later versions of the protocol.
         let name = self.text()?;
         Ok(Named {
             flags,

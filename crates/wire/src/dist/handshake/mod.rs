@@ -64,7 +64,8 @@ impl Connected {
     }
 }
 
-/// Returns the MD5 hash of the cookie and the challenge in decimal, which proves the cookie.
+/// Returns the digest that proves knowledge of the cookie: the MD5 hash of the cookie, followed by
+/// the challenge in decimal.
 fn digest(cookie: &Cookie, challenge: u32) -> [u8; 16] {
     let mut md5 = Md5::new();
     md5.update(cookie.expose());
