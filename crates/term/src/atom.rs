@@ -98,7 +98,8 @@ impl Atom {
                 }
                 None => Atom::fresh(bytes),
             })
-            // The thread is exiting, and its cache has already been destroyed.
+            // Create the atom without the cache if the thread is exiting and has already destroyed
+            // its cache.
             .unwrap_or_else(|_| Atom::fresh(bytes))
     }
 
@@ -135,7 +136,8 @@ impl Atom {
         self.0.wire.get(self.0.at..).unwrap_or_default()
     }
 
-    /// Returns the encoded atom, including its tag, if the name is short enough to be stored so.
+    /// Returns the encoded atom, including its tag and length. Returns `None` if the name has more
+    /// than 127 bytes, because such a name is stored without the tag and length.
     pub(super) fn wire(&self) -> Option<&[u8]> {
         (self.0.at == HEAD).then(|| self.0.wire.as_bytes())
     }
@@ -183,8 +185,8 @@ impl PartialEq for Atom {
     fn eq(&self, other: &Atom) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
             || (self.0.prefix == other.0.prefix
-                // A long name may begin with the bytes of a short atom's tag and length, so equal
-                // `wire`s are not enough.
+                // Compare `at` as well as `wire`. A long name is stored without tag and length, so
+                // it could have the same bytes as the tag, length and name of a short atom.
                 && self.0.at == other.0.at
                 && self.0.wire == other.0.wire)
     }

@@ -13,8 +13,8 @@ use super::{DecodeError, Fault, Term, tag};
 /// reach a factor of about 1,000.
 const INFLATED_PER_BYTE: usize = 64;
 
-/// The memory, in bytes, that a compressed term may use by default if it expands by more than that
-/// factor. Both the expanded bytes and the terms that are decoded from them count.
+/// The memory, in bytes, that a compressed term may use by default if it expands by more than
+/// `INFLATED_PER_BYTE`. Both the expanded bytes and the terms that are decoded from them count.
 const INFLATED: usize = 64 << 20;
 
 /// Decodes exactly one term from `bytes`, which must begin with the version byte (131).

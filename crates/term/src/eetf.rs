@@ -83,7 +83,8 @@ fn theirs(term: &Term, levels: u32) -> Result<eetf::Term, EetfError> {
             Ok(value) => FixInteger { value }.into(),
             Err(_) => BigInteger::from(*value).into(),
         },
-        // Let `eetf` decode the integer, because it uses another version of num-bigint than we do.
+        // Encode the integer and let `eetf` decode it. We cannot pass our `BigInt` directly,
+        // because `eetf` uses another version of num-bigint.
         Term::Big(_) => {
             let bytes = term.to_external()?;
             eetf::Term::decode(&bytes[..]).map_err(|_| EetfError::Fun)?
@@ -129,8 +130,8 @@ fn theirs(term: &Term, levels: u32) -> Result<eetf::Term, EetfError> {
             EetfMap { map: pairs }.into()
         }
         Term::Binary(bytes) => eetf::Binary::from(&bytes[..]).into(),
-        // `eetf` keeps the used bits at the low end of the last byte, and we keep them at the high
-        // end.
+        // Shift the last byte, because `eetf` keeps its used bits at the low end, whereas we keep
+        // them at the high end.
         Term::Bits(bits) => {
             let mut bytes = bits.bytes().to_vec();
             if let Some(last) = bytes.last_mut() {
@@ -297,7 +298,7 @@ fn our_fun(fun: &InternalFun, levels: u32) -> Result<Term, EetfError> {
     for term in free_vars {
         ours(term, levels)?.encode(&mut inside)?;
     }
-    // The size field includes its own four bytes.
+    // Add four, because the size field of a fun also counts its own four bytes.
     let size = u32::try_from(inside.len() + 4);
     let mut bytes = BytesMut::with_capacity(inside.len() + 5);
     bytes.put_u8(tag::NEW_FUN);

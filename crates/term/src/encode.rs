@@ -116,8 +116,9 @@ impl Term {
 }
 
 thread_local! {
-    /// Whether this thread has encoded an OTP 29 native record. It is a thread-local because the
-    /// sender must find out, whichever `Encode` or `Serialize` implementation wrote the record.
+    /// Whether this thread has encoded an OTP 29 native record. The code that sends a message reads
+    /// this through `has_written_record`. It is a thread-local so that this works whichever
+    /// `Encode` or `Serialize` implementation wrote the record.
     static RECORD: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -132,7 +133,8 @@ struct Level<'a> {
     proper_list: bool,
 }
 
-/// Writes a simple term, or writes the head of a container and returns its parts.
+/// Writes `term` if it has no nested terms. For a tuple, list or map, writes only the tag and the
+/// length, and returns the nested terms, which the caller must write next.
 fn put<'a>(term: &'a Term, place: &mut impl Out) -> Result<Option<Level<'a>>, EncodeError> {
     let out = place.buffer();
     match term {

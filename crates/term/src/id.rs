@@ -30,8 +30,8 @@ pub struct Port {
     pub creation: u32,
 }
 
-/// The number of words in a reference. Unlike a `u8`, this enum has unused values, in which
-/// [`Term`](super::Term) can store its own discriminant.
+/// The number of words in a reference. It is an enum instead of a `u8` to keep `Term` small: the
+/// compiler can store the discriminant of `Term` in the values that this enum does not use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[repr(u8)]
 enum Words {
@@ -111,7 +111,8 @@ impl Hash for Reference {
     }
 }
 
-// These orders follow `erts_cmp_compound()` in `erts/emulator/beam/utils.c`.
+// The orders of pids, ports and references below are those of the BEAM: see `erts_cmp_compound()`
+// in `erts/emulator/beam/utils.c`.
 
 impl Ord for Pid {
     fn cmp(&self, other: &Pid) -> Ordering {
@@ -133,7 +134,8 @@ impl Ord for Port {
 
 impl Ord for Reference {
     fn cmp(&self, other: &Reference) -> Ordering {
-        // The last word is the most significant, and a missing word counts as 0.
+        // Compare the words in reverse, because the last word is the most significant. A word that
+        // a shorter reference lacks counts as 0.
         let words = self.words.iter().rev().cmp(other.words.iter().rev());
         self.node
             .cmp(&other.node)

@@ -58,13 +58,14 @@ pub(super) fn integer_with_float(integer: i64, float: Float) -> Ordering {
         return Ordering::Greater;
     }
     let whole = float.trunc();
-    // The fraction is compared by value, not by bits, because -0.0 is not less than 0 here.
+    // If the whole parts are equal, the float's fraction decides. Use `partial_cmp` for that
+    // instead of the total order of `Float`, because -0.0 must not be less than 0 here.
     let fraction = whole.partial_cmp(&float).unwrap_or(Ordering::Equal);
     integer.cmp(&(whole as i64)).then(fraction)
 }
 
 /// Compares a big integer with a float by value, without rounding either. `big` does not fit in an
-/// `i64`, so its sign alone decides against a float whose magnitude is below 2^52.
+/// `i64`, so if the float's magnitude is below 2^52, the result depends only on the sign of `big`.
 pub(super) fn big_with_float(big: &BigInt, float: Float) -> Ordering {
     let float = float.get();
     let exponent = (float.to_bits() >> 52 & 0x7ff) as i32 - 1075;

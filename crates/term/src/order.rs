@@ -121,8 +121,8 @@ fn compare(one: &Term, other: &Term, exact: bool) -> Ordering {
     Ordering::Equal
 }
 
-/// Compares two terms without looking at their parts. If that does not decide, the parts are added
-/// to `pending`.
+/// Compares two terms without comparing the terms nested in them. If the result depends on the
+/// nested terms, adds them to `pending` and returns `Equal`.
 fn compare_heads<'a>(
     one: &'a Term,
     other: &'a Term,
@@ -212,8 +212,9 @@ fn lists<'a>(
     let tail = |tail: Option<&Term>| tail.map_or(NIL, rank);
     let mut elements = parts(one_elements, other_elements, exact);
     match one_elements.len().cmp(&other_elements.len()) {
-        // The rest of the longer list is a non-empty list, and the shorter list's tail is not, so
-        // the ranks of their types decide.
+        // If the common elements are equal, the shorter list's tail is compared with the rest of
+        // the longer list. That rest is a non-empty list and the tail is not, so the order of their
+        // types decides.
         Ordering::Less => elements.then = tail(one_tail).cmp(&LIST),
         Ordering::Greater => elements.then = LIST.cmp(&tail(other_tail)),
         Ordering::Equal => match (one_tail, other_tail) {
@@ -285,7 +286,8 @@ impl Hash for Term {
     }
 }
 
-/// Hashes a simple term completely, or only the type and size of a container.
+/// Hashes a term without the terms nested in it. For a tuple, list or map, it hashes only the type
+/// and the size.
 fn hash_head<H: Hasher>(term: &Term, state: &mut H) {
     std::mem::discriminant(term).hash(state);
     match term {

@@ -20,9 +20,9 @@ pub(super) struct Reading<'a> {
     bytes: &'a Bytes,
     cursor: Cursor<'a>,
     /// The number of terms that the containers around the one being filled still expect. Each term
-    /// needs at least one byte, so a container is not opened if more terms would be owed than bytes
-    /// remain. This keeps allocations in proportion to the input, however deeply the containers are
-    /// nested.
+    /// needs at least one byte, so decoding fails if a new container would make the expected terms
+    /// outnumber the remaining bytes. This keeps allocations in proportion to the input, however
+    /// deeply the containers are nested.
     owed: u64,
 }
 
@@ -133,8 +133,9 @@ impl<'a> Reading<'a> {
             if let Some(head) = child {
                 self.owed += open.owed();
                 if outer.len() == outer.capacity() {
-                    // Grow by half, because doubling would cost too much memory per byte of input:
-                    // a level of nesting can be encoded in two bytes.
+                    // Grow the stack by half instead of doubling it. A level of nesting can be
+                    // encoded in two bytes, so doubling would cost too much memory per byte of
+                    // input.
                     outer.grow(outer.len() + outer.len() / 2);
                 }
                 outer.push(mem::replace(&mut open, Open::new(head)));
@@ -294,7 +295,9 @@ impl<'a> Reading<'a> {
                     if length > 0 {
                         return Ok(Some((Kind::List, length)));
                     }
-                    // A list without elements, `[ | tail]`, is the same term as its tail.
+                    // A list without elements, `[ | tail]`, is the same term as its tail, so read
+                    // the tail in its place. If the tail is again a list, loop instead of
+                    // recursing.
                     if self.cursor.rest().first() != Some(&tag::LIST) {
                         return self.begin(place, around);
                     }
@@ -476,7 +479,8 @@ fn boot_width(tag: u8) -> usize {
     }
 }
 
-/// Reads the creation, which takes up all the remaining bytes of `left`.
+/// Reads the creation of a pid, port or reference. `left` must hold only that field, which has one
+/// byte or four.
 fn boot(mut left: Cursor<'_>) -> Result<u32, DecodeError> {
     match left.rest().len() {
         1 => left.u8().map(u32::from),

@@ -39,7 +39,8 @@ impl From<NaiveTime> for Time {
             hour: time.hour() as u8,
             minute: time.minute() as u8,
             second: time.second() as u8,
-            // Elixir has no leap seconds.
+            // Clamp a leap second to 999,999 microseconds. chrono represents it as a fraction of
+            // one second or more, but Elixir has no leap seconds.
             microsecond: (time.nanosecond() / 1000).min(999_999),
             precision: 6,
         }

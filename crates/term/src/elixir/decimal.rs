@@ -149,7 +149,8 @@ fn finite(number: &str) -> Option<(Coefficient, i64)> {
     let (number, exponent) = number.split_once('e').unwrap_or((number, "0"));
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let digits = [whole, fraction].concat();
-    // `BigUint` would also accept a sign and underscores.
+    // Check the digits here, because the parser of `BigUint` would also accept a sign and
+    // underscores.
     if !digits.bytes().all(|digit| digit.is_ascii_digit()) {
         return None;
     }

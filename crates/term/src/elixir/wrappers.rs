@@ -103,7 +103,8 @@ fn flatten(list: &Term) -> Result<Bytes, &Term> {
         return Err(list);
     }
     let mut bytes = Vec::new();
-    // The peer chooses the depth, so this does not recurse.
+    // Walk the nested lists with an explicit stack. The peer chooses their depth, so recursion
+    // could overflow the call stack.
     let mut open = vec![std::slice::from_ref(list).iter()];
     while let Some(parts) = open.last_mut() {
         match parts.next() {

@@ -93,9 +93,9 @@ fn three(text: &str, separator: char, lengths: [usize; 3]) -> Option<[i16; 3]> {
     parts.next().is_none().then_some(numbers)
 }
 
-/// Formats a date or time struct as IEx does. Returns `None` unless a sigil can express it or it is
-/// a `DateTime` in a zone other than UTC. The latter is written as `#DateTime<…>`, which even
-/// Elixir cannot parse.
+/// Formats a date or time struct as IEx does: as a sigil, or as `#DateTime<…>` if it is a
+/// `DateTime` in a zone other than UTC. Even Elixir cannot parse the latter form. Returns `None` if
+/// neither form can express the struct.
 pub(super) fn write(map: &Map) -> Option<String> {
     let number = |name| map.get_atom(name)?.as_int();
     let date = || {

@@ -25,7 +25,8 @@ impl fmt::Display for ExitReason<'_> {
     }
 }
 
-/// Writes `reason` up to the reason that is nested in it, and returns that one if there is any.
+/// Writes the outermost level of an exit reason. If another reason is nested in it, returns that
+/// reason, which the caller writes next.
 fn next<'a>(reason: &'a Term, f: &mut fmt::Formatter<'_>) -> Result<Option<&'a Term>, fmt::Error> {
     if let Some([head, rest]) = reason.as_tuple() {
         if is_stack(rest) {

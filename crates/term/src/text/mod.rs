@@ -41,7 +41,8 @@ pub struct Text<'a> {
     shell: bool,
     captures: bool,
     structs: Option<&'a StructTexts>,
-    /// The number of native records around the term.
+    /// The number of native records in which the term is nested. It limits the depth of recursion
+    /// in `print_record`.
     records: u8,
 }
 
@@ -214,7 +215,7 @@ impl fmt::Display for Term {
 macro_rules! display_as_term {
     ($($name:ident in $variant:ident),*) => {
         $(impl fmt::Display for super::$name {
-            /// Writes the value as the [`Term`] that contains it is written.
+            /// Writes the value in the same way as a [`Term`] that holds it.
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 fmt::Display::fmt(&Term::$variant(Clone::clone(self).into()), f)
             }
@@ -297,8 +298,8 @@ fn elixir_alias(text: &str) -> Option<&str> {
                 .chars()
                 .all(|c| c.is_ascii_alphanumeric() || c == '_')
     };
-    // The atom `Elixir.Elixir.Foo` is excluded, because the alias `Elixir.Foo` would be read back
-    // as the atom of `Foo`.
+    // Use no alias for an atom such as `Elixir.Elixir.Foo`. Its alias would be `Elixir.Foo`, which
+    // Elixir reads back as a different atom, the same as `Foo`.
     let is_alias = path.split('.').all(is_segment) && path.split('.').next() != Some("Elixir");
     is_alias.then_some(path)
 }

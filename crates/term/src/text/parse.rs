@@ -25,7 +25,8 @@ pub struct ParseError {
 /// The maximum depth of nesting. The parser recurses, and text that people type needs no more.
 const DEEPEST: usize = 128;
 
-/// Returns the pid for the three numbers that a BEAM prints.
+/// A function that builds a `Pid` from the three numbers of a pid as a BEAM prints it, such as
+/// `<0.85.0>`.
 type Pids<'a> = &'a dyn Fn([u32; 3]) -> Pid;
 
 pub(super) fn parse(
@@ -173,7 +174,8 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses the terms that [`Parser::any`] does not treat as containers. It is a separate
-    /// function to keep the stack frame of `any` small, because each level of nesting has one.
+    /// function to keep the stack frame of `any` small, because `any` recurses for each level of
+    /// nesting.
     fn flat(&mut self, first: char) -> Result<Term, ParseError> {
         let elixir = self.syntax == Syntax::Elixir;
         match first {

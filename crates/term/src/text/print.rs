@@ -124,7 +124,8 @@ fn separate(level: &mut Level<'_>, syntax: Syntax, f: &mut Formatter<'_>) -> fmt
     }
 }
 
-/// Writes a simple term, or opens a container and pushes it onto `levels`.
+/// Writes `term` if it has no nested terms. For a tuple, list or map, writes the opening bracket
+/// and pushes a `Level` onto `levels`, from which the caller writes the nested terms.
 fn begin<'a>(
     term: &'a Term,
     syntax: Syntax,
@@ -209,8 +210,9 @@ fn begin<'a>(
 
 /// Writes a fun as the shells do, without the values that it has captured.
 fn print_fun(fun: &Opaque, syntax: Syntax, f: &mut Formatter<'_>) -> fmt::Result {
-    // NEW_FUN_EXT: the tag, Size (4 bytes), Arity, Uniq (16), Index (4), NumFree (4), and then the
-    // terms Module, OldIndex and OldUniq.
+    // Read the fields to print from the encoded fun. NEW_FUN_EXT has a header of 30 bytes: the tag,
+    // Size (4 bytes), Arity, Uniq (16), Index (4) and NumFree (4). The terms Module, OldIndex and
+    // OldUniq follow it.
     let bytes = fun.bytes();
     let mut terms = Decoder::new(bytes.slice(bytes.len().min(30)..));
     let head = (bytes.get(5), [(); 3].map(|()| terms.term().ok()));
@@ -236,8 +238,9 @@ fn print_fun(fun: &Opaque, syntax: Syntax, f: &mut Formatter<'_>) -> fmt::Result
     }
 }
 
-/// Writes a struct in the syntax that Elixir has for it, or opens it and pushes it onto `levels`.
-/// Returns `false` if it must be written as a plain map.
+/// Writes a struct in Elixir's syntax for it. A date, time or range is written completely. For a
+/// set or another struct, writes only the opening and pushes a `Level` onto `levels`. Returns
+/// `false` if `map` must be written as a plain map.
 fn begin_struct<'a>(
     map: &'a Map,
     style: Style,
@@ -274,7 +277,8 @@ fn begin_struct<'a>(
     if let Some(members) = special::as_set(map) {
         f.write_str("MapSet.new([")?;
         level.parts = members.flat();
-        // As in Elixir, a set of small numbers is not shown as text.
+        // Turn charlists off inside a set, as Elixir's `inspect` does, so that small numbers in it
+        // are not shown as text.
         level.style.charlists = false;
     } else if let Some(path) = elixir_alias(module.as_str())
         && map.iter().all(|(key, _)| is_key(key))
@@ -358,7 +362,8 @@ fn print_big(value: &BigInt, syntax: Syntax, f: &mut Formatter<'_>) -> fmt::Resu
 fn print_float(value: f64, f: &mut Formatter<'_>) -> fmt::Result {
     let text = format!("{value:?}");
     match text.split_once('e') {
-        // Both languages want a fraction before the exponent.
+        // Turn `1e20` into `1.0e20`, because Erlang and Elixir both require a fraction before the
+        // exponent.
         Some((digits, exponent)) if !digits.contains('.') => write!(f, "{digits}.0e{exponent}"),
         _ => f.write_str(&text),
     }

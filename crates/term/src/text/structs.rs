@@ -55,7 +55,8 @@ impl StructTexts {
         texts
     }
 
-    /// Like `opaque`, but keeps the node of `self`, because `terms` come from the same node.
+    /// Returns strings that hide all fields of each struct in `terms`, as `opaque` does. The result
+    /// keeps the node of `self`, because `terms` come from the same node.
     pub(super) fn hiding(&self, terms: &[Term]) -> StructTexts {
         StructTexts {
             node: self.node.clone(),

@@ -5,10 +5,11 @@ use std::fmt::{self, Write};
 
 use crate::Term;
 
-/// The most characters of an answer that an error prints.
+/// The maximum number of characters of a call's answer that an error message shows.
 const MOST_SHOWN: usize = 300;
 
-/// Writes the end of the error message: the answer, and a type that can hold the part at `path`.
+/// Writes the end of the error message. It shows the answer, and suggests a Rust type that can hold
+/// the mismatched value at `path`.
 pub(super) fn describe(
     answer: &Term,
     reason: &str,
@@ -22,7 +23,9 @@ pub(super) fn describe(
         Some([tag, payload]) if matches!(tag.as_atom(), Some("ok" | "error")) => Some(payload),
         _ => None,
     };
-    // The payload of a `Result` has no path of its own.
+    // Decide whether the mismatch concerns the whole answer. An empty path is not enough, because
+    // an error in the payload of `{:ok, payload}` or `{:error, payload}` also has an empty path.
+    // For such an answer, require that the error says it found a tuple.
     let is_whole = path.is_empty() && (payload.is_none() || found.starts_with("a tuple"));
     let is_text = |list: &[Term]| list.iter().all(|it| it.as_int().is_some());
     let is_charlist = path.is_empty() && payload.unwrap_or(answer).as_list().is_some_and(is_text);

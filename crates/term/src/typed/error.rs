@@ -67,8 +67,8 @@ impl DeserializeError {
 /// propagates.
 const NOWHERE: usize = usize::MAX;
 
-/// The error type inside the readers. Every step returns it, so it is boxed to the size of a
-/// pointer.
+/// The error type that is used during deserialization. It is boxed to the size of a pointer,
+/// because every reading function returns it.
 #[derive(Debug)]
 pub(super) struct Failed(Box<DeserializeError>);
 

@@ -36,18 +36,21 @@ const STRUCT: &str = "__struct__";
 /// The prefix of the name of an Elixir module.
 const ELIXIR: &str = "Elixir.";
 
-/// The prefix of an encoded term that is handed to serde as bytes, to be buffered. It tells such a
-/// term from a binary. No UTF-8 string begins with these bytes.
+/// The prefix that marks bytes as an encoded term instead of the contents of a binary. The reader
+/// uses it for terms that serde's data model cannot express, such as pids, so that serde can buffer
+/// them as bytes. No UTF-8 string begins with these bytes.
 const MARK: [u8; 2] = [255, super::tag::VERSION];
 
-/// The newtype names that carry through serde what its data model cannot express.
+/// Special newtype names, by which a value asks our serializer or deserializer for a representation
+/// that serde's data model lacks, such as an atom or a keyword list.
 pub(crate) mod name {
     pub(super) const TERM: &str = "$beamlink::Term";
     pub(super) const ATOM: &str = "$beamlink::Atom";
     pub(super) const CHARLIST: &str = "$beamlink::charlist";
     pub(super) const UNDEFINED: &str = "$beamlink::undefined";
     pub(super) const KEYWORD: &str = "$beamlink::keyword";
-    /// Like `KEYWORD`, but a map gets the first value of a duplicate key.
+    /// Requests a keyword list, as `KEYWORD` does. If the list is read into a map and has a
+    /// duplicate key, the map gets the first value of that key.
     pub(crate) const OPTIONS: &str = "$beamlink::Keyword";
     pub(crate) const RECORD: &str = "$beamlink::Record";
     pub(super) const ATOM_KEYS: &str = "$beamlink::atom_keys";

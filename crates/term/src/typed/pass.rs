@@ -87,8 +87,9 @@ impl<'de> Visitor<'de> for TermVisitor {
     }
 }
 
-/// Rebuilds a `Term` from a value that serde has buffered from our reader's `deserialize_any`, as
-/// it does for an untagged enum. A borrowed string was an atom, and an owned string was a binary.
+/// Rebuilds a `Term` from a value that serde has buffered, as it does for an untagged enum. Our
+/// `deserialize_any` passes an atom as a borrowed string and a binary as an owned string, so this
+/// visitor converts them back accordingly.
 struct KeptVisitor;
 
 impl<'de> Visitor<'de> for KeptVisitor {
@@ -249,8 +250,8 @@ impl<'de> Deserialize<'de> for Atom {
     }
 }
 
-/// Like [`AtomVisitor`], but for an [`Atom`]. It takes bytes without validating them first, because
-/// most atoms are found in the cache by their bytes.
+/// Like [`AtomVisitor`], but builds an [`Atom`]. It passes bytes to `Atom::from_utf8` without
+/// validating them first, because that function finds most atoms in its cache by their bytes.
 struct OwnAtomVisitor;
 
 impl OwnAtomVisitor {
@@ -307,8 +308,8 @@ impl<'de, T, F: FnOnce(&str) -> Result<T, String>> Visitor<'de> for AtomVisitor<
     }
 }
 
-/// Like [`KeptVisitor`], but accepts only atoms. In a buffered value a borrowed string is an atom,
-/// and an owned string is not.
+/// Like [`KeptVisitor`], but accepts only atoms. In a value that serde has buffered, a borrowed
+/// string was an atom and is accepted. An owned string was a binary and is refused.
 struct KeptAtomVisitor<F>(F);
 
 impl<'de, T, F: FnOnce(&str) -> Result<T, String>> Visitor<'de> for KeptAtomVisitor<F> {

@@ -24,14 +24,16 @@ pub(super) struct Reader<'de> {
     bytes: &'de [u8],
     pub(super) cursor: Cursor<'de>,
     /// The number of terms that the enclosing containers still expect. Each needs at least one
-    /// byte, so a length is refused if more terms would be owed than bytes remain. A `Deserialize`
-    /// that allocates by the announced lengths thus stays in proportion to the input.
+    /// byte, so a container's length is refused if the expected terms would outnumber the remaining
+    /// bytes. A `Deserialize` that allocates by the announced lengths thus uses memory in
+    /// proportion to the input.
     owed: u64,
     /// The number of further levels of nesting that are allowed.
     levels: u32,
     /// Whether the keys of the next map must be atoms, and are read as strings.
     pub(super) atom_keys: bool,
-    /// The position of the last key of a map.
+    /// The offset of the most recent map key. `deserialize_str` uses it to accept an atom as a
+    /// string if the atom is a key.
     pub(super) key: Option<usize>,
 }
 
@@ -57,8 +59,8 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// Returns a reader of `bytes`, which stand for a part of this reader's input. It inherits the
-    /// remaining levels of nesting.
+    /// Returns a reader of `bytes`, which represent a term inside this reader's input. The new
+    /// reader inherits the number of nesting levels that are still allowed.
     pub(super) fn within(&self, bytes: &'de [u8]) -> Reader<'de> {
         Reader {
             levels: self.levels,
@@ -89,7 +91,8 @@ impl<'de> Reader<'de> {
         Failed::new(self.position(), fault)
     }
 
-    /// Returns the error for a next term that is not what the caller `wanted`.
+    /// Returns an "invalid type" error that names the type of the next term and what the caller
+    /// `wanted` instead.
     pub(super) fn mismatch(&self, wanted: &dyn Expected) -> Failed {
         let mut ahead = self.cursor;
         let error = |found: &dyn Display| {
@@ -293,8 +296,8 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// Enters a container of `parts` terms, which are owed from now on. Fails if the remaining
-    /// input cannot hold them, or if the nesting is too deep.
+    /// Enters a container, and adds its `parts` terms to the count of expected terms, `owed`. Fails
+    /// if the remaining input cannot hold them, or if the nesting is too deep.
     #[inline]
     pub(super) fn enter(&mut self, start: usize, parts: u64) -> Result<()> {
         if self.owed + parts > self.ahead() as u64 {
@@ -314,7 +317,8 @@ impl<'de> Reader<'de> {
         self.levels += 1;
     }
 
-    /// Notes that one of the owed terms is being read.
+    /// Subtracts one from the count of expected terms, `owed`. The caller does this for each term
+    /// of a container that it reads.
     #[inline]
     pub(super) fn paid(&mut self) {
         self.owed = self.owed.saturating_sub(1);
@@ -372,7 +376,8 @@ impl<'de> Reader<'de> {
         read: impl FnOnce(&mut Elements<'_, 'de>) -> Result<T>,
     ) -> Result<T> {
         let start = self.position();
-        // The list is read as the tail of a list without elements, so one term is owed.
+        // Expect one term for now. `Elements` reads the whole list as if it were the tail of a list
+        // without elements, and adds the real length when it has read that.
         self.enter(start, 1)?;
         let mut elements = Elements::of_list(self)?;
         let value = read(&mut elements).map_err(|error| error.at(start))?;
@@ -381,8 +386,9 @@ impl<'de> Reader<'de> {
         Ok(value)
     }
 
-    /// Reads the start of a list, or of a list's tail. Returns the number of elements before the
-    /// next tail, or all remaining elements for `[]` and for a list of bytes, which have no tail.
+    /// Reads the start of a list, or of a list's tail. For `LIST_EXT`, returns the number of
+    /// elements before the next tail. `[]` and a list of bytes (`STRING_EXT`) have no tail, so for
+    /// them it returns all their elements.
     pub(super) fn tail(&mut self) -> Result<Tail<'de>> {
         let start = self.position();
         let mut ahead = self.cursor;
@@ -437,8 +443,8 @@ impl<'de> Reader<'de> {
         Ok(self.cursor.take(end - self.position())?)
     }
 
-    /// Reads the next term as its encoded bytes, prefixed with `MARK`. A visitor can buffer them
-    /// until a type that knows the mark, such as `Term`, decodes them.
+    /// Reads the next term as its encoded bytes, prefixed with `MARK`. serde can buffer these
+    /// bytes, and a type that recognizes the prefix, such as `Term`, decodes them later.
     pub(super) fn marked(&mut self) -> Result<Vec<u8>> {
         Ok([&MARK, self.raw()?].concat())
     }

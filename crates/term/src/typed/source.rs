@@ -1,6 +1,6 @@
-//! Remembers the input that this thread is deserializing. serde can lend it to a visitor only as
-//! slices. This module turns a slice of the input into `Bytes` that share its memory, so that
-//! binaries are not copied.
+//! Remembers the input that this thread is deserializing, which is called the *source*. serde can
+//! pass parts of it to a visitor only as slices. This module turns such a slice into `Bytes` that
+//! share the source's memory, so that binaries are not copied.
 
 use std::cell::RefCell;
 
@@ -21,7 +21,8 @@ impl Drop for Before {
     }
 }
 
-/// Runs `read` with `bytes` as this thread's source.
+/// Runs `read`, and meanwhile records `bytes` in `SOURCE` as the input that this thread is
+/// deserializing.
 pub(super) fn reading<T>(bytes: Bytes, read: impl FnOnce() -> T) -> T {
     let before = SOURCE.try_with(|source| source.borrow_mut().replace(bytes));
     let _before = Before(before.ok().flatten());

@@ -23,8 +23,8 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
             Some(tag::SMALL_TUPLE | tag::LARGE_TUPLE) => self.tuple(None, visitor),
             Some(tag::NIL | tag::LIST | tag::STRING) => self.deserialize_seq(visitor),
             Some(tag::MAP) => self.map(None, &[], visitor),
-            // A string is owned if it was a binary, and borrowed if it was an atom. That is how
-            // `Term` tells them apart after serde has buffered them (see `KeptVisitor`).
+            // Pass a binary as an owned string, and an atom (below) as a borrowed string. That is
+            // how `Term` tells them apart after serde has buffered them (see `KeptVisitor`).
             _ if self.is_binary() => {
                 let bytes = self.binary(&visitor)?;
                 match std::str::from_utf8(bytes) {
@@ -40,7 +40,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
                     Cow::Borrowed("nil") => visitor.visit_unit(),
                     Cow::Borrowed(text) => visitor.visit_borrowed_str(text),
                     // The text of a non-ASCII Latin-1 atom cannot be borrowed, and an owned string
-                    // would be taken for a binary. So pass the atom as a marked term.
+                    // would be taken for a binary. So pass the encoded atom, prefixed with `MARK`.
                     Cow::Owned(_) => {
                         self.cursor = start;
                         let marked = self.marked()?;
@@ -139,8 +139,9 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
-        // An atom is read as a string only if it is a map key or a node name. Any other atom, such
-        // as `nil` or `not_found`, means that there is no string.
+        // Accept an atom as a string only if it is a map key or a node name (it contains `@`). Any
+        // other atom is an error, because a value such as `nil` or `not_found` means that there is
+        // no string.
         let atom =
             || <String as serde::Deserialize>::deserialize(Name(&mut self.reread(self.position())));
         let is_key = self.key == Some(self.position());
@@ -150,7 +151,8 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
         let bytes = self.binary(&visitor)?;
         match std::str::from_utf8(bytes) {
             Ok(text) => visitor.visit_borrowed_str(text),
-            // A visitor that does not accept bytes fails with a message that says what it expects.
+            // Pass invalid UTF-8 as bytes. A visitor that does not accept bytes then fails with its
+            // own message, which says what it expects.
             Err(_) => visitor.visit_borrowed_bytes(bytes),
         }
     }
@@ -281,8 +283,9 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
         visitor: V,
     ) -> Result<V::Value> {
         let start = self.position();
-        // A user's own enum may also be called `Result` but have other variants, so `Variant` needs
-        // their names.
+        // If the enum is called `Result`, pass the names of its variants to `Variant`, which maps
+        // `ok` and `error` to `Ok` and `Err` only if those exist. A user's own enum may also be
+        // called `Result` but have other variants.
         let of_result = if name == "Result" { variants } else { &[] };
         if self.is_atom() {
             let variant = Variant::new(self, None, of_result);
@@ -314,7 +317,8 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
                     Err(_) => visitor.visit_borrowed_bytes(bytes),
                 }
             }
-            // Such a key cannot be the name of a field, but a flattened map may still want it.
+            // Pass any other key as an encoded term instead of failing. It cannot be the name of a
+            // field, but a `#[serde(flatten)]` map may still accept it.
             _ => visitor.visit_byte_buf(self.marked()?),
         }
     }

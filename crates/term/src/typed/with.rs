@@ -46,8 +46,8 @@ pub mod undefined {
 
     struct Maybe<T>(std::marker::PhantomData<T>);
 
-    /// Tries `undefined` first, and then `T`. An untagged enum is the only way to look twice at a
-    /// value that serde has buffered.
+    /// Deserializes a value that serde has buffered as `undefined`, or else as a `T`. It is an
+    /// untagged enum because that is the only way to try two types on a buffered value.
     #[derive(serde::Deserialize)]
     #[serde(untagged)]
     enum Kept<T> {

@@ -26,7 +26,8 @@ pub(super) struct Writer<'b> {
     pub(super) keys: SmallVec<[Range<usize>; 16]>,
     /// Whether the string keys of the next map are written as atoms.
     atom_keys: bool,
-    /// The offset in `out` at which the last `()` was written.
+    /// The offset in `out` at which the last `()` was written. `serialize_newtype_variant` uses it
+    /// to recognize `Ok(())` and `Err(())`.
     unit: Option<usize>,
 }
 
@@ -42,7 +43,8 @@ impl<'b> Writer<'b> {
 
     pub(super) fn atom(&mut self, text: &str) -> Result<(), SerializeError> {
         if text.len() > u8::MAX.into() {
-            // The limit is 255 characters, not bytes, so the text may still be a valid atom.
+            // Let `Atom::new` check a text of more than 255 bytes. The limit for an atom is 255
+            // characters, not bytes, so the text may still be valid.
             Atom::new(text).map(drop)?;
         }
         put_atom_text(text, self.out);
@@ -103,7 +105,8 @@ impl<'b> Writer<'b> {
         let keys = self.keys.get_mut(open.keys..).unwrap_or_default();
         let out = &*self.out;
         let key = |range: &Range<usize>| out.get(range.clone()).unwrap_or_default();
-        // The keys are compared by their bytes, which relies on equal keys being encoded alike.
+        // Find duplicate keys by comparing their encoded bytes. This relies on equal keys having
+        // the same encoding.
         let duplicate = match keys {
             [] | [_] => false,
             [before @ .., _] if before.len() < 8 => (1..keys.len()).any(|at| {

@@ -30,7 +30,8 @@ impl Parser<'_> {
             return self.float(start);
         }
         if self.syntax == Syntax::Elixir && self.rest().starts_with('#') {
-            // Elixir reads 16#FF as 16 and a comment. Somebody who types that means Erlang's 255.
+            // Refuse a `#` directly after a number. Elixir would read `16#FF` as 16 followed by a
+            // comment, but a user who types that means Erlang's notation for 255.
             return Err(self.expected("a space before a comment (0xFF is Elixir, 16#FF is Erlang)"));
         }
         let value = integer(&digits, 10).ok_or_else(|| self.expected("a number"))?;

@@ -68,7 +68,7 @@ impl Parser<'_> {
 /// Splits `text` into words as `~w` does. They are binaries, unless `modifier` asks for atoms or
 /// charlists.
 fn words(text: &str, modifier: &str) -> Option<Term> {
-    // Non-breaking spaces do not separate words.
+    // Split at all white space except non-breaking spaces, which do not separate words in `~w`.
     let is_blank = |c: char| c.is_whitespace() && !matches!(c, '\u{a0}' | '\u{2007}' | '\u{202f}');
     let words = text.split(is_blank).filter(|word| !word.is_empty());
     let word = |word: &str| match modifier {

@@ -42,7 +42,8 @@ fn read(record: &Opaque) -> Option<Record> {
     })
 }
 
-/// Writes `record` with the options of `text`, whose term is or contains the record.
+/// Writes `record` with its fields. `text` is the term being printed, which is or contains the
+/// record, and supplies the syntax and the other options.
 pub(super) fn print_record(record: &Opaque, text: &Text<'_>, f: &mut Formatter<'_>) -> fmt::Result {
     let Some(record) = read(record).filter(|_| text.records < DEEPEST) else {
         return f.write_str("#Record<...>");
@@ -53,8 +54,8 @@ pub(super) fn print_record(record: &Opaque, text: &Text<'_>, f: &mut Formatter<'
     f.write_str(":")?;
     print_atom(&record.name, Syntax::Erlang, f)?;
     f.write_str("{")?;
-    // Hide the fields of the structs inside the record, because the node has not been asked which
-    // of them are secret.
+    // If the caller supplies strings for structs, hide all fields of the structs inside the record.
+    // The node that sent the term has not been asked which fields of these structs are secret.
     let structs = text.structs.map(|outer| outer.hiding(&record.values));
     for (at, (key, term)) in record.keys.iter().zip(&record.values).enumerate() {
         f.write_str(if at == 0 { "" } else { ", " })?;

@@ -12,8 +12,8 @@ use crate::typed::{Failed, STRUCT};
 
 type Result<T> = std::result::Result<T, Failed>;
 
-/// The encoded terms for the integers 0 to 255. The elements of a list of bytes are read from here,
-/// because they have no tags in the input.
+/// The encoded terms for the integers 0 to 255. The elements of a list of bytes (`STRING_EXT`) have
+/// no tags in the input, so the reader deserializes each from its entry in this table.
 static INTEGERS: [[u8; 2]; 256] = {
     let mut all = [[tag::SMALL_INTEGER, 0]; 256];
     let mut value = 0;
@@ -48,8 +48,8 @@ impl<'a, 'de> Elements<'a, 'de> {
         }
     }
 
-    /// Starts to read a list. It reads the first length at once, so that a visitor can reserve room
-    /// by `size_hint`.
+    /// Starts to read a list. It reads the list's length immediately, so that `size_hint` can tell
+    /// a visitor how much room to reserve.
     pub(in crate::typed) fn of_list(reader: &'a mut Reader<'de>) -> Result<Elements<'a, 'de>> {
         let mut elements = Elements {
             tail: true,
@@ -142,7 +142,8 @@ impl<'de> de::SeqAccess<'de> for Elements<'_, 'de> {
         if self.left == 0 {
             return self.next(|reader| seed.deserialize(reader));
         }
-        // This repeats the work of `next`, in a form that the compiler can turn into a single loop.
+        // This is a copy of the common case of `next`, for speed: in this form, the compiler can
+        // turn the reading of consecutive elements into a single loop.
         self.taken += 1;
         self.left -= 1;
         self.reader.paid();
@@ -240,8 +241,9 @@ impl<'de> de::MapAccess<'de> for Pairs<'_, 'de> {
         if let Some((text, behind)) = self.reader.ascii_atom()
             && let Some(field) = self.fields.iter().find(|field| field.as_bytes() == text)
         {
-            // Pass the field's name, which is known to be UTF-8. Validating the key's bytes would
-            // take longer than finding the field.
+            // The key matches a field, so pass the field's name to serde instead of the key's
+            // bytes. The name is already a `str`, and validating the bytes as UTF-8 would take
+            // longer than finding the field.
             self.reader.cursor = behind;
             return seed
                 .deserialize(BorrowedStrDeserializer::new(field))
@@ -326,8 +328,8 @@ pub(in crate::typed) struct Variant<'a, 'de> {
     tagged: bool,
     /// The number of elements after the tag.
     values: u32,
-    /// The names of the variants if the enum is called `Result`, and otherwise empty. Its `Ok` and
-    /// `Err` have the tags `ok` and `error`.
+    /// The names of the variants if the enum is called `Result`, and otherwise empty. In such an
+    /// enum, the atoms `ok` and `error` select the variants `Ok` and `Err`.
     of_result: &'static [&'static str],
     is_ok: bool,
 }

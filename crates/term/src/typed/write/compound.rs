@@ -56,8 +56,8 @@ impl Compound<'_, '_> {
     ) -> Result<(), SerializeError> {
         self.named(key)?;
         match key {
-            // The value of `__struct__` must be an atom, but serde passes a string if it is the tag
-            // of an enum whose variants are Elixir structs.
+            // Write the value of `__struct__` as an atom, as Elixir requires. serde passes it as a
+            // string if it is the tag of an enum whose variants are Elixir structs.
             STRUCT => value.serialize(ScalarWriter(self.writer, Scalar::Atom)),
             _ => value.serialize(&mut *self.writer),
         }

@@ -68,7 +68,8 @@ impl ser::SerializeStruct for Fields<'_, '_> {
         self.0.serialize_element(value)
     }
 
-    /// Fails, because the fields after a skipped one would move into its position.
+    /// Refuses to skip a field. A record's fields are identified by position, so the later ones
+    /// would end up in the wrong positions.
     fn skip_field(&mut self, _key: &'static str) -> Result<(), SerializeError> {
         Err(SerializeError::Helper(WANTED))
     }
