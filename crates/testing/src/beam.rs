@@ -24,10 +24,11 @@ use crate::settings::NodeSettings;
 /// How long reading the log may wait for a busy Logger.
 const FLUSH_LIMIT: Duration = Duration::from_secs(5);
 
-/// The result of one attempt of a wait.
+/// The result of checking a condition once, while `retry` waits for it.
 enum Attempt {
     Done,
-    /// Contains what the attempt saw, as the end of a message.
+    /// The condition does not hold yet. The string describes the values that were tested, and is
+    /// appended to the error message if the wait times out.
     NotYet(String),
 }
 
@@ -118,7 +119,9 @@ impl Beam {
         self.apply(module, function, arguments)
     }
 
-    /// Prints what the error of a call has no place for. A test that fails shows it.
+    /// Awaits `call`. If the remote call fails, prints the location of the `caller` and the
+    /// exception as Elixir formats it, because the returned error has no fields for those. The test
+    /// runner shows this output if the test fails.
     async fn explained<T>(
         &self,
         call: impl Future<Output = Result<T, TestError>>,
@@ -163,7 +166,8 @@ impl Beam {
             Ok(value) => return Ok(value),
             Err(error) => error,
         };
-        // An exit explains more than the `noproc` that it causes.
+        // Check the cluster again after a failed call. If a node or an application has exited,
+        // return that error, because it explains more than the `noproc` that the exit causes.
         self.health.check().await.and(Err(error))
     }
 
@@ -305,7 +309,9 @@ impl Beam {
                 Ok(_) => self.retry(&what, || self.evaluate(code, caller)).await,
                 Err(error) => Err(error),
             };
-            // This error has no place for it, as when the code blocks for the whole time limit.
+            // Print which wait has failed, because `TestError::Call` has no field for the code or
+            // its location. That error occurs, for example, if the code blocks for the whole time
+            // limit.
             if let Err(TestError::Call { .. }) = waited {
                 eprintln!("{}: the call failed in the wait for {what}", self.name);
             }
@@ -313,10 +319,11 @@ impl Beam {
         }
     }
 
-    /// Evaluates the code of a wait once.
+    /// Evaluates the condition `code` of `wait_until` once.
     async fn evaluate(&self, code: &str, caller: &Location<'_>) -> Result<Attempt, TestError> {
         let binding = vec![(Atom::from_static("code"), code)];
-        // The node would send back each variable that the script binds outside a block.
+        // Wrap the script in an `if` block to keep its variables local. `Code.eval_string` returns
+        // all top-level variables, so the node would send them back with the result.
         let script = concat!("if true do\n", include_str!("scripts/condition.exs"), "end");
         let evaluated = self.checked("Elixir.Code", "eval_string", (script, binding));
         let ((is_done, text), IgnoredAny): ((bool, Option<String>), _) = evaluated.await?;
@@ -373,7 +380,8 @@ impl Beam {
         }
     }
 
-    /// Repeats `check`, less and less often, until it is done.
+    /// Calls `check` repeatedly, with growing pauses, until it reports success. Fails if the time
+    /// limit passes first, or if `check` fails with anything but an exception on the node.
     async fn retry<T: Into<Attempt>, F: Future<Output = Result<T, TestError>>>(
         &self,
         what: &str,

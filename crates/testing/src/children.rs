@@ -15,15 +15,15 @@ use crate::process::Lines;
 #[derive(Debug)]
 pub(crate) struct Child {
     pub(crate) node: NodeName,
-    /// Its pid, as its node prints it.
+    /// The child's pid, as its node prints it.
     pub(crate) pid: String,
-    /// Its code, and where the test has started it.
+    /// The Elixir code that specifies the child, and the place in the test that started it.
     pub(crate) description: String,
-    /// Whether its crash fails the test.
+    /// Whether a crash of the child fails the test.
     pub(crate) is_linked: bool,
-    /// The output of its node.
+    /// The output of the child's node, in which the supervisor reports crashes.
     pub(crate) output: Lines,
-    /// How many lines of the output are known not to report its exit.
+    /// The number of lines at the start of `output` that need not be searched for the child's exit.
     pub(crate) seen: usize,
 }
 
@@ -39,7 +39,8 @@ impl Child {
     }
 }
 
-/// The children for which no crash has been reported.
+/// The child processes that the test has started, except those whose crash has already been
+/// handled.
 #[derive(Debug, Default)]
 pub(crate) struct Children(Mutex<Vec<Child>>);
 
@@ -48,17 +49,19 @@ impl Children {
         self.0.lock().unpoisoned().push(child);
     }
 
-    /// Ignores what happens to the children of a node from now on.
+    /// Stops watching the children on `node`, so that their crashes are not reported.
     pub(crate) fn forget(&self, node: &NodeName) {
         let mut children = self.0.lock().unpoisoned();
         children.retain(|child| child.node != *node);
     }
 
-    /// Reports each crash once: that of a linked child as the error, and the others as warnings.
+    /// Checks whether children have crashed, and reports each crash once. The crash of a linked
+    /// child is returned as the error. The crash of another child is printed as a warning.
     pub(crate) fn check(&self) -> Result<(), TestError> {
         let mut result = Ok(());
         self.0.lock().unpoisoned().retain_mut(|child| {
-            // A further linked child is left to the next check.
+            // Only one error can be returned, so keep the remaining linked children for the next
+            // check.
             if child.is_linked && result.is_err() {
                 return true;
             }
@@ -66,7 +69,8 @@ impl Children {
                 return true;
             };
             let (node, description) = (child.node.clone(), child.description.clone());
-            // Tests kill processes on purpose, and so does `global` when a partition heals.
+            // Do not warn about an unlinked child that was killed. Tests kill processes on purpose,
+            // and so does `global` when a partition heals.
             let is_killed = reason == "killed";
             let crash = TestError::ChildCrashed {
                 node,

@@ -44,7 +44,8 @@ pub struct Cluster {
     connects: bool,
     /// The port on which the test's node reaches EPMD.
     epmd_port: u16,
-    /// The hosts of the Rust nodes that the harness connects.
+    /// The names by which `Network` knows the Rust nodes and services that the cluster reconnects
+    /// after `restart`, `add` and `heal`.
     rust_hosts: Mutex<BTreeSet<String>>,
     thread: Thread,
 }
@@ -68,7 +69,8 @@ impl Cluster {
         check_names(&project, &nodes)?;
         let epmd_port = project.network.host(network::TEST, Ipv4Addr::LOCALHOST);
         let epmd_port = epmd_port.map_err(TestError::node)?;
-        // The rings of Cachex and libring give no keys to a name that begins with `remsh`.
+        // Begin the name of the test's node with `remsh`, so that the hash rings of Cachex and
+        // libring ignore it and assign it no keys.
         let node = builder(&project, "remsh_test", epmd_port).hidden(true);
         let node = thread::run(&thread.tokio, node.setup_time(project.start_limit).start()).await?;
         let health = Health::new(node.handle(), thread.tokio.clone());
@@ -110,7 +112,9 @@ impl Cluster {
     pub fn builder(&self, name: &str) -> NodeBuilder {
         let host = format!("{name}@{}", self.project.host);
         let epmd_port = self.project.network.host(&host, Ipv4Addr::LOCALHOST);
-        // If no socket can be opened, starting the node reports that.
+        // If opening an EPMD port for the new node failed, use that of the test's node, because
+        // this function cannot return an error. If no socket can be opened at all, starting the
+        // node reports that.
         builder(&self.project, name, epmd_port.unwrap_or(self.epmd_port))
     }
 
@@ -409,7 +413,8 @@ impl Cluster {
         for peer in peers {
             beam.connect(peer).await?;
         }
-        // `global` would wait for a node that is frozen or behind a held link.
+        // Skip `global:sync/0` if any node is frozen or any link is held, because it would wait for
+        // the unreachable node.
         let is_cut_off = |one| self.running().any(|other| self.is_held(one, other));
         if self.refuse_frozen().is_ok() && !self.running().any(is_cut_off) {
             beam.ask("global", "sync", &[]).await?;
@@ -486,7 +491,8 @@ impl Drop for Cluster {
         };
         let error = (!std::thread::panicking()).then(last).flatten();
         let cleanup = self.project.directory.join("cleanup");
-        // Only one node stays, so that no other connects to a database meanwhile.
+        // Kill all nodes but one, and let that one drop the databases, so that no other node
+        // connects to a database meanwhile.
         self.beams.retain(|beam| beam.state == State::Running);
         self.beams.truncate(1);
         if cleanup.exists() && self.beams.iter().any(Beam::drop_databases) {

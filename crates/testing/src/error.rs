@@ -100,7 +100,8 @@ pub enum TestError {
     Node(Box<beamlink_node::Error>),
 }
 
-/// Returns the stack of an exception, with a line for each call.
+/// Formats the stacktrace of an exception with one line per entry. Returns an empty string for any
+/// other error.
 fn stack_of(error: &RpcError) -> String {
     let RpcError::Error { stack, .. } = error else {
         return String::new();
@@ -150,8 +151,9 @@ impl From<TestError> for beamlink_node::Error {
     }
 }
 
-/// Prints a warning that is also shown if the test passes. The test runner would hide `eprintln!`.
+/// Prints a warning that is shown even if the test passes. It writes to stderr directly, because
+/// the test runner captures the output of `eprintln!`.
 pub(crate) fn warn(text: &str) {
-    // A single write keeps the warnings of parallel tests apart.
+    // Write the whole line in one call, so that the warnings of parallel tests do not interleave.
     let _ = io::stderr().write_all(format!("warning: {text}\n").as_bytes());
 }

@@ -60,7 +60,8 @@ impl Check {
 pub(crate) struct Program {
     node: NodeName,
     pub(crate) child: Child,
-    /// Whether the test has seen or caused its exit.
+    /// Whether the test has already seen or caused the program's exit, so that `check` must not
+    /// report it.
     pub(crate) is_exit_known: bool,
 }
 
@@ -73,7 +74,8 @@ impl Program {
         }
     }
 
-    /// Fails once if the program has failed, and the test does not know that.
+    /// Returns an error if the program has exited with a failure status that the test does not know
+    /// about yet. It reports each exit only once.
     fn check(&mut self) -> Result<(), TestError> {
         match self.child.wait(Duration::ZERO) {
             Some(status) if !status.success() && !self.is_exit_known => {
@@ -153,7 +155,9 @@ impl Health {
             return Err(error);
         }
         let checked = self.check_nodes(&check).await;
-        // The crash of a child is reported once, so it must not turn the last check off.
+        // Remember a failure, so that `unreported` skips its check and does not report the same
+        // exit again. A child's crash does not count: it is reported only once anyway, and must not
+        // turn the last check off.
         let has_failed = !matches!(checked, Ok(()) | Err(TestError::ChildCrashed { .. }));
         self.has_failed.store(has_failed, Ordering::Relaxed);
         checked
@@ -215,7 +219,8 @@ impl Health {
         if self.crashed.lock().unpoisoned().contains(node) {
             return Some("an application, whose processes are still terminating,".to_owned());
         }
-        // The first connection may be one that the node has closed while it was frozen.
+        // Report the node as exited only after two connection failures. The first attempt may use
+        // an old connection that was closed while the node was frozen.
         let mut failures = 0;
         while failures < 2 {
             if self.connect(node).await.is_err() {
@@ -228,7 +233,9 @@ impl Health {
                 running,
             }) = match info.await {
                 Ok(info) => info,
-                // The function gives up if the application controller is busy for 5 s.
+                // Retry after an error, and count only a lost connection as a failure.
+                // `application:info/0` also fails on a running node if the application controller
+                // is busy for 5 s.
                 Err(error) => {
                     failures += usize::from(matches!(error, RpcError::NoConnection(_)));
                     sleep(POLL).await;

@@ -45,7 +45,8 @@ impl Mix {
                 is_release: false,
             },
             nodes: 1,
-            // Otherwise `global` would also cut connections within the sides of a partition.
+            // Turn `prevent_overlapping_partitions` off. Otherwise, when a test partitions the
+            // cluster, `global` would also disconnect nodes that are on the same side.
             common: NodeSettings::new().erl("-kernel prevent_overlapping_partitions false"),
             by_index: BTreeMap::new(),
             setup: String::new(),
@@ -109,7 +110,7 @@ impl Mix {
     /// Quotes group arguments, as in a shell. A release has no tasks. A task that needs the
     /// applications, as `run` does, starts them on node 0.
     pub fn task(self, line: &str) -> Mix {
-        // As a list of bytes, the text needs no escaping.
+        // Embed the line in the Elixir code as a list of bytes, so that it needs no escaping.
         let bytes = line.as_bytes();
         self.setup(&format!(
             "[task | arguments] = OptionParser.split(IO.iodata_to_binary({bytes:?}))\n\
@@ -249,7 +250,8 @@ impl Mix {
 
     /// Creates the directory of the cluster, and the watchdog that removes it.
     fn directory(&self, first: &NodeSettings) -> io::Result<(PathBuf, Watchdog)> {
-        // It will hold the passwords of databases, whose names end with its own.
+        // Only the owner may read the directory, because it will contain database passwords.
+        // `phoenix.exs` appends the directory's name to the name of each test database.
         let directory = tempfile::Builder::new()
             .prefix("beamlink_")
             .permissions(Permissions::from_mode(0o700))

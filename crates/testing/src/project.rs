@@ -149,11 +149,13 @@ impl Project {
             let (project, output) = (self.source.path.clone(), vm.output());
             return Err(TestError::Compile { project, output });
         }
-        // The application may wait for other nodes, so they must be able to boot now.
+        // Release the `BOOTS` permit before the application has started. The application may wait
+        // for other nodes, so they must be able to boot.
         drop(turn);
         if let Some(lock) = lock {
             BUILDS.lock().unpoisoned().insert(build);
-            // A process that another thread is starting may hold a copy of the file.
+            // Unlock explicitly instead of only closing the file. A process that another thread is
+            // starting may hold a copy of the descriptor, which would keep the lock.
             let _ = lock.unlock();
         }
         if !reports(&mut vm, &node, Vm::STARTED, self.start_limit).await? {
@@ -184,7 +186,9 @@ impl Project {
         };
         let file = File::open(&path).map_err(unreadable)?;
         loop {
-            // Where the file system has no locks, Mix 1.18 and later still has its own.
+            // Treat any error but `WouldBlock` as if we had the lock, because the file system may
+            // not support locks. Mix 1.18 and later still protects the build with a lock of its
+            // own.
             let is_free = !matches!(file.try_lock(), Err(TryLockError::WouldBlock));
             if BUILDS.lock().unpoisoned().contains(build) {
                 let _ = file.unlock();
@@ -222,7 +226,8 @@ impl Project {
             "elixir"
         };
         let vm = vm.map_err(|error| TestError::Spawn { program, error })?;
-        // Mix would wait forever for the answer to a question such as "Shall I install Hex?".
+        // Answer "n" in advance to any questions of Mix, such as "Shall I install Hex?". Mix would
+        // otherwise wait forever for an answer.
         let _ = vm.write_line(&"n\n".repeat(16));
         Ok(vm)
     }
@@ -237,7 +242,8 @@ async fn reports(
 ) -> Result<bool, TestError> {
     let begin = Instant::now();
     loop {
-        // The last output of a process that has exited may still be in the pipe.
+        // If the process has exited, wait up to a second for the report, because its last output
+        // may still be in the pipe.
         let has_exited = vm.wait(Duration::ZERO).is_some();
         if vm.has_reported(step, Duration::from_secs(has_exited.into())) {
             return Ok(true);

@@ -24,7 +24,8 @@ use crate::project::{POLL, Project};
 #[must_use = "a service that is dropped is killed"]
 pub struct Service {
     name: NodeName,
-    /// Its name in the cluster's network. The program may have chosen another one for its node.
+    /// The name by which `Network` knows the service. It differs from `name` if the program has
+    /// chosen another name for its node.
     host: NodeName,
     pub(crate) program: Arc<Mutex<Program>>,
     limit: Duration,
@@ -147,7 +148,9 @@ impl From<&Service> for LinkEnd {
 impl Drop for Service {
     fn drop(&mut self) {
         let mut program = self.program.lock().unpoisoned();
-        // An earlier exit is left to the cluster's next check.
+        // If the program still runs, mark its exit as known, because we are about to kill it. If it
+        // has already exited, leave the flag alone, so that the cluster's next check reports a
+        // failure.
         program.is_exit_known |= program.child.wait(Duration::ZERO).is_none();
         program.child.kill();
         drop(program);

@@ -27,7 +27,8 @@ impl Thread {
 
 impl Drop for Thread {
     fn drop(&mut self) {
-        // Tokio does not allow a plain drop within another runtime.
+        // Shut the runtime down in the background. The cluster is usually dropped in async code,
+        // where Tokio panics if a runtime is simply dropped.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }

@@ -15,10 +15,12 @@ use crate::health::Health;
 use crate::project::{POLL, Project, SETTLE};
 use crate::settings::NodeSettings;
 
-/// How long the crash of a process may take to reach the top supervisor.
+/// How long to wait for the crash of a process to propagate to the top supervisor of its
+/// application.
 const CRASH_SPREADS: Duration = Duration::from_secs(2);
 
-/// Elixir code that returns when the supervisor of the children has printed their crashes.
+/// Elixir code that waits until the supervisor of the test's child processes has printed the
+/// crashes that it has received so far. It does so by sending the supervisor a request.
 const CRASHES_PRINTED: &str =
     "try do :sys.statistics(:beamlink_test_children, :get, 1000) catch _, _ -> nil end";
 
@@ -93,15 +95,16 @@ impl Beam {
         }
     }
 
-    /// Connects this node to `other`. That can fail for a moment after a disconnect.
+    /// Connects this node to `other`. It retries, because connecting can fail for a moment after a
+    /// disconnect.
     pub(crate) async fn connect(&self, other: &Beam) -> Result<(), TestError> {
         let connect = || self.checked::<bool>("net_kernel", "connect_node", (other.name.atom(),));
         let what = format!("a connection to {}", other.name);
         self.retry(&what, connect).await
     }
 
-    /// Connects this node to a Rust node, as long as that `runs`. Only a ping shows that an earlier
-    /// connection still works.
+    /// Connects this node to a Rust node, and retries until that succeeds or `runs` returns false.
+    /// It uses `net_adm:ping/1`, because only a ping shows that an existing connection still works.
     pub(crate) async fn connect_rust(
         &self,
         node: &NodeName,
@@ -114,7 +117,8 @@ impl Beam {
         self.retry(&format!("a connection to {node}"), ping).await
     }
 
-    /// Blocks to drop the cluster's databases, which spares the watchdog the boot of another VM.
+    /// Drops the cluster's databases from this node, and returns whether that succeeded. It blocks.
+    /// Otherwise the watchdog would have to boot another VM to drop them.
     pub(crate) fn drop_databases(&self) -> bool {
         let code = format!(
             "Code.eval_string({:?}); :ok",
@@ -123,10 +127,12 @@ impl Beam {
         self.state == State::Running && self.vm.ask(&code, self.limit) == Some(Ok(":ok".to_owned()))
     }
 
-    /// Blocks until the node is idle and stops no process, which could still take an application
-    /// down.
+    /// Blocks until the node is idle and none of its processes is terminating, or until the time
+    /// limit. A process that is still terminating could yet make its application exit.
     pub(crate) fn settle(&self) {
-        // A healthy application may stop one process after the other without end.
+        // Only warn if processes are still terminating at the time limit, because a healthy
+        // application may stop processes all the time. Then check once whether an application has
+        // really crashed.
         if self.keeps_stopping(self.limit) {
             warn(&format!(
                 "{}: processes are still terminating after {:?}, so the last check may miss a \
@@ -137,8 +143,9 @@ impl Beam {
         }
     }
 
-    /// Blocks until the applications that have crashed have exited. It waits only briefly for any
-    /// other shutdown, which the test may want to interrupt.
+    /// Blocks until the applications that have crashed have exited. If processes are terminating
+    /// for any other reason, it waits only for `CRASH_SPREADS`, because the test may want to
+    /// interrupt that shutdown.
     pub(crate) fn finish_crashing(&self) {
         self.keeps_stopping(CRASH_SPREADS);
         self.wait_for_crash(self.limit);
@@ -150,7 +157,8 @@ impl Beam {
         self.stays_true(&script, limit)
     }
 
-    /// Blocks while a crashed application shuts down. After `limit`, it counts as exited.
+    /// Blocks while a crashed application shuts down. If that takes longer than `limit`, marks the
+    /// node so that health checks report the application as exited.
     fn wait_for_crash(&self, limit: Duration) {
         if self.stays_true(include_str!("../scripts/crashing.exs"), limit) {
             self.health.mark_crashed(&self.name);
@@ -159,7 +167,7 @@ impl Beam {
 
     /// Blocks while the node runs and `script` returns true. Returns true on reaching `limit`.
     fn stays_true(&self, script: &str, limit: Duration) -> bool {
-        // As a list of bytes, the script fits on one line.
+        // Send the script as a list of bytes, because the VM reads each request from a single line.
         let code = format!("elem(Code.eval_string({:?}), 0)", script.as_bytes());
         let is_true = || self.vm.ask(&code, FLUSH_LIMIT) == Some(Ok("true".to_owned()));
         let begin = Instant::now();
@@ -187,15 +195,18 @@ impl Beam {
     pub(crate) fn kill(&mut self) {
         self.vm.kill();
         self.enter(State::Stopped);
-        // Its last lines may still be in the pipe, which a program that it started may keep open.
+        // Wait briefly for the end of the node's output, whose last lines may still be in the pipe.
+        // The wait has a limit, because a program that the node started may keep the pipe open.
         let output = &self.vm.stdout;
         output.wait(output.count(), 40 * POLL, |_| None::<()>);
-        // Otherwise the next call could still be written to the dead connection.
+        // Disconnect the test's node explicitly. Otherwise its next call could still be written to
+        // the dead connection.
         self.health.test.runtime().disconnect(&self.name);
     }
 
     pub(crate) async fn stop(&mut self) -> Result<(), TestError> {
-        // Children may crash when the applications that they use have stopped.
+        // Stop watching the test's child processes on this node. They may crash during the
+        // shutdown, once the applications that they use have stopped.
         self.health.children.forget(&self.name);
         self.vm.send(Signal::TERM);
         self.thaw();

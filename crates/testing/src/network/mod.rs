@@ -82,7 +82,9 @@ impl Network {
                 epmd::serve(network.clone(), name.clone(), address, client)
             })
         };
-        // A node registers on 127.0.0.1, and looks a peer up on the address of that peer.
+        // Serve this host's EPMD port on 127.0.0.1, where its node registers. A node looks a peer
+        // up at the peer's address, so the loop below also serves each host's port on the addresses
+        // of the other hosts.
         let epmd_port = serve(name, Ipv4Addr::LOCALHOST, 0)?;
         sockets.insert((Ipv4Addr::LOCALHOST, epmd_port));
         let new = Host {
@@ -155,7 +157,8 @@ impl Network {
             loop {
                 match listener.accept().await {
                     Ok((client, _)) => drop(tokio::spawn(serve(client))),
-                    // Another test may soon close some files.
+                    // Pause and try again. `accept` fails if the process has run out of file
+                    // descriptors, and another test may soon close some.
                     Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
                 }
             }

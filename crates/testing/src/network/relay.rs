@@ -31,7 +31,9 @@ pub(super) async fn serve(
     target: SocketAddrV4,
     [mut there, mut back]: [watch::Receiver<Faults>; 2],
 ) -> Option<()> {
-    // TCP needs both directions to connect. The target never sees an attempt that was given up.
+    // Do not connect to the target while either direction is held, because a TCP handshake needs
+    // both. Meanwhile, buffer what the client sends. If the client gives up and closes, return, so
+    // that the target never sees the attempt.
     let mut early = Vec::new();
     while there.borrow().is_held || back.borrow().is_held {
         tokio::select! {

@@ -111,7 +111,8 @@ impl Child {
 
     /// Sends SIGKILL, and waits until it has exited.
     pub fn kill(&mut self) {
-        // Both calls fail only if it has exited already.
+        // Ignore the errors of `kill` and `wait`, which fail only if the process has already
+        // exited.
         let _ = self.process.kill();
         self.watchdog.forget(self.pid());
         let _ = self.process.wait();

@@ -56,7 +56,8 @@ impl Watchdog {
         extend(shell.arg(format!("{MARK}={token}")));
         let process = shell
             .env_remove(MARK)
-            // Ctrl+C and test runners signal the whole process group of a test.
+            // Give the shell its own process group, so that it survives to clean up. Ctrl+C and
+            // test runners signal the whole process group of a test.
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
@@ -93,7 +94,8 @@ impl Watchdog {
             && let Some(stdin) = &mut shell.process.stdin
         {
             let pids: Vec<String> = shell.pids.iter().map(u32::to_string).collect();
-            // If somebody has killed the shell, dropping a child still kills that child.
+            // Ignore a failed write, which means that the shell has been killed. Dropping a `Child`
+            // still kills its process without the shell.
             let _ = stdin.write_all((pids.join(" ") + "\n").as_bytes());
         }
     }
@@ -101,7 +103,8 @@ impl Watchdog {
 
 impl Drop for Shell {
     fn drop(&mut self) {
-        // This closes stdin first.
+        // `wait` first closes the shell's stdin, which tells the shell to clean up and exit. A
+        // positive exit code means that the command that drops the databases has failed.
         if self
             .process
             .wait()
