@@ -75,7 +75,8 @@ impl ApiServer {
                 thread::spawn(move || {
                     let _ = stream.set_read_timeout(Some(Duration::from_secs(5)));
                     if let Ok(connection) = ServerConnection::new(config) {
-                        // A client that goes away gets no answer.
+                        // Ignore errors, such as that of a client that disconnects before it has
+                        // its answer.
                         let _ = server.serve(StreamOwned::new(connection, stream));
                     }
                 });
@@ -164,7 +165,8 @@ impl ApiServer {
             return failure(403, "Forbidden", message);
         }
         let is_selected = !query.contains("labelSelector") || query.contains("app%3Dweb");
-        // Only who names a limit gets a part of the list.
+        // Split the list into two pages only if the query has `limit`. The `continue` token selects
+        // the second page.
         let part = match (
             query.contains("limit="),
             query.contains("continue=next%2Bpart%3D%26"),

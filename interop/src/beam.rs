@@ -96,7 +96,8 @@ impl<'a> BeamOptions<'a> {
         self
     }
 
-    /// Reports what the node runs, for the summary of `scripts/test`.
+    /// Reports which OTP release and which libraries or stand-ins the node runs, for the summary of
+    /// `scripts/test`.
     fn report_use(&self) {
         let is = |name, value| self.env.iter().any(|set| set.0 == name && set.1 == value);
         used(&format!("OTP {}", self.otp.version()));
@@ -115,7 +116,8 @@ impl<'a> BeamOptions<'a> {
             erl.push_str(&format!(" -kernel net_ticktime {seconds}"));
         }
         let mut unset = child::settings_of_test();
-        // mix.exs reads FIXTURE_HEX.
+        // Let the node inherit `FIXTURE_HEX`, because mix.exs reads it. Also do not unset the
+        // variables that these options set.
         unset
             .retain(|name| name != "FIXTURE_HEX" && self.env.iter().all(|(set, _)| name != &**set));
         start(Launch {
@@ -163,7 +165,8 @@ impl BeamNode {
     /// # Errors
     /// As [`BeamNode::start`], which also says when it panics.
     pub fn start_all(all: Vec<BeamOptions<'_>>) -> Result<Vec<BeamNode>, Missing> {
-        // The demo and the benchmarks start nodes, too.
+        // Report the use only inside a test. The demo and the benchmarks also start nodes, but the
+        // report is meant for the summary of the tests.
         if running_test().is_some() {
             all.iter().for_each(BeamOptions::report_use);
         }
@@ -179,8 +182,10 @@ impl BeamNode {
 
     fn boot(options: BeamOptions<'_>) -> Result<BeamNode, Missing> {
         let failure = format!("{} did not boot", options.name);
-        // The kit enters no namespace and no root. Mix finds no Hex in another home directory, and
-        // would count against a measured BEAM.
+        // Start plain `elixir` instead of using `beamlink::testing` and Mix in three cases. First,
+        // `beamlink::testing` cannot enter a network namespace or the chroot of another OTP
+        // release. Second, Mix does not find Hex if `HOME` is changed. Third, Mix would distort the
+        // measurements of a BEAM in a benchmark.
         let has_home = options.env.iter().any(|(name, _)| name == "HOME");
         if options.namespace.is_some() || options.otp.root().is_some() || has_home || IS_MEASURED {
             let node = BeamNode::spawn(options)?;
@@ -289,7 +294,8 @@ impl BeamNode {
                     "{name}: {expression} is {value} after {limit:?}, not {expected}; it logged {log}"
                 );
             }
-            // Ask less and less often: each question takes processor time away from the nodes that should become ready.
+            // Poll less and less often, because each evaluation takes processor time away from the
+            // nodes that we are waiting for.
             let pause = begin.elapsed() / 20;
             std::thread::sleep(pause.clamp(Duration::from_millis(10), Duration::from_millis(100)));
         }

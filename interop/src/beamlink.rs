@@ -28,7 +28,8 @@ impl<'a> BeamlinkOptions<'a> {
         BeamlinkOptions {
             binary: binary.as_ref().to_owned(),
             args: Vec::new(),
-            // Tests start the same name again and again. A state folder would make each start wait.
+            // Turn the state directory off. Tests start the same node name repeatedly, and a
+            // recorded departure would make each new start wait before it joins.
             env: vec![("BEAMLINK_STATE_DIR".to_owned(), "none".to_owned())],
             namespace: None,
         }

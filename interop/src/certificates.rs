@@ -33,7 +33,8 @@ impl Certificates {
     /// # Errors
     /// When there is no `openssl`.
     pub fn new() -> Result<Certificates, Missing> {
-        // A BEAM of another Debian release runs in a root of its own, which shares /dev with this one.
+        // Prefer /dev/shm, so that every BEAM can read the files. A BEAM of another Debian release
+        // runs in a chroot, which shares /dev with the host.
         let folder = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir());
         let folder = folder.or_broken("a directory for certificates");
         let certificates = Certificates { folder };
@@ -109,7 +110,9 @@ impl Certificates {
         let command = if !extensions.is_empty() {
             "x509 -req -CAcreateserial -extfile extensions"
         } else if !expires && Certificates::has_option("req", "-x509v1") {
-            // In this OpenSSL only `req` writes X.509 version 1, and it needs at least one day.
+            // A certificate without extensions should be X.509 version 1. In an OpenSSL that has
+            // the option `-x509v1`, only `req` writes that version. `req` needs a validity of at
+            // least one day, so it cannot create an expired certificate.
             "req -x509v1 -config /dev/null"
         } else {
             "x509 -req -CAcreateserial"
@@ -118,7 +121,8 @@ impl Certificates {
             "{command} -in request {arguments} -out {file}.pem"
         ))?;
         if expires {
-            // The certificate is valid during the second in which it was signed.
+            // Wait for the certificate to expire. With `-days 0`, it is still valid during the
+            // second in which it was signed.
             std::thread::sleep(Duration::from_secs(1));
         }
         Ok(())

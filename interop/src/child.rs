@@ -89,18 +89,19 @@ impl Running {
 
     /// Sends a signal by its name.
     pub(crate) fn signal(&self, name: &str) {
-        // A process that has ended needs none.
+        // Ignore the error if the process has already exited, because it then needs no signal.
         let _ = send(self.pid(), name);
     }
 
     /// The processor time that it has used, its threads together.
     pub(crate) fn cpu(&self) -> Option<Duration> {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid())).ok()?;
-        // The name, in parentheses, may hold anything; utime and stime are the 14th and 15th field (proc(5)).
+        // Skip past the process name, which is in parentheses and may contain any character. Then
+        // add up utime and stime, which are fields 14 and 15 of the file (see proc(5)).
         let (_, fields) = stat.rsplit_once(')')?;
         let ticks = fields.split_whitespace().skip(11).take(2);
         let ticks: u64 = ticks.filter_map(|field| field.parse::<u64>().ok()).sum();
-        // In hundredths of a second, as Linux tells them to all programs.
+        // Convert the ticks to milliseconds. Linux reports these times in hundredths of a second.
         Some(Duration::from_millis(ticks * 10))
     }
 

@@ -25,7 +25,7 @@ impl Disk {
     pub fn fill(&self) {
         let filler = (File::options().create(true).append(true)).open(self.0.join("filler"));
         let mut filler = filler.or_broken(self.0.display());
-        // The copy ends with the error that the disk is full.
+        // Write zeros until the disk is full. The copy always ends with that error, so ignore it.
         let _ = io::copy(&mut io::repeat(0), &mut filler);
     }
 
@@ -37,7 +37,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // A mount that is left takes only memory.
+        // Ignore a failure to unmount, because a leftover tmpfs only takes up memory.
         let _ = Command::new("umount").arg("--lazy").arg(&self.0).status();
     }
 }

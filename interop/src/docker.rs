@@ -34,10 +34,12 @@ const UNSHARED: [&str; 11] = [
 ];
 const START: &str = r#"ip link set lo up; exec "$@""#;
 
-/// The daemon would store its images in this machine's own containerd, if it saw that socket.
+/// Shell commands that hide the socket of the host's containerd under an empty tmpfs. If the daemon
+/// saw that socket, it would store its images in the host's containerd.
 const HIDE_CONTAINERD: &str = "mkdir -p /run/containerd; mount -t tmpfs none /run/containerd;";
 
-/// The programs of the newer Docker. Its `runc` needs a newer C library, so this machine's is used.
+/// The programs to take from the installation of the newer Docker, each with its directory there.
+/// `runc` is left out, so the host's is used, because the newer one needs a newer C library.
 const PROGRAMS: [(&str, &str); 5] = [
     ("usr/sbin", "dockerd"),
     ("usr/bin", "docker"),
@@ -93,12 +95,14 @@ impl Docker {
             command.args([&format!("{HIDE_CONTAINERD} {START}"), "sh", "dockerd"]);
             command.args(["--config-file", &place("daemon.json")]);
         } else {
-            // BuildKit needs the default bridge, but the older builder does not.
+            // Start the host's Docker without the default bridge, which its older builder does not
+            // need. The newer Docker above keeps that bridge, because BuildKit needs it.
             command.args([START, "sh", "dockerd", "--bridge", "none"]);
         }
         command.args(["--data-root", &place("data"), "--exec-root", &place("exec")]);
         command.args(["--pidfile", &place("pid"), "--host", &socket(&name)]);
-        // The control groups are where we find them again.
+        // Put the containers' control groups under this daemon's name, so that `remove` can find
+        // and delete them.
         command.args(["--cgroup-parent", &format!("/{name}")]);
         command.args(["--exec-opt", "native.cgroupdriver=cgroupfs"]);
         command.args(["--log-level", "warn"]);
@@ -143,7 +147,8 @@ impl Docker {
 impl Drop for Docker {
     fn drop(&mut self) {
         self.daemon.kill();
-        // What ran inside ends a moment later.
+        // Retry the removal until the directory is gone, because the daemon's child processes exit
+        // a moment after the daemon.
         let begin = Instant::now();
         while folder(&self.name).exists() && begin.elapsed() < END_LIMIT {
             remove(&self.name);

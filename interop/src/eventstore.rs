@@ -24,7 +24,8 @@ trap 'docker rm --volumes "$id"' EXIT
 app=$(docker export "$id" | tar -t | grep '/ebin/ex_esdb\.app$' | tail -1)
 docker cp "$id:/$(dirname "$(dirname "$(dirname "${app:?the image has no ex_esdb.app}")")")" "$0/lib""#;
 
-/// The variables that choose the real ExESDB, each with its script.
+/// The environment variables that select the real ExESDB, each with the shell script that copies
+/// ExESDB from the source that the variable names.
 const SOURCES: [(&str, &str); 2] = [("EX_ESDB_PATH", FROM_PATH), ("EX_ESDB_IMAGE", FROM_IMAGE)];
 
 /// A cluster that runs `Fixture.EventStore`.
@@ -82,7 +83,8 @@ impl EventStore {
             .iter()
             .flat_map(|real| (0..hosts.len()).map(|at| real.path().join(at.to_string())));
         store.disks = directories.map(Disk::mount).collect();
-        // Real nodes that start at the same time block each other.
+        // Start the members one by one, and wait until each has joined. Real ExESDB nodes that
+        // start at the same time block each other.
         for (at, host) in hosts.iter().enumerate() {
             let mut node = store.boot(at, host)?;
             node.wait_until(&has_joined(at), "true", LIMIT);
@@ -123,7 +125,8 @@ impl EventStore {
             members: Vec::new(),
             disks: Vec::new(),
             real: SOURCES.into_iter().find_map(copied),
-            // Idle schedulers would spin, and take the cores from the other members.
+            // Turn off the busy waiting of idle schedulers, which would take processor time away
+            // from the other members.
             options: options.erl("+sbwt none +sbwtdcpu none +sbwtdio none"),
         }
     }
@@ -132,7 +135,8 @@ impl EventStore {
         let mut store = self;
         let nodes = BeamNode::start_all(options).expect("the nodes start");
         let all = names(&nodes);
-        // Real nodes that start at the same time block each other.
+        // Start the store on one node at a time, and wait until each has joined. Real ExESDB stores
+        // that start at the same time block each other.
         for (at, mut node) in nodes.into_iter().enumerate() {
             node.value(&store.start_expression(&all, Some(at)));
             node.wait_until(&has_joined(at), "true", LIMIT);
@@ -203,7 +207,8 @@ impl EventStore {
     }
 }
 
-/// Returns the expression that is true once the member `at` has joined those before it.
+/// Returns an Elixir expression that is true once the member with the index `at` has joined the
+/// members that started before it.
 fn has_joined(at: usize) -> String {
     let members = ":ra.members({:local, {:reg_gh, node()}}, 5_000)";
     format!("match?({{:ok, members, _}} when length(members) > {at}, {members})")

@@ -81,7 +81,8 @@ fn make(otp: &Otp) -> io::Result<Fixture> {
     let sources = sources()?;
     let mut hasher = DefaultHasher::new();
     (&sources, otp.version(), std::env::var_os(FIXTURE_HEX)).hash(&mut hasher);
-    // All tests on this machine share a root, perhaps with other versions of the sources.
+    // Name the build directory after the hash. All checkouts on a machine share the chroot of an
+    // OTP release, and they may have different versions of the sources.
     let name = format!("{:016x}", hasher.finish());
     let (outside, inside) = match otp.root() {
         None => {
@@ -91,7 +92,8 @@ fn make(otp: &Otp) -> io::Result<Fixture> {
         Some(root) => (root.join("beamlink"), PathBuf::from("/beamlink")),
     };
     fs::create_dir_all(&outside)?;
-    // Several test processes may want it at once.
+    // Take a file lock, because several test processes may try to compile the fixture at the same
+    // time.
     let lock = File::create(outside.join(format!("{name}.lock")))?;
     lock.lock()?;
     let (outside, inside) = (outside.join(&name), inside.join(&name));
@@ -168,7 +170,8 @@ fn mix(otp: &Otp, place: &Path) -> io::Result<()> {
             Mix said";
         run("deps.get", failure)?;
     }
-    // Warnings of libcluster are not errors.
+    // Treat warnings as errors only if the real libcluster is not used, so that its warnings do not
+    // fail the build.
     let task = match has_path || has_hex {
         true => "compile",
         false => "compile --warnings-as-errors",

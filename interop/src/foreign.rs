@@ -1,4 +1,5 @@
-//! Starts nodes that are not BEAMs: one in C with `ei`, and one in Java with JInterface.
+//! Starts *foreign* nodes, which are nodes that are not BEAMs: one in C with `ei`, and one in Java
+//! with JInterface.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -72,7 +73,8 @@ impl ForeignNode {
         let source = folder.0.join("Node.java");
         fs::write(&source, JAVA_SOURCE).or_broken(source.display());
         let mut command = Command::new("java");
-        // It lives for seconds, so only a fast start counts.
+        // Tune the JVM for a fast start instead of for throughput, because the node runs for only a
+        // few seconds.
         command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]);
         command.args(["-cp", JINTERFACE]).arg(source);
         Ok(ForeignNode::start(command, folder, alive, cookie, epmd))
@@ -130,7 +132,7 @@ impl Folder {
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        // What is left there harms nobody.
+        // Ignore errors, because leftover temporary files do no harm.
         let _ = fs::remove_dir_all(&self.0);
     }
 }

@@ -56,7 +56,8 @@ impl DerefMut for ChildGuard {
 impl Drop for ChildGuard {
     fn drop(&mut self) {
         if let Some(child) = &mut self.0 {
-            // Both calls fail only if it has exited already.
+            // Ignore the errors of `kill` and `wait`, which fail only if the process has already
+            // exited.
             let _ = child.kill();
             let _ = child.wait();
         }

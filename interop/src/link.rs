@@ -88,7 +88,8 @@ impl Link {
         let (own, at) = (self.own_bridge(), self.at);
         ip(&format!("link add {own} type bridge mcast_snooping 0"));
         for (interface, master) in [(near, own.as_str()), (far, "br0")] {
-            // Without `addrgenmode none` it would send frames of its own.
+            // `addrgenmode none` gives the interface no IPv6 link-local address. With such an
+            // address, the interface would send frames of its own.
             let quiet = "addrgenmode none txqueuelen";
             ip(&format!(
                 "link set {interface} {quiet} {QUEUE_FRAMES} master {master} up"
@@ -129,7 +130,8 @@ impl Link {
 
 impl Drop for Link {
     fn drop(&mut self) {
-        // When the bridge is gone already there is nothing to put back.
+        // Connect the host directly to the bridge again. Ignore errors: if the bridge has already
+        // been removed, there is nothing to restore.
         let cable = format!("v{}", self.at);
         let _ = try_ip(&["-n", &self.bridge, "link", "set", &cable, "master", "br0"]);
         if let Some((stop, thread)) = self.relay.take() {
@@ -257,7 +259,7 @@ impl Relay {
                 Err(_) => return read.map(drop),
             }
             while let Some(frame) = lane.leave(now) {
-                // What an interface does not take is lost, as on any wire.
+                // Drop the frame if the interface does not accept it, as a real network would.
                 let _ = to.send(&frame);
             }
             if read.is_err() {

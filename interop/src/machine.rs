@@ -6,10 +6,11 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
 use crate::skip::{Missing, OrBroken as _};
 
-/// The open files of the other tests that run in the same process.
+/// The number of file descriptors to reserve for the other tests that run in the same process.
 const OTHER_FILES: u64 = 256;
-/// The soft limit that is enough for all tests at once. The hard limit can be a billion, and a BEAM
-/// that inherited that as its soft limit would allocate gigabytes for its ports.
+/// A soft limit on open files that is enough for all tests at once. We do not simply use the hard
+/// limit, because it can be a billion. A BEAM that inherited that as its soft limit would allocate
+/// gigabytes for its ports.
 const ALL_FILES: u64 = 8192;
 
 /// Raises the soft limit of this process, so that the test can open `count` files.

@@ -111,7 +111,8 @@ impl Bridge {
         for host in &made.1 {
             host.inside(crate::machine::ipv6)??;
             let address = format!("{}/64", ipv6_address(host.at));
-            // No other host can have this address, so duplicate address detection is off.
+            // Turn duplicate address detection off with `nodad`, because no other host can have
+            // this address.
             ip(&[
                 "-n", &host.name, "addr", "add", &address, "dev", "eth0", "nodad",
             ]);
@@ -129,7 +130,8 @@ impl Bridge {
         remove_leftovers();
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let name = format!("{PREFIX}{}x{number}", std::process::id());
-        // The root of a container usually lacks this right.
+        // Report a failure as `Missing`, which skips the test. Even root usually may not create
+        // network namespaces inside a container.
         try_ip(&["netns", "add", &name])
             .map_err(|error| Missing(format!("no network namespaces: {error}")))?;
         let mut bridge = Bridge {
@@ -162,14 +164,16 @@ impl Bridge {
             format!("addr add {}", on_the_bridge(&address)),
             "link set lo up".to_owned(),
             "link set eth0 up".to_owned(),
-            // Multicast and limited broadcast need a route.
+            // Add a default route, because multicast and broadcasts to 255.255.255.255 cannot be
+            // sent without a route.
             "route add default dev eth0".to_owned(),
         ];
         ip_all(&namespace, &own);
         let folder = format!("/etc/netns/{namespace}");
         fs::create_dir_all(&folder)
             .and_then(|()| fs::write(format!("{folder}/hosts"), hosts))
-            // No name server: a name that is not in the table fails at once.
+            // Configure no name server, so that the lookup of a name that is not in the hosts file
+            // fails at once.
             .and_then(|()| fs::write(format!("{folder}/resolv.conf"), ""))
             .or_broken(&folder);
         Namespace {
@@ -222,7 +226,7 @@ impl Drop for Bridge {
 
 /// Ends the processes that still run in a namespace, such as the EPMD that a BEAM started, and removes it.
 fn remove(namespace: &str) {
-    // What is left of a namespace that cannot be removed harms nobody.
+    // Ignore all errors here, because a leftover namespace does no harm.
     let pids = try_ip(&["netns", "pids", namespace]).unwrap_or_default();
     for pid in pids.split_whitespace().flat_map(str::parse) {
         let _ = send(pid, "KILL");
@@ -306,7 +310,7 @@ impl Namespace {
 
     /// Moves it to a second bridge, or back. Frames between the bridges are lost without notice.
     pub fn set_apart(&self, is_apart: bool) {
-        // The second bridge may exist already.
+        // Create the second bridge. Ignore the error, because an earlier call may have created it.
         let _ = try_ip(&[
             "-n",
             &self.bridge,
@@ -339,7 +343,8 @@ impl Namespace {
     /// Replaces its hosts file. Programs there read it at their next look-up.
     pub fn set_hosts(&self, table: &str) {
         let path = self.hosts_path();
-        // Written in place, because programs there have this very file mounted.
+        // Overwrite the file in place instead of renaming a new one over it, because running
+        // programs on this host have this file bind-mounted as /etc/hosts.
         fs::write(&path, table).or_broken(&path);
     }
 
@@ -375,7 +380,9 @@ impl Namespace {
     pub fn resolve(&self, host: &str, address: Option<&str>) {
         let path = format!("/etc/netns/{}/hosts", self.name);
         let table = fs::read_to_string(&path).or_broken(&path);
-        // All lines of a name count, so that the right one is set aside meanwhile.
+        // The resolver uses every line that has the name, so the real line must be commented out
+        // while the override applies. `ASIDE` is the prefix for that. `WRONG` is the suffix that
+        // marks the added line, so that the next call can remove it.
         const ASIDE: &str = "#was ";
         const WRONG: &str = " #";
         let kept = table.lines().filter(|line| !line.ends_with(WRONG));

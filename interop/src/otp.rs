@@ -24,7 +24,8 @@ fn cache() -> PathBuf {
     cache.map_or_else(|| PathBuf::from("/var/cache/beamlink-otp"), PathBuf::from)
 }
 
-/// Returns the directory or file `path` of the cache, if it has the file `proof`.
+/// Returns the full path of `path` in the cache of test tools. Reports the tool `what` as missing
+/// if the cache lacks the file `proof`, which shows that the tool is installed.
 fn cached(what: &str, path: &str, proof: &str) -> Result<PathBuf, Missing> {
     let missing = || Missing(format!("no {what}: run scripts/install-test-tools --all"));
     let is_installed = cache().join(proof).exists();
@@ -70,7 +71,8 @@ pub(crate) fn docker_root() -> Result<PathBuf, Missing> {
     cached("Docker with containerd", "docker", "docker/usr/bin/docker")
 }
 
-/// The version of the `erl` in `PATH`. It is asked, because a shim has no installation beside it.
+/// The OTP version of the `erl` in `PATH`. We run `erl` to get it instead of reading the files near
+/// the program, because `erl` may be a version manager's shim outside the installation.
 static HOST_VERSION: LazyLock<String> = LazyLock::new(|| {
     let print = r#"Release = erlang:system_info(otp_release),
         File = filename:join([code:root_dir(), "releases", Release, "OTP_VERSION"]),
@@ -128,7 +130,8 @@ impl Otp {
     pub fn named(name: &str) -> Result<Otp, Missing> {
         match name {
             "host" => Otp::host(),
-            // Debian bookworm, which scripts/install-test-tools needs, has OTP 25.
+            // OTP 25 has no chroot, so use the host's OTP if it is that release.
+            // `scripts/install-test-tools` requires Debian bookworm, which has OTP 25.
             "otp25" => match Otp::host()? {
                 host if host.version().starts_with("25") => Ok(host),
                 _ => Err(Missing("no OTP 25: this host has another one".to_owned())),
@@ -216,7 +219,8 @@ impl Otp {
             }
         };
         command.args(["-c", ENTER]).arg(root).arg(program);
-        // The test's own home directory may not exist there.
+        // Set `HOME` to /root, because the test's own home directory may not exist inside the
+        // chroot.
         command.env("HOME", "/root");
         command
     }

@@ -25,7 +25,8 @@ fn can_bind(address: IpAddr, port: u16, kind: Type) -> bool {
     let address = SocketAddr::new(address, port);
     let probe = || {
         let socket = Socket::new(Domain::for_address(address), kind, None)?;
-        // Two UDP sockets that both allow reuse can share a port, which then is not free.
+        // For UDP, allow reuse only after the bind. Two UDP sockets that both allow reuse can share
+        // a port, so the bind could succeed although the port is in use.
         socket.set_reuse_address(kind == Type::STREAM)?;
         socket.bind(&address.into())?;
         socket.set_reuse_address(true)

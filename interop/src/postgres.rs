@@ -13,7 +13,8 @@ use tempfile::TempDir;
 use crate::skip::{Missing, OrBroken as _, broken};
 
 const LIMIT: Duration = Duration::from_secs(60);
-/// The user that runs the server if the test runs as root, which PostgreSQL refuses.
+/// The ID of the user `nobody`. The server runs as this user if the test runs as root, because
+/// PostgreSQL refuses to run as root.
 const NOBODY: u32 = 65534;
 
 /// A server on loopback, whose user `postgres` needs no password. It stops when it is dropped.
@@ -83,7 +84,8 @@ impl Postgres {
 
 impl Drop for Postgres {
     fn drop(&mut self) {
-        // After SIGKILL, its shared memory would stay.
+        // Stop the server with SIGQUIT before dropping `Child` sends SIGKILL, which would leave the
+        // server's shared memory behind.
         if self.server.wait(Duration::ZERO).is_none() {
             crate::signal(self.server.pid(), "QUIT");
             self.server.wait(LIMIT);
@@ -91,7 +93,8 @@ impl Drop for Postgres {
     }
 }
 
-/// Returns the directory of the server's programs. Debian does not put them into `PATH`.
+/// Returns the directory of the server's programs. It searches `PATH` and then
+/// `/usr/lib/postgresql`, because Debian does not put them into `PATH`.
 fn programs() -> Result<PathBuf, Missing> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let versions = Path::new("/usr/lib/postgresql").read_dir();

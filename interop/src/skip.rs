@@ -88,7 +88,8 @@ pub fn skip(name: &str, missing: &Missing) {
 pub fn skip_even_in_ci(name: &str, missing: &Missing) {
     let test = running_test().unwrap_or_else(|| name.to_owned());
     let line = format!("SKIPPED {test}: {missing}\n");
-    // The test runner would hide `eprintln!`. A single write keeps the line whole.
+    // Write to stderr directly, because the test runner captures the output of `eprintln!`. Use a
+    // single write, so that the output of parallel tests cannot split the line.
     let _ = std::io::stderr().write_all(line.as_bytes());
 }
 
@@ -117,7 +118,8 @@ pub fn used(library: &str) {
 /// Returns the name of the running test. The test runner names each thread after its test.
 pub(crate) fn running_test() -> Option<String> {
     let thread = std::thread::current();
-    // Other threads have names such as `main` and `beamlink-ticks`.
+    // Recognize a test's name by a `:` or `_` in it. Other threads have names such as `main` and
+    // `beamlink-ticks`.
     let test = thread.name().filter(|name| name.contains([':', '_']));
     test.map(str::to_owned)
 }

@@ -121,7 +121,8 @@ fn alone(binary: &str) -> Result<(), Missing> {
         "zz_maint_c@localhost",
     ];
     let nodes = names.map(|name| {
-        // The first one serves as EPMD for the others, so it must be there before them.
+        // Wait until each node is ready before starting the next. The first node serves as EPMD for
+        // the others, so it must run before they start.
         let node = Beamlink::start(beamlink(binary, name, epmd_port, gossip_port));
         node.wait_event(LIMIT, |event| event["event"] == "ready");
         (name, node)

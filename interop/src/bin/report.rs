@@ -132,7 +132,7 @@ fn main() -> ExitCode {
         }
         None => print!("{text}"),
     }
-    // The page speaks of all scenarios.
+    // Rewrite the summary page only after a complete run, because the page describes all scenarios.
     if let Some(page) = page.filter(|_| is_whole)
         && let Err(error) = rewrite(&page, &summary)
     {
@@ -259,7 +259,8 @@ type Cells = BTreeMap<(usize, usize), Cell>;
 
 /// Runs all, several at a time: they wait more than they work.
 fn run(scenarios: &[Scenario], binary: &Path) -> Cells {
-    // "29" alone would be the mixed cluster too.
+    // Turn a number such as "29" into "OTP 29". Columns are selected by substring, and "29" alone
+    // would also match the column "25, 27 and 29 mixed".
     let only = match std::env::var("OTP").unwrap_or_default() {
         number if number.parse::<u32>().is_ok() => format!("OTP {number}"),
         only => only,
@@ -275,7 +276,9 @@ fn run(scenarios: &[Scenario], binary: &Path) -> Cells {
                 .any(|sort| scenarios[*row].name.contains(sort))
         })
         .collect();
-    // Long ones wait and short ones work: taken from both ends, they share the processors all the time.
+    // Sort the scenarios by length. Half of the workers take from each end of the queue. Long
+    // scenarios mostly wait and short ones mostly compute, so this spreads the processor load over
+    // the whole run.
     places.sort_by_key(|(row, _)| scenarios[*row].length());
     let waiting = Mutex::new(VecDeque::from(places));
     let cells = Mutex::new(Cells::new());
@@ -386,7 +389,9 @@ impl Report {
             columns.map(|((name, _), (sound, all))| format!("| {name} | {all} | {sound} |\n"));
         let mut reasons: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for (place, text) in &self.excused {
-            // "- the scenario, OTP 25: ". The name of the mixed column has a comma, too.
+            // Extract the scenario's name from `place`, which looks like
+            // "- the scenario, OTP 25: ". Strip the known column names instead of splitting at the
+            // last comma, because the name of the mixed column contains a comma.
             let places = COLUMNS.map(|(name, _)| format!(", {name}: "));
             let scenario = places.iter().find_map(|end| place.strip_suffix(end));
             let scenario = scenario.unwrap_or(place).trim_start_matches("- ");
@@ -504,7 +509,7 @@ impl Report {
         let excused = section(EXCUSED, &self.excused) + &section(GIVEN_UP, &self.given_up);
         let faults = section(HARM, &self.faults);
         let scale = if scale.is_empty() {
-            // The results of an earlier run.
+            // This run has no simulation results, so keep that section of the previous report.
             before
                 .find(SCALE)
                 .map_or(String::new(), |at| format!("\n{}", &before[at..]))

@@ -36,7 +36,8 @@ const FLOOD_DIALS_A_SECOND: usize = 4;
 pub(super) static QUIET: Mutex<()> = Mutex::new(());
 
 pub(super) struct Ground<'a> {
-    // Dropped before the hosts that they run on.
+    // Fields are dropped in order. The programs and links come before `hosts` and `_bridge`, so
+    // that they are dropped before the network namespaces in which they run.
     starving: Vec<(Who, CpuLimit)>,
     pub(super) guests: [Option<Beamlink>; GUESTS.len()],
     /// The real node in place of the first guest, if there is one.
@@ -398,7 +399,8 @@ impl<'a> Ground<'a> {
         let Some(guest) = &self.guests[0] else {
             return Ok(());
         };
-        // Counts the guest's dials of forged names.
+        // Listen on the port to which the guest connects when it dials a forged name, and count
+        // those connections.
         let door = match names {
             Names::Stale => Door::open(&self.hosts[0], strangers::STALE_PORT)?,
             _ => Door::open(self.far(), EPMD_PORT)?,
@@ -410,7 +412,8 @@ impl<'a> Ground<'a> {
         let cpu = guest.cpu().zip(before.0).map(|(now, then)| now - then);
         let grown = guest.rss_kib().zip(before.1);
         let dials = door.knocks();
-        // On a busy machine the flood takes longer than planned.
+        // Compute the figures from the measured duration instead of `time`, because on a busy
+        // machine the flood takes longer than planned.
         let took = begin.elapsed();
         let share = cpu.map_or(1.0, |cpu| cpu.as_secs_f64() / took.as_secs_f64());
         let grown = grown.map_or(u64::MAX, |(now, then)| now.saturating_sub(then));

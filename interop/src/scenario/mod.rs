@@ -1,4 +1,8 @@
 //! Scenarios: a cluster and what happens to it, as values. So the same steps can run with a guest and without one.
+//!
+//! A *stranger* is a node that does not belong to the cluster, such as one with another cookie. The
+//! *probe* here is `Fixture.Probe`, which times calls from a node to its cluster. Each kind of call
+//! is a *question*.
 
 mod cause;
 mod compare;
@@ -263,10 +267,11 @@ impl Scenario {
     pub fn length(&self) -> Duration {
         let waits = self.steps.iter().map(|step| match step {
             Step::Passes(time) | Step::Flooded(_, time) => *time,
-            // A guest that remembers when it left waits before it joins again.
+            // Allow 10 s for the start of a guest with a state directory, because it remembers when
+            // it left and waits before it joins again.
             Step::Starts(who) if self.remembers && *who == [Who::Guest] => Duration::from_secs(10),
             Step::Starts(_) => Duration::from_secs(2),
-            // The time until a node receives a heartbeat and dials.
+            // After a fault ends, allow 5 s for a node to receive a gossip heartbeat and reconnect.
             Step::Healed | Step::Thaws(_) | Step::Plugged(_) => Duration::from_secs(5),
             _ => Duration::ZERO,
         });

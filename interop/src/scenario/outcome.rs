@@ -154,9 +154,11 @@ fn highest(values: &[u64], outliers: usize) -> Option<u64> {
 fn is_worse(kind: Kind, with: u64, without: u64) -> bool {
     match kind {
         Kind::Probe => with > without * 12 / 10 + 5_000,
-        // A guest is one more node that answers, and on a busy machine each answer waits for a processor.
+        // Allow the total of all questions to double. A guest is one more node that must answer,
+        // and on a busy machine each answer has to wait for a processor.
         Kind::Together => with > without * 2 + 10_000,
-        // Measured only once, and while other scenarios start nodes. Only a hang counts.
+        // Use a wide margin, so that only a hang counts. This time is noisy: it is measured only
+        // once, and while other scenarios start nodes.
         Kind::Meanwhile => with > without * 2 + 500_000,
         _ => with > without,
     }
@@ -252,7 +254,8 @@ pub(super) fn worse(pairs: &[&[Outcome; 2]]) -> Vec<Harm> {
         };
         let (kind, with, without) = (key.0, values(&with), values(&without));
         let compared = (lowest(&with, outliers), highest(&without, outliers));
-        // Both runs of a pair find the machine equally loaded, those of two pairs may not.
+        // Also require that the guest's run is worse within at least one pair. The two runs of a
+        // pair see the same machine load, whereas runs of different pairs may not.
         let mut both = with.iter().zip(&without);
         let in_a_pair = both.any(|(with, without)| is_worse(kind, *with, *without));
         if let (Some(low), Some(high)) = compared

@@ -41,7 +41,8 @@ impl Ground<'_> {
             };
             let listed = |hidden: bool| {
                 let others = present.iter().filter(|(_, name, _)| name != own);
-                // A hidden node lists all others as hidden.
+                // Expect another node in `Node.list(:hidden)` if either node is hidden, because a
+                // hidden node lists all others as hidden.
                 let others =
                     others.filter(|(_, _, is_hidden)| (*is_hidden || *own_hidden) == hidden);
                 let mut names: Vec<String> =
@@ -124,13 +125,15 @@ impl Ground<'_> {
         );
         self.outcome.blamed.extend(blamed);
         for line in entries(node, "Fixture.Log.entries()") {
-            // Links that real nodes lose are counted above.
+            // Pass `global`'s warnings about disconnected nodes to the history instead of the
+            // compared log, because the lost connections are already counted from the events above.
             if line.contains("prevent overlapping partitions") {
                 self.history.logged(&line);
                 continue;
             }
-            // Unanswered questions of the probe already show in its times. Where it is chance how often nodes lose each
-            // other, it is also chance how often they cannot reach each other.
+            // Skip lines about the probe, because its unanswered questions already show in its
+            // times. If the scenario makes nodes lose each other at random, also skip lines about
+            // failed connection attempts, because their number is random too.
             if line.contains("Fixture.Probe")
                 || self.scenario.losses_are_random && is_about_link(&line)
             {
@@ -142,7 +145,9 @@ impl Ground<'_> {
                 self.outcome.log.push(line);
             }
         }
-        // Returns only if Swarm's tracker is free: it waits without a limit for a new node.
+        // Check that the stand-in for Swarm's tracker is not stuck: if it is, this call fails the
+        // run. The tracker can get stuck because it waits for a new node's answer without a time
+        // limit.
         node.value("{_, _} = Fixture.ExESDB.Tracker.ring()");
     }
 
@@ -181,7 +186,8 @@ impl Ground<'_> {
     pub(super) fn finish(mut self) -> Outcome {
         for at in 0..self.nodes.len() {
             if let Some(mut node) = self.nodes[at].take() {
-                // A run may have been given up while the node was frozen.
+                // Resume the node so that it can answer, because the run may have been given up
+                // while the node was frozen.
                 node.thaw();
                 self.attempt(|ground| ground.collect(at, &mut node));
                 self.nodes[at] = Some(node);
@@ -265,7 +271,7 @@ fn probe(node: &mut BeamNode, rounds: usize, spared: &str) -> BTreeMap<String, u
     ));
     let figures = figures.trim_matches('"').split(' ').map(|figure| {
         let (name, micros) = figure.split_once('=').unwrap_or((figure, ""));
-        // A question without an answer takes as long as the limit.
+        // A question that got no answer has no number, so count it with the time limit, `HANG`.
         (name.to_owned(), micros.parse().unwrap_or(HANG))
     });
     figures.collect()

@@ -22,7 +22,8 @@ const LOAD_TLS: &str = "-eval '[begin application:load(App), \
 
 impl Ground<'_> {
     pub(super) fn start(&mut self, all: &[Who]) -> Result<(), Missing> {
-        // A guest starts without delay, because scenarios choose that moment.
+        // Take the `QUIET` lock only if real nodes start. A guest alone must not wait for the lock,
+        // because scenarios depend on the moment at which it starts.
         let has_nodes = all.iter().any(|who| who.guest().is_none());
         let quiet = has_nodes.then(|| QUIET.lock());
         if let Some(Guest::Beam(deeds)) = self.guest
@@ -115,7 +116,9 @@ impl Ground<'_> {
             Some(tls) => options.env("ERL_FLAGS", &tls.flags),
             None => options,
         };
-        // The nodes have the defect of ExESDB, so further guests would be hidden.
+        // Pass `--force-visible` if the scenario starts several guests. The nodes imitate the bug
+        // that makes ExESDB erase its store, so beamlink would otherwise keep all guests but one
+        // hidden.
         let starts_another = |step: &Step| match step {
             Step::Starts(all) => all.iter().any(|who| matches!(who, Who::Another(_))),
             _ => false,

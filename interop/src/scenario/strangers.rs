@@ -78,7 +78,8 @@ pub(super) fn flood(
         let mut sent = 0;
         for part in 1.. {
             for packet in packets.by_ref().take((A_SECOND / PARTS) as usize) {
-                // A packet that the full socket does not take is not sent later, because the rate counts.
+                // If the socket is full, drop the packet instead of retrying, so that the flood
+                // keeps its rate.
                 sent += usize::from(socket.send_to(packet, (to, GOSSIP_PORT)).is_ok());
             }
             let due = Duration::from_secs(1) / PARTS * part;
@@ -188,7 +189,7 @@ impl CpuLimit {
         let pid = nix::unistd::Pid::from_raw(pid.cast_signed());
         let thread = thread::spawn(move || {
             let signal = |signal| {
-                // This fails only if the process has ended.
+                // Ignore the error, which occurs only if the process has exited.
                 let _ = nix::sys::signal::kill(pid, signal);
             };
             while !stop.load(Ordering::Relaxed) {

@@ -141,7 +141,9 @@ pub(super) fn scenarios() -> Vec<Scenario> {
             after(
                 standing(3),
                 vec![
-                    // The guest is found again as soon as it is lost. Its first nodeup must then be ten seconds ago.
+                    // Wait before changing the address. The nodes find the guest again as soon as
+                    // they lose it, and that second nodeup counts as flapping unless the first is
+                    // at least ten seconds old.
                     Passes(seconds(2)),
                     Readdressed(Who::Guest),
                     Passes(DEAF),

@@ -33,7 +33,8 @@ fn seconds(seconds: u64) -> Duration {
 fn standing(count: usize) -> Vec<Step> {
     let mut steps = vec![Starts(nodes(0..count)), Whole("start")];
     if count > 3 {
-        // Otherwise a node would see four nodeups: of three others and of the guest.
+        // Pause before the guest starts. Otherwise a node would see four nodeups in quick
+        // succession (three real nodes and the guest), which resets its store.
         steps.push(Passes(CALM));
     }
     steps.extend([Starts(vec![Who::Guest]), Whole("guest joins"), Passes(CALM)]);

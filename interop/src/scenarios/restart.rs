@@ -99,7 +99,8 @@ fn restart(at: usize) -> [Step; 5] {
         Passes(CALM),
         Starts(vec![Who::Node(at)]),
         Whole("it is back"),
-        // A node that starts sees one nodeup more because of the guest.
+        // Pause before the next restart. The restarted node has seen a nodeup for the guest as well
+        // as for the other nodes, so one more event could reset its store.
         Passes(CALM),
     ]
 }

@@ -44,7 +44,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         .peer(Peer::numbered(2).hidden())
         .peer(Peer::numbered(3).hidden()),
         Scenario {
-            // `global:sync/0` never returns in such a cluster, with a guest and without.
+            // Leave `global:sync/0` out of the probe. With `-connect_all false` it never returns,
+            // whether or not there is a guest.
             spared: Some("global_sync"),
             ..Scenario::new("connect_all false", 3, after(standing(3), comes_back()))
                 .each(|peer| peer.erl("-connect_all false"))
